@@ -10,6 +10,7 @@ pub mod command;
 pub mod context;
 pub mod frame;
 pub mod key;
+pub mod launch;
 pub mod mechanism;
 pub mod refusal;
 pub mod scheme;

@@ -13,7 +13,7 @@ use std::cell::Cell;
 use std::hint::black_box;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use strongroom_hsm::arena::{Arena, Heap, Memory, Source, scratch};
+use strongroom_hsm::arena::{Arena, Heap, Scratch, Source};
 use strongroom_hsm::jail::{self, Confined, Contacts};
 use strongroom_hsm::threads;
 
@@ -26,26 +26,29 @@ fn main() {
         panic!("usage: jailed confined|sealed secretmem|anonymous WHAT");
     };
     let source = match source.as_str() {
-        "secretmem" => Source::Secretmem,
-        _ => Source::Anonymous,
+        "secretmem" => &Source::Secretmem,
+        _ => &Source::Anonymous,
     };
     let parent = i64::from(std::os::unix::process::parent_id());
-    let confined = enter(source);
+    let (confined, scratch) = enter(source);
     if stage == "confined" {
         return tell(&attempt(what, parent));
     }
     match what.strip_prefix("hold ") {
         Some(seed) => hold(confined, seed.parse().unwrap()),
-        None => work(confined, source, what, parent),
+        None => work(confined, scratch, what, parent),
     }
 }
 
-fn enter(source: Source) -> Confined {
-    let arena = Arena::create(8 << 20, source).unwrap();
+fn enter(source: &'static Source) -> (Confined, Scratch) {
+    let mut arena = Arena::create(8 << 20, source).unwrap();
+    arena.obtain(1 << 20);
+    let scratch = Scratch::reserve(source).unwrap();
     let shelter = arena.shelter();
     HEAP.enter_arena(arena).unwrap();
     let stdin = std::io::stdin();
-    jail::confine(&[stdin.as_fd()], shelter, Contacts::Service).unwrap()
+    let confined = jail::confine(&[stdin.as_fd()], shelter, Contacts::Service);
+    (confined.unwrap(), scratch)
 }
 
 fn channel() -> BorrowedFd<'static> {
@@ -64,7 +67,7 @@ fn wait_for_end() -> ! {
     std::process::exit(0)
 }
 
-fn work(confined: Confined, source: Source, what: &str, parent: i64) {
+fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
     match what {
         "report" => {
             let held = confined.seal_off().unwrap();
@@ -76,7 +79,7 @@ fn work(confined: Confined, source: Source, what: &str, parent: i64) {
         }
         "ordinary" => {
             confined.seal_off().unwrap();
-            tell(&ordinary_work(source));
+            tell(&ordinary_work(scratch));
         }
         "thread" => run_in_thread(confined),
         "panic" => {
@@ -146,24 +149,20 @@ fn wait_for_byte() {
 }
 
 /// What a key process does all day, to show that the filter allows it.
-fn ordinary_work(source: Source) -> String {
+fn ordinary_work(mut scratch: Scratch) -> String {
     let mut vectors: Vec<Vec<u8>> = (1..2000).map(|size| vec![1; size]).collect();
     vectors.retain(|vector| vector.len() % 3 == 0);
-    let mut memory = scratch(16 << 20, source).unwrap();
-    memory.fill(7);
-    let shelter = memory.shelter();
-    drop(memory);
+    let mut blocks = 0;
+    for kib in [1 << 10, 16 << 10] {
+        assert!(scratch.lend(kib, &mut |memory| blocks += memory.len()));
+    }
+    drop(scratch);
     let mut random = [0; 32];
     rustix::rand::getrandom(&mut random, rustix::rand::GetRandomFlags::empty()).unwrap();
     let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
     threads::wipe_registers();
     assert!(time.tv_sec > 0 && vectors.iter().all(|vector| HEAP.contains(vector.as_ptr())));
-    let kind = match shelter.memory {
-        Memory::Secretmem => "secretmem",
-        Memory::Locked => "locked",
-        Memory::Unlocked => "unlocked",
-    };
-    format!("scratch {kind}")
+    format!("scratch of {blocks} blocks")
 }
 
 thread_local! {

@@ -4,12 +4,12 @@
 
 use std::fmt;
 use std::io;
-use std::ptr::NonNull;
-use std::sync::atomic::AtomicPtr;
 
 mod c_memory;
 mod classes;
+mod fallback;
 mod heap;
+mod kernel;
 mod lock;
 mod mapping;
 mod page;
@@ -19,14 +19,20 @@ mod space;
 mod wipe;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use c_memory::{free, malloc, realloc, shelter_crypto_library};
+pub use fallback::with_root_keys;
 pub use heap::Heap;
-pub(crate) use mapping::{kernel_page_bytes, lock_limit, raise_lock_limit};
-pub use scratch::{Plain, SCRATCH_BYTES_MAX, Scratch, scratch};
+pub use kernel::Kernel;
+#[cfg(test)]
+pub(crate) use kernel::simulated::Simulated;
+pub(crate) use kernel::{kernel_page_bytes, raise_lock_limit};
+pub use scratch::{SCRATCH_BYTES_MAX, Scratch};
 pub(crate) use wipe::wipe;
 
+use fallback::{FallbackMemory, RESERVE_BYTES};
+use kernel::Accounting;
 use mapping::Mapping;
 
 /// The unit in which the arena is given out, in bytes. The kernel's pages are as large, or several times as large:
@@ -38,6 +44,13 @@ pub const ARENA_BYTES_MIN: usize = 2 << 20;
 
 /// The largest arena, in bytes: page numbers stay far inside 32 bits.
 pub const ARENA_BYTES_MAX: usize = 4 << 30;
+
+/// An arena that obtains all its pages at start takes this fraction of a per-user limit, and leaves
+/// the rest to the other processes of the server.
+const SHARES_OF_USER_LIMIT: usize = 4;
+
+/// The least that such an arena requests beyond its minimum, for cached keys.
+const CACHE_BYTES_MIN: usize = 1 << 20;
 
 /// What the kernel made of a region that was meant to be secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +91,7 @@ pub enum ArenaError {
     /// Not even [`ARENA_BYTES_MIN`] could be mapped and locked.
     TooSmall {
         /// The bytes that RLIMIT_MEMLOCK grants.
-        granted: u64,
+        granted: usize,
         /// What the kernel said to the smallest attempt.
         cause: io::Error,
     },
@@ -110,47 +123,55 @@ impl std::error::Error for ArenaError {
 /// A contiguous region of secret memory, all zero, that no one uses yet.
 pub struct Arena {
     mapping: Mapping,
+    /// Present if the kernel may refuse pages of `mapping` later.
+    fallback: Option<FallbackMemory>,
+    /// The limit on the secret memory of all processes of the user, if the kernel has one.
+    user_limit: Option<usize>,
     page_bytes: usize,
 }
 
 impl Arena {
-    /// Maps at most `requested` bytes from `source`, fewer when RLIMIT_MEMLOCK grants fewer; raises
-    /// that limit first, so call it while still privileged.
+    /// Maps at most `requested` bytes, fewer if RLIMIT_MEMLOCK grants fewer. The arena uses secret
+    /// memory as far as the kernel provides it, and locked memory beyond that. Its whole size is
+    /// available regardless of other processes.
     ///
     /// # Errors
     /// [`ArenaError::TooSmall`] when fewer than [`ARENA_BYTES_MIN`] can be had.
-    pub fn create(requested: usize, source: Source) -> Result<Self, ArenaError> {
-        Self::create_in_pages(requested, source, kernel_page_bytes())
+    pub fn create(requested: usize, kernel: &'static dyn Kernel) -> Result<Self, ArenaError> {
+        let accounting = Accounting::detect(kernel);
+        let mapping = match accounting {
+            Some(Accounting::PerProcess) => largest(kernel, requested, Mapping::secret),
+            Some(Accounting::PerUser) | None => largest(kernel, requested, Mapping::locked),
+        };
+        let granted = kernel.lock_limit();
+        let mut arena =
+            Self::new(mapping.map_err(|cause| ArenaError::TooSmall { granted, cause })?);
+        if accounting == Some(Accounting::PerUser) {
+            arena.user_limit = Some(granted);
+            arena.prefer_secret(kernel);
+        }
+        Ok(arena)
     }
 
-    /// The same for a kernel whose pages have `page_bytes`, a power of two, so that tests can be such a machine. Where the
-    /// real ones are larger, they count.
+    /// Maps between `least` and `requested` bytes of secret memory that the kernel has guaranteed,
+    /// without a fallback.
     ///
     /// # Errors
-    /// As for [`Arena::create`].
-    pub fn create_in_pages(
+    /// `OutOfMemory` or `WouldBlock` if the limit leaves too little; otherwise the error of
+    /// memfd_secret(2).
+    pub fn secret_only(
+        kernel: &'static dyn Kernel,
+        least: usize,
         requested: usize,
-        source: Source,
-        page_bytes: usize,
-    ) -> Result<Self, ArenaError> {
-        let page_bytes = page_bytes.max(kernel_page_bytes());
-        let requested = requested.clamp(ARENA_BYTES_MIN, ARENA_BYTES_MAX) & !(page_bytes - 1);
-        let granted = raise_lock_limit(requested.saturating_add(SCRATCH_BYTES_MAX));
-        let mut bytes = requested;
-        loop {
-            match Mapping::locked(bytes, source) {
-                Ok(mapping) => {
-                    return Ok(Self {
-                        mapping,
-                        page_bytes,
-                    });
-                }
-                Err(cause) if bytes <= ARENA_BYTES_MIN => {
-                    return Err(ArenaError::TooSmall { granted, cause });
-                }
-                Err(_) => bytes = smaller(bytes, granted, page_bytes),
-            }
-        }
+    ) -> io::Result<Self> {
+        let mapping = if Accounting::detect(kernel) == Some(Accounting::PerProcess) {
+            Some(largest(kernel, requested, Mapping::secret)?)
+        } else {
+            let share = (kernel.lock_limit() / SHARES_OF_USER_LIMIT).max(least + CACHE_BYTES_MIN);
+            Mapping::secret(kernel, share.min(requested))?.into_obtained()
+        };
+        let mapping = mapping.filter(|mapping| mapping.shelter().bytes >= least);
+        Ok(Self::new(mapping.ok_or(io::ErrorKind::OutOfMemory)?))
     }
 
     /// Ordinary memory for what is no secret: as much of `requested` as the kernel promises, taken when it is used.
@@ -161,16 +182,34 @@ impl Arena {
         let page_bytes = kernel_page_bytes();
         let mut bytes = requested.clamp(ARENA_BYTES_MIN, ARENA_BYTES_MAX) & !(page_bytes - 1);
         loop {
-            match Mapping::reserved(bytes) {
+            match Mapping::ordinary(&Source::Anonymous, bytes) {
                 Err(_) if bytes > ARENA_BYTES_MIN => bytes = (bytes / 2).max(ARENA_BYTES_MIN),
-                reserved => {
-                    return reserved.map(|mapping| Self {
-                        mapping,
-                        page_bytes,
-                    });
-                }
+                reserved => return reserved.map(Self::new),
             }
         }
+    }
+
+    /// Treats the kernel's pages as having at least `page_bytes`, a power of two, so that tests
+    /// cover machines with large pages.
+    #[must_use]
+    pub fn with_page_bytes(mut self, page_bytes: usize) -> Self {
+        self.page_bytes = self.page_bytes.max(page_bytes);
+        self
+    }
+
+    /// Obtains the first `bytes` now, for stacks and root keys. If the kernel refuses, the whole
+    /// arena becomes locked memory: keys are not hidden while the stacks that use them are readable.
+    pub fn obtain(&mut self, bytes: usize) {
+        if let Some(fallback) = self.fallback.take_if(|_| !self.mapping.obtain(bytes)) {
+            self.mapping = fallback.locked;
+        }
+    }
+
+    /// Returns the size for which to plan threads and caches. It respects a per-user limit of at
+    /// least `least`, so that caches shrink instead of overflowing into locked memory.
+    pub fn budget_bytes(&self, least: usize) -> usize {
+        let limit = self.user_limit.filter(|limit| *limit >= least);
+        self.shelter().bytes.min(limit.unwrap_or(usize::MAX))
     }
 
     /// What protects it.
@@ -183,18 +222,48 @@ impl Arena {
         self.page_bytes
     }
 
-    /// Its first byte and its length; nothing unmaps it from here on.
-    pub(crate) fn leak(self) -> (AtomicPtr<u8>, usize) {
-        let length = self.mapping.shelter().bytes;
-        let base: NonNull<u8> = self.mapping.leak();
-        (AtomicPtr::new(base.as_ptr()), length)
+    fn new(mapping: Mapping) -> Self {
+        Self {
+            mapping,
+            fallback: None,
+            user_limit: None,
+            page_bytes: kernel_page_bytes(),
+        }
+    }
+
+    /// Puts a secret mapping in front of the locked one, if any secret memory is left.
+    fn prefer_secret(&mut self, kernel: &'static dyn Kernel) {
+        if let Ok(secret) = Mapping::secret(kernel, self.shelter().bytes)
+            && let Ok(reserve) = Mapping::secret(kernel, RESERVE_BYTES)
+            && reserve.obtain(RESERVE_BYTES)
+        {
+            let locked = std::mem::replace(&mut self.mapping, secret);
+            self.fallback = Some(FallbackMemory { locked, reserve });
+        }
+    }
+}
+
+/// Calls `map` with `requested` bytes, then with fewer, until it succeeds.
+fn largest(
+    kernel: &'static dyn Kernel,
+    requested: usize,
+    map: fn(&'static dyn Kernel, usize) -> io::Result<Mapping>,
+) -> io::Result<Mapping> {
+    let page_bytes = kernel_page_bytes();
+    let mut bytes = requested.clamp(ARENA_BYTES_MIN, ARENA_BYTES_MAX) & !(page_bytes - 1);
+    loop {
+        match map(kernel, bytes) {
+            Err(_) if bytes > ARENA_BYTES_MIN => {
+                bytes = smaller(bytes, kernel.lock_limit(), page_bytes)
+            }
+            mapped => return mapped,
+        }
     }
 }
 
 /// The next size to try: what the limit grants, then less and less of it, because some of the grant
 /// may be in use already.
-fn smaller(bytes: usize, granted: u64, page_bytes: usize) -> usize {
-    let granted = usize::try_from(granted).unwrap_or(usize::MAX);
+fn smaller(bytes: usize, granted: usize, page_bytes: usize) -> usize {
     let next = granted.min(bytes - bytes / 8);
     (next & !(page_bytes - 1)).max(ARENA_BYTES_MIN)
 }

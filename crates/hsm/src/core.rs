@@ -28,6 +28,7 @@ use strongroom_hsm_api::scheme::{EncryptionScheme, SignatureScheme};
 use strongroom_hsm_api::status::Protection;
 use strongroom_hsm_api::wire::{self, Field};
 
+use crate::arena::with_root_keys;
 use crate::keys::cache::KeyCache;
 use crate::keys::domain::Domain;
 use crate::keys::rsa_pool::{RsaPairs, RsaPool};
@@ -44,6 +45,9 @@ pub use crate::serve::InLane;
 /// Session 0: the KMS service.
 const SERVICE_SESSION: u32 = 0;
 
+/// Returns the protections of the process at the time of the call.
+pub type ProtectionReport = Box<dyn Fn() -> Vec<Protection> + Send + Sync>;
+
 /// What a core is started with.
 pub struct Setup {
     /// The source of salts, nonces, keys and data keys.
@@ -56,7 +60,7 @@ pub struct Setup {
     /// How much memory unwrapped keys may take, in bytes.
     pub key_cache_bytes: usize,
     /// The protections that Status reports.
-    pub protections: Vec<Protection>,
+    pub protections: ProtectionReport,
     /// The number of self-tests that passed, or `None` when one failed.
     pub self_tests_passed: Option<u32>,
 }
@@ -66,7 +70,7 @@ pub struct Core {
     random: Arc<dyn Random>,
     clock: Arc<dyn Clock>,
     recipient: exchange::Recipient,
-    protections: Vec<Protection>,
+    protections: ProtectionReport,
     self_tests_passed: Option<u32>,
     key_cache_bytes: usize,
     rsa: RsaPool,
@@ -188,13 +192,13 @@ impl Core {
         };
         match request.command {
             api::GetStatus::NUMBER => call.run(Self::get_status),
-            api::Initialize::NUMBER => call.run(Self::initialize),
+            api::Initialize::NUMBER => with_root_keys(|| call.run(Self::initialize)),
             api::LoadSeal::NUMBER => call.run(Self::load_seal),
-            api::Unseal::NUMBER => call.run(Self::unseal),
-            api::Confirm::NUMBER => call.run(Self::confirm),
+            api::Unseal::NUMBER => with_root_keys(|| call.run(Self::unseal)),
+            api::Confirm::NUMBER => with_root_keys(|| call.run(Self::confirm)),
             api::Abandon::NUMBER => call.run(Self::abandon),
-            api::RotateDomain::NUMBER => call.run(Self::rotate_domain),
-            api::RetireEpoch::NUMBER => call.run(Self::retire_epoch),
+            api::RotateDomain::NUMBER => with_root_keys(|| call.run(Self::rotate_domain)),
+            api::RetireEpoch::NUMBER => with_root_keys(|| call.run(Self::retire_epoch)),
             api::GetStoreKeys::NUMBER => call.run(Self::get_store_keys),
             api::AdvanceAnchor::NUMBER => call.run(Self::advance_anchor),
             api::CheckAnchor::NUMBER => call.run(Self::check_anchor),

@@ -14,6 +14,7 @@ mod panics;
 mod privileges;
 mod protections;
 mod seccomp;
+mod signals;
 
 pub use protections::{Protection, Protections};
 
@@ -96,6 +97,7 @@ pub fn confine(
         return Err(JailError::Threads);
     }
     panics::tell_only_where();
+    signals::restore_defaults();
     let mut held = Protections::of_arena(shelter);
     held.set(
         Protection::FewDescriptors,

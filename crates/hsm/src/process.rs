@@ -19,9 +19,10 @@ use strongroom_crypto::kdf::Argon2Block;
 use strongroom_crypto::random::BackendRandom;
 use strongroom_crypto::self_test;
 use strongroom_hsm_api::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
+use strongroom_hsm_api::launch::SecretMemory;
 use strongroom_hsm_api::status::Protection;
 
-use crate::arena::{self, Arena, Heap, Scratch, kernel_page_bytes};
+use crate::arena::{self, Arena, Heap, Scratch, Source, kernel_page_bytes};
 use crate::channels::Channels;
 use crate::core::{Core, Setup, WorkingMemory};
 use crate::jail::{self, Contacts, Protections};
@@ -34,6 +35,8 @@ pub use failure::StartError;
 /// What the arena holds besides lanes and keys: the crypto library's state, frames that wait for the
 /// slow worker, spare RSA key pairs, control blocks.
 const ARENA_BASE_BYTES: usize = 3 << 20;
+/// The part of [`ARENA_BASE_BYTES`] that an unsealed, idle process uses.
+const IDLE_BYTES: usize = 768 << 10;
 /// How much those who work long give way to lanes, of 19. More would spare an Encrypt beside them some waiting, but it
 /// holds against every process of the machine: beside threads that always have something to do they get a tenth of a
 /// processor, and who signs must not starve.
@@ -108,18 +111,28 @@ pub struct Start {
     pub heap: &'static Heap,
     /// The SOCK_SEQPACKET ends to serve.
     pub channels: Channels,
+    /// Whether keys may fall back to locked memory.
+    pub secret_memory: SecretMemory,
 }
 
 /// Enters the arena and the jail, runs the self-tests and plays its role until a socket ends, which ends
 /// the process. Sockets that there are no lanes for are closed before the first command is answered.
 /// Returns only when it cannot start. Must be called with a single thread.
 pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
-    let Start { heap, mut channels } = start;
+    let Start {
+        heap,
+        mut channels,
+        secret_memory,
+    } = start;
     jail::forbid_dumping().map_err(StartError::Jail)?;
     let smallest = Crew::smallest(kernel_page_bytes(), R::LANES_MIN);
-    let (arena, scratch) = memory::take(smallest.arena_bytes())?;
+    let least = smallest.arena_bytes();
+    arena::raise_lock_limit();
+    let (mut arena, scratch) = memory::take(&Source::Secretmem, secret_memory, least)?;
+    let budget_bytes = arena.budget_bytes(least);
+    let crew = smallest.grown_within(budget_bytes, channels.count());
+    arena.obtain(crew.working_set_bytes());
     let shelter = arena.shelter();
-    let crew = smallest.grown_within(shelter.bytes, channels.count());
     channels.keep(crew.lanes);
     // The lanes serve them for as long as the process lives.
     let channels: &'static Channels = Box::leak(Box::new(channels));
@@ -138,7 +151,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let sockets = R::prepare(channels.all()).map_err(StartError::Sockets)?;
 
     // A quarter stays free: what the crypto library allocates does not fill its pages.
-    let key_cache_bytes = (shelter.bytes - crew.arena_bytes()) / 4 * 3;
+    let key_cache_bytes = (budget_bytes - crew.arena_bytes()) / 4 * 3;
     let stage = Arc::new(Stage::<R>::default());
     let run_slow = |role: &R| role.run_slow(leave_nothing);
     spawn_behind(heap, "slow", &stage, || give_way(NICENESS), run_slow)?;
@@ -153,14 +166,18 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         let run_pooled = |role: &R| role.run_pooled(leave_nothing);
         spawn_behind(heap, &name, &stage, settle, run_pooled)?;
     }
-    let begin = move |protections: &Protections| {
-        let told_of_memory = memory::described(shelter, scratch.shelter());
+    let begin = move |protections: Protections| {
+        let granted = memory::Granted {
+            arena: shelter,
+            budget_bytes,
+            scratch: scratch.shelter(),
+        };
         let setup = Setup {
             random: Arc::new(DrawnTogether),
             clock: Arc::new(SystemClock),
             working_memory: Box::new(OneScratch(Some(scratch))),
             key_cache_bytes,
-            protections: described(protections).chain(told_of_memory).collect(),
+            protections: Box::new(move || described(granted.protections(heap).into(), protections)),
             self_tests_passed: passed_self_tests(),
         };
         R::begin(sockets, setup, heap)
@@ -172,7 +189,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             // The first lane, and not the slow worker, which gives way: everybody waits for it.
             if let Some(begin) = begin {
                 let protections = stage.jailed.wait();
-                stage.role.get_or_init(|| begin(protections));
+                stage.role.get_or_init(|| begin(*protections));
             }
             end(stage.role.wait().run_lane(lane, leave_nothing))
         };
@@ -227,6 +244,11 @@ impl Crew {
     /// What a lane takes of the arena: its stack, and a buffer for each direction.
     fn lane_bytes(&self) -> usize {
         self.stack_bytes + 2 * MESSAGE_LENGTH_MAX
+    }
+
+    /// The memory of an unsealed, idle process: stacks, buffers, and root and domain keys.
+    fn working_set_bytes(&self) -> usize {
+        self.arena_bytes() - ARENA_BASE_BYTES + IDLE_BYTES
     }
 
     /// What the arena holds besides keys.
@@ -304,11 +326,15 @@ fn passed_self_tests() -> Option<u32> {
     u32::try_from(self_test::Check::ALL.len()).ok()
 }
 
-fn described(protections: &Protections) -> impl Iterator<Item = Protection> {
-    protections.describe().map(|(name, held)| Protection {
-        name: name.to_owned(),
-        held,
-    })
+/// Completes the `current` memory protections with those that were established at start.
+fn described(mut current: Vec<Protection>, at_start: Protections) -> Vec<Protection> {
+    for (name, held) in at_start.describe() {
+        if !current.iter().any(|protection| protection.name == name) {
+            let name = name.to_owned();
+            current.push(Protection { name, held });
+        }
+    }
+    current
 }
 
 /// Nobody is left to serve; memory goes with the process.
@@ -322,15 +348,9 @@ struct OneScratch(Option<Scratch>);
 impl WorkingMemory for OneScratch {
     fn lend(&mut self, kib: u32, work: &mut dyn FnMut(&mut [Argon2Block])) -> bool {
         let wanted = usize::try_from(kib).unwrap_or(usize::MAX);
-        let Some(blocks) = self
-            .0
+        self.0
             .as_mut()
-            .and_then(|scratch| scratch.items_mut::<Argon2Block>().get_mut(..wanted))
-        else {
-            return false;
-        };
-        work(blocks);
-        true
+            .is_some_and(|scratch| scratch.lend(wanted, work))
     }
 
     fn give_back(&mut self) {

@@ -47,7 +47,7 @@ fn open_core() -> Core {
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
         key_cache_bytes: CACHE_BYTES,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
     let status = call(&core, &GetStatus {});
@@ -121,7 +121,7 @@ fn free_mib() -> usize {
 
 #[test]
 fn keys_of_every_kind_fit_the_arena_and_use_it() {
-    let arena = Arena::create(ARENA_BYTES, Source::Anonymous).unwrap();
+    let arena = Arena::create(ARENA_BYTES, &Source::Anonymous).unwrap();
     HEAP.enter_arena(arena).unwrap();
     arena::shelter_crypto_library().unwrap();
     let core = open_core();

@@ -7,13 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use rustls::ServerConfig;
 use strongroom_base::{Clock, Instant, Random, Secret};
 use strongroom_crypto::exchange;
-use strongroom_hsm::core::Setup;
+use strongroom_hsm::core::{ProtectionReport, Setup};
 use strongroom_hsm::keys::rsa_pool::RsaPool;
 use strongroom_hsm::keys::seal::WorkingMemory;
 use strongroom_hsm::serve::queue::{Bytes, Queue};
 use strongroom_hsm_api::frame::{RequestFrame, append_reply_with_status};
 use strongroom_hsm_api::refusal::{Refusal, SUCCESS};
-use strongroom_hsm_api::status::Protection;
 use strongroom_hsm_api::wire::{Field, decode};
 
 use crate::applications::{Application, Applications, Outlet};
@@ -45,7 +44,7 @@ pub struct Hsm {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) recipient: exchange::Recipient,
-    pub(crate) protections: Vec<Protection>,
+    pub(crate) protections: ProtectionReport,
     pub(crate) self_tests_passed: Option<u32>,
     pub(crate) key_cache_bytes: usize,
     pub(crate) room: Arc<Room>,
@@ -161,8 +160,11 @@ impl Hsm {
         }
         let mut channel = guest.channel();
         let outgoing = channel.take(message)?;
-        if channel.holds_much() && !guest.is_logged_in() {
-            let checked = self.room.check(Caller::Nobody);
+        if channel.holds_much() {
+            let checked = match guest.is_logged_in() {
+                true => self.room.check_for_buffer(),
+                false => self.room.check(Caller::Nobody),
+            };
             checked.map_err(|_| Broken)?;
         }
         if !outgoing.is_empty() && !guest.outlet.send(&outgoing) {
@@ -200,6 +202,10 @@ impl Hsm {
             Pace::Milliseconds => &self.pooled,
             Pace::Long => &self.slow,
         };
+        if let Err(refusal) = self.room.check_for_queue() {
+            guest.refuse(id, refusal);
+            return Ok(());
+        }
         let guest = Arc::clone(guest);
         let asker = Arc::clone(&guest);
         if queue.push(Job::Command { guest, frame }).is_err() {

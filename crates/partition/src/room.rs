@@ -76,6 +76,22 @@ impl Room {
         self.check_kept(self.whole / 4)
     }
 
+    /// Checks that a command may wait in a queue. In a small arena, full queues would not fit.
+    ///
+    /// # Errors
+    /// [`Refusal::DeviceMemory`] if less than a sixth is free.
+    pub(crate) fn check_for_queue(&self) -> Result<(), Refusal> {
+        self.check_kept(self.whole / 6)
+    }
+
+    /// Checks that a logged-in connection may buffer a large command.
+    ///
+    /// # Errors
+    /// [`Refusal::DeviceMemory`] if less than an eighth is free, which running commands need.
+    pub(crate) fn check_for_buffer(&self) -> Result<(), Refusal> {
+        self.check_kept(self.whole / 8)
+    }
+
     fn check_kept(&self, kept: usize) -> Result<(), Refusal> {
         if (self.free)() < kept {
             return Err(Refusal::DeviceMemory);

@@ -3,6 +3,7 @@
 use std::sync::{Arc, MutexGuard, PoisonError, RwLock};
 
 use strongroom_crypto::Unauthentic;
+use strongroom_hsm::arena::with_root_keys;
 use strongroom_hsm::keys::domain::Domain;
 use strongroom_hsm::keys::seal::{Seal, ShareCollector};
 use strongroom_hsm::serve::{Answers, InLane};
@@ -10,7 +11,7 @@ use strongroom_hsm_api::Code;
 use strongroom_hsm_api::application::Role;
 use strongroom_hsm_api::command::{PURPOSE_UNSEAL, UnsealProgress};
 use strongroom_hsm_api::frame::{RequestFrame, append_reply};
-use strongroom_hsm_api::status::{Phase, Protection, Status};
+use strongroom_hsm_api::status::{Phase, Status};
 use strongroom_hsm_api::tending::{self as api, Command};
 use strongroom_hsm_api::wire::{self, Field, List, Malformed};
 
@@ -82,8 +83,12 @@ impl Hsm {
         match request.command {
             api::GetStatus::NUMBER => run(request, out, |api::GetStatus {}| Ok(self.status())),
             api::LoadSeal::NUMBER => run(request, out, |command| self.load_seal(&command)),
-            api::Unseal::NUMBER => run(request, out, |command| self.unseal(&command)),
-            api::OpenCluster::NUMBER => run(request, out, |command| self.open_cluster(&command)),
+            api::Unseal::NUMBER => run(request, out, |command| {
+                with_root_keys(|| self.unseal(&command))
+            }),
+            api::OpenCluster::NUMBER => run(request, out, |command| {
+                with_root_keys(|| self.open_cluster(&command))
+            }),
             api::MakeFirstUsers::NUMBER => {
                 run(request, out, |command| self.make_first_users(&command))
             }
@@ -144,7 +149,7 @@ impl Hsm {
             epoch: 0,
             epochs: List(Vec::new()),
             self_tests_passed: self.self_tests_passed.unwrap_or(0),
-            protections: List(self.protections.iter().map(copy).collect()),
+            protections: List((self.protections)()),
         }
     }
 
@@ -299,11 +304,4 @@ fn run<'r, C: Command<'r>>(
     let reply = carry_out(command)?;
     append_reply(out, request.id, Code::Success, |out| reply.write(out));
     Ok(())
-}
-
-fn copy(protection: &Protection) -> Protection {
-    Protection {
-        name: protection.name.clone(),
-        held: protection.held,
-    }
 }

@@ -31,6 +31,7 @@ use strongroom_hsm::process::{self, Start};
 use strongroom_hsm_api::application::{Activate, CreateUser, Role};
 use strongroom_hsm_api::command::{self as kms, Command, PURPOSE_UNSEAL, UnsealOutcome};
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request};
+use strongroom_hsm_api::launch::SecretMemory;
 use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::tending as api;
 use strongroom_hsm_api::wire::{List, decode, encode};
@@ -64,6 +65,7 @@ fn be_hsm(count: usize) {
     let first = CHANNEL.get_or_init(std::io::stdin).as_fd();
     let channels = Channels::receive(first, count).unwrap();
     let Err(error) = process::run::<Partition>(Start {
+        secret_memory: SecretMemory::Preferred,
         heap: &HEAP,
         channels,
     });
@@ -136,7 +138,7 @@ fn make_seal() -> Vec<u8> {
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
     let ask = |number, body: &[u8]| {

@@ -142,7 +142,7 @@ fn start_core() -> OwnedFd {
         clock: Arc::new(StandardClock),
         working_memory: Box::new(NoMemory),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
     // Its threads end with the process, as those of a key process do.

@@ -40,7 +40,7 @@ impl Program {
     }
 
     /// The same, run by another program with the arguments it takes before ours; it must keep the process id.
-    pub(crate) fn under(mut self, words: &[&str]) -> Self {
+    pub fn under(mut self, words: &[&str]) -> Self {
         self.under = words.iter().map(ToString::to_string).collect();
         self
     }
@@ -63,7 +63,7 @@ impl Program {
     }
 
     /// A command that runs it in its environment.
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = match self.under.as_slice() {
             [] => Command::new(&self.path),
             [tracer, words @ ..] => {

@@ -102,7 +102,7 @@ fn core(random: Counting) -> Core {
         // One try of a passphrase would take longer than a thousand inputs.
         working_memory: Box::new(NoMemory),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     })
 }

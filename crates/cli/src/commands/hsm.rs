@@ -1,6 +1,8 @@
-//! `strongroom hsm [CHANNELS [ROLE]]`: a key process, on the socket that is its standard input and those that come through
+//! `strongroom hsm [CHANNELS [ROLE [--require-secret-memory]]]`: a key process, on the socket that is its standard input and those that come through
 //! it. Its role is `keys`, the KMS's, or `partition`, an HSM for applications.
 
+use std::error::Error;
+use std::fmt::Display;
 use std::num::ParseIntError;
 use std::os::fd::AsFd;
 use std::process::ExitCode;
@@ -10,6 +12,7 @@ use strongroom_hsm::arena::Heap;
 use strongroom_hsm::channels::Channels;
 use strongroom_hsm::process::{self, Start};
 use strongroom_hsm::serve::Server;
+use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SecretMemory};
 use strongroom_partition::process::Partition;
 
 use crate::output;
@@ -27,15 +30,27 @@ pub(crate) fn run(heap: &'static Heap) -> ExitCode {
         Ok(channels) => channels,
         Err(error) => return failed(&error),
     };
-    let start = Start { heap, channels };
+    let secret_memory = match std::env::args().nth(4).as_deref() {
+        None => SecretMemory::Preferred,
+        Some(REQUIRE_SECRET_MEMORY) => SecretMemory::Required,
+        Some(_) => return failed(&"there is no such option"),
+    };
+    let start = Start {
+        heap,
+        channels,
+        secret_memory,
+    };
     let ended = match std::env::args().nth(3).as_deref() {
         None | Some("keys") => process::run::<Server<'static>>(start),
         Some("partition") => process::run::<Partition>(start),
         Some(_) => return failed(&"there is no such role"),
     };
-    match ended {
-        Err(error) => failed(&error),
+    let Err(error) = ended;
+    match error.source() {
+        Some(cause) => report(&format_args!("{error}: {cause}")),
+        None => report(&error),
     }
+    error.exit_status().into()
 }
 
 /// How many sockets the service has for it; one when it does not say.
@@ -43,9 +58,13 @@ fn channel_count() -> Result<usize, ParseIntError> {
     std::env::args().nth(2).map_or(Ok(1), |count| count.parse())
 }
 
-fn failed(error: &dyn std::fmt::Debug) -> ExitCode {
-    output::note(&format!(
-        "strongroom: the key process cannot start: {error:?}"
-    ));
+fn failed(error: &dyn Display) -> ExitCode {
+    report(error);
     ExitCode::FAILURE
+}
+
+fn report(error: &dyn Display) {
+    output::note(&format!(
+        "strongroom: the key process cannot start: {error}"
+    ));
 }

@@ -9,6 +9,7 @@ use strongroom_hsm_api::application::{
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{Configuration, Hsm};
+use strongroom_testkit::with_own_secret_memory;
 
 use crate::memory::{assert_only, assert_searchable};
 use crate::needles::Needles;
@@ -143,7 +144,7 @@ fn root_finds_no_key_password_or_plaintext_of_applications() {
     if !may_read_memory() {
         return;
     }
-    let server = Server::dev();
+    let server = with_own_secret_memory(Server::dev);
     let mut needles = Needles::default();
     let hsm = user(&server, &mut needles);
     use_aes(&hsm, &mut needles);

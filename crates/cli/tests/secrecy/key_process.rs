@@ -22,6 +22,7 @@ use strongroom_hsm_api::scheme::{
 };
 use strongroom_hsm_api::status::SealKind;
 use strongroom_server::key_process::{Client, Program};
+use strongroom_testkit::with_own_secret_memory;
 
 use crate::memory::{assert_only, assert_searchable};
 use crate::needles::Needles;
@@ -64,7 +65,7 @@ struct KeyProcess {
 
 impl KeyProcess {
     fn start() -> Self {
-        let started = Program::at(PROGRAM.into()).start(1).unwrap();
+        let started = with_own_secret_memory(|| Program::at(PROGRAM.into()).start(1).unwrap());
         let pid = started.child.id().unwrap();
         let (client, serve) = Client::connect(started.socket, Arc::default()).unwrap();
         tokio::spawn(serve);

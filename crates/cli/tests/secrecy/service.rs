@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_base::{Env, Secret};
 use strongroom_store::Kind;
+use strongroom_testkit::with_own_secret_memory;
 
 use crate::client::{Account, Connection, Http};
 use crate::memory::{Sweep, Way, assert_only, assert_searchable, sweep};
@@ -240,13 +241,16 @@ fn told(hits: &Hits) -> String {
         .collect()
 }
 
-/// A connection of each version for each thing that it may do last.
-async fn connect(server: &Server) -> Vec<(String, Last, Connection)> {
+/// Loads a connection of each version for each thing that it may do last. Each is opened just
+/// before its turn, because the server closes idle connections.
+async fn load_each(server: &Server, label: &str, passed: &mut Passed) -> Vec<Connection> {
     let mut connections = Vec::new();
     for last in Last::ALL {
         for http in Http::BOTH {
-            let connection = Connection::clear(server.address, http).await;
-            connections.push((format!("{http:?}-{last:?}"), last, connection));
+            let mut connection = Connection::clear(server.address, http).await;
+            let name = format!("{label} {http:?}-{last:?}");
+            load(&mut connection, &name, last, passed).await;
+            connections.push(connection);
         }
     }
     connections
@@ -260,24 +264,13 @@ fn what_passed_through_the_service_is_gone_when_it_is_idle() {
     block_on(async {
         let server = Server::dev();
         let mut passed = Passed::default();
-        let mut connections = connect(&server).await;
-        for (name, last, connection) in &mut connections {
-            load(connection, &format!("open {name}"), *last, &mut passed).await;
-        }
+        let connections = load_each(&server, "open", &mut passed).await;
         let needles = passed.needles();
         assert_searchable(&needles);
         clean_after("service, connections open", server.pid(), &needles);
 
         let mut passed = Passed::default();
-        for (name, last, mut connection) in connect(&server).await {
-            load(
-                &mut connection,
-                &format!("closed {name}"),
-                last,
-                &mut passed,
-            )
-            .await;
-        }
+        drop(load_each(&server, "closed", &mut passed).await);
         clean_after(
             "service, connections closed",
             server.pid(),
@@ -296,7 +289,7 @@ fn neither_process_of_a_server_shows_a_key() {
         return;
     }
     block_on(async {
-        let server = Server::dev();
+        let server = with_own_secret_memory(Server::dev);
         let mut passed = Passed::default();
         for http in Http::BOTH {
             let name = format!("{http:?}");

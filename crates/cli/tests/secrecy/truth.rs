@@ -35,7 +35,7 @@ impl Truth {
             clock: Arc::new(SystemClock),
             working_memory: Box::new(OrdinaryMemory),
             key_cache_bytes: 1 << 18,
-            protections: Vec::new(),
+            protections: Box::new(Vec::new),
             self_tests_passed: Some(1),
         }));
         truth.call(&LoadSeal { seal }).unwrap();

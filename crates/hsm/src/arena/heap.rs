@@ -5,6 +5,7 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::OnceLock;
 
+use super::fallback::{Fallback, Overflow};
 use super::space::Space;
 use super::{Arena, ArenaError, wipe};
 
@@ -17,6 +18,8 @@ thread_local! {
 pub struct Heap {
     outside: &'static (dyn GlobalAlloc + Sync),
     space: OnceLock<Space>,
+    /// Serves the allocations for which the kernel refuses pages of `space`.
+    fallback: OnceLock<Fallback>,
     /// Ordinary memory, for what is no secret and too much for the arena.
     ordinary: OnceLock<Space>,
 }
@@ -32,6 +35,7 @@ impl Heap {
         Self {
             outside,
             space: OnceLock::new(),
+            fallback: OnceLock::new(),
             ordinary: OnceLock::new(),
         }
     }
@@ -42,10 +46,18 @@ impl Heap {
     /// # Errors
     /// [`ArenaError::AlreadyEntered`] on the second call.
     pub fn enter_arena(&self, arena: Arena) -> Result<(), ArenaError> {
-        let space = Space::new(arena);
+        let space = Space::new(arena.mapping, arena.page_bytes);
+        // Built before the arena is entered, so that its tables lie in ordinary memory.
+        let fallback = arena
+            .fallback
+            .map(|memory| Fallback::new(memory, arena.page_bytes));
         self.space
             .set(space)
-            .map_err(|_| ArenaError::AlreadyEntered)
+            .map_err(|_| ArenaError::AlreadyEntered)?;
+        if let Some(fallback) = fallback {
+            self.fallback.get_or_init(|| fallback);
+        }
+        Ok(())
     }
 
     /// Adds ordinary memory, for [`Heap::in_ordinary`] alone.
@@ -53,7 +65,7 @@ impl Heap {
     /// # Errors
     /// [`ArenaError::AlreadyEntered`] on the second call.
     pub fn add_ordinary(&self, arena: Arena) -> Result<(), ArenaError> {
-        let space = Space::new(arena);
+        let space = Space::new(arena.mapping, arena.page_bytes);
         self.ordinary
             .set(space)
             .map_err(|_| ArenaError::AlreadyEntered)
@@ -77,13 +89,18 @@ impl Heap {
         self.ordinary.get().map_or(usize::MAX, Space::free_bytes)
     }
 
-    /// Where an allocation of the key process goes now.
-    fn space_for_new(&self) -> Option<&Space> {
-        let arena = self.space()?;
-        match self.ordinary.get() {
-            Some(ordinary) if IS_ORDINARY.get() => Some(ordinary),
-            _ => Some(arena),
+    /// Allocates for a key process, in the best memory that is left.
+    fn allocate(&self, arena: &Space, layout: Layout) -> *mut u8 {
+        if let Some(ordinary) = self.ordinary.get().filter(|_| IS_ORDINARY.get()) {
+            return ordinary.allocate(layout);
         }
+        let start = arena.allocate(layout);
+        if start.is_null()
+            && let Some(fallback) = self.fallback.get()
+        {
+            return fallback.allocate(layout);
+        }
+        start
     }
 
     /// Which of the spaces of a key process, whose arena this is, has an allocation. One from before the arena lies in none.
@@ -92,18 +109,34 @@ impl Heap {
             return Some(arena);
         }
         let ordinary = self.ordinary.get();
-        ordinary.filter(|ordinary| ordinary.contains(address))
+        let ordinary = ordinary.filter(|ordinary| ordinary.contains(address));
+        ordinary.or_else(|| self.fallback_of(address))
+    }
+
+    fn fallback_of(&self, address: *const u8) -> Option<&Space> {
+        self.fallback.get()?.space_of(address)
     }
 
     /// Whether `address` lies in the arena.
     pub fn contains(&self, address: *const u8) -> bool {
         self.space().is_some_and(|space| space.contains(address))
+            || self.fallback_of(address).is_some()
+    }
+
+    /// Returns which allocations have fallen back from secret to locked memory.
+    pub(crate) fn overflow(&self) -> Overflow {
+        self.fallback
+            .get()
+            .map(Fallback::overflow)
+            .unwrap_or_default()
     }
 
     /// How much of the arena is free for anything: whoever keeps what others send must refuse in time, as an allocation that
     /// fails ends the process. Without an arena there is no such bound.
     pub fn free_bytes(&self) -> usize {
-        self.space().map_or(usize::MAX, Space::free_bytes)
+        let free = self.space().map_or(usize::MAX, Space::free_bytes);
+        // The fallback is as large as the arena, so it alone can supply this much.
+        free.saturating_sub(self.fallback.get().map_or(0, Fallback::used_bytes))
     }
 
     /// As [`Arena::page_bytes`]; nothing before there is an arena.
@@ -126,17 +159,17 @@ impl Default for Heap {
 // aligned as asked, and is freed by the one that made it, told apart by address. Nothing unwinds.
 unsafe impl GlobalAlloc for Heap {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        match self.space_for_new() {
-            Some(space) => space.allocate(layout),
+        match self.space() {
+            Some(arena) => self.allocate(arena, layout),
             // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
             None => unsafe { self.outside.alloc(layout) },
         }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        match self.space_for_new() {
+        match self.space() {
             // Free memory of a space is zero already.
-            Some(space) => space.allocate(layout),
+            Some(arena) => self.allocate(arena, layout),
             // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
             None => unsafe { self.outside.alloc_zeroed(layout) },
         }

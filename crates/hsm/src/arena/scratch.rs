@@ -2,93 +2,87 @@
 //! the arena may be. It must not outlive the computation with its contents.
 
 use std::io;
-use std::ops::{Deref, DerefMut};
 
 use strongroom_crypto::kdf::Argon2Block;
 
+use super::kernel::{Accounting, Kernel};
 use super::mapping::Mapping;
-use super::{Shelter, Source, wipe};
+use super::{ARENA_BYTES_MIN, Shelter, wipe};
 
 /// The most that one computation may use, in bytes.
 pub const SCRATCH_BYTES_MAX: usize = 64 << 20;
 
-/// A type that working memory may be seen as.
-///
-/// # Safety
-/// Every bit pattern must be a valid value, without padding; the alignment must divide 4096.
-pub unsafe trait Plain: Copy + 'static {}
+/// Secret memory up to this size is kept between computations: every HSM login needs it, and
+/// obtaining it takes longer than hashing the password.
+const RETAINED_BYTES_MAX: usize = 8 << 20;
 
-// SAFETY: every 64 bits are an integer, aligned to at most 8.
-unsafe impl Plain for u64 {}
-
-// SAFETY: an Argon2 block is 128 integers of 64 bits, aligned to 64 bytes, without padding.
-unsafe impl Plain for Argon2Block {}
-
-/// Zeroed, page-aligned memory; wiped, if anyone could have written to it, and unmapped on drop.
+/// Zeroed working memory of up to [`SCRATCH_BYTES_MAX`].
 pub struct Scratch {
-    mapping: Mapping,
-    length: usize,
-    lent: bool,
-}
-
-/// Maps `length` bytes: secret memory when the limit allows, else anonymous memory left out of
-/// dumps and locked if possible; [`Scratch::shelter`] says which.
-///
-/// # Errors
-/// `InvalidInput` above [`SCRATCH_BYTES_MAX`]; the kernel's error when it has no memory at all.
-pub fn scratch(length: usize, source: Source) -> io::Result<Scratch> {
-    if length > SCRATCH_BYTES_MAX {
-        return Err(io::ErrorKind::InvalidInput.into());
-    }
-    let mapping = Mapping::best_effort(length, source)?;
-    Ok(Scratch {
-        mapping,
-        length,
-        lent: false,
-    })
+    kernel: &'static dyn Kernel,
+    /// The limit on the secret memory of all processes of the user, if the kernel has one.
+    user_limit: Option<usize>,
+    /// The best memory that could be reserved at start.
+    reserved: Mapping,
+    /// Secret memory that an earlier computation obtained.
+    retained: Option<Mapping>,
 }
 
 impl Scratch {
-    /// What protects it.
+    /// Reserves secret memory if the kernel can guarantee it, else locked memory if the limit
+    /// allows, else ordinary memory that is excluded from core dumps.
+    ///
+    /// # Errors
+    /// The kernel's error if it has no memory at all.
+    pub fn reserve(kernel: &'static dyn Kernel) -> io::Result<Self> {
+        let accounting = Accounting::detect(kernel);
+        let protected = match accounting {
+            Some(Accounting::PerProcess) => Mapping::secret(kernel, SCRATCH_BYTES_MAX),
+            Some(Accounting::PerUser) | None => Mapping::locked(kernel, SCRATCH_BYTES_MAX),
+        };
+        let reserved = protected.or_else(|_| Mapping::ordinary(kernel, SCRATCH_BYTES_MAX))?;
+        Ok(Self {
+            kernel,
+            user_limit: (accounting == Some(Accounting::PerUser)).then(|| kernel.lock_limit()),
+            reserved,
+            retained: None,
+        })
+    }
+
+    /// Returns the protection that every computation is guaranteed.
     pub fn shelter(&self) -> Shelter {
-        self.mapping.shelter()
+        self.reserved.shelter()
     }
 
-    /// The whole items of type `T` that fit.
-    pub fn items_mut<T: Plain>(&mut self) -> &mut [T] {
-        self.lent = true;
-        let count = self.length.checked_div(size_of::<T>()).unwrap_or(0);
-        let start = self.mapping.base().as_ptr().cast::<T>();
-        // SAFETY: `count` items fit into the mapping, whose page alignment suffices and whose bytes
-        // are valid values, as `Plain` promises; `self` is borrowed alone.
-        unsafe { std::slice::from_raw_parts_mut(start, count) }
-    }
-}
-
-impl Deref for Scratch {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        // SAFETY: the mapping has at least `length` initialised bytes and lives as long as `self`.
-        unsafe { std::slice::from_raw_parts(self.mapping.base().as_ptr(), self.length) }
-    }
-}
-
-impl DerefMut for Scratch {
-    fn deref_mut(&mut self) -> &mut [u8] {
-        self.lent = true;
-        // SAFETY: the mapping has at least `length` initialised bytes, and `self` is borrowed alone.
-        unsafe { std::slice::from_raw_parts_mut(self.mapping.base().as_ptr(), self.length) }
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if !self.lent {
-            // Wiping would only make the kernel provide every page first: a third of a second.
-            return;
+    /// Runs `work` on `count` blocks of the best memory available now, and wipes them. Returns
+    /// false, without running it, if there is not enough memory.
+    pub fn lend(&mut self, count: usize, work: &mut dyn FnMut(&mut [Argon2Block])) -> bool {
+        let bytes = count.saturating_mul(size_of::<Argon2Block>());
+        if bytes > SCRATCH_BYTES_MAX {
+            return false;
         }
-        // SAFETY: the mapping is alive and no one borrows it while it is dropped.
-        unsafe { wipe(self.mapping.base().as_ptr(), self.length) };
+        let secret = self.obtain_secret(bytes);
+        let mapping = secret.as_ref().unwrap_or(&self.reserved);
+        if !mapping.obtain(bytes) {
+            return false;
+        }
+        let start = mapping.base().as_ptr();
+        // SAFETY: `bytes` are accessible, page-aligned and borrowed exclusively through `self`. A
+        // block is 128 integers without padding, so any bytes are a valid value.
+        work(unsafe { std::slice::from_raw_parts_mut(start.cast(), count) });
+        // SAFETY: the same bytes; the borrow has ended.
+        unsafe { wipe(start, bytes) };
+        self.retained = secret.filter(|_| bytes <= RETAINED_BYTES_MAX);
+        true
+    }
+
+    /// Obtains secret memory from a kernel that cannot reserve it in advance.
+    fn obtain_secret(&mut self, bytes: usize) -> Option<Mapping> {
+        // An attempt that cannot succeed would briefly take all pages from the user's arenas.
+        if bytes + ARENA_BYTES_MIN > self.user_limit? {
+            return None;
+        }
+        let is_usable = |mapping: &Mapping| mapping.obtain(bytes);
+        let retained = self.retained.take().filter(is_usable);
+        retained.or_else(|| Mapping::secret(self.kernel, bytes).ok().filter(is_usable))
     }
 }

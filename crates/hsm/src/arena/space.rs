@@ -3,16 +3,17 @@
 //! process.
 
 use std::alloc::Layout;
-use std::sync::atomic::{AtomicPtr, Ordering};
+use std::mem::ManuallyDrop;
 
 use super::classes::{CLASSES, Fit, fit};
 use super::lock::Lock;
+use super::mapping::Mapping;
 use super::page::{Link, Page, WHOLE_PAGES};
 use super::runs::Runs;
-use super::{Arena, PAGE_BYTES, wipe};
+use super::{PAGE_BYTES, wipe};
 
 pub(super) struct Space {
-    base: AtomicPtr<u8>,
+    mapping: ManuallyDrop<Mapping>,
     length: usize,
     kernel_page_bytes: usize,
     pages: Box<[Page]>,
@@ -27,14 +28,13 @@ struct Spans {
 }
 
 impl Space {
-    /// Takes over `arena` for good. Its tables come from the global allocator, so from outside.
-    pub(super) fn new(arena: Arena) -> Self {
-        let kernel_page_bytes = arena.page_bytes();
-        let (base, length) = arena.leak();
+    /// Takes over `mapping` for good. Its tables come from the global allocator, so from outside.
+    pub(super) fn new(mapping: Mapping, kernel_page_bytes: usize) -> Self {
+        let length = mapping.shelter().bytes;
         let pages = length / PAGE_BYTES;
-        let first = base.load(Ordering::Relaxed).addr() / PAGE_BYTES;
+        let first = mapping.base().as_ptr().addr() / PAGE_BYTES;
         Self {
-            base,
+            mapping: ManuallyDrop::new(mapping),
             length,
             kernel_page_bytes,
             pages: Page::fresh(pages),
@@ -50,7 +50,7 @@ impl Space {
         self.offset(address).is_some()
     }
 
-    /// As [`Arena::page_bytes`].
+    /// As [`super::Arena::page_bytes`].
     pub(super) fn kernel_page_bytes(&self) -> usize {
         self.kernel_page_bytes
     }
@@ -60,6 +60,10 @@ impl Space {
         self.runs.free() * PAGE_BYTES
     }
 
+    pub(super) fn used_bytes(&self) -> usize {
+        self.length - self.free_bytes()
+    }
+
     /// Zeroed memory for `layout`, or null when the arena is exhausted.
     pub(super) fn allocate(&self, layout: Layout) -> *mut u8 {
         let offset = match fit(layout) {
@@ -67,7 +71,7 @@ impl Space {
             Fit::Pages { count, align } => self.take_pages(count, align),
         };
         match offset {
-            Some(offset) => self.base.load(Ordering::Relaxed).wrapping_add(offset),
+            Some(offset) => self.mapping.base().as_ptr().wrapping_add(offset),
             None => std::ptr::null_mut(),
         }
     }
@@ -95,7 +99,7 @@ impl Space {
     }
 
     fn offset(&self, address: *const u8) -> Option<usize> {
-        let base = self.base.load(Ordering::Relaxed).addr();
+        let base = self.mapping.base().as_ptr().addr();
         let offset = address.addr().checked_sub(base)?;
         (offset < self.length).then_some(offset)
     }
@@ -166,6 +170,11 @@ impl Space {
 
     fn claim_pages(&self, count: usize, align: usize) -> Option<usize> {
         let start = self.runs.take(count, align)?;
+        // INVARIANT: no page is handed out before the kernel has provided it.
+        if !self.mapping.obtain((start + count) * PAGE_BYTES) {
+            self.runs.give(start, count);
+            return None;
+        }
         for page in self.pages.get(start..start + count)? {
             page.head.set(Some(start));
         }

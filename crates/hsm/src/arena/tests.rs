@@ -8,13 +8,13 @@ use std::sync::Arc;
 use super::classes::{CLASSES, Fit, fit};
 use super::page::BLOCKS_MAX;
 use super::{
-    ARENA_BYTES_MIN, Arena, Heap, Memory, PAGE_BYTES, SCRATCH_BYTES_MAX, Source, kernel_page_bytes,
-    scratch, smaller,
+    ARENA_BYTES_MIN, Arena, Heap, Memory, PAGE_BYTES, Simulated, Source, kernel_page_bytes, smaller,
 };
 
 fn heap() -> Heap {
     let heap = Heap::new();
-    heap.enter_arena(Arena::create(ARENA_BYTES_MIN, Source::Secretmem).unwrap())
+    let kernel = Simulated::per_process(ARENA_BYTES_MIN);
+    heap.enter_arena(Arena::create(ARENA_BYTES_MIN, kernel).unwrap())
         .unwrap();
     heap
 }
@@ -24,22 +24,22 @@ fn layout(size: usize, align: usize) -> Layout {
 }
 
 /// The bytes at `start`, which must stay mapped: arenas are never unmapped.
-fn peek<'a>(start: *const u8, length: usize) -> &'a [u8] {
+pub(crate) fn peek<'a>(start: *const u8, length: usize) -> &'a [u8] {
     // SAFETY: the tests look only at mapped memory that no other thread writes meanwhile.
     unsafe { std::slice::from_raw_parts(start, length) }
 }
 
-fn fill(start: *mut u8, length: usize, byte: u8) {
+pub(crate) fn fill(start: *mut u8, length: usize, byte: u8) {
     // SAFETY: the tests pass live allocations of at least `length` bytes.
     unsafe { start.write_bytes(byte, length) };
 }
 
-fn allocate(heap: &Heap, layout: Layout) -> *mut u8 {
+pub(crate) fn allocate(heap: &Heap, layout: Layout) -> *mut u8 {
     // SAFETY: no test asks for an empty layout.
     unsafe { heap.alloc(layout) }
 }
 
-fn release(heap: &Heap, start: *mut u8, layout: Layout) {
+pub(crate) fn release(heap: &Heap, start: *mut u8, layout: Layout) {
     // SAFETY: the tests release each allocation once, with its layout.
     unsafe { heap.dealloc(start, layout) };
 }
@@ -245,7 +245,7 @@ unsafe fn check_c_functions() {
 
 #[test]
 fn anonymous_memory_is_reported_as_such() {
-    let arena = Arena::create(ARENA_BYTES_MIN, Source::Anonymous).unwrap();
+    let arena = Arena::create(ARENA_BYTES_MIN, &Source::Anonymous).unwrap();
     let shelter = arena.shelter();
     assert_eq!(shelter.memory, Memory::Locked);
     assert!(shelter.dump_excluded && shelter.fork_excluded);
@@ -254,12 +254,10 @@ fn anonymous_memory_is_reported_as_such() {
 
 #[test]
 fn an_arena_has_whole_pages_whatever_their_size() {
+    let whole = ARENA_BYTES_MIN + kernel_page_bytes();
+    let arena = Arena::create(whole + 4095, &Source::Anonymous).unwrap();
+    assert_eq!(arena.shelter().bytes, whole);
     for page_bytes in [4 << 10, 16 << 10, 64 << 10] {
-        let page_bytes = kernel_page_bytes().max(page_bytes);
-        let requested = ARENA_BYTES_MIN + page_bytes + 4095;
-        let arena = Arena::create_in_pages(requested, Source::Anonymous, page_bytes).unwrap();
-        assert_eq!(arena.page_bytes(), page_bytes);
-        assert_eq!(arena.shelter().bytes, ARENA_BYTES_MIN + page_bytes);
         // Eight MiB and a little more are granted: the limit need not be a multiple of pages.
         let granted = (8 << 20) + 5000;
         let next = smaller(112 << 20, granted, page_bytes);
@@ -271,20 +269,8 @@ fn an_arena_has_whole_pages_whatever_their_size() {
 #[test]
 fn a_heap_enters_one_arena_only() {
     let heap = heap();
-    let second = Arena::create(ARENA_BYTES_MIN, Source::Anonymous).unwrap();
+    let second = Arena::create(ARENA_BYTES_MIN, &Source::Anonymous).unwrap();
     assert!(heap.enter_arena(second).is_err());
-}
-
-#[test]
-fn scratch_memory_is_zero_and_bounded() {
-    let mut memory = scratch(1 << 20, Source::Anonymous).unwrap();
-    assert!(memory.iter().all(|byte| *byte == 0));
-    memory[(1 << 20) - 1] = 1;
-    assert_ne!(memory.shelter().memory, Memory::Secretmem);
-    assert_eq!(memory.len(), 1 << 20);
-    assert_eq!(memory.items_mut::<u64>().len(), (1 << 20) / 8);
-    assert_eq!(memory.items_mut::<u64>().last(), Some(&(1 << 56)));
-    assert!(scratch(SCRATCH_BYTES_MAX + 1, Source::Secretmem).is_err());
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn setup(self_tests_passed: Option<u32>) -> Setup {
         clock: Arc::new(Frozen),
         working_memory: Box::new(Heap),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed,
     }
 }

@@ -21,7 +21,6 @@ const FREELY: &[c_long] = &[
     libc::SYS_close,
     // Scratch memory: 64 MiB for Argon2id, too much to keep.
     libc::SYS_memfd_secret,
-    libc::SYS_mlock2,
     libc::SYS_munmap,
     // The C library's own heap, for thread-local bookkeeping; ours is the arena.
     libc::SYS_brk,

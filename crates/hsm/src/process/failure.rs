@@ -4,11 +4,14 @@ use std::error::Error;
 use std::fmt;
 use std::io;
 
+use strongroom_hsm_api::launch::{EXIT_NO_LOCKED_MEMORY, EXIT_NO_SECRET_MEMORY, RAISE_LOCK_LIMIT};
+
 use crate::arena::ArenaError;
 use crate::jail::JailError;
 use crate::threads::SpawnError;
 
 /// Why the process does not start.
+#[derive(Debug)]
 pub enum StartError {
     /// There is no secret memory to work in.
     Arena(ArenaError),
@@ -29,8 +32,28 @@ pub enum StartError {
         /// The bytes that are needed.
         least: usize,
         /// The bytes that RLIMIT_MEMLOCK allows.
-        allowed: u64,
+        allowed: usize,
     },
+    /// Secret memory is required, and the kernel provides too little.
+    NoSecretMemory {
+        /// The bytes that are needed.
+        least: usize,
+        /// The bytes that RLIMIT_MEMLOCK allows.
+        allowed: usize,
+        /// The kernel's refusal.
+        cause: io::Error,
+    },
+}
+
+impl StartError {
+    /// Returns the exit status that reports this error to the service.
+    pub fn exit_status(&self) -> u8 {
+        match self {
+            Self::NoRoom { .. } => EXIT_NO_LOCKED_MEMORY,
+            Self::NoSecretMemory { .. } => EXIT_NO_SECRET_MEMORY,
+            _ => 1,
+        }
+    }
 }
 
 impl fmt::Display for StartError {
@@ -46,11 +69,29 @@ impl fmt::Display for StartError {
             Self::NoRoom { least, allowed } => write!(
                 out,
                 "keys need at least {} MiB of memory that is never swapped out, and the limit RLIMIT_MEMLOCK is {} KiB; \
-                 raise it by LimitMEMLOCK=192M in the systemd unit, --ulimit memlock=-1 for a container, or memlock in \
-                 /etc/security/limits.conf",
+                 {RAISE_LOCK_LIMIT}",
                 least.div_ceil(1 << 20),
                 allowed >> 10
             ),
+            Self::NoSecretMemory {
+                least,
+                allowed,
+                cause,
+            } => match cause.kind() {
+                io::ErrorKind::OutOfMemory | io::ErrorKind::WouldBlock => write!(
+                    out,
+                    "{} MiB of secret memory are required, but less is left of the limit of {} KiB, \
+                     which other processes of this user may share; {RAISE_LOCK_LIMIT}",
+                    least.div_ceil(1 << 20),
+                    allowed >> 10
+                ),
+                _ => write!(
+                    out,
+                    "secret memory is required, but memfd_secret failed: {cause}; it needs Linux \
+                     5.14 or newer, secretmem.enable=1 before Linux 6.5, and a seccomp profile that \
+                     allows it"
+                ),
+            },
         }
     }
 }
@@ -64,18 +105,10 @@ impl Error for StartError {
             | Self::Sockets(cause) => Some(cause),
             Self::Jail(error) => error.source(),
             Self::Thread(error) => error.source(),
-            Self::Arena(ArenaError::AlreadyEntered) | Self::Allocator | Self::NoRoom { .. } => None,
-        }
-    }
-}
-
-/// The same words, and the cause: it is what the program says when it ends.
-impl fmt::Debug for StartError {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{self}")?;
-        match self.source() {
-            Some(cause) => write!(out, ": {cause}"),
-            None => Ok(()),
+            Self::Arena(ArenaError::AlreadyEntered)
+            | Self::Allocator
+            | Self::NoRoom { .. }
+            | Self::NoSecretMemory { .. } => None,
         }
     }
 }

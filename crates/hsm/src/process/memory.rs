@@ -1,13 +1,15 @@
-//! The memory of a key process: how much is asked for, how much there must be, and what is told of it. Where less may be
-//! locked, the arena is smaller; it is never unlocked.
+//! The memory of a key process: how much it requests, how much it needs, and how it reports the
+//! result. Under a low limit the arena is smaller; it is never unlocked.
 
+#[cfg(test)]
+mod tests;
+
+use strongroom_hsm_api::launch::SecretMemory;
 use strongroom_hsm_api::status::Protection;
 
 use super::StartError;
-use crate::arena::{
-    Arena, ArenaError, Memory, SCRATCH_BYTES_MAX, Scratch, Shelter, Source, lock_limit,
-    raise_lock_limit, scratch,
-};
+use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, Scratch, Shelter};
+use crate::jail;
 
 /// The arena that is asked for; the kernel may grant less. Opened keys have most of it: as many as the service keeps records
 /// of, 65,536 symmetric ones, take 64 MiB.
@@ -20,49 +22,85 @@ const ARENA_BESIDE_SCRATCH_BYTES_MIN: usize = 8 << 20;
 /// has its privileges: without them the kernel would not lock as much.
 ///
 /// # Errors
-/// [`StartError::NoRoom`] where less may be locked.
-pub(super) fn take(least: usize) -> Result<(Arena, Scratch), StartError> {
-    raise_lock_limit(ARENA_BYTES_WANTED + SCRATCH_BYTES_MAX);
+/// [`StartError::NoRoom`] where less may be locked; [`StartError::NoSecretMemory`] if `policy`
+/// requires secret memory and the kernel provides too little.
+pub(super) fn take(
+    kernel: &'static dyn Kernel,
+    policy: SecretMemory,
+    least: usize,
+) -> Result<(Arena, Scratch), StartError> {
+    let map_scratch = || Scratch::reserve(kernel).map_err(StartError::Scratch);
     // First: where there is no room for both, the arena is smaller, and neither is ever swapped out.
     let scratch = map_scratch()?;
-    if let Ok(arena) = map_arena(least.max(ARENA_BESIDE_SCRATCH_BYTES_MIN)) {
-        return Ok((arena, scratch));
+    match map_arena(kernel, policy, least) {
+        Ok(arena) if arena.shelter().bytes >= ARENA_BESIDE_SCRATCH_BYTES_MIN => {
+            return Ok((arena, scratch));
+        }
+        _ => drop(scratch),
     }
-    drop(scratch);
-    let arena = map_arena(least)?;
+    let arena = map_arena(kernel, policy, least)?;
     Ok((arena, map_scratch()?))
 }
 
-fn map_scratch() -> Result<Scratch, StartError> {
-    scratch(SCRATCH_BYTES_MAX, Source::Secretmem).map_err(StartError::Scratch)
-}
-
-fn map_arena(least: usize) -> Result<Arena, StartError> {
-    let allowed = lock_limit();
-    let is_allowed = usize::try_from(allowed).map_or(true, |allowed| allowed >= least);
-    match Arena::create(ARENA_BYTES_WANTED, Source::Secretmem) {
+fn map_arena(
+    kernel: &'static dyn Kernel,
+    policy: SecretMemory,
+    least: usize,
+) -> Result<Arena, StartError> {
+    let allowed = kernel.lock_limit();
+    if policy == SecretMemory::Required {
+        return Arena::secret_only(kernel, least, ARENA_BYTES_WANTED).map_err(|cause| {
+            StartError::NoSecretMemory {
+                least,
+                allowed,
+                cause,
+            }
+        });
+    }
+    match Arena::create(ARENA_BYTES_WANTED, kernel) {
         Ok(arena) if arena.shelter().bytes >= least => Ok(arena),
         // No limit keeps the kernel from it, so raising one would not help.
-        Err(error @ ArenaError::TooSmall { .. }) if is_allowed => Err(StartError::Arena(error)),
+        Err(error @ ArenaError::TooSmall { .. }) if allowed >= least => {
+            Err(StartError::Arena(error))
+        }
         _ => Err(StartError::NoRoom { least, allowed }),
     }
 }
 
-/// What `strongroom status` tells of `arena`, and of `scratch`, in which a passphrase is tried.
-pub(super) fn described(arena: Shelter, scratch: Shelter) -> [Protection; 2] {
-    let is_full = arena.bytes >= ARENA_BYTES_WANTED;
-    let [mib, wanted] = [arena.bytes, ARENA_BYTES_WANTED].map(|bytes| bytes >> 20);
-    [
-        Protection {
-            name: "passphrase-never-swapped".to_owned(),
-            held: scratch.memory != Memory::Unlocked,
-        },
-        Protection {
-            name: match is_full {
-                true => "full-memory".to_owned(),
-                false => format!("full-memory: {mib} of {wanted} MiB"),
-            },
-            held: is_full,
-        },
-    ]
+/// The memory that a process received at start.
+pub(super) struct Granted {
+    pub(super) arena: Shelter,
+    /// The part of the arena for which threads and caches are sized.
+    pub(super) budget_bytes: usize,
+    pub(super) scratch: Shelter,
+}
+
+impl Granted {
+    /// Returns the memory protections that hold now. They can weaken while the process runs.
+    pub(super) fn protections(&self, heap: &Heap) -> [Protection; 4] {
+        let is_secret = self.arena.memory == Memory::Secretmem;
+        let overflow = heap.overflow();
+        let is_full = self.budget_bytes >= ARENA_BYTES_WANTED;
+        let [mib, wanted] = [self.budget_bytes, ARENA_BYTES_WANTED].map(|bytes| bytes >> 20);
+        let size = match is_full {
+            true => "full-memory".to_owned(),
+            false => format!("full-memory: {mib} of {wanted} MiB"),
+        };
+        [
+            (
+                jail::Protection::SecretMemory.name(),
+                is_secret && !overflow.any,
+            ),
+            ("root-keys-secret", is_secret && !overflow.root_keys),
+            (&size, is_full),
+            (
+                "passphrase-never-swapped",
+                self.scratch.memory != Memory::Unlocked,
+            ),
+        ]
+        .map(|(name, held)| Protection {
+            name: name.to_owned(),
+            held,
+        })
+    }
 }

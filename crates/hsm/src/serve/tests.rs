@@ -22,7 +22,7 @@ fn serve() -> (&'static Server<'static>, OwnedFd) {
         clock: Arc::new(SystemClock),
         working_memory: Box::new(NoMemory),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
     let theirs: &'static OwnedFd = Box::leak(Box::new(theirs));

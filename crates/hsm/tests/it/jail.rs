@@ -96,6 +96,8 @@ fn every_protection_of_this_kernel_is_reported() {
     let missing: Vec<_> = said
         .split(' ')
         .filter(|pair| pair.ends_with("=false"))
+        // Without root, other tests may hold all of the user's secret memory.
+        .filter(|pair| is_root() || *pair != "secret-memory=false")
         .collect();
     let expected: &[&str] = match is_root() {
         true => &[],

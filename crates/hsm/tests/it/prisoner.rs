@@ -15,7 +15,7 @@ pub(crate) struct Prisoner {
 impl Prisoner {
     pub(crate) fn start(stage: &str, source: &str, what: &str) -> Self {
         let (ours, theirs) = UnixStream::pair().unwrap();
-        let child = Command::new(program())
+        let child = command()
             .args([stage, source, what])
             .env_clear()
             .stdin(Stdio::from(OwnedFd::from(theirs)))
@@ -59,6 +59,17 @@ impl Drop for Prisoner {
     fn drop(&mut self) {
         let _ended = self.end();
     }
+}
+
+/// Some kernels charge secret memory to the real user, so root gives each test its own.
+fn command() -> Command {
+    if !rustix::process::geteuid().is_root() {
+        return Command::new(program());
+    }
+    let user = 20_000 + rustix::thread::gettid().as_raw_nonzero().get() % 40_000;
+    let mut command = Command::new("setpriv");
+    command.arg(format!("--ruid={user}")).arg(program());
+    command
 }
 
 fn program() -> PathBuf {

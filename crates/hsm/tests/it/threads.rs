@@ -3,7 +3,7 @@
 use std::fs;
 use std::sync::mpsc;
 
-use strongroom_hsm::arena::{ARENA_BYTES_MIN, Arena, Heap, Source};
+use strongroom_hsm::arena::{ARENA_BYTES_MIN, Arena, Heap};
 use strongroom_hsm::threads::{SpawnError, spawn, thread_arena_bytes};
 
 const PAGES_BYTES: [usize; 3] = [4 << 10, 16 << 10, 64 << 10];
@@ -11,7 +11,9 @@ const PAGES_BYTES: [usize; 3] = [4 << 10, 16 << 10, 64 << 10];
 /// A heap in an arena with such pages, or this kernel's if they are larger, and their size.
 fn heap_in_pages(page_bytes: usize) -> (Heap, usize) {
     let heap = Heap::new();
-    let arena = Arena::create_in_pages(ARENA_BYTES_MIN, Source::Secretmem, page_bytes).unwrap();
+    let arena = Arena::ordinary(ARENA_BYTES_MIN)
+        .unwrap()
+        .with_page_bytes(page_bytes);
     let page_bytes = arena.page_bytes();
     heap.enter_arena(arena).unwrap();
     (heap, page_bytes)

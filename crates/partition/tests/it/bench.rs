@@ -58,7 +58,7 @@ fn setup(working_memory: Box<dyn WorkingMemory>) -> Setup {
         clock: Arc::new(SystemClock),
         working_memory,
         key_cache_bytes: 1 << 20,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     }
 }

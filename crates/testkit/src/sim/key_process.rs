@@ -84,7 +84,7 @@ impl KeyProcesses for SimKeyProcesses {
             clock: Arc::clone(&self.clock),
             working_memory: Box::new(NoMemory),
             key_cache_bytes: KEY_CACHE_BYTES,
-            protections: Vec::new(),
+            protections: Box::new(Vec::new),
             self_tests_passed: Some(1),
         });
         self.launched.fetch_add(1, Ordering::SeqCst);

@@ -216,7 +216,7 @@ fn unseal(seal: &[u8], secret: &[u8]) -> Result<StoreKeys, String> {
         clock: env.clock,
         working_memory: Box::new(OrdinaryMemory),
         key_cache_bytes: 1 << 18,
-        protections: Vec::new(),
+        protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
     let refused = |code| format!("{SEAL_FILE}: {code:?}");

@@ -5,7 +5,7 @@ use strongroom_base::Secret;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::status::{Phase, Protection, SealKind, Status};
+use strongroom_hsm_api::status::{Phase, SealKind, Status};
 use strongroom_hsm_api::wire::List;
 
 use crate::core::anchor::{self, Scribe};
@@ -41,7 +41,7 @@ impl Core {
                     .map_or_else(Vec::new, |opened| opened.domain.epochs()),
             ),
             self_tests_passed: self.self_tests_passed.unwrap_or(0),
-            protections: List(self.protections.iter().map(copy_protection).collect()),
+            protections: List((self.protections)()),
         })
     }
 
@@ -192,12 +192,5 @@ impl Core {
         self.recipient
             .open(api::PURPOSE_UNSEAL, sealed)
             .map_err(|_| Code::Malformed)
-    }
-}
-
-fn copy_protection(protection: &Protection) -> Protection {
-    Protection {
-        name: protection.name.clone(),
-        held: protection.held,
     }
 }

@@ -1,0 +1,22 @@
+//! The command line and the exit statuses of a key process.
+
+/// The argument that selects [`SecretMemory::Required`].
+pub const REQUIRE_SECRET_MEMORY: &str = "--require-secret-memory";
+
+/// The exit status of a process that cannot lock enough memory to start.
+pub const EXIT_NO_LOCKED_MEMORY: u8 = 3;
+/// The exit status of a process that requires secret memory and cannot obtain enough.
+pub const EXIT_NO_SECRET_MEMORY: u8 = 4;
+
+/// How to raise RLIMIT_MEMLOCK, for error messages.
+pub const RAISE_LOCK_LIMIT: &str = "raise RLIMIT_MEMLOCK with LimitMEMLOCK=infinity in the systemd \
+    unit, --ulimit memlock=-1 for a container, or memlock in /etc/security/limits.conf";
+
+/// Whether a key process may keep keys outside secret memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecretMemory {
+    /// Fall back to locked memory when secret memory is unavailable.
+    Preferred,
+    /// Obtain all memory for keys as secret memory at start, or refuse to start.
+    Required,
+}
