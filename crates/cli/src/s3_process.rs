@@ -8,16 +8,19 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_server::http::Gateway;
 use strongroom_server::http::service_sockets::{PATH_BYTES_MAX, Reach, keeps_others_out};
-use strongroom_server::key_process::Program;
+use strongroom_server::key_process::{Exit, Program};
+use strongroom_server::server::gateway_health::{GatewayHealth, GatewayState};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::process::Child;
 use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// The folder of the objects in the data folder.
@@ -32,6 +35,8 @@ const HSM_FOLDER: &str = "hsm";
 const LONGEST: &str = "hsm/cluster-abcdefghijk/hsm-abcdefghijk.sock";
 /// How long it may take to start: after a crash it looks through the files that were written last.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
+/// How long a request waits for a gateway that has closed its socket to exit.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Where sockets are that nobody else can reach.
 pub(crate) struct Sockets {
@@ -80,7 +85,8 @@ pub(crate) struct S3Process {
     folder: PathBuf,
     service: PathBuf,
     sockets: Sockets,
-    child: Mutex<Option<Child>>,
+    /// The task that owns the child, while there is one. Dropping it kills the child.
+    supervisor: Mutex<JoinSet<()>>,
 }
 
 impl S3Process {
@@ -90,7 +96,7 @@ impl S3Process {
             folder: data.join(FOLDER),
             service,
             sockets,
-            child: Mutex::default(),
+            supervisor: Mutex::default(),
         }
     }
 
@@ -98,18 +104,23 @@ impl S3Process {
         self.sockets.folder.join(SOCKET)
     }
 
-    async fn connected(&self) -> io::Result<UnixStream> {
-        let mut child = self.child.lock().await;
-        let runs = match child.as_mut() {
-            Some(child) => child.try_wait()?.is_none(),
-            None => false,
-        };
-        if !runs {
-            // What is left of the last one goes first: both would want the same folder.
-            *child = None;
-            *child = Some(self.start().await?);
+    async fn connected(&self, health: Arc<GatewayHealth>) -> io::Result<UnixStream> {
+        let mut supervisor = self.supervisor.lock().await;
+        if !supervisor.is_empty() {
+            match UnixStream::connect(self.socket()).await {
+                // The next child needs the same folder, so this one must have exited.
+                Err(error) if error.kind() != io::ErrorKind::WouldBlock => {
+                    timeout(EXIT_TIMEOUT, supervisor.join_next())
+                        .await
+                        .map_err(|_| error)?;
+                }
+                connected => return connected,
+            }
         }
-        drop(child);
+        let started = self.start().await;
+        let child = started.inspect_err(|error| health.record_failure(error.to_string()))?;
+        health.set(GatewayState::Serving);
+        supervisor.spawn(async move { health.record_failure(wait_for_exit(child).await) });
         UnixStream::connect(self.socket()).await
     }
 
@@ -129,20 +140,38 @@ impl S3Process {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
-            .spawn()?;
+            .spawn()
+            .map_err(|error| io::Error::other(format!("the S3 gateway cannot start: {error}")))?;
         let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
         let mut greeting = String::new();
         let mut output = BufReader::new(output);
         let greeted = timeout(START_TIME_MAX, output.read_line(&mut greeting)).await;
         match greeted {
             Ok(Ok(1..)) => Ok(child),
-            _ => Err(io::Error::other("the gateway of S3 did not start")),
+            Ok(_) => Err(io::Error::other(wait_for_exit(child).await)),
+            Err(_) => Err(io::Error::other(format!(
+                "the S3 gateway {}",
+                Exit::Unresponsive
+            ))),
         }
     }
 }
 
+/// Waits until the gateway exits, and returns the explanation.
+async fn wait_for_exit(mut child: Child) -> String {
+    // `wait` would close standard input, which tells the gateway to stop.
+    let _input = child.stdin.take();
+    match child.wait().await {
+        Ok(status) => format!("the S3 gateway {}", Exit::Status(status)),
+        Err(error) => format!("the exit status of the S3 gateway is unavailable: {error}"),
+    }
+}
+
 impl Gateway for S3Process {
-    fn connect(&self) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>> {
-        Box::pin(self.connected())
+    fn connect(
+        &self,
+        health: Arc<GatewayHealth>,
+    ) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>> {
+        Box::pin(self.connected(health))
     }
 }

@@ -63,3 +63,39 @@ crate::numbers! {
         NoRoom = 35,
     }
 }
+
+/// The text that the service shows to operators.
+impl std::fmt::Display for Code {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(match self {
+            Self::Success => "no error",
+            Self::Malformed => "the command is malformed",
+            Self::UnknownCommand => "the command is unknown",
+            Self::UnknownSession => "the session is unknown",
+            Self::Busy => "too many commands are waiting; try again",
+            Self::Failed => "a self-test failed; check the binary and the hardware",
+            Self::Sealed => "the domain is sealed; run `strongroom unseal`",
+            Self::NotEmpty => "the domain is already loaded or unsealed",
+            Self::SealUnreadable => "the seal is damaged or from a newer version; restore it",
+            Self::ChangePending => "another change of the domain is in progress; try again",
+            Self::NothingPending => "no such change is pending",
+            Self::EpochRefused => "the epoch is unknown or current",
+            Self::TokenRefused => "a stored key is damaged, or its domain key is unknown",
+            Self::NotOwner => "the session does not own the key",
+            Self::KeyStateRefused => "the key's state forbids its use",
+            Self::UsageRefused => "the key's spec or usage forbids the operation",
+            Self::CiphertextRefused => "the ciphertext is invalid",
+            Self::SignatureRefused => "the signature is invalid",
+            Self::MacRefused => "the MAC is invalid",
+            Self::WrappingKeyExpired => "the wrapping key has expired",
+            Self::MaterialRefused => "the key material is invalid",
+            Self::InputRefused => "the message has an invalid length",
+            Self::PublicKeyRefused => "the public key is invalid",
+            Self::CheckpointRefused => "the checkpoint conflicts with one already signed",
+            Self::Unanchored => "the store does not match its anchor; check `strongroom status`",
+            Self::AnchorRefused => "the stored records are not in the expected state",
+            Self::OneTimeCodeRefused => "the one-time code is wrong or already used",
+            Self::NoRoom => "there is no memory for more records; raise RLIMIT_MEMLOCK",
+        })
+    }
+}

@@ -91,13 +91,10 @@ impl fmt::Display for HsmError {
         match self {
             Self::Sealed => out.write_str("the server is sealed"),
             Self::Process(error) => write!(out, "its process cannot be started: {error}"),
-            Self::Call(error) => write!(out, "it did not answer well ({error:?})"),
+            Self::Call(error) => error.describe("the HSM", out),
             Self::Secret(error) => out.write_str(error),
             Self::Records(failure) => {
-                write!(
-                    out,
-                    "what it keeps could not be read or written ({failure:?})"
-                )
+                write!(out, "its records could not be read or written: {failure}")
             }
             Self::Late => out.write_str("it did not keep up with the other HSMs of its cluster"),
             Self::Gone => out.write_str("it is not to run any more"),

@@ -1,5 +1,6 @@
 //! Why an operation did not succeed: what the client is told, kept apart from what the log is told.
 
+use std::fmt;
 use std::io;
 
 use strongroom_audit::RecordError;
@@ -77,6 +78,34 @@ impl Cause {
             Self::Store(StoreError::TooLarge | StoreError::Closed | StoreError::Unanchored)
             | Self::KeyProcess(_) => internal(text::INTERNAL),
             Self::Audit | Self::Record(_) | Self::Log(_) => internal(text::AUDIT_UNAVAILABLE),
+        }
+    }
+}
+
+/// For operators and the log. A refusal's message is omitted, because it may quote the request.
+impl fmt::Display for Failure {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => write!(out, "refused with {}", refusal.exception.name()),
+            Self::Conflict | Self::Long => Cause::Contention.fmt(out),
+            Self::Stale(error) => error.fmt(out),
+            Self::Internal(cause) => cause.fmt(out),
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Store(error) => error.fmt(out),
+            Self::KeyProcess(error) => error.fmt(out),
+            Self::Unreadable => {
+                out.write_str("a record is damaged or was written by a newer version")
+            }
+            Self::Audit => out.write_str("the audit log cannot be written; check its disk"),
+            Self::Record(error) => write!(out, "the audit record cannot be encoded: {error}"),
+            Self::Log(kind) => write!(out, "the audit log cannot be read: {kind}"),
+            Self::Contention => out.write_str("a concurrent change conflicted with it; try again"),
         }
     }
 }

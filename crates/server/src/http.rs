@@ -40,6 +40,7 @@ use crate::http::tls::spoken;
 use crate::operators::listening::ACCEPT_PAUSE;
 use crate::protocol::{self, Channel, Peer, Request};
 use crate::server::Server;
+use crate::server::gateway_health::GatewayState;
 use crate::threads::unbroken::{Panicked, Unbroken};
 
 pub use for_clients::for_clients;
@@ -94,6 +95,11 @@ pub async fn serve(server: Arc<Server>, listeners: Listeners, stop: impl Future<
         connections_max,
         gateway,
     } = listeners;
+    if gateway.is_some() {
+        server.gateway_health.set(GatewayState::Idle);
+    } else if services.iter().any(ServiceSocket::is_for_s3) {
+        server.gateway_health.set(GatewayState::Disconnected);
+    }
     let of_services = services.len().saturating_mul(SERVICE_CONNECTIONS_MAX);
     let all = with_descriptors(connections_max.saturating_add(of_services));
     let metrics = server.metrics();
@@ -151,6 +157,9 @@ async fn serve_socket(
         };
         match accepted {
             Ok(stream) => {
+                if socket.is_for_s3() {
+                    shared.server.gateway_health.record_connection();
+                }
                 let Some(place) = places.take() else { continue };
                 let peer = Peer {
                     address: Ipv4Addr::LOCALHOST.into(),
@@ -252,8 +261,13 @@ async fn serve_connection<S>(
             if let Some(gateway) = &shared.gateway
                 && gateway::is_meant(&request, &peer)
             {
-                let passed =
-                    gateway::pass(gateway, &shared.server.env, (request, &peer), under_way);
+                let passed = gateway::pass(
+                    gateway,
+                    &shared.server.gateway_health,
+                    &shared.server.env,
+                    (request, &peer),
+                    under_way,
+                );
                 return Ok(Box::pin(passed).await);
             }
             let response = respond(shared, request, peer).await;

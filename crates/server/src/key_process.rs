@@ -2,11 +2,14 @@
 
 pub mod anchor;
 mod client;
+mod exit;
+pub(crate) mod failures;
 pub(crate) mod hsms;
 mod supervisor;
 mod waiting;
 
 pub use client::{Answer, CallError, Client};
+pub use exit::{Exit, ExitWatch};
 pub(crate) use supervisor::is_open;
 pub use supervisor::{
     Connections, KeyProcess, KeyProcesses, Launched, Program, StartError, Started,

@@ -161,6 +161,7 @@ pub struct Metrics {
     connections: AtomicU64,
     refused_connections: AtomicU64,
     key_process_restarts: AtomicU64,
+    hsm_failures: AtomicU64,
 }
 
 /// What some of the threads counted. Aligned to two lines of memory, as processors fetch them in pairs.
@@ -212,6 +213,7 @@ impl Metrics {
             connections: AtomicU64::new(0),
             refused_connections: AtomicU64::new(0),
             key_process_restarts: AtomicU64::new(0),
+            hsm_failures: AtomicU64::new(0),
         }
     }
 
@@ -248,6 +250,11 @@ impl Metrics {
     /// Counts that a key process was started in place of one that ended.
     pub(crate) fn note_key_process_restart(&self) {
         self.key_process_restarts.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts an unexpected exit or a failed start of an HSM.
+    pub(crate) fn note_hsm_failure(&self) {
+        self.hsm_failures.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a commit that took this long from its request to its answer.
@@ -300,6 +307,11 @@ impl Metrics {
     /// How many key processes were started in place of one that ended.
     pub(crate) fn key_process_restarts(&self) -> u64 {
         self.key_process_restarts.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of unexpected exits and failed starts of HSMs.
+    pub(crate) fn hsm_failures(&self) -> u64 {
+        self.hsm_failures.load(Ordering::Relaxed)
     }
 
     /// How many commits ended so.

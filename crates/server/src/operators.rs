@@ -7,5 +7,6 @@ pub mod bootstrap;
 pub mod explain;
 pub mod hsms;
 pub(crate) mod listening;
+pub mod processes;
 pub mod trial;
 pub mod usage_report;

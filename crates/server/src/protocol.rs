@@ -334,7 +334,7 @@ pub(crate) fn log_failure(failure: &Failure, request_id: &str, operation: &str) 
         Failure::Stale(error) => Cause::KeyProcess(*error),
         Failure::Internal(cause) => *cause,
     };
-    tracing::error!(request_id, operation, ?cause, "request failed");
+    tracing::error!(request_id, operation, %cause, "request failed");
 }
 
 impl From<AuthFailure> for Unanswered {

@@ -2,6 +2,7 @@
 //! only while the domain is unsealed.
 
 pub mod domain;
+pub mod gateway_health;
 mod hsms;
 pub mod notices;
 pub(crate) mod readiness;
@@ -37,11 +38,12 @@ use crate::delivery::{self, Delivery};
 use crate::failure::Failure;
 use crate::key_process::anchor::{ANCHOR_FILE, AnchorError, Mismatch, StoreAnchor};
 use crate::key_process::{
-    CallError, Client, Connections, KeyProcess, KeyProcesses, Launched, Program, is_open,
+    CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program, is_open,
 };
 use crate::kms::{Hooks, Kms, Settings};
 use crate::metrics::Metrics;
 use crate::server::domain::{DomainError, Rotation};
+use crate::server::gateway_health::GatewayHealth;
 use crate::server::notices::Notices;
 use crate::server::unsealing::ByItself;
 use crate::services::OPS;
@@ -151,7 +153,7 @@ impl std::fmt::Display for StartError {
                 out.write_str("requests of before the last sealing are still under way; try again")
             }
             Self::Records(failure) => {
-                write!(out, "the store could not be read or written ({failure:?})")
+                write!(out, "the store could not be read or written: {failure}")
             }
         }
     }
@@ -179,6 +181,7 @@ pub struct Server {
     process: std::sync::Mutex<Option<Box<dyn Send>>>,
     by_itself: ByItself,
     notices: Arc<Notices>,
+    pub(crate) gateway_health: Arc<GatewayHealth>,
     store_anchor: StoreAnchor,
     /// Why the store was not opened when it was compared last.
     mismatch: ArcSwapOption<Mismatch>,
@@ -252,6 +255,7 @@ impl Server {
             process: std::sync::Mutex::default(),
             by_itself: ByItself::default(),
             notices: Arc::default(),
+            gateway_health: Arc::default(),
             store_anchor,
             mismatch: ArcSwapOption::empty(),
             metrics: Arc::new(Metrics::new(OPS.len())),
@@ -278,6 +282,11 @@ impl Server {
     /// What the key process tells about itself.
     pub async fn key_process_status(&self) -> Result<Status, CallError> {
         self.key_process.call(&GetStatus {}).await
+    }
+
+    /// Returns whether a key process is running.
+    pub(crate) fn has_key_process(&self) -> bool {
+        self.key_process.is_connected()
     }
 
     /// What a development server does otherwise; nothing in production.
@@ -426,7 +435,7 @@ impl Server {
             && let Err(failure) = timers::settle(&kms).await
         {
             tracing::warn!(
-                ?failure,
+                %failure,
                 "the audit outbox could not be emptied; the next start does it"
             );
         }
@@ -435,17 +444,23 @@ impl Server {
         self.closed.store(true, Ordering::Relaxed);
     }
 
-    /// Starts a key process; the task ends when that does.
-    async fn start_key_process(&self) -> Result<JoinHandle<()>, StartError> {
+    /// Starts a key process; the task ends when that does, and returns the cause.
+    async fn start_key_process(&self) -> Result<JoinHandle<CallError>, StartError> {
         let launched = self.key_processes.launch(sockets_for(&self.workers));
         let Launched {
             process,
+            exit,
             socket,
             more,
         } = launched.map_err(StartError::KeyProcess)?;
         let (client, serve) =
             Client::connect(socket, self.metrics()).map_err(StartError::KeyProcess)?;
-        let ended = tokio::spawn(serve);
+        client.watch_process(&exit);
+        let watched = client.clone();
+        let ended = tokio::spawn(async move {
+            serve.await;
+            watched.end_cause()
+        });
         let domain = match &self.unsealing {
             Unsealing::Automatic(key) => {
                 domain::open_or_make(&client, &self.folder, key, &self.store_anchor.file).await
@@ -461,7 +476,9 @@ impl Server {
         if self.kms().is_some() {
             self.attach_again(&client).await?;
         }
-        let of_workers = self.connect_workers(more).map_err(StartError::KeyProcess)?;
+        let of_workers = self
+            .connect_workers(more, &exit)
+            .map_err(StartError::KeyProcess)?;
         let connections = Connections::new(client, of_workers);
         self.key_process.connect_all(connections);
         if let Unsealing::Automatic(_) = self.unsealing {
@@ -493,12 +510,13 @@ impl Server {
     }
 
     /// Has each worker serve one of `sockets`, of a key process that has answered a command.
-    fn connect_workers(&self, sockets: Vec<OwnedFd>) -> io::Result<Vec<Client>> {
+    fn connect_workers(&self, sockets: Vec<OwnedFd>, exit: &ExitWatch) -> io::Result<Vec<Client>> {
         // Others were closed: the key process has no room for them, and the first one serves those workers, too.
         let served = sockets.into_iter().filter(is_open);
         let connect = |(socket, runtime): (OwnedFd, &Handle)| {
             let _on_its_runtime = runtime.enter();
             let (client, serve) = Client::connect(socket, self.metrics())?;
+            client.watch_process(exit);
             runtime.spawn(serve);
             Ok(client)
         };
@@ -587,7 +605,7 @@ impl Server {
     async fn prepare(&self, kms: &Arc<Kms>) -> Result<(), StartError> {
         if let Err(failure) = kms.records.index_grantees().await {
             tracing::error!(
-                ?failure,
+                %failure,
                 "grants cannot be indexed: those of earlier versions allow nothing until the next start"
             );
         }
@@ -604,7 +622,7 @@ impl Server {
             audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log).await
         {
             tracing::error!(
-                ?failure,
+                %failure,
                 "there is no key for checkpoints: the audit log goes unsigned until one can be made"
             );
         }
@@ -646,6 +664,11 @@ impl Server {
     fn close_records(&self) {
         self.open.store(None);
         self.audit.clear_signer();
+    }
+
+    fn record_key_process_failure(&self, explanation: String) {
+        self.notices
+            .change(|noted| noted.key_process_failures.record(explanation));
     }
 
     fn key_process_ended(&self) {
@@ -701,20 +724,22 @@ fn seed_ahead() {
 }
 
 /// Starts the key process again whenever it ends, for as long as the service lives.
-async fn keep_key_process(server: Arc<Server>, first: JoinHandle<()>) {
+async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
     let mut running = first;
     let mut pause = RESTART_PAUSE_MIN;
     loop {
         let started = server.env.clock.monotonic();
         // The task ends with the socket. It is cancelled only when the runtime ends: then nobody is left to serve.
         let ended = running.await;
-        let is_cancelled = ended.is_err_and(|error| error.is_cancelled());
+        let is_cancelled = ended.as_ref().is_err_and(|error| error.is_cancelled());
         if is_cancelled || server.closed.load(Ordering::Relaxed) {
             return;
         }
         server.key_process_ended();
         if server.take_process().is_some() {
-            tracing::error!("the key process ended; starting it again");
+            let error = ended.unwrap_or(CallError::Lost);
+            tracing::error!(%error, "the key process ended; starting it again");
+            server.record_key_process_failure(error.to_string());
         }
         if server.env.clock.monotonic().since(started) >= RAN_WELL {
             pause = RESTART_PAUSE_MIN;
@@ -728,7 +753,8 @@ async fn keep_key_process(server: Arc<Server>, first: JoinHandle<()>) {
                     break running;
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the key process could not be started; trying again")
+                    tracing::error!(%error, "the key process could not be started; trying again");
+                    server.record_key_process_failure(error.to_string());
                 }
             }
         };

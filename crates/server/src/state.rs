@@ -174,7 +174,7 @@ fn read_domain_time(records: &Repository, env: &Env) -> DomainTime {
     let recorded = match records.clock() {
         Ok(recorded) => recorded,
         Err(failure) => {
-            tracing::error!(?failure, "domain time cannot be read: deletion is held");
+            tracing::error!(%failure, "domain time cannot be read: deletion is held");
             return DomainTime::unknown(env.clock.monotonic());
         }
     };

@@ -3,10 +3,13 @@
 use std::io::{self, Write};
 
 use strongroom_server::operators::admin::{Answer, AuditAnswer, Question, StatusAnswer};
+use strongroom_server::operators::processes::{HsmStatus, ProcessStatus};
 
 use crate::Failed;
 use crate::operator::{Server, unexpected};
 use crate::output::Standard;
+
+const PROTECTIONS_PER_LINE: usize = 5;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -90,6 +93,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
         writeln!(Standard, "anchor       DOES NOT FIT: {}", anchor.text)?;
     }
     show_audit(&status.audit)?;
+    show_processes(status)?;
     writeln!(Standard, "protections of the key process")?;
     for (name, held) in &status.protections {
         writeln!(
@@ -97,6 +101,60 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
             "  {} {name}",
             if *held { "holds " } else { "ABSENT" }
         )?;
+    }
+    Ok(())
+}
+
+fn show_processes(status: &StatusAnswer) -> io::Result<()> {
+    if let Some(process) = &status.processes.key_process {
+        show_process("key process ", process)?;
+    }
+    if status.state == "sealed" {
+        writeln!(
+            Standard,
+            "  next step  run `strongroom unseal`; HSMs start, and are listed, after that"
+        )?;
+    }
+    for hsm in &status.processes.hsms {
+        show_hsm(hsm)?;
+    }
+    if let Some(process) = &status.processes.gateway {
+        show_process("S3 gateway  ", process)?;
+    }
+    Ok(())
+}
+
+fn show_hsm(hsm: &HsmStatus) -> io::Result<()> {
+    show_process(&format!("HSM          {}:", hsm.id), &hsm.process)?;
+    if hsm.cluster != hsm.id {
+        writeln!(Standard, "  cluster    {}", hsm.cluster)?;
+    }
+    for (label, wanted) in [("holds", true), ("ABSENT", false)] {
+        let matching = hsm.protections.iter().filter(|(_, held)| *held == wanted);
+        let names: Vec<_> = matching.map(|(name, _)| name.as_str()).collect();
+        for line in names.chunks(PROTECTIONS_PER_LINE) {
+            writeln!(Standard, "  {label:<10} {}", line.join(", "))?;
+        }
+    }
+    Ok(())
+}
+
+fn show_process(label: &str, process: &ProcessStatus) -> io::Result<()> {
+    let warning = if process.crash_loop {
+        ", CRASH LOOP"
+    } else {
+        ""
+    };
+    writeln!(Standard, "{label} {}{warning}", process.state)?;
+    if let (Some(cause), Some(age)) = (&process.last_failure, process.seconds_since_failure) {
+        let count = process.failures;
+        writeln!(
+            Standard,
+            "  failures   {count}, the last {age} s ago: {cause}"
+        )?;
+    }
+    if let Some(step) = &process.next_step {
+        writeln!(Standard, "  next step  {step}")?;
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use strongroom_base::hex;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
 use strongroom_hsm_api::status::Status;
-use strongroom_server::key_process::Program;
+use strongroom_server::key_process::{Exit, Program};
 use strongroom_server::server::{Fetching, Secrets};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
@@ -95,10 +95,10 @@ async fn send(errand: &Errand) -> io::Result<Answer> {
         .take(MESSAGE_BYTES_MAX)
         .read_to_end(&mut answer)
         .await?;
-    child.wait().await?;
+    let exit = Exit::Status(child.wait().await?);
     // The parser's own error would say nothing about why there is no answer.
     let answer = serde_json::from_slice(&answer);
-    answer.map_err(|_| io::Error::other("the process for it ended early"))
+    answer.map_err(|_| io::Error::other(format!("the process that fetches it {exit}")))
 }
 
 /// Runs one errand, in the process that was started for it.

@@ -55,6 +55,15 @@ pub enum Unsigned {
     KeyProcess(CallError),
 }
 
+impl std::fmt::Display for Unsigned {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NoKey => out.write_str("the signing key has not been created yet"),
+            Self::KeyProcess(error) => error.fmt(out),
+        }
+    }
+}
+
 impl From<CallError> for Unsigned {
     fn from(error: CallError) -> Self {
         Self::KeyProcess(error)

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::hsm::Hosted;
+use super::hsm::{Hosted, record_failure};
 use super::ordering::Ordering;
 use super::sockets::{self, Socket};
 use super::stored::change;
@@ -59,12 +59,14 @@ struct Host {
 /// Hosts HSMs until the records of `open` are closed. The socket of a development server's own HSM is there when this returns.
 pub(crate) fn begin(open: &Arc<Kms>, premises: Weak<dyn Premises>, hosting: &Arc<Hosting>) {
     let development = hosting.development.as_ref().map(|development| {
+        open.hsms
+            .register(DEVELOPMENT, DEVELOPMENT, Condition::Idle);
         let mut socket = Socket::hidden(development.socket.clone())?;
         socket.show().map(|()| socket)
     });
     // Whoever asks from now on learns of every HSM that is to run.
     if let Err(failure) = announce(open) {
-        tracing::warn!(?failure, "clusters of HSMs cannot be read");
+        tracing::warn!(%failure, "clusters of HSMs cannot be read");
     }
     let host = Host {
         open: Arc::downgrade(open),
@@ -79,9 +81,14 @@ fn announce(kms: &Kms) -> Result<(), Failure> {
     let mut after = None;
     loop {
         let page = kms.records.list_all_hsm_clusters(after.as_ref(), PAGE)?;
-        for hsm in page.records.iter().flat_map(|found| &found.record.hsms) {
-            if matches!(hsm.stage, HsmStage::New | HsmStage::There) {
-                kms.hsms.note(&hsm.id, Condition::Starting);
+        for cluster in page.records.iter().map(|found| &found.record) {
+            for hsm in &cluster.hsms {
+                let condition = match hsm.stage {
+                    HsmStage::New | HsmStage::There => Condition::Starting,
+                    HsmStage::Wiped => Condition::Zeroized,
+                    HsmStage::Deleting => continue,
+                };
+                kms.hsms.register(&hsm.id, &cluster.id, condition);
             }
         }
         after = page.next;
@@ -99,6 +106,9 @@ impl Host {
                 && let Err(error) = self.begin_development(socket).await
             {
                 tracing::error!(%error, "there is no HSM for PKCS#11 programs");
+                if let Some(kms) = self.open.upgrade() {
+                    record_failure(&kms, DEVELOPMENT, &error);
+                }
             }
             while let Some(kms) = self.open.upgrade() {
                 self.look(&kms).await;
@@ -161,7 +171,7 @@ impl Host {
             let page = match kms.records.list_all_hsm_clusters(after.as_ref(), PAGE) {
                 Ok(page) => page,
                 Err(failure) => {
-                    tracing::warn!(?failure, "clusters of HSMs cannot be read");
+                    tracing::warn!(%failure, "clusters of HSMs cannot be read");
                     return;
                 }
             };
@@ -187,7 +197,7 @@ impl Host {
         }
         if let Err(failure) = backups::expire(kms).await {
             tracing::warn!(
-                ?failure,
+                %failure,
                 "backups of HSMs that are due could not be deleted"
             );
         }
@@ -235,9 +245,9 @@ impl Host {
             match hsm.stage {
                 HsmStage::New | HsmStage::There if !self.is_running(&name, &hsm.id) => {
                     if let Err(error) = self.start_one(kms, &name, hsm) {
-                        kms.hsms
-                            .note(&hsm.id, Condition::Failing(error.to_string()));
-                        return Err(error.into());
+                        let error = error.into();
+                        record_failure(kms, &hsm.id, &error);
+                        return Err(error);
                     }
                 }
                 HsmStage::New | HsmStage::There | HsmStage::Wiped => {}
@@ -254,7 +264,7 @@ impl Host {
     }
 
     fn start_one(&mut self, kms: &Kms, name: &HsmName, hsm: &HostedHsmRecord) -> io::Result<()> {
-        kms.hsms.note(&hsm.id, Condition::Starting);
+        kms.hsms.register(&hsm.id, &name.id, Condition::Starting);
         let path = sockets::path(&self.hosting.folder, &name.id, &hsm.id);
         let socket = Socket::hidden(path)?;
         let cluster = match self.running.get(name) {

@@ -77,8 +77,26 @@ impl Drop for Task {
 struct Process {
     asking: Client,
     giving: Client,
+    /// Notified when the connection `asking` ends.
+    disconnected: Arc<Notify>,
     _serving: [Task; 2],
-    _process: Box<dyn Send>,
+    _process: Box<dyn Send + Sync>,
+}
+
+impl Process {
+    /// Awaits `event`, or fails with the cause if the process ends first.
+    async fn while_running<T>(&self, event: impl Future<Output = T>) -> Result<T, HsmError> {
+        tokio::select! {
+            outcome = event => Ok(outcome),
+            () = self.disconnected.notified() => Err(self.asking.end_cause().into()),
+        }
+    }
+}
+
+/// Records the failure of an HSM for `strongroom status` and the metrics.
+pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
+    kms.metrics.note_hsm_failure();
+    kms.hsms.note(id, Condition::Failing(error.to_string()));
 }
 
 impl Hosted {
@@ -93,11 +111,14 @@ impl Hosted {
             let ended = self.run(&mut socket, &mut pause).await;
             self.ordering.leave(&self.id).await;
             match ended {
-                Ok(Settled::Wiped) | Err(HsmError::Sealed | HsmError::Gone) => return,
+                Ok(Settled::Wiped) => return self.note(Condition::Zeroized),
+                Err(HsmError::Sealed | HsmError::Gone) => return,
                 Ok(Settled::GoesOn) => {}
                 Err(error) => {
-                    tracing::warn!(hsm = self.id, %error, "an HSM ended; starting it again");
-                    self.note(Condition::Failing(error.to_string()));
+                    tracing::error!(hsm = self.id, %error, "an HSM ended; starting it again");
+                    if let Some(kms) = self.open.upgrade() {
+                        record_failure(&kms, &self.id, &error);
+                    }
                     self.note_usage(None);
                 }
             }
@@ -125,10 +146,10 @@ impl Hosted {
 
     async fn run(&self, socket: &mut Socket, pause: &mut Duration) -> Result<Settled, HsmError> {
         let process = self.start(&socket.listener).await?;
-        self.unseal(&process.asking, socket).await?;
+        self.unseal(&process, socket).await?;
         self.open_cluster(&process.asking).await?;
         self.make_first_users(&process.asking).await?;
-        let authority = self.wait_for_certificate().await?;
+        let authority = process.while_running(self.wait_for_certificate()).await??;
         let ended = Arc::new(Notify::new());
         (self.ordering)
             .join(&self.open, &self.id, &process.asking, &ended)
@@ -141,7 +162,7 @@ impl Hosted {
         self.note(Condition::Serving);
         *pause = RESTART_PAUSE_MIN;
         tokio::select! {
-            ended = self.keep_changes(&process.giving) => ended,
+            ended = self.keep_changes(&process) => ended,
             never = self.measure(&process.asking) => match never {},
             () = ended.notified() => Err(HsmError::Late),
         }
@@ -151,27 +172,38 @@ impl Hosted {
         let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
         let Launched {
             process,
+            exit,
             socket,
             more,
         } = premises.launch_hsm(listener.as_fd())?;
         // It waits long for changes: that says nothing of how fast the key process of the KMS is.
         let metrics = Arc::new(Metrics::new(0));
         let (asking, serve) = Client::connect(socket, Arc::clone(&metrics))?;
-        let serving = Task::spawn(serve);
+        asking.watch_process(&exit);
+        let disconnected = Arc::new(Notify::new());
+        let notify = Arc::clone(&disconnected);
+        let serving = Task::spawn(async move {
+            serve.await;
+            notify.notify_one();
+        });
         let giving = more.into_iter().next();
         let giving = giving.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
         let (giving, serve) = Client::connect_patiently(giving, metrics)?;
+        giving.watch_process(&exit);
+        self.kms()?.hsms.connect(&self.id, asking.clone());
         let seal = premises.domain_seal()?;
         asking.call(&LoadSeal { seal: &seal }).await?;
         Ok(Process {
             asking,
             giving,
+            disconnected,
             _serving: [serving, Task::spawn(serve)],
             _process: process,
         })
     }
 
-    async fn unseal(&self, asking: &Client, socket: &mut Socket) -> Result<(), HsmError> {
+    async fn unseal(&self, process: &Process, socket: &mut Socket) -> Result<(), HsmError> {
+        let asking = &process.asking;
         let status = asking.call(&GetStatus {}).await?;
         let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
         let boxes = premises.secrets(&status).await.map_err(HsmError::Secret)?;
@@ -189,13 +221,16 @@ impl Hosted {
         // People may take long.
         socket.hide()?;
         let mut offers = self.kms()?.hsms.wait_for_secrets(&self.id, &status);
-        while let Some(offer) = offers.recv().await {
+        while let Some(offer) = process.while_running(offers.recv()).await? {
             let secret = &offer.boxed;
-            let progress = asking.call(&Unseal { secret }).await?;
-            let is_open = progress.outcome == UnsealOutcome::Opened;
+            let progress = asking.call(&Unseal { secret }).await;
+            let outcome = progress
+                .as_ref()
+                .map(|progress| progress.outcome)
+                .map_err(|error| *error);
             // Whoever offered it may have gone.
             let _ = offer.answer.send(progress);
-            if is_open {
+            if outcome? == UnsealOutcome::Opened {
                 self.note(Condition::Starting);
                 return Ok(());
             }
@@ -275,9 +310,12 @@ impl Hosted {
     }
 
     /// Has stored what the HSM wants to keep, until it ends.
-    async fn keep_changes(&self, giving: &Client) -> Result<Settled, HsmError> {
+    async fn keep_changes(&self, process: &Process) -> Result<Settled, HsmError> {
+        let giving = &process.giving;
         loop {
-            let changes = giving.call(&TakeChanges {}).await?;
+            let changes = process
+                .while_running(giving.call(&TakeChanges {}))
+                .await??;
             let settled = self
                 .ordering
                 .settle(&self.open, &self.id, giving, changes)

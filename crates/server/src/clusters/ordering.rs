@@ -144,7 +144,7 @@ impl Ordering {
         match self.store(&kms, &state, hsm, &changes).await {
             Ok(()) => {}
             Err(failure) if is_unstored(&failure) => {
-                tracing::warn!(?failure, hsm, "a change of an HSM was not stored");
+                tracing::warn!(%failure, hsm, "a change of an HSM was not stored");
                 giving.call(&Abandon { sequence }).await?;
                 return Ok(Settled::GoesOn);
             }
@@ -167,6 +167,8 @@ impl Ordering {
             state.members.remove(hsm);
         }
         match timeout(APPLY_TIME_MAX, giving.call(&Confirm { sequence })).await {
+            // Zeroization is already durable. The HSM exits after it, which is not a failure.
+            _ if settled == Settled::Wiped => Ok(settled),
             Ok(confirmed) => confirmed.map(|()| settled).map_err(HsmError::from),
             Err(_) => Err(HsmError::Late),
         }

@@ -31,7 +31,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     let mut rounds = Rounds::default();
     while kms.strong_count() > 0 {
         if let Err(failure) = rounds.round(&kms, &delivery, sink, &log).await {
-            tracing::warn!(?failure, "trails could not be looked at; it is tried again");
+            tracing::warn!(%failure, "trails could not be looked at; it is tried again");
         }
         tokio::time::sleep(TICK).await;
     }
@@ -127,7 +127,7 @@ impl Rounds {
             Ok(Delivered::Failed) => turn.pause.after_failure(),
             Err(failure) => {
                 tracing::warn!(
-                    ?failure,
+                    %failure,
                     "a trail could not be delivered; it is tried again"
                 );
                 turn.pause.after_failure()

@@ -45,7 +45,7 @@ impl fmt::Display for Stopped {
         match self {
             Self::Receiver(error) => write!(out, "the receiver failed: {error}"),
             Self::Log(unread) => unread.fmt(out),
-            Self::Store(failure) => write!(out, "the store failed: {failure:?}"),
+            Self::Store(failure) => write!(out, "the store failed: {failure}"),
         }
     }
 }

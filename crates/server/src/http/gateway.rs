@@ -26,6 +26,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::protocol::{Channel, Peer};
+use crate::server::gateway_health::GatewayHealth;
 
 /// How long a body may stand still, on either side.
 const QUIET_TIME_MAX: Duration = super::RECEIVE_TIME_MAX;
@@ -54,8 +55,11 @@ const OF_CONNECTIONS: &[&str] = &[
 
 /// The gateway of S3: a process of its own, with a socket.
 pub trait Gateway: Send + Sync {
-    /// A connection to it. It is started when the first is asked for.
-    fn connect(&self) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>>;
+    /// A connection to it. It is started when the first is asked for, and reports to `health`.
+    fn connect(
+        &self,
+        health: Arc<GatewayHealth>,
+    ) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>>;
 }
 
 /// Whether a request is for S3: its signature says so, or it has none and is none of those that other services take so.
@@ -92,12 +96,13 @@ fn names_other(headers: &HeaderMap) -> bool {
 /// The answer of the gateway. `held` is dropped when all of it has gone.
 pub(super) async fn pass(
     gateway: &Arc<dyn Gateway>,
+    health: &Arc<GatewayHealth>,
     env: &Env,
     (request, peer): (Request<Incoming>, &Peer),
     held: impl Send + 'static,
 ) -> Response<Either<Full<Bytes>, Piped>> {
     let path = request.uri().path().to_owned();
-    match passed(gateway, request, peer, held).await {
+    match passed(gateway, health, request, peer, held).await {
         Ok(response) => response,
         Err(error) => {
             let code = match error.kind() {
@@ -115,11 +120,12 @@ pub(super) async fn pass(
 
 async fn passed(
     gateway: &Arc<dyn Gateway>,
+    health: &Arc<GatewayHealth>,
     request: Request<Incoming>,
     peer: &Peer,
     held: impl Send + 'static,
 ) -> io::Result<Response<Either<Full<Bytes>, Piped>>> {
-    let stream = gateway.connect().await?;
+    let stream = gateway.connect(Arc::clone(health)).await?;
     // Names of metadata are the client's own, down to the case of their letters.
     let mut builder = http1::Builder::new();
     let connected = builder

@@ -17,8 +17,10 @@ use crate::operation::Op;
 use crate::server::Server;
 use crate::services::operations;
 
+use processes::Processes;
 use standing::Standing;
 
+mod processes;
 mod standing;
 
 /// The Content-Type of what [`openmetrics`] returns (OpenMetrics 1.0, "Content Type").
@@ -34,6 +36,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
     let page = Page {
         counted: server.metrics(),
         standing: Standing::of(server),
+        processes: Processes::of(server),
     };
     let mut registry = Registry::with_prefix(PREFIX);
     registry.register_collector(Box::new(page));
@@ -46,6 +49,7 @@ pub(crate) fn openmetrics(server: &Server) -> Result<String, fmt::Error> {
 struct Page {
     counted: Arc<Metrics>,
     standing: Standing,
+    processes: Processes,
 }
 
 impl fmt::Debug for Page {
@@ -61,6 +65,7 @@ impl Collector for Page {
         tell_key_process(&self.counted, &mut families)?;
         tell_caches(&self.counted, &mut families)?;
         tell_store(&self.counted, &mut families)?;
+        self.processes.encode(&mut families)?;
         self.standing.tell(&mut families)
     }
 }
@@ -112,6 +117,25 @@ impl Families<'_> {
         value: Option<f64>,
     ) -> fmt::Result {
         self.measure(name, help, Some(&Unit::Seconds), value)
+    }
+
+    /// Encodes a gauge with one sample for each value of `label`.
+    fn gauges(
+        &mut self,
+        name: &'static str,
+        help: &str,
+        label: &str,
+        samples: &[(&str, usize)],
+    ) -> fmt::Result {
+        let mut gauge = self
+            .0
+            .encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (value, sample) in samples {
+            gauge
+                .encode_family(&[(label, *value)])?
+                .encode_gauge(sample)?;
+        }
+        Ok(())
     }
 
     /// Labels that say what this is; its name gets `_info`.

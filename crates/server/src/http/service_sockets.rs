@@ -49,6 +49,11 @@ impl ServiceSocket {
         Arc::clone(&self.principal)
     }
 
+    /// Returns whether this is the socket of the S3 gateway.
+    pub(crate) fn is_for_s3(&self) -> bool {
+        &*self.principal == strongroom_aws::s3::PRINCIPAL
+    }
+
     /// Waits for a connection of the server's own user, or of root.
     pub(crate) async fn accept(&self) -> Result<UnixStream> {
         let (stream, _) = self.listener.accept().await?;

@@ -120,7 +120,7 @@ impl std::fmt::Display for AnchorError {
             Self::KeyProcess(CallError::Refused(Code::Sealed)) => {
                 out.write_str("the server is sealed; run `strongroom unseal` first")
             }
-            Self::KeyProcess(error) => write!(out, "the key process did not do it ({error:?})"),
+            Self::KeyProcess(error) => error.fmt(out),
             Self::File(error) => {
                 write!(out, "the anchor file could not be read or written: {error}")
             }

@@ -1,11 +1,12 @@
 //! Calls to the key process over one of its sockets. Calls made in the same turn of the runtime leave
 //! in one message, and a message of replies wakes the service once.
 
+use std::fmt;
 use std::io;
 use std::marker::PhantomData;
 use std::os::fd::OwnedFd;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use zeroize::Zeroize;
 
+use super::exit::{Exit, ExitWatch};
 use super::waiting::{Refused, Reply, Waiting};
 use crate::metrics::Metrics;
 
@@ -35,10 +37,33 @@ const SERVICE_SESSION: u32 = 0;
 pub enum CallError {
     /// The key process answered with this code.
     Refused(Code),
-    /// The key process ended before it answered, or said something unreadable.
+    /// The key process ended before it answered.
+    Ended(Exit),
+    /// No key process is running, it ended for an unknown reason, or its reply is unreadable.
     Lost,
     /// Too many calls are waiting, or the call is too long for a frame.
     Overloaded,
+}
+
+impl CallError {
+    /// Writes the error as a sentence about `process`, such as "the HSM".
+    pub(crate) fn describe(self, process: &str, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(code) => write!(out, "{process} refused the command: {code}"),
+            Self::Ended(exit) => write!(out, "{process} {exit}"),
+            Self::Lost => write!(
+                out,
+                "{process} is not running or sent an invalid reply; check `strongroom status`"
+            ),
+            Self::Overloaded => write!(out, "{process} is overloaded; try again"),
+        }
+    }
+}
+
+impl fmt::Display for CallError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.describe("the key process", out)
+    }
 }
 
 /// A connection to one key process. Cheap to clone; all clones share the socket.
@@ -60,6 +85,9 @@ struct Shared {
     metrics: Arc<Metrics>,
     state: Mutex<State>,
     outgoing: Notify,
+    process: OnceLock<ExitWatch>,
+    /// Set before the waiting calls fail, if the cause is known.
+    exit: OnceLock<Exit>,
 }
 
 #[derive(Default)]
@@ -120,7 +148,7 @@ impl Outgoing {
 impl Client {
     /// Takes over `socket` and serves it until either side ends. The returned future completes when
     /// the key process is gone; every call then waiting, and every later one, fails with
-    /// [`CallError::Lost`]. How long replies take is counted in `metrics`.
+    /// [`Client::end_cause`]. How long replies take is counted in `metrics`.
     pub fn connect(
         socket: OwnedFd,
         metrics: Arc<Metrics>,
@@ -149,10 +177,22 @@ impl Client {
             metrics,
             state: Mutex::new(State::default()),
             outgoing: Notify::new(),
+            process: OnceLock::new(),
+            exit: OnceLock::new(),
         });
         let served = Serving(Arc::clone(&shared));
         let serve = async move { served.0.serve(&socket, silence_max).await };
         Ok((Self { shared }, serve))
+    }
+
+    /// Names the process behind the socket, so that calls that fail when it ends report its exit.
+    pub fn watch_process(&self, process: &ExitWatch) {
+        self.shared.process.get_or_init(|| process.clone());
+    }
+
+    /// Returns the error with which calls fail after the connection has ended.
+    pub fn end_cause(&self) -> CallError {
+        self.shared.end_cause()
     }
 
     /// How many calls wait for their reply.
@@ -193,8 +233,9 @@ impl Sent {
             Self::Not(error) => return Poll::Ready(Err(*error)),
         };
         let reply = std::task::ready!(shared.state().waiting.poll(id, context));
+        let reply = reply.ok_or_else(|| shared.end_cause());
         *self = Self::Not(CallError::Lost);
-        Poll::Ready(reply.ok_or(CallError::Lost))
+        Poll::Ready(reply)
     }
 }
 
@@ -241,25 +282,29 @@ impl Reply {
     }
 }
 
-impl From<Refused> for CallError {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Full => Self::Overloaded,
-            Refused::Ended => Self::Lost,
-        }
-    }
-}
-
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn end_cause(&self) -> CallError {
+        self.exit
+            .get()
+            .copied()
+            .map_or(CallError::Lost, CallError::Ended)
     }
 
     /// The id of the call that is to be sent now.
     fn post(&self, command: u8, write_body: impl FnOnce(&mut Vec<u8>)) -> Result<u64, CallError> {
         let since = Instant::now();
         let mut state = self.state();
-        let id = state.waiting.begin(since)?;
+        let id = state
+            .waiting
+            .begin(since)
+            .map_err(|refused| match refused {
+                Refused::Full => CallError::Overloaded,
+                Refused::Ended => self.end_cause(),
+            })?;
         let appended = state.outgoing.append(|message| {
             append_request(message, id, SERVICE_SESSION, command, write_body);
         });
@@ -280,7 +325,15 @@ impl Shared {
         tokio::select! {
             () = self.send_all(socket) => {}
             () = self.receive_all(socket) => {}
-            () = self.watch(silence_max) => {}
+            () = self.watch(silence_max) => {
+                self.exit.get_or_init(|| Exit::Unresponsive);
+                return;
+            }
+        }
+        if let Some(process) = self.process.get()
+            && let Some(exit) = process.wait().await
+        {
+            self.exit.get_or_init(|| exit);
         }
     }
 
@@ -317,7 +370,6 @@ impl Shared {
             let silent = state.answered == answered;
             // A call that came since the last look may be on its way.
             if silent && state.waiting.any_of_first(begun) {
-                tracing::error!("the key process has not answered for {silence_max:?}");
                 return;
             }
             seen = (state.answered, state.waiting.begun());

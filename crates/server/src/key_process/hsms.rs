@@ -8,9 +8,14 @@ use strongroom_hsm_api::command::UnsealProgress;
 use strongroom_hsm_api::status::Status;
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use super::client::{CallError, Client};
+use super::failures::Failures;
+
 /// How an HSM is.
 #[derive(Clone, Debug)]
 pub(crate) enum Condition {
+    /// It starts when an application connects.
+    Idle,
     /// It will soon be something else.
     Starting,
     /// It waits for operators.
@@ -21,6 +26,53 @@ pub(crate) enum Condition {
     Serving,
     /// It could not be started, for this reason; it is tried again.
     Failing(String),
+    /// It erased its keys and does not start again.
+    Zeroized,
+}
+
+impl Condition {
+    /// Every value of [`Condition::name`].
+    pub(crate) const NAMES: [&str; 7] = [
+        "idle",
+        "starting",
+        "sealed",
+        "uninitialized",
+        "serving",
+        "failing",
+        "zeroized",
+    ];
+
+    /// Returns its name in `strongroom status` and in the metrics.
+    pub(crate) fn name(&self) -> &'static str {
+        let [
+            idle,
+            starting,
+            sealed,
+            uninitialized,
+            serving,
+            failing,
+            zeroized,
+        ] = Self::NAMES;
+        match self {
+            Self::Idle => idle,
+            Self::Starting => starting,
+            Self::Sealed(_) => sealed,
+            Self::Uninitialized => uninitialized,
+            Self::Serving => serving,
+            Self::Failing(_) => failing,
+            Self::Zeroized => zeroized,
+        }
+    }
+}
+
+/// The run-time state of an HSM.
+#[derive(Clone)]
+pub(crate) struct HsmEntry {
+    pub(crate) cluster: String,
+    pub(crate) condition: Condition,
+    pub(crate) failures: Failures,
+    /// The connection to its most recent process.
+    pub(crate) client: Option<Client>,
 }
 
 /// An HSM that unseal secrets can be given to.
@@ -34,7 +86,7 @@ pub(crate) struct Recipient {
 /// An unseal secret in a box, and who wants to know what came of it.
 pub(crate) struct Offer {
     pub(crate) boxed: Vec<u8>,
-    pub(crate) answer: oneshot::Sender<UnsealProgress>,
+    pub(crate) answer: oneshot::Sender<Result<UnsealProgress, CallError>>,
 }
 
 /// Somebody who waits for a backup of a cluster that is to be made now.
@@ -48,7 +100,7 @@ pub(crate) struct BackupWish {
 /// The HSMs, by id.
 #[derive(Default)]
 pub(crate) struct Hsms {
-    conditions: Mutex<BTreeMap<String, Condition>>,
+    entries: Mutex<BTreeMap<String, HsmEntry>>,
     wishes: Mutex<Vec<BackupWish>>,
     changed: Notify,
 }
@@ -80,25 +132,48 @@ impl Hsms {
 
     /// How an HSM is, if it runs or ought to.
     pub(crate) fn condition(&self, id: &str) -> Option<Condition> {
-        self.conditions().get(id).cloned()
+        Some(self.entries().get(id)?.condition.clone())
     }
 
     /// How all of them are.
-    pub(crate) fn all(&self) -> Vec<(String, Condition)> {
-        let conditions = self.conditions();
-        let all = conditions.iter();
-        all.map(|(id, condition)| (id.clone(), condition.clone()))
-            .collect()
+    pub(crate) fn all(&self) -> Vec<(String, HsmEntry)> {
+        let entries = self.entries();
+        let all = entries.iter();
+        all.map(|(id, entry)| (id.clone(), entry.clone())).collect()
     }
 
-    /// Says how an HSM is now.
+    /// Adds an HSM of `cluster` unless it is known, and sets its condition.
+    pub(crate) fn register(&self, id: &str, cluster: &str, condition: Condition) {
+        let mut entries = self.entries();
+        let entry = entries.entry(id.to_owned()).or_insert_with(|| HsmEntry {
+            cluster: cluster.to_owned(),
+            condition: Condition::Starting,
+            failures: Failures::default(),
+            client: None,
+        });
+        entry.condition = condition;
+    }
+
+    /// Sets the condition of a registered HSM, and records it if it is a failure.
     pub(crate) fn note(&self, id: &str, condition: Condition) {
-        self.conditions().insert(id.to_owned(), condition);
+        if let Some(entry) = self.entries().get_mut(id) {
+            if let Condition::Failing(explanation) = &condition {
+                entry.failures.record(explanation.clone());
+            }
+            entry.condition = condition;
+        }
+    }
+
+    /// Records the connection to the new process of a registered HSM.
+    pub(crate) fn connect(&self, id: &str, client: Client) {
+        if let Some(entry) = self.entries().get_mut(id) {
+            entry.client = Some(client);
+        }
     }
 
     /// Says that an HSM is gone.
     pub(crate) fn forget(&self, id: &str) {
-        self.conditions().remove(id);
+        self.entries().remove(id);
     }
 
     /// Says that an HSM waits for operators, and returns where their secrets arrive.
@@ -117,16 +192,14 @@ impl Hsms {
         self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn conditions(&self) -> MutexGuard<'_, BTreeMap<String, Condition>> {
-        self.conditions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn entries(&self) -> MutexGuard<'_, BTreeMap<String, HsmEntry>> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Recipient {
     /// Gives the HSM an unseal secret. `None` when it does not wait for one any more.
-    pub(crate) async fn offer(&self, boxed: Vec<u8>) -> Option<UnsealProgress> {
+    pub(crate) async fn offer(&self, boxed: Vec<u8>) -> Option<Result<UnsealProgress, CallError>> {
         let (answer, answered) = oneshot::channel();
         self.offers.send(Offer { boxed, answer }).await.ok()?;
         answered.await.ok()

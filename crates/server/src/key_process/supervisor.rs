@@ -5,9 +5,10 @@ use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 use std::process::Stdio;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwapOption;
+use rustix::io::Errno;
 use rustix::net::sockopt::{set_socket_recv_buffer_size, set_socket_send_buffer_size};
 use rustix::net::{
     AddressFamily, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags,
@@ -15,9 +16,11 @@ use rustix::net::{
 };
 use strongroom_hsm_api::command::Command as HsmCommand;
 use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SecretMemory};
 use tokio::process::{Child, Command};
 
 use super::client::{Answer, Client};
+use super::exit::ExitWatch;
 use crate::threads::workers;
 
 /// Room for several messages of the largest size in each direction.
@@ -29,7 +32,10 @@ const PARTITION: &str = "partition";
 
 /// The file that is executed as key process, and for what else needs a process of its own.
 #[derive(Clone, Debug)]
-pub struct Program(PathBuf);
+pub struct Program {
+    path: PathBuf,
+    secret_memory: SecretMemory,
+}
 
 /// Why there is no key process.
 pub type StartError = io::Error;
@@ -131,7 +137,9 @@ pub trait KeyProcesses: Send + Sync {
 /// A key process that was started, whatever it is.
 pub struct Launched {
     /// Dropping it ends the process.
-    pub process: Box<dyn Send>,
+    pub process: Box<dyn Send + Sync>,
+    /// Reports how it ended.
+    pub exit: ExitWatch,
     /// Our end of the first of its sockets.
     pub socket: OwnedFd,
     /// Our ends of the others. Some may turn out to be closed once the first command is answered: there was no room
@@ -155,8 +163,10 @@ impl KeyProcesses for Program {
 
 impl From<Started> for Launched {
     fn from(started: Started) -> Self {
+        let child = Arc::new(Mutex::new(started.child));
         Self {
-            process: Box::new(started.child),
+            exit: ExitWatch::of(&child),
+            process: Box::new(child),
             socket: started.socket,
             more: started.more,
         }
@@ -167,17 +177,29 @@ impl Program {
     /// The file that runs now, even if another has taken its name since: both processes must speak the
     /// same commands.
     pub fn itself() -> Self {
-        Self("/proc/self/exe".into())
+        Self::at("/proc/self/exe".into())
     }
 
     /// The file at `path`, for tests that are not the binary themselves.
     pub fn at(path: PathBuf) -> Self {
-        Self(path)
+        Self {
+            path,
+            secret_memory: SecretMemory::Preferred,
+        }
+    }
+
+    /// Sets whether its key processes and HSMs may keep keys outside secret memory.
+    #[must_use]
+    pub fn with_secret_memory(self, secret_memory: SecretMemory) -> Self {
+        Self {
+            secret_memory,
+            ..self
+        }
     }
 
     /// Another process of the same program, which does `what`.
     pub fn command(&self, what: &str) -> Command {
-        let mut command = Command::new(&self.0);
+        let mut command = Command::new(&self.path);
         command.arg0("strongroom").arg(what);
         command
     }
@@ -201,6 +223,7 @@ impl Program {
             .command("hsm")
             .arg((1 + brought.len()).to_string())
             .arg(role)
+            .args((self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY))
             .env_clear()
             .current_dir("/")
             // What a terminal sends to the service's group is not meant for it: requests under way end first.
@@ -246,8 +269,11 @@ fn bring(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
     }
     // A message without a byte would look like the end.
     let word = [IoSlice::new(&[0])];
-    sendmsg(socket, &word, &mut ancillary, SendFlags::NOSIGNAL)?;
-    Ok(())
+    match sendmsg(socket, &word, &mut ancillary, SendFlags::NOSIGNAL) {
+        // If the process has already ended, the first call reports its exit.
+        Ok(_) | Err(Errno::PIPE) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Whether the other end of `socket`, which nobody reads, is open.

@@ -30,6 +30,7 @@ use crate::operators::backup;
 use crate::operators::explain::{self, ExplainQuestion, Explanation, Unexplained};
 use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
+use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
 use crate::server::Server;
 use crate::server::notices::ForClients;
@@ -284,6 +285,9 @@ pub struct StatusAnswer {
     pub anchor: Option<AnchorAnswer>,
     /// How the audit log is.
     pub audit: AuditAnswer,
+    /// The key process, the HSMs and the S3 gateway.
+    #[serde(flatten)]
+    pub processes: Processes,
 }
 
 /// Where store and anchor are, and how that goes together.
@@ -536,7 +540,10 @@ async fn unseal_hsm(server: &Server, id: &str, boxed: Vec<u8>) -> Answer {
         return sealed();
     };
     match hsms::unseal(&kms, id, boxed).await {
-        Some(progress) => unseal_answer(&progress),
+        Some(Ok(progress)) => unseal_answer(&progress),
+        Some(Err(error)) => Answer::Refused {
+            reason: std::fmt::from_fn(|out| error.describe(id, out)).to_string(),
+        },
         None => Answer::Refused {
             reason: format!("{id} does not wait for an unseal secret"),
         },
@@ -608,7 +615,7 @@ fn not_created(failure: Failure) -> Answer {
     let reason = match failure {
         Failure::Conflict => "the account exists already".to_owned(),
         Failure::Stale(_) => "the domain key was rotated meanwhile; ask again".to_owned(),
-        failure => format!("the account could not be created ({failure:?})"),
+        failure => format!("the account could not be created: {failure}"),
     };
     Answer::Refused { reason }
 }
@@ -622,7 +629,7 @@ fn sealed() -> Answer {
 fn failed(failure: &Failure) -> Answer {
     let reason = match failure {
         Failure::Conflict => "something changed meanwhile; ask again".to_owned(),
-        failure => format!("the records could not be read or written ({failure:?})"),
+        failure => format!("the records could not be read or written: {failure}"),
     };
     Answer::Refused { reason }
 }
@@ -731,7 +738,7 @@ async fn status(server: &Server) -> StatusAnswer {
     if let Some(kms) = server.kms()
         && let Err(failure) = kms.records.timers.refresh(&kms.records)
     {
-        tracing::warn!(?failure, "the count of keys pending deletion may be old");
+        tracing::warn!(%failure, "the count of keys pending deletion may be old");
     }
     let store = server.kms().map(|kms| {
         let health = kms.records.health();
@@ -766,6 +773,7 @@ async fn status(server: &Server) -> StatusAnswer {
             store,
             anchor,
             audit,
+            processes: Processes::of(server).await,
         };
     };
     StatusAnswer {
@@ -790,15 +798,11 @@ async fn status(server: &Server) -> StatusAnswer {
         clients: noted.clients,
         not_renewed: noted.not_renewed,
         exchange_key: hex::encode(&status.exchange_key),
-        protections: status
-            .protections
-            .0
-            .into_iter()
-            .map(|protection| (protection.name, protection.held))
-            .collect(),
+        protections: processes::by_name(status.protections.0),
         store,
         anchor,
         audit,
+        processes: Processes::of(server).await,
     }
 }
 

@@ -8,12 +8,11 @@ use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret};
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_store::{Engine, Folder, Sqlite, SqliteOptions};
-use tokio::process::Child;
 use tokio::task::JoinHandle;
 
 use crate::audit::log::{AuditLog, AuditOptions};
 use crate::key_process::anchor::{AnchorFile, StoreAnchor};
-use crate::key_process::{Client, KeyProcess, Program};
+use crate::key_process::{Client, KeyProcess, KeyProcesses, Program};
 use crate::kms::{Kms, Settings};
 use crate::operators::accounts::{self, NewAccount};
 use crate::server::domain::{self, DomainError, NewDomain, NewSeal};
@@ -29,7 +28,7 @@ pub struct Draft {
     domain: NewDomain,
     client: Client,
     serving: JoinHandle<()>,
-    _process: Child,
+    _process: Box<dyn Send + Sync>,
 }
 
 impl Drop for Draft {
@@ -57,9 +56,10 @@ pub async fn draft(
 ) -> Result<Draft, StartError> {
     let taken = |error| StartError::Domain(DomainError::Anchor(error));
     AnchorFile::check_free(anchor).map_err(taken)?;
-    let started = program.start(1).map_err(StartError::KeyProcess)?;
+    let started = program.launch(1).map_err(StartError::KeyProcess)?;
     let (client, serve) =
         Client::connect(started.socket, Arc::default()).map_err(StartError::KeyProcess)?;
+    client.watch_process(&started.exit);
     let serving = tokio::spawn(serve);
     let domain = domain::draft(&client, seal).await;
     let domain = domain.map_err(StartError::Domain)?;
@@ -71,7 +71,7 @@ pub async fn draft(
         domain,
         client,
         serving,
-        _process: started.child,
+        _process: started.process,
     })
 }
 

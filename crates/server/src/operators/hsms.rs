@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
 use strongroom_hsm_api::command::UnsealProgress;
 
+use crate::key_process::CallError;
 use crate::key_process::hsms::Condition;
 use crate::kms::Kms;
 
@@ -12,7 +13,7 @@ use crate::kms::Kms;
 pub struct HsmAnswer {
     /// `hsm-…`.
     pub id: String,
-    /// `starting`, `sealed`, `uninitialized`, `serving` or `failing`.
+    /// `idle`, `starting`, `sealed`, `uninitialized`, `serving`, `failing` or `zeroized`.
     pub state: String,
     /// The key to which unseal secrets must be sealed, in hexadecimal, if it waits for some.
     pub exchange_key: Option<String>,
@@ -21,32 +22,26 @@ pub struct HsmAnswer {
 /// How all HSMs are that run here.
 pub(super) fn all(kms: &Kms) -> Vec<HsmAnswer> {
     let all = kms.hsms.all().into_iter();
-    all.map(|(id, condition)| {
-        let exchange_key = match &condition {
+    all.map(|(id, hsm)| {
+        let exchange_key = match &hsm.condition {
             Condition::Sealed(recipient) => Some(hex::encode(&recipient.exchange_key)),
             _ => None,
         };
         HsmAnswer {
             id,
-            state: name(&condition).to_owned(),
+            state: hsm.condition.name().to_owned(),
             exchange_key,
         }
     })
     .collect()
 }
 
-fn name(condition: &Condition) -> &'static str {
-    match condition {
-        Condition::Starting => "starting",
-        Condition::Sealed(_) => "sealed",
-        Condition::Uninitialized => "uninitialized",
-        Condition::Serving => "serving",
-        Condition::Failing(_) => "failing",
-    }
-}
-
 /// Gives an HSM an unseal secret, in a box to it. `None` when it does not wait for one.
-pub(super) async fn unseal(kms: &Kms, id: &str, boxed: Vec<u8>) -> Option<UnsealProgress> {
+pub(super) async fn unseal(
+    kms: &Kms,
+    id: &str,
+    boxed: Vec<u8>,
+) -> Option<Result<UnsealProgress, CallError>> {
     match kms.hsms.condition(id)? {
         Condition::Sealed(recipient) => recipient.offer(boxed).await,
         _ => None,

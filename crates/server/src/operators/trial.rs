@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use strongroom_hsm_api::command::{GetStatus, LoadSeal, UnsealProgress};
 use strongroom_hsm_api::status::Status;
-use tokio::process::Child;
 use tokio::task::JoinHandle;
 
-use crate::key_process::{Client, Program};
+use crate::key_process::{Client, KeyProcesses, Program};
 use crate::server::StartError;
 use crate::server::domain::{self, DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 
@@ -19,7 +18,7 @@ pub struct Trial {
     client: Client,
     status: Status,
     serving: JoinHandle<()>,
-    _process: Child,
+    _process: Box<dyn Send + Sync>,
 }
 
 impl Drop for Trial {
@@ -32,9 +31,10 @@ impl Trial {
     /// Starts a key process with the seal in the folder `data`.
     pub async fn begin(program: &Program, data: &Path) -> Result<Self, StartError> {
         let seal = read_seal(data).map_err(|error| StartError::Domain(error.into()))?;
-        let started = program.start(1).map_err(StartError::KeyProcess)?;
+        let started = program.launch(1).map_err(StartError::KeyProcess)?;
         let connected = Client::connect(started.socket, Arc::default());
         let (client, serve) = connected.map_err(StartError::KeyProcess)?;
+        client.watch_process(&started.exit);
         let serving = tokio::spawn(serve);
         let refused = |error| StartError::Domain(DomainError::KeyProcess(error));
         let loaded = client.call(&LoadSeal { seal: &seal }).await;
@@ -44,7 +44,7 @@ impl Trial {
             client,
             status,
             serving,
-            _process: started.child,
+            _process: started.process,
         })
     }
 

@@ -98,7 +98,7 @@ impl std::fmt::Display for DomainError {
             Self::KeyProcess(CallError::Refused(Code::EpochRefused)) => out.write_str(
                 "this is the current epoch, or one that is not kept; `strongroom status` shows them",
             ),
-            Self::KeyProcess(error) => write!(out, "the key process did not do it ({error:?})"),
+            Self::KeyProcess(error) => error.fmt(out),
             Self::Seal(error) => write!(out, "{SEAL_FILE} could not be read or written: {error}"),
             Self::Anchor(error) => write!(out, "the anchor file could not be made: {error}"),
             Self::NoSeal => write!(
@@ -106,7 +106,7 @@ impl std::fmt::Display for DomainError {
                 "{SEAL_FILE} is missing; restore it from where it is kept, without it no key can be used"
             ),
             Self::Records(failure) => {
-                write!(out, "the store could not be read or written ({failure:?})")
+                write!(out, "the store could not be read or written: {failure}")
             }
             Self::EpochInUse(tokens) => write!(
                 out,
@@ -116,7 +116,7 @@ impl std::fmt::Display for DomainError {
                 "the store is still being read since the server started; try again when `strongroom status` calls it sound",
             ),
             Self::NotConfirmed => write!(out, "the change is in {SEAL_FILE}, but the key process did not confirm it; it takes effect when the key process starts again"),
-            Self::NotStated(failure) => write!(out, "it is done, but the anchor does not know of it ({failure:?}): until the next change of a key, nobody would notice that the {SEAL_FILE} of before was put back"),
+            Self::NotStated(failure) => write!(out, "it is done, but the anchor does not know of it ({failure}): until the next change of a key, nobody would notice that the {SEAL_FILE} of before was put back"),
             Self::Sealed => out.write_str("the server is sealed; run `strongroom unseal` first"),
         }
     }
@@ -502,8 +502,10 @@ impl Rotation {
         for result in results {
             match result {
                 Ok(()) => self.rewrapped += 1,
-                Err(Failure::Internal(Cause::KeyProcess(CallError::Lost))) => {
-                    return Err(CallError::Lost.into());
+                Err(Failure::Internal(Cause::KeyProcess(
+                    error @ (CallError::Lost | CallError::Ended(_)),
+                ))) => {
+                    return Err(error.into());
                 }
                 Err(_) => self.left += 1,
             }

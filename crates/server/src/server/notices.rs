@@ -4,6 +4,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
+use crate::key_process::failures::Failures;
+
 /// What clients need besides their credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForClients {
@@ -22,6 +24,8 @@ pub struct Noted {
     pub not_renewed: Vec<String>,
     /// How clients reach the server; nothing before it listens.
     pub clients: Option<ForClients>,
+    /// The unexpected exits and failed starts of the key process.
+    pub(crate) key_process_failures: Failures,
 }
 
 /// What operators are told, as it changes.

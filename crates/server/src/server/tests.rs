@@ -108,6 +108,7 @@ impl KeyProcesses for Cores {
         let socket = start_core(Env::system().clock);
         self.0.lock().unwrap().push(socket.try_clone()?);
         Ok(Launched {
+            exit: ExitWatch::default(),
             process: Box::new(Running(socket.try_clone()?)),
             socket,
             more: Vec::new(),

@@ -71,7 +71,7 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
         // Everything was reset meanwhile: it is somebody else's to deal with.
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
         Err(failure) => tracing::warn!(
-            ?failure,
+            %failure,
             "{what} could not be dealt with; it is tried again"
         ),
     }
@@ -90,7 +90,7 @@ pub(crate) async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
                 // Changed meanwhile, as by a rotation of the domain: the next time finds it.
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => tracing::warn!(
-                    ?failure,
+                    %failure,
                     "the keys that sign the audit log could not be looked after; it is tried again"
                 ),
             }

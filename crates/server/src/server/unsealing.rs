@@ -104,7 +104,7 @@ impl Server {
             }
             if let Err(failure) = timers::settle(&kms).await {
                 tracing::warn!(
-                    ?failure,
+                    %failure,
                     "not all could be written; the next opening does it"
                 );
             }

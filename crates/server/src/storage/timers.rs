@@ -35,7 +35,7 @@ impl Timers {
     /// Fills the index with all timers in the store, as far as they can be read.
     pub(crate) fn load(records: &Repository) {
         if let Err(failure) = load_pages(records) {
-            tracing::error!(?failure, "not all timers can be read: they are held");
+            tracing::error!(%failure, "not all timers can be read: they are held");
             records.timers.index().incomplete = true;
         }
     }

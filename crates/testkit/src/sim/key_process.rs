@@ -11,7 +11,7 @@ use strongroom_hsm::core::{Core, NoMemory, Setup};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Command, GenerateKey};
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
-use strongroom_server::key_process::{KeyProcesses, Launched, StartError};
+use strongroom_server::key_process::{ExitWatch, KeyProcesses, Launched, StartError};
 use tokio::net::UnixDatagram;
 
 const KEY_CACHE_BYTES: usize = 1 << 18;
@@ -90,6 +90,7 @@ impl KeyProcesses for SimKeyProcesses {
         self.launched.fetch_add(1, Ordering::SeqCst);
         let serving = tokio::spawn(serve(core, socket(theirs)?, Arc::clone(&self.fuse)));
         Ok(Launched {
+            exit: ExitWatch::default(),
             process: Box::new(Ended(serving)),
             socket: ours,
             more: Vec::new(),

@@ -30,7 +30,7 @@ impl CheckpointSigner for Checkpoints {
                 Ok(signature) => answer.give(signature),
                 Err(unsigned) => {
                     tracing::debug!(
-                        ?unsigned,
+                        %unsigned,
                         "a checkpoint was not signed; it is asked for again"
                     );
                 }

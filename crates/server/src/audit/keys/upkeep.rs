@@ -132,7 +132,15 @@ async fn make(
         changes = changes.delete_audit_key(surplus);
     }
     state.records.commit(changes).await?;
-    tracing::info!(signs = ?record.signs, id = hex::encode(&record.id), "key for the audit log made");
+    let signs = match record.signs {
+        AuditKeyUse::Checkpoints => "checkpoints",
+        AuditKeyUse::Digests => "digests",
+    };
+    tracing::info!(
+        signs,
+        id = hex::encode(&record.id),
+        "key for the audit log made"
+    );
     keys.refresh(&state.records)
 }
 

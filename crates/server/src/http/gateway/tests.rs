@@ -83,7 +83,10 @@ struct Echo {
 }
 
 impl Gateway for Echo {
-    fn connect(&self) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>> {
+    fn connect(
+        &self,
+        _: Arc<super::GatewayHealth>,
+    ) -> Pin<Box<dyn Future<Output = io::Result<UnixStream>> + Send + '_>> {
         Box::pin(async {
             if self.is_gone {
                 return Err(io::ErrorKind::ConnectionRefused.into());
@@ -117,7 +120,7 @@ where
         async move {
             let from = peer(Ipv4Addr::new(203, 0, 113, 7), Channel::Clear);
             let env = Env::system();
-            let passed = pass(&gateway, &env, (request, &from), ()).await;
+            let passed = pass(&gateway, &Arc::default(), &env, (request, &from), ()).await;
             Ok::<_, hyper::Error>(passed)
         }
     });

@@ -36,7 +36,7 @@ impl Anchor for Link {
                 return StoreError::Busy;
             }
             tracing::warn!(
-                ?error,
+                %error,
                 "the key process makes no statement of the store: nothing is changed"
             );
             StoreError::Unanchored

@@ -136,10 +136,11 @@ fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) 
         HsmStage::There => HsmState::Degraded,
     };
     match kms.hsms.condition(&record.id) {
-        None | Some(Condition::Starting) => (HsmState::CreateInProgress, None),
+        None | Some(Condition::Idle | Condition::Starting) => (HsmState::CreateInProgress, None),
         Some(Condition::Serving | Condition::Uninitialized) => (HsmState::Active, None),
         Some(Condition::Sealed(_)) => (trouble, Some(SEALED.to_owned())),
         Some(Condition::Failing(reason)) => (trouble, Some(reason)),
+        Some(Condition::Zeroized) => (HsmState::Degraded, Some(WIPED.to_owned())),
     }
 }
 

@@ -1,0 +1,179 @@
+//! The key process, the HSMs and the S3 gateway as `strongroom status` reports them: state,
+//! failures, protections, and the operator's next step.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use strongroom_hsm_api::command::GetStatus;
+use strongroom_hsm_api::status::Protection;
+use tokio::time::{Instant, timeout_at};
+
+use crate::clusters::DEVELOPMENT;
+use crate::key_process::failures::Failures;
+use crate::key_process::hsms::Condition;
+use crate::server::Server;
+use crate::server::gateway_health::GatewayState;
+
+/// How long the HSMs together may take to report their protections.
+const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);
+
+const RESTARTS_AUTOMATICALLY: &str = "fix the cause of the last failure; it restarts automatically";
+const RESTARTS_ON_DEMAND: &str =
+    "fix the cause of the last failure; it restarts on the next request";
+
+/// The processes of a server. All are absent from the answer of an older server.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Processes {
+    /// The key process of the KMS.
+    pub key_process: Option<ProcessStatus>,
+    /// The HSMs. Empty while the server is sealed: none runs, and their records are encrypted.
+    pub hsms: Vec<HsmStatus>,
+    /// The S3 gateway.
+    pub gateway: Option<ProcessStatus>,
+}
+
+/// One process.
+#[derive(Serialize, Deserialize)]
+pub struct ProcessStatus {
+    /// One of the states in docs/operations/monitoring.md.
+    pub state: String,
+    /// The operator's next step; absent if the process is healthy.
+    pub next_step: Option<String>,
+    /// The number of unexpected exits and failed starts.
+    pub failures: u64,
+    /// Whether it failed three times in the last minute.
+    pub crash_loop: bool,
+    /// The cause and remedy of the most recent failure.
+    pub last_failure: Option<String>,
+    /// The age of that failure.
+    pub seconds_since_failure: Option<u64>,
+}
+
+/// One HSM.
+#[derive(Serialize, Deserialize)]
+pub struct HsmStatus {
+    /// The HSM's id.
+    pub id: String,
+    /// Its cluster's id.
+    pub cluster: String,
+    /// Its process.
+    #[serde(flatten)]
+    pub process: ProcessStatus,
+    /// Its protections by name, and whether they hold; empty unless its process responds.
+    pub protections: Vec<(String, bool)>,
+}
+
+impl Processes {
+    pub(super) async fn of(server: &Server) -> Self {
+        Self {
+            hsms: hsms(server).await,
+            key_process: Some(key_process(server)),
+            gateway: Some(gateway(server)),
+        }
+    }
+}
+
+impl ProcessStatus {
+    fn new((state, next_step): (&str, Option<&str>), failures: Failures) -> Self {
+        let crash_loop = failures.is_crash_loop();
+        let next_step = next_step.or(crash_loop.then_some("fix the cause of the last failure"));
+        Self {
+            state: state.to_owned(),
+            next_step: next_step.map(str::to_owned),
+            failures: failures.count,
+            crash_loop,
+            seconds_since_failure: failures.time_since_last().map(|age| age.as_secs()),
+            last_failure: failures.last,
+        }
+    }
+}
+
+/// Converts protections to the pairs of a status answer.
+pub(super) fn by_name(protections: Vec<Protection>) -> Vec<(String, bool)> {
+    protections
+        .into_iter()
+        .map(|one| (one.name, one.held))
+        .collect()
+}
+
+fn key_process(server: &Server) -> ProcessStatus {
+    let state = match server.has_key_process() {
+        true => ("running", None),
+        false => (
+            "starting",
+            Some("wait; if this lasts, fix the cause of the last failure"),
+        ),
+    };
+    ProcessStatus::new(state, server.notices().noted().key_process_failures)
+}
+
+fn gateway(server: &Server) -> ProcessStatus {
+    let (state, failures) = server.gateway_health.current();
+    let state = match state {
+        GatewayState::NotConfigured => (
+            "not-configured",
+            Some("to serve S3, add a [[service]] for s3.amazonaws.com and run `strongroom s3`"),
+        ),
+        GatewayState::Disconnected => (
+            "disconnected",
+            Some("to serve S3, start `strongroom s3` (unit strongroom-s3), or check its log"),
+        ),
+        GatewayState::Idle => ("idle", Some("send an S3 request to start it")),
+        GatewayState::Serving => ("serving", None),
+        GatewayState::Failing => ("failing", Some(RESTARTS_ON_DEMAND)),
+    };
+    ProcessStatus::new(state, failures)
+}
+
+async fn hsms(server: &Server) -> Vec<HsmStatus> {
+    let all = server.kms().map(|kms| kms.hsms.all()).unwrap_or_default();
+    // All requests are sent before the first is awaited.
+    let requests = all
+        .iter()
+        .map(|(_, hsm)| Some(hsm.client.as_ref()?.call(&GetStatus {})));
+    let requests: Vec<_> = requests.collect();
+    let deadline = Instant::now() + PROTECTIONS_TIMEOUT;
+    let mut statuses = Vec::new();
+    for ((id, hsm), request) in all.into_iter().zip(requests) {
+        let mut state = (hsm.condition.name(), next_step(&id, &hsm.condition));
+        let mut protections = Vec::new();
+        if let Some(request) = request {
+            match timeout_at(deadline, request).await {
+                Ok(Ok(status)) => protections = by_name(status.protections.0),
+                // The process has ended, which its condition reports.
+                Ok(Err(_)) => {}
+                Err(_) => {
+                    state = (
+                        "unresponsive",
+                        Some("check the load; it restarts if it stays unresponsive"),
+                    )
+                }
+            }
+        }
+        let process = ProcessStatus::new(state, hsm.failures);
+        statuses.push(HsmStatus {
+            id,
+            cluster: hsm.cluster,
+            process,
+            protections,
+        });
+    }
+    statuses
+}
+
+fn next_step(id: &str, condition: &Condition) -> Option<&'static str> {
+    Some(match condition {
+        Condition::Serving => return None,
+        Condition::Idle => "connect a PKCS#11 program to start it",
+        Condition::Starting => "wait for it to start",
+        Condition::Sealed(_) => "run `strongroom unseal`",
+        Condition::Uninitialized => "run `aws cloudhsmv2 initialize-cluster`",
+        Condition::Failing(_) if id == DEVELOPMENT => RESTARTS_ON_DEMAND,
+        Condition::Failing(_) => RESTARTS_AUTOMATICALLY,
+        Condition::Zeroized if id == DEVELOPMENT => "restart the server to get an empty HSM",
+        Condition::Zeroized => {
+            "run `aws cloudhsmv2 delete-hsm`, then create an HSM or restore a backup"
+        }
+    })
+}

@@ -1,0 +1,76 @@
+//! The state of the S3 gateway. A development server runs the gateway as its child. In production
+//! it is a separate service, which shows that it is alive by connecting to its service socket.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::key_process::failures::Failures;
+
+/// How often a separate gateway connects to the server.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The state of the gateway.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GatewayState {
+    /// The server has no service socket for S3.
+    #[default]
+    NotConfigured,
+    /// A separate gateway is expected, but has not connected recently.
+    Disconnected,
+    /// The child starts with the first request.
+    Idle,
+    /// The gateway is running.
+    Serving,
+    /// The child exited or could not start.
+    Failing,
+}
+
+/// The state and the failures of the gateway.
+#[derive(Default)]
+pub struct GatewayHealth(Mutex<Observed>);
+
+#[derive(Default)]
+struct Observed {
+    state: GatewayState,
+    last_connection: Option<Instant>,
+    failures: Failures,
+}
+
+impl GatewayHealth {
+    /// Records a change of state.
+    pub fn set(&self, state: GatewayState) {
+        self.observed().state = state;
+    }
+
+    /// Logs and records that the child exited or could not start.
+    pub fn record_failure(&self, explanation: String) {
+        tracing::error!("{explanation}");
+        let mut observed = self.observed();
+        observed.state = GatewayState::Failing;
+        observed.failures.record(explanation);
+    }
+
+    /// Records a connection to the service socket of S3.
+    pub(crate) fn record_connection(&self) {
+        self.observed().last_connection = Some(Instant::now());
+    }
+
+    pub(crate) fn current(&self) -> (GatewayState, Failures) {
+        let observed = self.observed();
+        let is_recent = |time: Instant| time.elapsed() < HEARTBEAT_TIMEOUT;
+        let state = match observed.state {
+            GatewayState::Disconnected if observed.last_connection.is_some_and(is_recent) => {
+                GatewayState::Serving
+            }
+            state => state,
+        };
+        (state, observed.failures.clone())
+    }
+
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
