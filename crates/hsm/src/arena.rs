@@ -206,7 +206,7 @@ impl Arena {
     }
 
     /// Returns the size for which to plan threads and caches. It respects a per-user limit of at
-    /// least `least`, so that caches shrink instead of overflowing into locked memory.
+    /// least `least`, so that caches overflow only if other processes use part of the limit.
     pub fn budget_bytes(&self, least: usize) -> usize {
         let limit = self.user_limit.filter(|limit| *limit >= least);
         self.shelter().bytes.min(limit.unwrap_or(usize::MAX))

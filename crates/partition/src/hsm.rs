@@ -160,13 +160,13 @@ impl Hsm {
         }
         let mut channel = guest.channel();
         let outgoing = channel.take(message)?;
-        if channel.holds_much() {
-            let checked = match guest.is_logged_in() {
-                true => self.room.check_for_buffer(),
-                false => self.room.check(Caller::Nobody),
-            };
-            checked.map_err(|_| Broken)?;
-        }
+        // Any message can grow the buffers of TLS. Closing the connection releases them.
+        let checked = match self.room.check(Caller::Nobody) {
+            Err(_) if guest.is_logged_in() => self.room.check_for_buffer(),
+            Err(_) if !channel.holds_much() => self.room.check_for_anonymous_buffer(),
+            checked => checked,
+        };
+        checked.map_err(|_| Broken)?;
         if !outgoing.is_empty() && !guest.outlet.send(&outgoing) {
             return Err(Broken);
         }

@@ -23,7 +23,11 @@ impl Room {
     pub fn of(heap: &'static Heap) -> Self {
         Self {
             heap: Some(heap),
-            ..Self::with(|| heap.free_bytes())
+            // Large allocations need contiguous pages, so gaps count for at most a third.
+            ..Self::with(|| {
+                heap.free_bytes()
+                    .min((heap.unfragmented_bytes() / 2).saturating_mul(3))
+            })
         }
     }
 
@@ -84,7 +88,15 @@ impl Room {
         self.check_kept(self.whole / 6)
     }
 
-    /// Checks that a logged-in connection may buffer a large command.
+    /// Checks that a connection without a login may keep its buffers.
+    ///
+    /// # Errors
+    /// [`Refusal::DeviceMemory`] if less than a fifth is free.
+    pub(crate) fn check_for_anonymous_buffer(&self) -> Result<(), Refusal> {
+        self.check_kept(self.whole / 5)
+    }
+
+    /// Checks that a logged-in connection may keep its buffers.
     ///
     /// # Errors
     /// [`Refusal::DeviceMemory`] if less than an eighth is free, which running commands need.

@@ -77,9 +77,8 @@ impl Fallback {
         spaces.into_iter().find(|space| space.contains(address))
     }
 
-    /// Returns the locked memory in use.
-    pub(super) fn used_bytes(&self) -> usize {
-        self.locked.used_bytes()
+    pub(super) fn locked(&self) -> &Space {
+        &self.locked
     }
 
     pub(super) fn overflow(&self) -> Overflow {

@@ -136,7 +136,17 @@ impl Heap {
     pub fn free_bytes(&self) -> usize {
         let free = self.space().map_or(usize::MAX, Space::free_bytes);
         // The fallback is as large as the arena, so it alone can supply this much.
-        free.saturating_sub(self.fallback.get().map_or(0, Fallback::used_bytes))
+        free.saturating_sub(
+            self.fallback
+                .get()
+                .map_or(0, |fallback| fallback.locked().used_bytes()),
+        )
+    }
+
+    /// Returns the free memory that is guaranteed to serve allocations of up to 256 KiB.
+    pub fn unfragmented_bytes(&self) -> usize {
+        let guaranteed = self.fallback.get().map(Fallback::locked).or(self.space());
+        guaranteed.map_or(usize::MAX, Space::unfragmented_bytes)
     }
 
     /// As [`Arena::page_bytes`]; nothing before there is an arena.

@@ -1,6 +1,6 @@
 //! Runs of whole pages, first fit over one bit per page.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use super::lock::Lock;
 
@@ -11,6 +11,10 @@ pub(super) struct Runs {
     pages: usize,
     /// The number of the first page counted from address zero, for alignment.
     first: usize,
+    /// The number of set bits in `used`.
+    used_pages: AtomicUsize,
+    /// The number of words of `used` that are not zero.
+    used_words: AtomicUsize,
 }
 
 impl Runs {
@@ -20,6 +24,8 @@ impl Runs {
             used: (0..pages.div_ceil(64)).map(|_| AtomicU64::new(0)).collect(),
             pages,
             first,
+            used_pages: AtomicUsize::new(0),
+            used_words: AtomicUsize::new(0),
         }
     }
 
@@ -51,10 +57,12 @@ impl Runs {
 
     /// How many pages are free, give or take those that others take or give back meanwhile.
     pub(super) fn free(&self) -> usize {
-        let used = self.used.iter().map(|word| word.load(Ordering::Relaxed));
-        let used: u32 = used.map(u64::count_ones).sum();
-        self.pages
-            .saturating_sub(usize::try_from(used).unwrap_or(usize::MAX))
+        self.pages - self.used_pages.load(Ordering::Relaxed)
+    }
+
+    /// Returns a lower bound on the free pages that lie in runs of at least 64.
+    pub(super) fn unfragmented(&self) -> usize {
+        (self.pages / 64).saturating_sub(self.used_words.load(Ordering::Relaxed)) * 64
     }
 
     fn aligned(&self, page: usize, align: usize) -> Option<usize> {
@@ -82,17 +90,21 @@ impl Runs {
     }
 
     fn mark(&self, start: usize, end: usize, bit: Bit) {
+        bit.count(&self.used_pages, end - start);
         let mut at = start;
         while at < end {
             let here = (64 - at % 64).min(end - at);
             let mask = (u64::MAX >> (64 - here)) << (at % 64);
             if let Some(word) = self.used.get(at / 64) {
-                let bits = word.load(Ordering::Relaxed);
+                let before = word.load(Ordering::Relaxed);
                 let bits = match bit {
-                    Bit::Used => bits | mask,
-                    Bit::Free => bits & !mask,
+                    Bit::Used => before | mask,
+                    Bit::Free => before & !mask,
                 };
                 word.store(bits, Ordering::Relaxed);
+                if before == 0 || bits == 0 {
+                    bit.count(&self.used_words, 1);
+                }
             }
             at += here;
         }
@@ -103,4 +115,16 @@ impl Runs {
 enum Bit {
     Used,
     Free,
+}
+
+impl Bit {
+    /// Updates a count of used items when `items` change to this state. The caller holds the lock.
+    fn count(self, used: &AtomicUsize, items: usize) {
+        let before = used.load(Ordering::Relaxed);
+        let after = match self {
+            Self::Used => before + items,
+            Self::Free => before - items,
+        };
+        used.store(after, Ordering::Relaxed);
+    }
 }

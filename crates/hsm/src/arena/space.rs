@@ -60,6 +60,11 @@ impl Space {
         self.runs.free() * PAGE_BYTES
     }
 
+    /// Returns the free memory that can serve allocations of up to 256 KiB.
+    pub(super) fn unfragmented_bytes(&self) -> usize {
+        self.runs.unfragmented() * PAGE_BYTES
+    }
+
     pub(super) fn used_bytes(&self) -> usize {
         self.length - self.free_bytes()
     }
