@@ -1,4 +1,4 @@
-//! The command line and the exit statuses of a key process.
+//! The memory policy with which a key process starts, and how the process reports the outcome.
 
 /// The argument that selects [`SecretMemory::Required`].
 pub const REQUIRE_SECRET_MEMORY: &str = "--require-secret-memory";
@@ -7,6 +7,9 @@ pub const REQUIRE_SECRET_MEMORY: &str = "--require-secret-memory";
 pub const EXIT_NO_LOCKED_MEMORY: u8 = 3;
 /// The exit status of a process that requires secret memory and cannot obtain enough.
 pub const EXIT_NO_SECRET_MEMORY: u8 = 4;
+
+/// The name of the protection that holds while all keys of a process are in secret memory.
+pub const SECRET_MEMORY: &str = "secret-memory";
 
 /// How to raise RLIMIT_MEMLOCK, for error messages.
 pub const RAISE_LOCK_LIMIT: &str = "raise RLIMIT_MEMLOCK with LimitMEMLOCK=infinity in the systemd \

@@ -10,7 +10,7 @@ mod waiting;
 
 pub use client::{Answer, CallError, Client};
 pub use exit::{Exit, ExitWatch};
-pub(crate) use supervisor::is_open;
 pub use supervisor::{
     Connections, KeyProcess, KeyProcesses, Launched, Program, StartError, Started,
 };
+pub(crate) use supervisor::{is_open, warn_without_secret_memory};

@@ -38,7 +38,8 @@ use crate::delivery::{self, Delivery};
 use crate::failure::Failure;
 use crate::key_process::anchor::{ANCHOR_FILE, AnchorError, Mismatch, StoreAnchor};
 use crate::key_process::{
-    CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program, is_open,
+    CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program,
+    is_open, warn_without_secret_memory,
 };
 use crate::kms::{Hooks, Kms, Settings};
 use crate::metrics::Metrics;
@@ -284,11 +285,6 @@ impl Server {
         self.key_process.call(&GetStatus {}).await
     }
 
-    /// Returns whether a key process is running.
-    pub(crate) fn has_key_process(&self) -> bool {
-        self.key_process.is_connected()
-    }
-
     /// What a development server does otherwise; nothing in production.
     pub(crate) fn hooks(&self) -> Option<&dyn Hooks> {
         self.settings.development.as_deref()
@@ -470,6 +466,13 @@ impl Server {
             }
         };
         domain.map_err(StartError::Domain)?;
+        if !matches!(self.unsealing, Unsealing::Automatic(_)) {
+            let status = client
+                .call(&GetStatus {})
+                .await
+                .map_err(key_process_failed)?;
+            warn_without_secret_memory("the key process", &status);
+        }
         // While records are opened or accepted with a process that has ended, no other takes its place: they would be
         // open, but not anchored with it.
         let _changing = self.changing.lock().await;

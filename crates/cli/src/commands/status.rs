@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use strongroom_hsm_api::launch::{RAISE_LOCK_LIMIT, SECRET_MEMORY};
 use strongroom_server::operators::admin::{Answer, AuditAnswer, Question, StatusAnswer};
 use strongroom_server::operators::processes::{HsmStatus, ProcessStatus};
 
@@ -120,6 +121,22 @@ fn show_processes(status: &StatusAnswer) -> io::Result<()> {
     }
     if let Some(process) = &status.processes.gateway {
         show_process("S3 gateway  ", process)?;
+    }
+    let of_hsms = status
+        .processes
+        .hsms
+        .iter()
+        .flat_map(|hsm| &hsm.protections);
+    let mut protections = status.protections.iter().chain(of_hsms);
+    if protections.any(|(name, held)| name == SECRET_MEMORY && !held) {
+        writeln!(
+            Standard,
+            "memory       some keys are outside secret memory, where root can read them"
+        )?;
+        writeln!(
+            Standard,
+            "  next step  allow memfd_secret, {RAISE_LOCK_LIMIT}, and restart"
+        )?;
     }
     Ok(())
 }

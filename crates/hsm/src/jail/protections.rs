@@ -1,5 +1,7 @@
 //! The list of protections and which of them hold, so that none is missing in silence.
 
+use strongroom_hsm_api::launch::SECRET_MEMORY;
+
 use crate::arena::{Memory, Shelter};
 
 /// One protection of the key process.
@@ -64,7 +66,7 @@ impl Protection {
     /// Its name in reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::SecretMemory => "secret-memory",
+            Self::SecretMemory => SECRET_MEMORY,
             Self::NeverSwapped => "never-swapped",
             Self::DumpExcluded => "dump-excluded",
             Self::ForkExcluded => "fork-excluded",

@@ -4,12 +4,11 @@
 #[cfg(test)]
 mod tests;
 
-use strongroom_hsm_api::launch::SecretMemory;
+use strongroom_hsm_api::launch::{SECRET_MEMORY, SecretMemory};
 use strongroom_hsm_api::status::Protection;
 
 use super::StartError;
 use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, Scratch, Shelter};
-use crate::jail;
 
 /// The arena that is asked for; the kernel may grant less. Opened keys have most of it: as many as the service keeps records
 /// of, 65,536 symmetric ones, take 64 MiB.
@@ -87,10 +86,7 @@ impl Granted {
             false => format!("full-memory: {mib} of {wanted} MiB"),
         };
         [
-            (
-                jail::Protection::SecretMemory.name(),
-                is_secret && !overflow.any,
-            ),
+            (SECRET_MEMORY, is_secret && !overflow.any),
             ("root-keys-secret", is_secret && !overflow.root_keys),
             (&size, is_full),
             (

@@ -24,7 +24,7 @@ use super::sockets::{self, Socket};
 use super::stored::{change, cluster};
 use super::{HsmError, Premises};
 use crate::key_process::hsms::Condition;
-use crate::key_process::{Client, Launched};
+use crate::key_process::{Client, Launched, warn_without_secret_memory};
 use crate::kms::Kms;
 use crate::metrics::Metrics;
 use crate::services::cloudhsm::certificates;
@@ -169,6 +169,8 @@ impl Hosted {
     }
 
     async fn start(&self, listener: &OwnedFd) -> Result<Process, HsmError> {
+        let hsms = Arc::clone(&self.kms()?.hsms);
+        let _starting = hsms.starting.lock().await;
         let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
         let Launched {
             process,
@@ -190,7 +192,7 @@ impl Hosted {
         let giving = giving.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
         let (giving, serve) = Client::connect_patiently(giving, metrics)?;
         giving.watch_process(&exit);
-        self.kms()?.hsms.connect(&self.id, asking.clone());
+        hsms.connect(&self.id, asking.clone());
         let seal = premises.domain_seal()?;
         asking.call(&LoadSeal { seal: &seal }).await?;
         Ok(Process {
@@ -205,6 +207,9 @@ impl Hosted {
     async fn unseal(&self, process: &Process, socket: &mut Socket) -> Result<(), HsmError> {
         let asking = &process.asking;
         let status = asking.call(&GetStatus {}).await?;
+        if self.kms()?.settings.development.is_none() {
+            warn_without_secret_memory(&self.id, &status);
+        }
         let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
         let boxes = premises.secrets(&status).await.map_err(HsmError::Secret)?;
         drop(premises);

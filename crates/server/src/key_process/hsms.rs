@@ -103,6 +103,9 @@ pub(crate) struct Hsms {
     entries: Mutex<BTreeMap<String, HsmEntry>>,
     wishes: Mutex<Vec<BackupWish>>,
     changed: Notify,
+    /// Held while an HSM process starts. Processes that obtain secret memory at the same time can
+    /// each get too little of it.
+    pub(crate) starting: tokio::sync::Mutex<()>,
 }
 
 impl Hsms {

@@ -16,7 +16,10 @@ use rustix::net::{
 };
 use strongroom_hsm_api::command::Command as HsmCommand;
 use strongroom_hsm_api::frame::CHANNELS_MAX;
-use strongroom_hsm_api::launch::{REQUIRE_SECRET_MEMORY, SecretMemory};
+use strongroom_hsm_api::launch::{
+    RAISE_LOCK_LIMIT, REQUIRE_SECRET_MEMORY, SECRET_MEMORY, SecretMemory,
+};
+use strongroom_hsm_api::status::Status;
 use tokio::process::{Child, Command};
 
 use super::client::{Answer, Client};
@@ -242,6 +245,17 @@ impl Program {
             socket: ours,
             more: Vec::new(),
         })
+    }
+}
+
+/// Logs a warning if a process that has just started has no secret memory.
+pub(crate) fn warn_without_secret_memory(process: &str, status: &Status) {
+    let mut protections = status.protections.0.iter();
+    if protections.any(|protection| protection.name == SECRET_MEMORY && !protection.held) {
+        tracing::warn!(
+            "{process} has no secret memory, so root can read its keys; check that the kernel \
+             allows memfd_secret, and {RAISE_LOCK_LIMIT}"
+        );
     }
 }
 

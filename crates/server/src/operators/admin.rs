@@ -25,6 +25,8 @@ use crate::access::strictness;
 use crate::audit::log::{AuditStatus, ReserveState};
 use crate::failure::Failure;
 use crate::key_process::anchor::Mismatch;
+use crate::key_process::hsms::Condition;
+use crate::key_process::{CallError, Exit};
 use crate::operators::accounts::{self, NewAccount};
 use crate::operators::backup;
 use crate::operators::explain::{self, ExplainQuestion, Explanation, Unexplained};
@@ -47,6 +49,8 @@ const ACCOUNTS_PER_ANSWER: usize = 500;
 const KEYS_PER_ANSWER: usize = 500;
 /// The longest reason for the audit log.
 const REASON_BYTES_MAX: usize = 512;
+/// How long `status` waits for the key process, which does not answer while it hashes a passphrase.
+const KEY_PROCESS_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
 const RECEIVE_TIME_MAX: Duration = Duration::from_secs(30);
 /// How long the credentials of a drafted account may take to be shown. Nothing waits meanwhile but one connection.
@@ -545,7 +549,10 @@ async fn unseal_hsm(server: &Server, id: &str, boxed: Vec<u8>) -> Answer {
             reason: std::fmt::from_fn(|out| error.describe(id, out)).to_string(),
         },
         None => Answer::Refused {
-            reason: format!("{id} does not wait for an unseal secret"),
+            reason: match kms.hsms.condition(id) {
+                Some(Condition::Failing(explanation)) => format!("{id}: {explanation}"),
+                _ => format!("{id} does not wait for an unseal secret; check `strongroom status`"),
+            },
         },
     }
 }
@@ -730,7 +737,9 @@ fn random_account(server: &Server) -> String {
 }
 
 async fn status(server: &Server) -> StatusAnswer {
+    let probe = tokio::time::timeout(KEY_PROCESS_TIMEOUT, server.key_process_status()).await;
     if server.kms().is_none()
+        && matches!(probe, Ok(Ok(_)))
         && let Err(error) = server.open_if_unsealed().await
     {
         tracing::error!(%error, "the records cannot be opened");
@@ -755,7 +764,14 @@ async fn status(server: &Server) -> StatusAnswer {
     let anchor = mismatch.as_ref().map(anchor_answer);
     let noted = server.notices().noted();
     let sealed_because = noted.sealed.filter(|_| store.is_none());
-    let Ok(status) = server.key_process_status().await else {
+    let status = match probe {
+        // Sealing or unsealing may have finished in the meantime.
+        Ok(Ok(_)) => server.key_process_status().await,
+        Ok(Err(error)) => Err(error),
+        Err(_) => Err(CallError::Ended(Exit::Unresponsive)),
+    };
+    let processes = Processes::of(server, status.as_ref().err()).await;
+    let Ok(status) = status else {
         return StatusAnswer {
             state: "restarting".to_owned(),
             seal: None,
@@ -773,7 +789,7 @@ async fn status(server: &Server) -> StatusAnswer {
             store,
             anchor,
             audit,
-            processes: Processes::of(server).await,
+            processes,
         };
     };
     StatusAnswer {
@@ -802,7 +818,7 @@ async fn status(server: &Server) -> StatusAnswer {
         store,
         anchor,
         audit,
-        processes: Processes::of(server).await,
+        processes,
     }
 }
 

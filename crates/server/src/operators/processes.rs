@@ -11,12 +11,17 @@ use tokio::time::{Instant, timeout_at};
 use crate::clusters::DEVELOPMENT;
 use crate::key_process::failures::Failures;
 use crate::key_process::hsms::Condition;
+use crate::key_process::{CallError, Exit};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
 
 /// How long the HSMs together may take to report their protections.
 const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);
 
+const UNRESPONSIVE: (&str, Option<&str>) = (
+    "unresponsive",
+    Some("check the load; it restarts if it stays unresponsive"),
+);
 const RESTARTS_AUTOMATICALLY: &str = "fix the cause of the last failure; it restarts automatically";
 const RESTARTS_ON_DEMAND: &str =
     "fix the cause of the last failure; it restarts on the next request";
@@ -65,10 +70,11 @@ pub struct HsmStatus {
 }
 
 impl Processes {
-    pub(super) async fn of(server: &Server) -> Self {
+    /// Collects the status; `error` is why the key process did not report its own.
+    pub(super) async fn of(server: &Server, error: Option<&CallError>) -> Self {
         Self {
             hsms: hsms(server).await,
-            key_process: Some(key_process(server)),
+            key_process: Some(key_process(server, error)),
             gateway: Some(gateway(server)),
         }
     }
@@ -97,10 +103,11 @@ pub(super) fn by_name(protections: Vec<Protection>) -> Vec<(String, bool)> {
         .collect()
 }
 
-fn key_process(server: &Server) -> ProcessStatus {
-    let state = match server.has_key_process() {
-        true => ("running", None),
-        false => (
+fn key_process(server: &Server, error: Option<&CallError>) -> ProcessStatus {
+    let state = match error {
+        None => ("running", None),
+        Some(CallError::Ended(Exit::Unresponsive) | CallError::Overloaded) => UNRESPONSIVE,
+        Some(_) => (
             "starting",
             Some("wait; if this lasts, fix the cause of the last failure"),
         ),
@@ -143,12 +150,7 @@ async fn hsms(server: &Server) -> Vec<HsmStatus> {
                 Ok(Ok(status)) => protections = by_name(status.protections.0),
                 // The process has ended, which its condition reports.
                 Ok(Err(_)) => {}
-                Err(_) => {
-                    state = (
-                        "unresponsive",
-                        Some("check the load; it restarts if it stays unresponsive"),
-                    )
-                }
+                Err(_) => state = UNRESPONSIVE,
             }
         }
         let process = ProcessStatus::new(state, hsm.failures);
