@@ -16,6 +16,7 @@ pub mod sigv4;
 pub mod sts;
 pub mod text;
 pub mod time;
+pub mod unsupported;
 pub mod uri;
 pub mod xml;
 

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::s3::admission::{Admit, Admitted, Found, KmsKey};
 use strongroom_aws::s3::{Carrier, Code, Error};
+use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::{Env, hex};
 use tokio::sync::Semaphore;
 
@@ -73,6 +74,14 @@ impl Gateway {
         let is_expected = parts.headers.contains_key(http::header::EXPECT)
             && !parts.headers.contains_key(crate::http::PEER);
         let (body, unread) = Lent::lend(body);
+        if let Some(rejection) = reject_other_service(&parts, &ids) {
+            // Dropping the body hands it back to `unread`.
+            drop(body);
+            if !is_expected {
+                unread.drain().await;
+            }
+            return rejection;
+        }
         let reply = match Request::read(&parts, peer, &self.domains, &ids) {
             Ok(request) => self.carry_out(request, body).await,
             Err(error) => Err(error),
@@ -187,6 +196,21 @@ impl Gateway {
             }
         }
     }
+}
+
+/// Returns the error response if the request is signed for a service other than S3.
+fn reject_other_service(parts: &http::request::Parts, ids: &Ids) -> Option<Reply> {
+    let (uri, headers) = (&parts.uri, &parts.headers);
+    let name = unsupported::signing_name(uri, headers).filter(|name| *name != sigv4::S3)?;
+    let message = format!(
+        "Strongroom does not provide the service '{name}' at this endpoint, which serves only S3. \
+         Set AWS_ENDPOINT_URL_S3 to this address instead of AWS_ENDPOINT_URL."
+    );
+    let (head, body) =
+        unsupported::response(uri, headers, name, &message, &ids.request).into_parts();
+    let mut reply = reply::full(head.status, body);
+    *reply.headers_mut() = head.headers;
+    Some(reply)
 }
 
 /// What the service needs to know of an object that exists.

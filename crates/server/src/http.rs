@@ -10,6 +10,7 @@ pub mod operators;
 pub mod places;
 pub mod service_sockets;
 pub mod tls;
+mod unsupported;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -19,8 +20,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::TRANSFER_ENCODING;
-use http::{HeaderMap, Response};
+use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
+use http::{HeaderMap, Method, Response};
 use http_body_util::{Either, Full};
 use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
@@ -270,7 +271,11 @@ async fn serve_connection<S>(
                 );
                 return Ok(Box::pin(passed).await);
             }
-            let response = respond(shared, request, peer).await;
+            let is_head = request.method() == Method::HEAD;
+            let mut response = respond(shared, request, peer).await;
+            if is_head && let Ok(response) = &mut response {
+                remove_body(response);
+            }
             drop(under_way);
             response.map(|response| response.map(Either::Left))
         }
@@ -344,6 +349,15 @@ async fn respond(
     request: http::Request<Incoming>,
     peer: Peer,
 ) -> Result<Response<Full<Bytes>>, Lost> {
+    if !matches!(peer.channel, Channel::Service(_))
+        && let Some(rejection) = unsupported::rejection(&shared.server, &request)
+    {
+        let discarding =
+            tokio::time::timeout(RECEIVE_TIME_MAX, unsupported::discard(request.into_body()));
+        // A client that is too slow gets the same error.
+        let _ = Box::pin(discarding).await;
+        return Ok(rejection);
+    }
     let (request, room) = match receive(&shared, request, peer).await {
         Ok(received) => received,
         Err(fault) => return Ok(refusal(&shared.server, fault)),
@@ -364,6 +378,12 @@ async fn respond(
         // A bug ended the request; only this one fails.
         Err(Panicked) => refusal(&shared.server, Fault::Bug),
     })
+}
+
+/// RFC 9110 §9.3.2: a response to HEAD has no content. hyper enforces this only for HTTP/1.
+fn remove_body(response: &mut Response<Full<Bytes>>) {
+    let length = std::mem::take(response.body_mut()).size_hint().lower();
+    response.headers_mut().insert(CONTENT_LENGTH, length.into());
 }
 
 async fn receive(

@@ -427,6 +427,13 @@ fn unreadable(body: NotJson) -> Unanswered {
     })
 }
 
+/// Returns whether the X-Amz-Target header names a service that this server provides.
+pub(crate) fn has_known_target(headers: &HeaderMap) -> bool {
+    header(headers, TARGET_HEADER)
+        .and_then(named_by_target)
+        .is_some()
+}
+
 /// The service and the operation that a target names.
 fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
     let (prefix, operation) = target.rsplit_once('.')?;

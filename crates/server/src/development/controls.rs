@@ -25,7 +25,7 @@ use crate::server::readiness;
 use crate::services;
 
 /// What the paths of controls begin with.
-const PREFIX: &str = "/_strongroom/";
+pub(crate) const PREFIX: &str = "/_strongroom/";
 /// The one that needs no signature, and so tells nothing of use to anybody.
 const HEALTH: &str = "health";
 
@@ -95,7 +95,7 @@ async fn answer_named(
     (request, name): (&Request, &str),
     request_id: &str,
 ) -> Result<Vec<u8>, Unanswered> {
-    if name == HEALTH && request.method == Method::GET {
+    if name == HEALTH && matches!(request.method, Method::GET | Method::HEAD) {
         return health(server).await;
     }
     let kms = server.kms().ok_or_else(sealed)?;

@@ -1,0 +1,62 @@
+//! Rejects requests for AWS services that this listener does not provide. The error depends only
+//! on the request's head, so it needs no authentication and a sealed server returns it too.
+
+use bytes::Bytes;
+use http::header::{CONNECTION, TRANSFER_ENCODING};
+use http::{HeaderValue, Request, Response};
+use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
+use strongroom_aws::sigv4::S3;
+use strongroom_aws::unsupported;
+use strongroom_base::id::uuid;
+
+use crate::development::controls;
+use crate::metrics::Rejection;
+use crate::server::Server;
+use crate::{protocol, services};
+
+/// Returns the error response if `request` is signed for a service that is not provided here.
+pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
+    let (uri, headers) = (request.uri(), request.headers());
+    let name = unsupported::signing_name(uri, headers)?;
+    let is_provided = name != S3
+        && services::service(|service| service.name.eq_ignore_ascii_case(name)).is_some();
+    // A call to a provided API with the wrong scope gets AWS's signature error instead.
+    if is_provided
+        || protocol::has_known_target(headers)
+        || uri.path().starts_with(controls::PREFIX)
+    {
+        return None;
+    }
+    let request_id = uuid(&*server.env.random);
+    server.metrics().note_rejection(Rejection::UnknownOperation);
+    tracing::debug!(request_id, "request for an unsupported service rejected");
+    let mut response = unsupported::response(uri, headers, name, &message(name), &request_id);
+    if headers.contains_key(TRANSFER_ENCODING) {
+        // RFC 9112 §6.3: a proxy may disagree about where the next request starts.
+        response
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    Some(response.map(Full::from))
+}
+
+/// Discards a request body. Most clients finish an upload before they read the response.
+pub(super) async fn discard(mut body: Incoming) {
+    while let Some(Ok(_)) = body.frame().await {}
+}
+
+fn message(name: &str) -> String {
+    if name == S3 {
+        return "Strongroom does not provide the service 's3' at this endpoint. Run `strongroom s3` \
+                and set AWS_ENDPOINT_URL_S3 to its address."
+            .to_owned();
+    }
+    let provided: Vec<_> = services::services().map(|service| service.name).collect();
+    format!(
+        "Strongroom does not provide the service '{name}'. It provides {}. To send only some \
+         services to Strongroom, set variables such as AWS_ENDPOINT_URL_KMS instead of \
+         AWS_ENDPOINT_URL.",
+        provided.join(", ")
+    )
+}
