@@ -92,7 +92,11 @@ impl From<Missed> for Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(refusal) => write!(out, "the HSM refused: {refusal:?}"),
+            Self::Refused(refusal) => write!(
+                out,
+                "the HSM refused with PKCS#11 error {:#x}",
+                *refusal as u16
+            ),
             Self::Unreachable => out.write_str("the HSM cannot be reached, or is another one"),
             Self::Alone => out.write_str("fewer than two HSMs of the cluster answer"),
             Self::Unknown => out.write_str("the connection was lost before the HSM answered"),

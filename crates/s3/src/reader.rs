@@ -117,7 +117,7 @@ impl Plain for ObjectReader {
         Box::pin(async {
             let next = ObjectReader::next(self).await;
             next.map_err(|refusal| {
-                tracing::error!(?refusal, "the source of a copy could not be read");
+                tracing::error!(%refusal, "the source of a copy could not be read");
                 Code::InternalError.into()
             })
         })

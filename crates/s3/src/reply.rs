@@ -211,7 +211,7 @@ async fn next(mut reader: ObjectReader) -> Next {
     match reader.next().await {
         Ok(data) => Ok((data, reader)),
         Err(refusal) => {
-            tracing::error!(?refusal, "an object could not be read to its end");
+            tracing::error!(%refusal, "an object could not be read to its end");
             Err(Lost)
         }
     }

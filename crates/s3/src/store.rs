@@ -47,6 +47,23 @@ pub enum Refusal {
     Failed(String),
 }
 
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::NoSuchBucket => out.write_str("the bucket does not exist"),
+            Self::NotEmpty => out.write_str("the bucket is not empty"),
+            Self::NoSuchUpload => out.write_str("the upload does not exist"),
+            Self::NoSuchPart => out.write_str("a part is missing or was replaced"),
+            Self::NoSuchObject => out.write_str("the object does not exist"),
+            Self::Condition => out.write_str("a precondition failed"),
+            Self::Full => out.write_str("the object store is full"),
+            Self::Content(error) => write!(out, "the content is unreadable: {}", error.message),
+            Self::Damaged(what) => write!(out, "stored data is damaged: {what}"),
+            Self::Failed(reason) => write!(out, "the object store failed: {reason}"),
+        }
+    }
+}
+
 /// What is kept beside the content of an object. Header values are text in which each character stands for one byte.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Attributes {

@@ -216,7 +216,7 @@ async fn delete(
             Refusal::Condition => Code::PreconditionFailed.into(),
             Refusal::NoSuchObject => Code::NoSuchKey.into(),
             refusal => {
-                tracing::error!(?refusal, "an object could not be deleted");
+                tracing::error!(%refusal, "an object could not be deleted");
                 Code::InternalError.into()
             }
         })

@@ -186,7 +186,7 @@ impl Remover {
             while woken.recv().is_ok() && !told.load(Ordering::Acquire) {
                 if let Err(refusal) = removal.remove_unused() {
                     tracing::warn!(
-                        ?refusal,
+                        %refusal,
                         "files of deleted objects could not be removed yet"
                     );
                 }

@@ -353,7 +353,7 @@ async fn clear(inner: &Arc<Inner>, upload: &Upload) {
     let numbers = held.iter().map(|part| Some(part.number)).chain([None]);
     for number in numbers {
         if let Err(refusal) = inner.remove(&own(upload, number)).await {
-            tracing::warn!(?refusal, "the record of an upload could not be removed");
+            tracing::warn!(%refusal, "the record of an upload could not be removed");
         }
     }
 }
