@@ -41,6 +41,9 @@ const COLUMNS: &[&str] = &[
     "price",
 ];
 
+/// Columns that stay in their rows, because beside the title they would read as totals.
+const AMOUNTS: &[&str] = &["succeeded", "failed", "keys", "days", "price"];
+
 /// A report with all that belongs to it.
 pub(crate) struct Printed {
     /// What was counted.
@@ -148,7 +151,8 @@ impl Printed {
         let of_keys = keys.iter().filter_map(|row| prices.of_keys(row));
         let unpriced = calls.iter().filter(|row| row.class == Class::Unknown);
         Total {
-            price: of_calls.chain(of_keys).sum(),
+            // `sum` returns negative zero for no rows.
+            price: of_calls.chain(of_keys).fold(0.0, |sum, price| sum + price),
             unpriced: unpriced
                 .map(|row| row.succeeded.saturating_add(row.failed))
                 .sum(),
@@ -252,8 +256,8 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
 
-/// The columns that have a value in some row, as wide as their widest cell. What all rows have in common stands beside the title, and
-/// a row that is too wide goes on in the next line.
+/// Writes the columns that have a value in some row, with the attributes that all rows share beside
+/// the title. A table that is too wide for a terminal becomes one block per row.
 fn write_table(out: &mut String, title: &str, rows: &[Cells]) -> std::fmt::Result {
     let shown = |column: &&&str| rows.iter().any(|cells| !is_empty(&cell(cells, column)));
     let columns = COLUMNS.iter().filter(shown).copied();
@@ -273,6 +277,14 @@ fn write_table(out: &mut String, title: &str, rows: &[Cells]) -> std::fmt::Resul
     let mut lines: Vec<Vec<String>> = vec![heads];
     lines.extend(rows.iter().map(|cells| texts(cells, &columns)));
     let widths: Vec<usize> = (0..columns.len()).map(|at| widest(&lines, at)).collect();
+    if widths
+        .iter()
+        .map(|width| width + INDENT.len())
+        .sum::<usize>()
+        > LINE_LENGTH_MAX
+    {
+        return write_blocks(out, &columns, rows);
+    }
     for line in lines {
         write_row(out, &line, &widths)?;
     }
@@ -283,29 +295,47 @@ fn write_table(out: &mut String, title: &str, rows: &[Cells]) -> std::fmt::Resul
 fn is_common(rows: &[Cells], column: &str) -> bool {
     let mut values = rows.iter().map(|cells| cell(cells, column));
     let first = values.next();
-    rows.len() > 1 && values.all(|value| Some(value) == first)
+    rows.len() > 1 && !AMOUNTS.contains(&column) && values.all(|value| Some(value) == first)
 }
 
 fn write_row(out: &mut String, row: &[String], widths: &[usize]) -> std::fmt::Result {
     let mut line = String::new();
-    let mut used = 0;
     for (text, width) in row.iter().zip(widths) {
-        let wanted = width.saturating_add(INDENT.len());
-        if used > 0 && wanted.saturating_add(used) > LINE_LENGTH_MAX {
-            writeln!(out, "{}", line.trim_end())?;
-            line = INDENT.repeat(2);
-            used = line.len();
-        }
         write!(line, "{INDENT}{text:width$}")?;
-        used = used.saturating_add(wanted);
     }
     writeln!(out, "{}", line.trim_end())
 }
 
+/// Writes each value on its own line, after the name of its column.
+fn write_blocks(out: &mut String, columns: &[&str], rows: &[Cells]) -> std::fmt::Result {
+    let width = columns.iter().map(|column| column.len()).max().unwrap_or(0);
+    for (index, cells) in rows.iter().enumerate() {
+        if index > 0 {
+            writeln!(out)?;
+        }
+        for (column, text) in columns.iter().zip(texts(cells, columns)) {
+            writeln!(out, "{INDENT}{column:width$}{INDENT}{text}")?;
+        }
+    }
+    Ok(())
+}
+
 /// What clients choose is escaped, so that a row stays one line.
 fn texts(cells: &Cells, columns: &[&str]) -> Vec<String> {
-    let text = |column: &&str| plain(&cell(cells, column)).escape_debug().to_string();
+    let text = |column: &&str| match plain(&cell(cells, column)).as_str() {
+        "" => placeholder(column).to_owned(),
+        text => text.escape_debug().to_string(),
+    };
     columns.iter().map(text).collect()
+}
+
+/// The label of an empty cell.
+fn placeholder(column: &str) -> &'static str {
+    match column {
+        "key" => "(no key)",
+        "ended" | "price" => "-",
+        _ => "(unknown)",
+    }
 }
 
 fn widest(lines: &[Vec<String>], at: usize) -> usize {

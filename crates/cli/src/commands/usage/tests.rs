@@ -187,5 +187,36 @@ fn a_table_fits_a_terminal_and_tells_once_what_rows_have_in_common() {
     let text = printed.table().unwrap();
     let (_, table) = text.split_once("\nKeys\n").unwrap();
     assert!(table.lines().all(|line| line.len() <= 100), "{table}");
-    assert_eq!(table.lines().count(), 2 * 3, "{table}");
+    assert!(
+        table.contains("\n  spec                  RSA_2048\n"),
+        "{table}"
+    );
+}
+
+#[test]
+fn every_row_has_a_label_and_its_own_counts() {
+    for (key, expected) in [
+        (
+            "k".to_owned(),
+            "\n  (no key)  1          0\n  k         1          0\n",
+        ),
+        (
+            "k".repeat(80),
+            "\n  key        (no key)\n  succeeded  1\n  failed     0\n\n  key        k",
+        ),
+    ] {
+        let mut printed = printed("");
+        let without_key = calls(Class::Symmetric, 1, 0);
+        printed.report.calls = vec![without_key.clone(), CallRow { key, ..without_key }];
+        let text = printed.table().unwrap();
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn an_empty_report_costs_zero() {
+    let mut printed = printed(EXAMPLE);
+    printed.report.calls.clear();
+    printed.report.keys.clear();
+    assert!(printed.table().unwrap().contains("Estimate: 0.00 USD"));
 }
