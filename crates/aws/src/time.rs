@@ -1,5 +1,7 @@
 //! Times as the Query protocol, condition keys and CloudTrail's parameters write them.
 
+pub mod typed;
+
 use jiff::Timestamp;
 use strongroom_base::UnixMillis;
 

@@ -4,6 +4,8 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::input::is_blank;
+
 /// How serde's errors begin that quote what was found, and what is left of them. What the program expected follows behind
 /// [`EXPECTED`].
 const QUOTING: [(&str, &str); 5] = [
@@ -57,6 +59,32 @@ impl FileFault {
         Self::because(path, without_input(message))
     }
 
+    /// A syntax error in `line`. `fallback` is the reason unless the line has a common pasting error.
+    pub fn syntax(path: &Path, line: &str, fallback: &'static str) -> Self {
+        let reason = if line.contains(['“', '”', '„', '‘', '’']) {
+            "the line has typographic quotes; replace them with straight quotes"
+        } else if line.starts_with("```") {
+            "the line is a Markdown code fence; remove it"
+        } else if line.contains(|character: char| !character.is_ascii() && is_blank(character)) {
+            "the line has a non-breaking space or an invisible character; retype it"
+        } else {
+            fallback
+        };
+        Self::new(path, reason)
+    }
+
+    /// The file is not valid TOML at `line`; `message` is the parser's, and is never shown.
+    pub fn toml_syntax(path: &Path, line: &str, message: &str) -> Self {
+        let reason = if message.starts_with("duplicate key") {
+            "this setting or table appears twice; remove one, or merge them"
+        } else if line.trim_end().ends_with('=') && line.matches('=').count() == 1 {
+            "the setting has no value; enter one, or remove the line"
+        } else {
+            "it is no TOML; look at quotes, brackets and line breaks"
+        };
+        Self::syntax(path, line, reason)
+    }
+
     /// The same at a line, counted from 1.
     #[must_use]
     pub fn at_line(self, line: usize) -> Self {
@@ -102,8 +130,21 @@ pub fn without_input(message: &str) -> String {
     };
     // What was found comes first and may have these words itself; what was expected has none of them.
     match message.rsplit_once(EXPECTED) {
-        Some((_, expected)) => format!("{kept}{EXPECTED}{}", in_words(expected)),
+        Some((_, expected)) => {
+            let expected = in_words(expected);
+            format!("{kept}{EXPECTED}{expected}{}", remedy(message, expected))
+        }
         None => (*kept).to_owned(),
+    }
+}
+
+/// Says how to rewrite a string that stands where another type belongs.
+fn remedy(message: &str, expected: &str) -> &'static str {
+    match expected {
+        _ if !message.starts_with("invalid type: string") => "",
+        "a whole number" | "a number" | "true or false" => " without quotes",
+        "a list" => " in square brackets",
+        _ => "",
     }
 }
 
@@ -112,7 +153,7 @@ fn in_words(expected: &str) -> &str {
     match expected {
         "u8" | "u16" | "u32" | "u64" | "usize" => "a whole number",
         "f64" => "a number",
-        "a string" => "a text in quotes",
+        "a string" | "path string" => "a text in quotes",
         "a boolean" => "true or false",
         "a sequence" => "a list",
         "a map" => "a table",
@@ -142,7 +183,7 @@ mod tests {
             ),
             (
                 "invalid type: string \"hunter2, expected hunter2\", expected u16",
-                "invalid type, expected a whole number",
+                "invalid type, expected a whole number without quotes",
             ),
             (
                 "invalid type: map, expected a sequence",

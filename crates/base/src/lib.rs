@@ -7,6 +7,7 @@ pub mod file_fault;
 pub mod fold;
 pub mod hex;
 pub mod id;
+pub mod input;
 pub mod join;
 pub mod saved;
 mod secret;

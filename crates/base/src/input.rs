@@ -1,0 +1,63 @@
+//! Parses values that people type or paste into options, variables and configuration files.
+//! API requests never pass through here. Errors never quote the input, which may be a secret.
+
+pub mod address;
+pub mod path;
+
+use crate::hex;
+use crate::id::{AccountId, Region};
+
+const QUOTES: [(char, char); 5] = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’')];
+
+/// Returns whether `character` is white space or an invisible character that copying introduces.
+pub fn is_blank(character: char) -> bool {
+    character.is_whitespace()
+        || matches!(
+            character,
+            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'
+        )
+}
+
+/// Removes surrounding white space and one pair of surrounding quotes.
+pub fn trim(text: &str) -> &str {
+    let text = text.trim_matches(is_blank);
+    let unquote = |(open, close)| text.strip_prefix(open)?.strip_suffix(close);
+    QUOTES
+        .into_iter()
+        .find_map(unquote)
+        .unwrap_or(text)
+        .trim_matches(is_blank)
+}
+
+/// Removes surrounding quotes and all white space, which undoes line wrapping.
+pub fn compact(text: &str) -> String {
+    trim(text).replace(is_blank, "")
+}
+
+/// Decodes hexadecimal that may be wrapped, grouped by spaces or colons, or prefixed with `0x`.
+pub fn hex(text: &str) -> Option<Vec<u8>> {
+    let digits = compact(text).replace(':', "");
+    hex::decode(digits.strip_prefix("0x").unwrap_or(&digits))
+}
+
+/// Parses an account id, which the AWS console displays as `1111-2222-3333`.
+pub fn account_id(text: &str) -> Result<AccountId, &'static str> {
+    let id = compact(text).replace(is_dash, "").parse();
+    id.map_err(|_| "an account id has 12 digits")
+}
+
+/// Parses a Region name in either case.
+pub fn region(text: &str) -> Result<Region, &'static str> {
+    let region = trim(text)
+        .replace(is_dash, "-")
+        .to_ascii_lowercase()
+        .parse();
+    region.map_err(|_| "expected a Region name such as us-east-1")
+}
+
+fn is_dash(character: char) -> bool {
+    matches!(character, '-' | '\u{2010}'..='\u{2015}' | '\u{2212}')
+}
+
+#[cfg(test)]
+mod tests;
