@@ -1,10 +1,12 @@
-//! Unseal secrets as people and files have them: a passphrase, or shares, one a line.
+//! Unseal secrets as people and files have them: a passphrase, or shares.
+
+pub(crate) mod shares;
 
 use std::io::Read;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_hsm::share::UnsealShare;
 use strongroom_hsm_api::status::{SealKind, Status};
 
@@ -48,35 +50,45 @@ impl Kind {
         file: Option<&Path>,
     ) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
         match self {
-            // Version 0.1.0 took a byte-order mark in a file for part of the passphrase: what it sealed so still opens.
-            Self::Passphrase => Ok([String::new(), BYTE_ORDER_MARK.to_string()]
-                .map(|mark| [mark.as_bytes(), text.as_bytes()].concat().into())
-                .into()),
-            Self::Shares => shares(text).map_err(|line| match file {
-                Some(file) => FileFault::new(file, NOT_A_SHARE).at_line(line).into(),
-                None => NOT_A_SHARE.into(),
-            }),
+            Self::Passphrase => Ok(passphrase_candidates(text)),
+            Self::Shares => match (shares::parse(text), file) {
+                (Ok(shares), _) => Ok(shares.iter().map(UnsealShare::to_bytes).collect()),
+                (Err(error), Some(file)) => Err(FileFault::new(file, NOT_A_SHARE)
+                    .at_line(error.line())
+                    .into()),
+                (Err(_), None) => Err(NOT_A_SHARE.into()),
+            },
         }
     }
 }
 
-/// The shares in `text`, one at least, or the number of the line that is none.
-fn shares(text: &str) -> Result<Vec<Secret<Vec<u8>>>, usize> {
-    let lines = text.lines().zip(1_usize..);
-    let lines = lines.filter(|(line, _)| !line.trim().is_empty());
-    let shares = lines.map(|(line, number)| share(line).ok_or(number));
-    let shares: Vec<_> = shares.collect::<Result<_, _>>()?;
-    match shares.is_empty() {
-        true => Err(1),
-        false => Ok(shares),
+/// Returns the passphrase as given, then without the white space that `init` does not allow in one.
+fn passphrase_candidates(text: &str) -> Vec<Secret<Vec<u8>>> {
+    let lines = text
+        .split(['\r', '\n'])
+        .map(|line| line.trim_matches(input::is_blank));
+    let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
+    let mut candidates = vec![Secret::new(text.as_bytes().to_vec())];
+    // A line may have been wrapped at a space or inside a word.
+    for separator in [" ", ""] {
+        let joined = Secret::new(lines.join(separator));
+        let cleaned = Secret::new(
+            joined
+                .expose()
+                .replace(char::is_whitespace, " ")
+                .into_bytes(),
+        );
+        if !lines.is_empty()
+            && !candidates
+                .iter()
+                .any(|known| known.matches(cleaned.expose()))
+        {
+            candidates.push(cleaned);
+        }
     }
-}
-
-fn share(text: &str) -> Option<Secret<Vec<u8>>> {
-    // Telephones begin a line with a capital letter.
-    let text = Secret::new(text.to_ascii_lowercase());
-    let share = UnsealShare::from_text(text.expose()).ok()?;
-    Some(share.to_bytes())
+    // Version 0.1.0 took a byte-order mark in a file for part of the passphrase: what it sealed so still opens.
+    candidates.push(format!("{BYTE_ORDER_MARK}{text}").into_bytes().into());
+    candidates
 }
 
 /// The secret in the file at `path`, which is open as `file`.

@@ -8,6 +8,8 @@ const TEXT_PREFIX: &str = "srshare1-";
 const DIGEST_LENGTH: usize = 8;
 const VALUE_LENGTH: usize = 32;
 const BODY_LENGTH: usize = 4 + 1 + VALUE_LENGTH;
+/// The number of hexadecimal digits after the prefix in the text of a share.
+pub const TEXT_DIGITS: usize = 2 * (BODY_LENGTH + DIGEST_LENGTH);
 
 /// One share: which seal it belongs to, its number, its value.
 pub struct UnsealShare {

@@ -11,7 +11,7 @@ use strongroom_server::operators::trial::Trial;
 
 use crate::secret_source::Source;
 use crate::secret_source::kms::{self, CONTEXT_KEY, Kms};
-use crate::unseal_secret::Kind;
+use crate::unseal_secret::{Kind, shares};
 use crate::{Failed, config, customer, output, server, terminal};
 
 /// More than the most shares take as text.
@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     /// The configuration file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Read the passphrase, or the shares, one a line, from a file instead of asking for them
+    /// Read the passphrase or shares from a file (- for standard input) instead of asking for them
     #[arg(long, value_name = "FILE", alias = "passphrase-file")]
     secret_file: Option<PathBuf>,
 }
@@ -80,11 +80,11 @@ async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, Faile
     // There is room for all of it: growing would leave copies.
     let mut whole = Secret::new(String::with_capacity(SECRET_BYTES_MAX));
     loop {
-        let text = terminal::secret(kind.prompt(), file)?;
-        if !whole.expose().is_empty() {
-            whole.expose_mut().push('\n');
+        let text = terminal::unseal_secret(kind, file)?;
+        match kind {
+            Kind::Passphrase => whole.expose_mut().push_str(text.expose()),
+            Kind::Shares => append_shares(whole.expose_mut(), text.expose()),
         }
-        whole.expose_mut().push_str(text.expose());
         let mut is_wrong = false;
         for part in kind.parts(text.expose(), file)? {
             match trial.offer(part.expose()).await?.outcome {
@@ -99,5 +99,15 @@ async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, Faile
         if file.is_some() {
             return Err("these are not enough shares to unseal the server".into());
         }
+    }
+}
+
+/// Appends only the shares in `text`: the rest may be the credentials that `init` printed with them.
+fn append_shares(whole: &mut String, text: &str) {
+    for share in shares::parse(text).into_iter().flatten() {
+        if !whole.is_empty() {
+            whole.push('\n');
+        }
+        whole.push_str(share.to_text().expose());
     }
 }

@@ -22,13 +22,13 @@ const LOOKS_MAX: usize = 100;
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 /// What may have happened to a passphrase that does not unseal.
-const FRAGILE: &str = "there is white space in it besides plain spaces between words, and all of that counts: was it copied, or its file saved again?";
+const FRAGILE: &str = "there is white space in it besides plain spaces between words, and it is wrong without that, too; check that it was copied completely and alone";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Read the passphrase, or shares, one a line, from a file instead of asking for it
+    /// Read the passphrase or shares from a file (- for standard input) instead of asking for it
     #[arg(long, value_name = "FILE", alias = "passphrase-file")]
     secret_file: Option<PathBuf>,
 }
@@ -74,7 +74,7 @@ impl Secrets {
             _ => Kind::Passphrase,
         };
         let file = arguments.secret_file.as_deref();
-        let text = terminal::secret(kind.prompt(), file)?;
+        let text = terminal::unseal_secret(kind, file)?;
         Ok(Self {
             kind,
             is_fragile: kind == Kind::Passphrase && is_fragile(text.expose()),

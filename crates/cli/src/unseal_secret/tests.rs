@@ -24,6 +24,10 @@ fn shares_are_read_however_they_were_saved() {
     let wanted = [first, second];
     for text in [
         format!("{one}\n{other}"),
+        format!("{one}, {other}"),
+        format!("Share 1: “{one}”\rShare 2: `{}`", other.replace('-', "–")),
+        format!("> {}=\r\n> {}\r\n{other}", &one[..70], &one[70..]),
+        format!("Share 1: {}\n{}", &one[9..], &other[9..]),
         format!("{one}\r\n\r\n {other} \r\n"),
         format!(
             "{}\n{}\n\n",
@@ -56,6 +60,9 @@ fn what_is_no_share_is_told_by_file_and_line() {
     check(&format!("{one}\r\n\r\n{}", &one[..40]), "line 3");
     check("The shares:\n", "line 1");
     check(" \n", "line 1");
+    check(&format!("{}\n{one}", &one[..80]), "line 1");
+    check(&format!("{one}\n{}", &one[12..]), "line 2");
+    check(&format!("{one}\n{}", one.replacen("01", "02", 1)), "line 2");
 }
 
 #[test]
@@ -88,5 +95,26 @@ fn passphrases_that_would_be_lost_are_known() {
         ("\u{feff}correct horse battery", true),
     ] {
         assert_eq!(is_fragile(passphrase), wanted, "{passphrase:?}");
+    }
+}
+
+#[test]
+fn a_share_may_be_wrapped_anywhere() {
+    let (text, bytes) = share(1);
+    for column in 0..text.len() {
+        let (head, tail) = text.split_at(column);
+        let parts = Kind::Shares
+            .parts(&format!("{head}\r\n  {tail}"), None)
+            .unwrap();
+        assert_eq!((parts.len(), parts[0].expose()), (1, &bytes));
+    }
+}
+
+#[test]
+fn a_passphrase_is_tried_as_given_and_then_without_stray_white_space() {
+    for text in [" ab cd\t", "\nab \r\ncd", "ab c\nd", "ab\u{a0}cd"] {
+        let parts = Kind::Passphrase.parts(text, None).unwrap();
+        assert_eq!(parts[0].expose(), text.as_bytes());
+        assert!(parts.iter().any(|part| part.expose() == b"ab cd"), "{text}");
     }
 }
