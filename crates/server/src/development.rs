@@ -29,15 +29,6 @@ use crate::usage::quotas::Quotas;
 use faults::Faults;
 use seeds::Seed;
 
-/// The units of durations, in milliseconds.
-const UNITS: &[(&str, u64)] = &[
-    ("ms", 1),
-    ("s", 1000),
-    ("m", 60 * 1000),
-    ("h", 60 * 60 * 1000),
-    ("d", 24 * 60 * 60 * 1000),
-];
-
 /// What a development server has besides.
 #[derive(Default)]
 pub struct Development {
@@ -189,16 +180,10 @@ pub(crate) fn invalid(message: impl Into<String>) -> Refusal {
     Refusal::new(KmsException::Validation, message)
 }
 
-/// A whole number and its unit: `200ms`, `90s`, `15m`, `36h`, `8d`.
+/// Parses a duration such as `200ms`, `1h30m` or `8 days`.
 fn duration(text: &str) -> Result<Duration, String> {
-    let millis = UNITS.iter().find_map(|(unit, millis)| {
-        let number = text.strip_suffix(unit)?;
-        let is_number = number.bytes().all(|digit| digit.is_ascii_digit());
-        let number: u64 = number.parse().ok().filter(|_| is_number)?;
-        number.checked_mul(*millis)
-    });
-    let millis = millis.ok_or_else(|| format!("{text:?} is no duration such as 200ms, 90s or 8d"));
-    Ok(Duration::from_millis(millis?))
+    let duration = strongroom_aws::time::typed::duration(text);
+    duration.ok_or_else(|| format!("{text:?} is no duration such as 200ms, 90s or 8d"))
 }
 
 #[cfg(test)]

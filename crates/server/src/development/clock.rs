@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::json;
 use strongroom_aws::error::KmsException;
-use strongroom_aws::time::{iso8601, parse_iso8601};
+use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::UnixMillis;
 
 use super::{ControlRequest, duration, invalid};
@@ -64,8 +64,7 @@ fn destination(wanted: &Move, now: UnixMillis) -> Result<UnixMillis, String> {
 
 /// The time that `text` tells, which must not be before `now`.
 pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, String> {
-    let time = parse_iso8601(text);
-    let time = time.ok_or_else(|| format!("{text:?} is no time such as 2030-01-31T00:00:00Z"))?;
+    let time = typed::time(text).map_err(|reason| format!("{text:?} is no time: {reason}"))?;
     if time < now {
         let now = iso8601(now);
         return Err(format!("the clock never goes back: it is {now} already"));

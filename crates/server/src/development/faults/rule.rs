@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::text;
-use strongroom_base::id::AccountId;
+use strongroom_base::id::{AccountId, KeyId};
+use strongroom_base::input;
 
 use super::super::duration;
 use crate::failure::Failure;
@@ -106,18 +107,18 @@ impl Rule {
     /// Errors: what is wrong with it.
     pub(super) fn new(written: &Written) -> Result<Self, String> {
         let operations = written.operations.iter().map(|name| {
-            let found = services::find(&kms::SERVICE, name);
+            let found = services::find(&kms::SERVICE, input::trim(name).trim_start_matches("kms:"));
             let found = found.ok_or_else(|| format!("KMS has no operation {name:?}"))?;
             Ok::<_, String>(found.op.name)
         });
-        let account = written.account.as_deref().map(str::parse::<AccountId>);
+        let account = written.account.as_deref().map(input::account_id);
         let rule = Self {
             operations: operations.collect::<Result<_, _>>()?,
             account: account
                 .transpose()
-                .map_err(|_| "account is no account id")?,
-            caller: written.caller.clone(),
-            key: written.key.clone(),
+                .map_err(|_| "account is no account id: it has 12 digits")?,
+            caller: written.caller.as_deref().map(caller).transpose()?,
+            key: written.key.as_deref().map(key).transpose()?,
             when: when(written)?,
             latency: latency(written.latency.as_ref())?,
             end: end(written)?,
@@ -200,16 +201,39 @@ impl Rule {
 
 /// Whether `text` names the key: by id, ARN, or alias of its own account and Region.
 fn is_named(call: &FaultSubject<'_>, key: &KeyName, text: &str) -> Result<bool, Failure> {
-    if !text.starts_with("alias/") {
-        return Ok(text == key.id.as_str() || text == key.arn());
+    let arn = key.arn();
+    // An alias ARN starts like the ARN of its key.
+    let (scope, _) = arn.split_once("key/").unwrap_or_default();
+    let name = text.strip_prefix(scope).unwrap_or(text);
+    if !name.starts_with("alias/") {
+        return Ok(text == key.id.as_str() || text == arn);
     }
     let alias = AliasName {
         account: key.account,
         region: key.region.clone(),
-        name: text.to_owned(),
+        name: name.to_owned(),
     };
     let alias = call.kms.records.alias(&alias)?;
     Ok(alias.is_some_and(|alias| alias.record.target == key.id))
+}
+
+/// Refuses a caller that no call could match. A service principal is a domain name.
+fn caller(text: &str) -> Result<String, &'static str> {
+    let text = input::trim(text);
+    if !text.starts_with("arn:") && !text.contains('.') {
+        return Err("caller must be an ARN, such as arn:aws:iam::111122223333:user/dave");
+    }
+    Ok(text.to_owned())
+}
+
+/// Refuses a key that no call could match.
+fn key(text: &str) -> Result<String, &'static str> {
+    let text = input::trim(text);
+    match text.parse::<KeyId>() {
+        Ok(id) => Ok(id.as_str().to_owned()),
+        Err(_) if text.starts_with("alias/") || text.starts_with("arn:") => Ok(text.to_owned()),
+        Err(_) => Err("key must be a key id, an ARN, or an alias such as alias/orders"),
+    }
 }
 
 fn when(written: &Written) -> Result<When, String> {
@@ -241,7 +265,7 @@ fn end(written: &Written) -> Result<Option<End>, String> {
         (None, None, None) => Ok(None),
         (None, Some(cut), None) => Ok(Some(End::Cut(cut))),
         (Some(name), None, message) => {
-            let exception = KmsException::named(name);
+            let exception = KmsException::named(input::trim(name));
             let exception = exception.ok_or_else(|| format!("KMS has no exception {name:?}"))?;
             Ok(Some(End::Error(exception, message.clone())))
         }

@@ -124,7 +124,15 @@ async fn a_rule_knows_the_key_by_every_name() {
     bench.call("CreateAlias", &alias).await.unwrap();
     let encrypted = json!({"KeyId": one["KeyId"], "Plaintext": "QQ=="});
     let encrypted = bench.call("Encrypt", &encrypted).await.unwrap();
-    for name in [&one["KeyId"], &one["Arn"], &json!("alias/a")] {
+    let alias_arn = json!(format!("arn:aws:kms:us-east-1:{ACCOUNT}:alias/a"));
+    let pasted_id = json!(one["KeyId"].as_str().unwrap().to_uppercase() + " ");
+    for name in [
+        &one["KeyId"],
+        &one["Arn"],
+        &json!("alias/a"),
+        &alias_arn,
+        &pasted_id,
+    ] {
         let rule = json!({"key": name, "error": "KMSInvalidStateException"});
         break_it(&mut bench, json!({"fault": [rule]}));
         // The ciphertext alone says which key it is.
@@ -137,6 +145,16 @@ async fn a_rule_knows_the_key_by_every_name() {
         assert_eq!(refused.message, Some(format!("{arn} is unavailable.")));
         let other = json!({"KeyId": other["KeyId"]});
         assert!(bench.call("DescribeKey", &other).await.is_ok());
+    }
+}
+
+#[test]
+fn a_rule_that_no_call_could_match_is_refused() {
+    for field in ["key", "caller"] {
+        let error = development(json!({"fault": [{field: "orders", "cut": "after"}]}))
+            .err()
+            .unwrap();
+        assert!(error.contains(&format!("{field} must be")), "{error}");
     }
 }
 
