@@ -48,6 +48,14 @@ impl Endpoint {
         if host.is_empty() || uri.query().is_some() {
             return Err(invalid("the endpoint is no http or https URL"));
         }
+        // `Uri` reports an invalid port as absent, which would select the default port.
+        let authority = uri.authority().map_or("", |authority| authority.as_str());
+        let has_port = !authority
+            .trim_end_matches(':')
+            .ends_with(uri.host().unwrap_or_default());
+        if has_port && uri.port_u16().is_none() {
+            return Err(invalid("the port must be a number from 1 to 65535"));
+        }
         let host = host.to_owned();
         let tls = match is_tls {
             true => {

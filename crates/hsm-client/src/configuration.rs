@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::Deserialize;
-use strongroom_base::{FileFault, hex};
+use strongroom_base::{FileFault, input};
 
 use crate::{Identity, files};
 
@@ -14,6 +14,8 @@ use crate::{Identity, files};
 pub const VARIABLE: &str = "STRONGROOM_PKCS11";
 /// The file where nothing names one.
 const USUAL_FILE: &str = "/etc/strongroom/pkcs11.toml";
+/// The port of an address that names none, as in AWS CloudHSM.
+const DEFAULT_PORT: u16 = 2223;
 /// The most clusters that a file may name.
 const CLUSTERS_MAX: usize = 64;
 /// The most HSMs of a cluster, as AWS has them.
@@ -57,6 +59,13 @@ pub enum Place {
     },
 }
 
+impl Place {
+    /// Normalizes `HOST` or `HOST:PORT` to `HOST:PORT`. An error describes the expected input.
+    pub fn parse_address(text: &str) -> Result<String, &'static str> {
+        input::address::remote(text, Some(DEFAULT_PORT))
+    }
+}
+
 /// What tells the right HSMs from others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
@@ -73,6 +82,10 @@ pub enum Proof {
 pub enum ConfigurationError {
     /// It, or one that it names, cannot be used.
     File(FileFault),
+    /// An address of the named cluster is not in the expected form.
+    Address(String, &'static str),
+    /// A path of the named cluster cannot be resolved.
+    Path(String, &'static str),
     /// A key is not 64 hexadecimal digits.
     Key(String),
     /// Of a certificate and its private key, one is missing.
@@ -89,6 +102,13 @@ impl fmt::Display for ConfigurationError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File(fault) => fault.fmt(out),
+            Self::Address(name, expected) => write!(
+                out,
+                "an address of cluster {name} is invalid: expected {expected}"
+            ),
+            Self::Path(name, reason) => {
+                write!(out, "a path of cluster {name} is invalid: {reason}")
+            }
             Self::Key(name) => write!(
                 out,
                 "the key of cluster {name} must be 64 hexadecimal digits: SHA-256 of its public key"
@@ -159,20 +179,26 @@ impl WrittenCluster {
         };
         let has_address = !addresses.is_empty();
         let sockets = self.socket.into_iter().chain(self.sockets);
-        let sockets = sockets.map(|socket| Place::Socket(folder.join(socket)));
-        let places: Vec<_> = sockets
-            .chain(addresses.into_iter().map(|address| Place::Address {
-                address,
-                cluster: self.id.clone(),
-            }))
-            .collect();
+        let resolve = |path: &Path| {
+            input::path::configured(folder, path)
+                .map_err(|reason| ConfigurationError::Path(self.name.clone(), reason))
+        };
+        let sockets = sockets.map(|socket| resolve(&socket).map(Place::Socket));
+        let id = self.id.as_deref().map(|id| input::trim(id).to_owned());
+        let addresses = addresses.iter().map(|address| {
+            let address = Place::parse_address(address)
+                .map_err(|expected| ConfigurationError::Address(self.name.clone(), expected))?;
+            let cluster = id.clone();
+            Ok(Place::Address { address, cluster })
+        });
+        let places = sockets.chain(addresses).collect::<Result<Vec<_>, _>>()?;
         if !(1..=PLACES_MAX).contains(&places.len()) {
             return Err(ConfigurationError::Places(self.name));
         }
         let identity = match (&self.client_certificate, &self.client_key) {
             (None, None) => None,
             (Some(certificate), Some(key)) => {
-                let (certificate, key) = (folder.join(certificate), folder.join(key));
+                let (certificate, key) = (resolve(certificate)?, resolve(key)?);
                 Some(Identity::read(&certificate, &key)?)
             }
             _ => return Err(ConfigurationError::Identity(self.name)),
@@ -180,16 +206,16 @@ impl WrittenCluster {
         let proof = match (&self.key, &self.ca) {
             // The key says more.
             (Some(key), _) => {
-                let key = hex::decode(key).and_then(|key| key.try_into().ok());
+                let key = input::hex(key).and_then(|key| key.try_into().ok());
                 Proof::Key(key.ok_or_else(|| ConfigurationError::Key(self.name.clone()))?)
             }
-            (None, Some(file)) => Proof::Authority(authority(&folder.join(file))?),
+            (None, Some(file)) => Proof::Authority(authority(&resolve(file)?)?),
             (None, None) if has_address => return Err(ConfigurationError::Unproven(self.name)),
             (None, None) => Proof::SameUser,
         };
         Ok(Cluster {
             name: self.name,
-            id: self.id,
+            id,
             places,
             proof,
             identity,
@@ -207,7 +233,10 @@ fn authority(path: &Path) -> Result<Arc<[u8]>, FileFault> {
 impl Configuration {
     /// The file that an application reads: the one that [`VARIABLE`] names, or that of the machine.
     pub fn usual_path() -> PathBuf {
-        std::env::var_os(VARIABLE).map_or_else(|| USUAL_FILE.into(), PathBuf::from)
+        let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
+        let path = named.map_or_else(|| USUAL_FILE.into(), PathBuf::from);
+        // A path that cannot be resolved is reported when it is opened.
+        input::path::configured(Path::new(""), &path).unwrap_or(path)
     }
 
     /// Reads the file at `path`. Files that it names without a folder lie beside it.

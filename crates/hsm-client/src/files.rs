@@ -15,7 +15,15 @@ const BYTES_MAX: u64 = 256 << 10;
 pub(crate) fn toml<T: DeserializeOwned>(path: &Path) -> Result<T, FileFault> {
     let text = File::open(path).and_then(|file| saved::read_text(file, BYTES_MAX));
     let text = text.map_err(|error| FileFault::unreadable(path, &error))?;
-    toml::from_str(text.expose()).map_err(|error| {
+    let document = toml::Deserializer::parse(text.expose()).map_err(|error| {
+        let before = error
+            .span()
+            .and_then(|span| text.expose().get(..span.start));
+        let index = before.unwrap_or_default().matches('\n').count();
+        let line = text.expose().lines().nth(index).unwrap_or_default();
+        FileFault::toml_syntax(path, line, error.message()).at_line(index.saturating_add(1))
+    })?;
+    T::deserialize(document).map_err(|error| {
         let fault = FileFault::misshapen(path, error.message());
         let whole = 0..text.expose().len();
         let before = error.span().filter(|span| *span != whole);

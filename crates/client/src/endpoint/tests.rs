@@ -15,7 +15,14 @@ use crate::tls::Trusted;
 
 #[test]
 fn endpoints_are_checked_before_anything_is_sent() {
-    for wrong in ["ftp://host", "/path", "host:1", "http://host/?x=1"] {
+    for wrong in [
+        "ftp://host",
+        "/path",
+        "host:1",
+        "http://host/?x=1",
+        "http://host:99999",
+        "http://host:45g9",
+    ] {
         assert!(
             Endpoint::new(wrong.parse().unwrap(), None).is_err(),
             "{wrong}"

@@ -81,3 +81,24 @@ fn what_is_wrong_is_said() {
     }
     assert!(Configuration::read(Path::new("nowhere.toml")).is_err());
 }
+
+#[test]
+fn pasted_addresses_and_fingerprints_are_normalized() {
+    let file = |address: &str, key: &str| {
+        read(&format!(
+            "[[cluster]]\nname = 'a'\naddress = {address}\nkey = '{key}'"
+        ))
+    };
+    let key = "ab".repeat(32);
+    assert_eq!(
+        file("' hsm '", &["AB"; 32].join(":")).unwrap(),
+        file("'hsm:2223'", &key).unwrap()
+    );
+    for (address, expected) in [
+        ("'https://hsm'", "without a scheme"),
+        ("“hsm”", "line 3: the line has typographic"),
+    ] {
+        let error = file(address, &key).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
