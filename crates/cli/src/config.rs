@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use serde::Deserialize;
-use strongroom_base::FileFault;
+use strongroom_base::{FileFault, input};
 use strongroom_server::development::faults;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::usage::quotas;
 
 use crate::delivery::Configured;
+use crate::input::fields;
 use crate::{Failed, documents, secret_source};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
@@ -22,7 +23,7 @@ pub(crate) struct Config {
     /// The data folder; a relative path is relative to the configuration file.
     pub(crate) data: PathBuf,
     /// Where to listen.
-    #[serde(default = "default_listen")]
+    #[serde(default = "default_listen", deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
     /// TLS; plain HTTP without it.
     pub(crate) tls: Option<Tls>,
@@ -67,6 +68,7 @@ pub(crate) struct Hsm {
     /// only the server's own user can enter.
     pub(crate) sockets: Option<PathBuf>,
     /// Where applications on other machines reach them; nowhere without it.
+    #[serde(default, deserialize_with = "fields::listen")]
     pub(crate) listen: Option<SocketAddr>,
 }
 
@@ -75,6 +77,7 @@ pub(crate) struct Hsm {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Metrics {
     /// Where to listen. Nobody authenticates there.
+    #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
 }
 
@@ -93,8 +96,10 @@ pub(crate) struct Log {
 pub(crate) enum LogFormat {
     /// For people.
     #[default]
+    #[serde(alias = "TEXT", alias = "Text")]
     Text,
     /// An object a line.
+    #[serde(alias = "JSON", alias = "Json")]
     Json,
 }
 
@@ -121,6 +126,7 @@ pub(crate) struct Audit {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ServiceOnSocket {
     /// Its name, such as `s3.amazonaws.com`.
+    #[serde(deserialize_with = "fields::trimmed")]
     pub(crate) principal: String,
     /// Where its socket is to be; a relative path is relative to the data folder.
     pub(crate) socket: PathBuf,
@@ -131,10 +137,12 @@ pub(crate) struct ServiceOnSocket {
 #[serde(deny_unknown_fields)]
 pub(crate) struct IdentityProvider {
     /// The issuer as its tokens write it, an https URL.
+    #[serde(deserialize_with = "fields::trimmed")]
     pub(crate) issuer: String,
     /// Its public keys, as a file with a JWK set.
     pub(crate) keys: PathBuf,
     /// Those whom tokens may be issued to: their aud.
+    #[serde(deserialize_with = "fields::trimmed_list")]
     pub(crate) audiences: Vec<String>,
 }
 
@@ -168,25 +176,29 @@ fn default_connections() -> usize {
 pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     let mut config: Config = read_toml(path)?;
     let folder = folder(path);
-    config.data = folder.join(&config.data);
+    place_folder(folder, "data", &mut config.data)?;
     if let Some(tls) = &mut config.tls {
-        tls.certificate = folder.join(&tls.certificate);
-        tls.key = folder.join(&tls.key);
+        place_file(folder, "[tls] certificate", &mut tls.certificate)?;
+        place_file(folder, "[tls] key", &mut tls.key)?;
     }
     if let Some(seal) = &mut config.seal {
-        seal.place(folder);
+        seal.place(folder)?;
     }
     if let Some(roots) = &mut config.attestation_roots {
-        *roots = folder.join(&roots);
+        place_file(folder, "attestation_roots", roots)?;
     }
     if let Some(delivery) = &mut config.delivery {
-        delivery.place(folder);
+        delivery.place(folder)?;
     }
-    config.hsm.sockets = config.hsm.sockets.map(|sockets| folder.join(sockets));
-    config.anchor.file = config.anchor.file.map(|file| folder.join(file));
-    place_keys(&mut config.oidc, folder);
+    if let Some(sockets) = &mut config.hsm.sockets {
+        place_folder(folder, "[hsm] sockets", sockets)?;
+    }
+    if let Some(file) = &mut config.anchor.file {
+        place_file(folder, "[anchor] file", file)?;
+    }
+    place_keys(&mut config.oidc, folder)?;
     for service in &mut config.service {
-        service.socket = config.data.join(&service.socket);
+        place_file(&config.data, "[[service]] socket", &mut service.socket)?;
     }
     Ok(config)
 }
@@ -199,7 +211,7 @@ pub(crate) fn read_identity_providers(
         return Ok(Vec::new());
     };
     let IdentityProviders { mut oidc } = read_toml(path)?;
-    place_keys(&mut oidc, folder(path));
+    place_keys(&mut oidc, folder(path))?;
     Ok(oidc)
 }
 
@@ -213,7 +225,7 @@ struct OnlyDelivery {
 /// Reads the table `[delivery]` in the file at `path`.
 pub(crate) fn read_delivery(path: &Path) -> Result<Configured, Failed> {
     let OnlyDelivery { mut delivery } = read_toml(path)?;
-    delivery.place(folder(path));
+    delivery.place(folder(path))?;
     Ok(delivery)
 }
 
@@ -227,10 +239,26 @@ fn folder(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
-fn place_keys(providers: &mut [IdentityProvider], folder: &Path) {
-    for provider in providers {
-        provider.keys = folder.join(&provider.keys);
+/// Resolves the folder that `setting` names, relative to `base`.
+pub(crate) fn place_folder(base: &Path, setting: &str, path: &mut PathBuf) -> Result<(), Failed> {
+    let resolved = input::path::configured(base, path);
+    *path = resolved.map_err(|reason| format!("the setting {setting}: {reason}"))?;
+    Ok(())
+}
+
+/// Resolves the file that `setting` names, relative to `base`.
+pub(crate) fn place_file(base: &Path, setting: &str, path: &mut PathBuf) -> Result<(), Failed> {
+    if path.as_os_str().is_empty() {
+        return Err(format!("the setting {setting} is empty; enter a path, or remove it").into());
     }
+    place_folder(base, setting, path)
+}
+
+fn place_keys(providers: &mut [IdentityProvider], folder: &Path) -> Result<(), Failed> {
+    for provider in providers {
+        place_file(folder, "[[oidc]] keys", &mut provider.keys)?;
+    }
+    Ok(())
 }
 
 fn read_toml<T: for<'de> Deserialize<'de>>(path: &Path) -> Result<T, Failed> {

@@ -120,8 +120,8 @@ impl Customer {
 
 fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
     let url = settings.url(region)?;
-    let no_url = "what --endpoint-url or AWS_ENDPOINT_URL says is no URL such as https://host";
-    let uri = url.parse().map_err(|_| no_url)?;
+    let uri = crate::input::url(&url)
+        .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
     let trusted = settings.ca.as_deref().map(roots).transpose()?;
     let endpoint = Endpoint::new(uri, trusted)
         .map_err(|error| format!("the endpoint {}: {error}", without_login(&url)))?;

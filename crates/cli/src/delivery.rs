@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
-use strongroom_base::{Env, FileFault, Secret, saved};
+use strongroom_base::{Env, FileFault, Secret, input, saved};
 use strongroom_server::delivery::Delivery;
 use strongroom_server::delivery::folder::FolderSink;
 use strongroom_server::delivery::s3::{S3Options, S3Sink};
@@ -14,7 +14,8 @@ use strongroom_server::delivery::sink::Sink;
 use strongroom_server::delivery::syslog::{SyslogAddress, SyslogSink};
 
 use crate::Failed;
-use crate::documents::unquoted;
+use crate::config::{place_file, place_folder};
+use crate::input::{fields, url};
 
 /// The longest access key id or secret access key, in bytes.
 const SECRET_BYTES_MAX: u64 = 4 * 1024;
@@ -44,6 +45,7 @@ pub(crate) struct S3 {
     /// `https://host` or `http://host:port`.
     endpoint: String,
     /// The Region of signatures.
+    #[serde(deserialize_with = "fields::trimmed")]
     region: String,
     access_key_id_file: PathBuf,
     secret_access_key_file: PathBuf,
@@ -74,16 +76,29 @@ impl Configured {
     }
 
     /// Makes relative paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) {
-        let s3 = self.s3.iter_mut();
-        let in_s3 = s3.flat_map(|s3| {
-            let ca = s3.ca.iter_mut();
-            ca.chain([&mut s3.access_key_id_file, &mut s3.secret_access_key_file])
-        });
-        let in_syslog = (self.syslog.iter_mut()).filter_map(|syslog| syslog.socket.as_mut());
-        for path in in_s3.chain(in_syslog).chain(self.folder.iter_mut()) {
-            *path = folder.join(&path);
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+        if let Some(s3) = &mut self.s3 {
+            place_file(folder, "access_key_id_file", &mut s3.access_key_id_file)?;
+            place_file(
+                folder,
+                "secret_access_key_file",
+                &mut s3.secret_access_key_file,
+            )?;
+            if let Some(ca) = &mut s3.ca {
+                place_file(folder, "[delivery.s3] ca", ca)?;
+            }
         }
+        if let Some(socket) = self
+            .syslog
+            .as_mut()
+            .and_then(|syslog| syslog.socket.as_mut())
+        {
+            place_file(folder, "[delivery.syslog] socket", socket)?;
+        }
+        if let Some(path) = &mut self.folder {
+            place_folder(folder, "[delivery] folder", path)?;
+        }
+        Ok(())
     }
 
     /// Opens what is configured; nothing is sent yet.
@@ -125,7 +140,7 @@ fn open_folder(folder: &Path) -> Result<Arc<dyn Sink>, Failed> {
 }
 
 fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
-    let endpoint = s3.endpoint.parse();
+    let endpoint = url(&s3.endpoint);
     let access_key_id = read_secret(&s3.access_key_id_file, "what access_key_id_file names")?;
     if !access_key_id
         .expose()
@@ -157,7 +172,7 @@ fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<String>, Fil
     let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
     let read = saved::read_text(file, SECRET_BYTES_MAX);
     let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    let text = unquoted(read.expose().trim());
+    let text = input::trim(read.expose());
     if text.is_empty() {
         return Err(FileFault::new(path, "there is nothing in it"));
     }
@@ -169,7 +184,10 @@ fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<String>, Fil
 
 fn open_syslog(syslog: &Syslog) -> Result<SyslogSink, Failed> {
     let address = match (&syslog.address, &syslog.socket) {
-        (Some(address), None) => SyslogAddress::Tcp(address.clone()),
+        (Some(address), None) => {
+            let invalid = |expected| format!("[delivery.syslog] address: expected {expected}");
+            SyslogAddress::Tcp(input::address::remote(address, None).map_err(invalid)?)
+        }
         (None, Some(socket)) => SyslogAddress::Unix(socket.clone()),
         _ => return Err("delivery to syslog: either an address or a socket".into()),
     };

@@ -14,7 +14,13 @@ use strongroom_base::{FileFault, saved};
 pub(crate) fn read_text(path: &Path, bytes_max: u64) -> Result<String, FileFault> {
     let read = File::open(path).and_then(|file| saved::read_text(file, bytes_max));
     let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    Ok(text.expose().clone())
+    let text = text.expose();
+    // Text copied from some terminals ends its lines with CR alone.
+    Ok(if text.contains('\n') {
+        text.clone()
+    } else {
+        text.replace('\r', "\n")
+    })
 }
 
 /// What `text`, the content of the file at `path`, says in TOML.
@@ -23,10 +29,8 @@ pub(crate) fn from_toml<'t, T: Deserialize<'t>>(
     text: &'t str,
 ) -> Result<T, FileFault> {
     let document = toml::Deserializer::parse(text).map_err(|error| {
-        let fault = FileFault::new(
-            path,
-            "it is no TOML; look at quotes, brackets and line breaks",
-        );
+        let number = error.span().map(|span| Lines::of(text).at(span.start));
+        let fault = FileFault::toml_syntax(path, line_of(text, number), error.message());
         at_span(fault, text, error.span())
     })?;
     T::deserialize(document).map_err(|error| {
@@ -39,21 +43,41 @@ pub(crate) fn from_toml<'t, T: Deserialize<'t>>(
 
 /// The same in YAML.
 pub(crate) fn from_yaml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, FileFault> {
+    // A final separator starts a second document with nothing in it.
+    let text = text.trim_end().strip_suffix("\n---").unwrap_or(text);
     serde_saphyr::from_str(text).map_err(|error| {
-        let fault = match error.original_error() {
-            Error::ExternalMessage { .. } | Error::Eof { .. } => {
-                let reason = "it is no YAML; look at indentation, tabs and quotes";
-                FileFault::new(path, reason)
-            }
-            error => FileFault::misshapen(path, &DefaultMessageFormatter.format_message(error)),
-        };
         let line = error
             .location()
             .and_then(|at| usize::try_from(at.line()).ok());
+        let error = error.original_error();
+        let fault = match yaml_reason(error) {
+            Some(reason) => FileFault::syntax(path, line_of(text, line), reason),
+            None => FileFault::misshapen(path, &DefaultMessageFormatter.format_message(error)),
+        };
         match line {
             Some(line) => fault.at_line(line),
             None => fault,
         }
+    })
+}
+
+/// Describes the errors that come from the YAML parser rather than from serde.
+fn yaml_reason(error: &Error) -> Option<&'static str> {
+    Some(match error {
+        Error::ExternalMessage { .. } | Error::Eof { .. } => {
+            "it is no YAML; look at indentation, tabs and quotes"
+        }
+        Error::MultipleDocuments { .. } => "a second document starts here; remove the `---`",
+        Error::DuplicateMappingKey { .. } => "this key appears twice; remove one, or merge them",
+        Error::NullIntoString { .. } => "the value is missing; enter one, or remove the entry",
+        Error::Unexpected { expected, .. } if expected.contains("sequence") => {
+            "expected a list; put each item on its own line after `- `"
+        }
+        Error::Unexpected { expected, .. } if expected.contains("mapping") => {
+            "expected indented `Name: value` lines, with a space after each colon"
+        }
+        Error::Unexpected { .. } => "expected a single value; put it in quotes",
+        _ => return None,
     })
 }
 
@@ -63,16 +87,14 @@ pub(crate) fn from_json<T: DeserializeOwned>(path: &Path, text: &str) -> Result<
         let message = error.to_string();
         let fault = match message.rsplit_once(" at line ") {
             Some((message, _)) if error.is_data() => FileFault::misshapen(path, message),
-            _ => FileFault::new(path, "it is no JSON, or was cut short"),
+            _ => FileFault::syntax(
+                path,
+                line_of(text, Some(error.line())),
+                "it is no JSON, or was cut short",
+            ),
         };
         fault.at_line(error.line())
     })
-}
-
-/// A value without the quotes around it that shells take off.
-pub(crate) fn unquoted(value: &str) -> &str {
-    let within = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
-    within('"').or_else(|| within('\'')).unwrap_or(value)
 }
 
 /// Where the lines of a text end.
@@ -88,6 +110,12 @@ impl Lines {
     pub(crate) fn at(&self, offset: usize) -> usize {
         self.0.partition_point(|end| *end < offset) + 1
     }
+}
+
+/// Returns the line with this number, counted from 1; empty if there is none.
+fn line_of(text: &str, number: Option<usize>) -> &str {
+    let line = number.and_then(|number| text.lines().nth(number.checked_sub(1)?));
+    line.unwrap_or_default()
 }
 
 fn at_span(fault: FileFault, text: &str, span: Option<Range<usize>>) -> FileFault {

@@ -8,6 +8,7 @@ mod documents;
 mod envelope;
 mod ephemeral;
 mod files;
+mod input;
 mod key_sets;
 mod name_lookups;
 mod operator;
@@ -115,7 +116,7 @@ fn main() -> ExitCode {
     if commands::cloudhsm::is_named_so() {
         return commands::cloudhsm::run_alone().unwrap_or_else(|error| unparsed(&error));
     }
-    let command = match Arguments::try_parse() {
+    let command = match input::parse_arguments::<Arguments>(std::env::args_os()) {
         Ok(arguments) => arguments.command,
         Err(error) => return unparsed(&error),
     };

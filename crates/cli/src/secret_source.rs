@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret};
 
-use crate::{Failed, unseal_secret};
+use crate::input::fields;
+use crate::{Failed, config, unseal_secret};
 use kms::Kms;
 
 /// The mode of a file that its owner can read, and nobody can do anything else with.
@@ -23,6 +24,7 @@ const OWNER_READS: u32 = 0o400;
 #[serde(deny_unknown_fields)]
 pub(crate) struct Configured {
     /// The name of a credential that systemd gives the service.
+    #[serde(default, deserialize_with = "fields::optional")]
     credential: Option<String>,
     /// A file that only its owner can read.
     file: Option<PathBuf>,
@@ -40,11 +42,11 @@ pub(crate) enum Source {
 
 impl Configured {
     /// Makes relative paths relative to `folder`.
-    pub(crate) fn place(&mut self, folder: &Path) {
-        let of_kms = self.kms.iter_mut().flat_map(Kms::files);
-        for path in self.file.iter_mut().chain(of_kms) {
-            *path = folder.join(&path);
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+        if let Some(file) = &mut self.file {
+            config::place_file(folder, "[seal] file", file)?;
         }
+        self.kms.as_mut().map_or(Ok(()), |kms| kms.place(folder))
     }
 
     /// The one that is configured.

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::id::{AccountId, Region};
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_server::development::seeds::{KeyName, Seed};
 use strongroom_server::keys::chosen::{self, Material};
 
@@ -17,6 +17,10 @@ use crate::documents::Lines;
 use crate::{Failed, documents};
 
 const SEED_BYTES_MAX: u64 = 4 * 1024 * 1024;
+const DEFAULT_ACCOUNT: &str = "000000000000";
+const DEFAULT_REGION: &str = "us-east-1";
+/// How a seed of local-kms can begin. None of these can begin a TOML file.
+const YAML_STARTS: [&str; 5] = ["---", "{", "Version:", "Keys:", "Aliases:"];
 
 #[derive(clap::Args)]
 pub(crate) struct SeedArguments {
@@ -24,16 +28,17 @@ pub(crate) struct SeedArguments {
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
     /// The account of the keys in a seed.yaml
-    #[arg(long, value_name = "ID", default_value = "000000000000", value_parser = account)]
+    #[arg(long, value_name = "ID", default_value = DEFAULT_ACCOUNT, value_parser = input::account_id)]
     seed_account: AccountId,
     /// The Region of the keys in a seed.yaml
-    #[arg(long, value_name = "REGION", default_value = "us-east-1", value_parser = region)]
+    #[arg(long, value_name = "REGION", default_value = DEFAULT_REGION, value_parser = input::region)]
     seed_region: Region,
 }
 
 /// Reads the seed that the arguments name, if they name one.
 pub(crate) fn read(arguments: &SeedArguments) -> Result<Option<Seed>, Failed> {
     let Some(path) = &arguments.seed else {
+        warn_of_unused_options(arguments);
         return Ok(None);
     };
     let text = documents::read_text(path, SEED_BYTES_MAX).map_err(|fault| told(&fault))?;
@@ -42,17 +47,26 @@ pub(crate) fn read(arguments: &SeedArguments) -> Result<Option<Seed>, Failed> {
         text: &text,
         lines: Lines::of(&text),
     };
-    let is_yaml = |extension: &std::ffi::OsStr| {
-        extension.eq_ignore_ascii_case("yaml") || extension.eq_ignore_ascii_case("yml")
-    };
-    let seed = if path.extension().is_some_and(is_yaml) {
+    let seed = if is_yaml(path, &text) {
         let home = (arguments.seed_account, &arguments.seed_region);
         local_kms::read(&source, home)?
     } else {
+        warn_of_unused_options(arguments);
         tables::read(&source)?
     };
     refuse_doubles(&seed)?;
     Ok(Some(seed))
+}
+
+fn warn_of_unused_options(arguments: &SeedArguments) {
+    if arguments.seed_account.as_str() != DEFAULT_ACCOUNT
+        || arguments.seed_region.as_str() != DEFAULT_REGION
+    {
+        tracing::warn!(
+            "--seed-account and --seed-region apply only to a YAML seed; in TOML, set the \
+             account's id and each key's region"
+        );
+    }
 }
 
 fn told(fault: &FileFault) -> String {
@@ -85,20 +99,27 @@ impl Source<'_> {
     }
 }
 
-fn account(text: &str) -> Result<AccountId, String> {
-    text.parse()
-        .map_err(|_| "an account id has 12 digits".to_owned())
+/// Recognizes YAML by its extension or, in a pipe or a file such as seed.yaml.txt, by its first key.
+fn is_yaml(path: &Path, text: &str) -> bool {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    let mut lines = text.lines().map(str::trim);
+    let first = lines
+        .find(|line| !line.is_empty() && !line.starts_with('#'))
+        .unwrap_or_default();
+    extension == "yaml"
+        || extension == "yml"
+        || YAML_STARTS.iter().any(|start| first.starts_with(start))
 }
 
-fn region(text: &str) -> Result<Region, String> {
-    // Not quoted: it may stand in a seed, between secrets.
-    text.parse()
-        .map_err(|_| "this is no Region: they are called as us-east-1 is".to_owned())
+/// Returns the name of an alias with its `alias/` prefix.
+fn alias_name(text: &str) -> String {
+    let name = input::trim(text);
+    format!("alias/{}", name.strip_prefix("alias/").unwrap_or(name))
 }
 
 /// Material in hexadecimal.
 fn of_hex(text: &str) -> Option<Material> {
-    let bytes = strongroom_base::hex::decode(&text.to_ascii_lowercase());
+    let bytes = input::hex(text);
     bytes.map(|bytes| Material::Given(Secret::from(bytes)))
 }
 

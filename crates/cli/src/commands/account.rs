@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
-use strongroom_base::FileFault;
+use strongroom_base::{FileFault, input};
 use strongroom_server::access::guardrails::GUARDRAIL_BYTES_MAX;
 use strongroom_server::operators::admin::{AccountAnswer, Answer, Question};
 
@@ -97,8 +97,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     }
 }
 
+fn account_id(text: &str) -> Result<String, Failed> {
+    Ok(input::account_id(text)?.as_str().to_owned())
+}
+
 fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
-    let id = id.map(str::to_owned);
+    let id = id.map(account_id).transpose()?;
     let mut conversation = server.connect()?;
     let Answer::Account {
         id,
@@ -158,7 +162,7 @@ fn list(server: &Server) -> Result<(), Failed> {
 }
 
 fn audit(server: &Server, account: &str, strict: bool) -> Result<(), Failed> {
-    let account = account.to_owned();
+    let account = account_id(account)?;
     match server.ask(&Question::SetStrictAudit { account, strict })? {
         Answer::Done => Ok(()),
         _ => Err(unexpected()),
@@ -168,15 +172,15 @@ fn audit(server: &Server, account: &str, strict: bool) -> Result<(), Failed> {
 fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
     let (of, question) = match action {
         GuardrailAction::Set { of, file } => {
-            let (account, document) = (of.account.clone(), document(file)?);
+            let (account, document) = (account_id(&of.account)?, document(file)?);
             (of, Question::SetGuardrail { account, document })
         }
         GuardrailAction::Get { of } => {
-            let account = of.account.clone();
+            let account = account_id(&of.account)?;
             (of, Question::GetGuardrail { account })
         }
         GuardrailAction::Remove { of } => {
-            let account = of.account.clone();
+            let account = account_id(&of.account)?;
             (of, Question::RemoveGuardrail { account })
         }
     };

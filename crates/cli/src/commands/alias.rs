@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
+use crate::input::identifier;
 use crate::output::{self, Standard};
 use crate::table::table;
 
@@ -31,8 +32,10 @@ enum Action {
     /// Name a key
     Create {
         /// The name, such as files
+        #[arg(value_parser = identifier)]
         name: String,
         /// The key: an id or an ARN
+        #[arg(value_parser = identifier)]
         key: String,
         #[command(flatten)]
         api: Api,
@@ -40,6 +43,7 @@ enum Action {
     /// Take a name away; the key stays
     Delete {
         /// The name
+        #[arg(value_parser = identifier)]
         name: String,
         #[command(flatten)]
         api: Api,

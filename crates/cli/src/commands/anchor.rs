@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use strongroom_aws::time::{iso8601, typed};
 use strongroom_server::operators::admin::{AnchorAnswer, Answer, PositionAnswer, Question};
 use strongroom_server::operators::backup::Origin;
 
@@ -79,8 +80,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 fn go_back(server: &Server, backup: &str) -> Result<(), Failed> {
+    // For any other text, the server's error names the time of the backup.
+    let backup = typed::time(backup).map_or_else(|_| backup.to_owned(), iso8601);
     let question = Question::GoBack {
-        backup: backup.to_owned(),
+        backup: backup.clone(),
     };
     let Answer::WentBack { changes } = server.ask(&question)? else {
         return Err(unexpected());

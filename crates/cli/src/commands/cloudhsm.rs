@@ -34,7 +34,7 @@ use clap::Parser;
 use answer::{Answer, Outcome};
 use session::Session;
 
-use crate::output;
+use crate::{input, output};
 
 const PROGRAM: &str = "cloudhsm-cli";
 /// The exit code when the answer says what went wrong.
@@ -105,7 +105,7 @@ pub(crate) fn is_named_so() -> bool {
 
 /// Runs what the arguments of `cloudhsm-cli` say.
 pub(crate) fn run_alone() -> Result<ExitCode, clap::Error> {
-    Alone::try_parse().map(|alone| run(&alone.arguments))
+    input::parse_arguments::<Alone>(std::env::args_os()).map(|alone| run(&alone.arguments))
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {

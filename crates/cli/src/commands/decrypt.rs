@@ -13,6 +13,7 @@ use crate::Failed;
 use crate::customer::Api;
 use crate::envelope::{Done, Pair, context, listed, of_people, pair};
 use crate::files::{Files, Readers};
+use crate::input::identifier;
 use crate::progress::Progress;
 use crate::server;
 use crate::table::printable;
@@ -25,7 +26,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
     /// The one key that may have encrypted the file: an id, an ARN or an alias; by default any that the file names
-    #[arg(short, long)]
+    #[arg(short, long, value_parser = identifier)]
     key: Option<String>,
     /// What the file must be bound to, such as tenant=7. Again for more
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]

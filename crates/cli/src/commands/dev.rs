@@ -27,7 +27,7 @@ use crate::key_sets::KeySets;
 use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::{Failed, config, pkcs11, seed, server};
+use crate::{Failed, config, input, pkcs11, seed, server};
 
 const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DIR", default_value = "strongroom-data")]
     data: PathBuf,
     /// Where to listen; port 0 chooses a free one
-    #[arg(long, value_name = "ADDR", default_value_t = config::default_listen())]
+    #[arg(long, value_name = "ADDR", default_value_t = config::default_listen(), value_parser = input::listen)]
     listen: SocketAddr,
     /// Keep nothing: the data lies in memory where there is room, and is gone at the end
     #[arg(long, conflicts_with = "data")]
@@ -70,7 +70,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", hide = true, conflicts_with = "delivery")]
     delivery_config: Option<PathBuf>,
     /// Where to tell metrics, health and readiness, to everyone who asks; port 0 chooses a free one
-    #[arg(long, value_name = "ADDR")]
+    #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
@@ -85,7 +85,9 @@ pub(crate) struct Arguments {
 
 fn service(text: &str) -> Result<(String, PathBuf), String> {
     let (principal, path) = text.split_once('=').ok_or("not PRINCIPAL=PATH")?;
-    Ok((principal.to_owned(), path.into()))
+    let path = input::identifier(path)?;
+    let path = strongroom_base::input::path::expand(Path::new(""), Path::new(&path))?;
+    Ok((input::identifier(principal)?, path))
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {

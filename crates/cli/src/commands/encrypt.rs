@@ -11,6 +11,7 @@ use crate::Failed;
 use crate::customer::Api;
 use crate::envelope::{Done, Pair, context, pair};
 use crate::files::{self, Files, Readers};
+use crate::input::identifier;
 use crate::progress::Progress;
 use crate::server;
 
@@ -22,7 +23,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
     /// The key: an id, an ARN, or an alias such as alias/files
-    #[arg(short, long)]
+    #[arg(short, long, value_parser = identifier)]
     key: Option<String>,
     /// What the file is bound to, such as tenant=7; anybody can read it. Again for more
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]

@@ -2,9 +2,11 @@
 
 use std::fmt::Write;
 
+use strongroom_base::input;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
+use crate::input::identifier;
 use crate::operator::{Server, unexpected};
 use crate::{Failed, output};
 
@@ -13,13 +15,13 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
     /// Who: the ARN of a root, user, role or role's session, an account id, or a service such as s3.amazonaws.com
-    #[arg(long, value_name = "ARN")]
+    #[arg(long, value_name = "ARN", value_parser = principal)]
     principal: String,
     /// What: an action such as kms:Encrypt
-    #[arg(long)]
+    #[arg(long, value_parser = identifier)]
     action: String,
     /// On what: a key by ARN, id or alias, or another ARN
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, value_name = "KEY", value_parser = identifier)]
     resource: Option<String>,
     /// The Region called
     #[arg(long, default_value = "us-east-1")]
@@ -32,11 +34,16 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
+fn principal(text: &str) -> Result<String, &'static str> {
+    let account = input::account_id(text).map(|id| id.as_str().to_owned());
+    account.or_else(|_| identifier(text))
+}
+
 /// Values may have equal signs, keys have none.
 fn pair(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| key.contains(':'));
     let (key, value) = pair.ok_or("not KEY=VALUE with a condition key such as aws:SourceIp")?;
-    Ok((key.to_owned(), value.to_owned()))
+    Ok((key.trim().to_owned(), value.to_owned()))
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -44,7 +51,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         principal: arguments.principal.clone(),
         action: arguments.action.clone(),
         resource: arguments.resource.clone(),
-        region: arguments.region.clone(),
+        region: input::trim(&arguments.region).to_ascii_lowercase(),
         context: arguments.context.clone(),
     });
     let Answer::Explanation(explanation) = arguments.server.ask(&question)? else {

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::id::AccountId;
-use strongroom_base::{Env, Secret};
+use strongroom_base::{Env, Secret, input};
 use strongroom_hsm::share::UnsealShare;
 use strongroom_server::key_process::Program;
 use strongroom_server::key_process::anchor::ANCHOR_FILE;
@@ -136,8 +136,7 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
             u64::from_be_bytes(env.random_bytes()) % 1_000_000_000_000
         ),
     };
-    text.parse()
-        .map_err(|_| "an account id has 12 digits".into())
+    Ok(input::account_id(&text)?)
 }
 
 fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {

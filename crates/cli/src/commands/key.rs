@@ -10,6 +10,7 @@ use strongroom_client::NotDone;
 use super::alias;
 use crate::Failed;
 use crate::customer::{Api, Asked, Customer};
+use crate::input::{constant, identifier};
 use crate::output::{self, Standard};
 use crate::table::{printable, table};
 
@@ -34,6 +35,7 @@ enum Action {
     /// Print what KMS knows of a key
     Describe {
         /// An id, an ARN, or an alias such as alias/files
+        #[arg(value_parser = identifier)]
         key: String,
         #[command(flatten)]
         api: Api,
@@ -46,7 +48,7 @@ enum Action {
 #[derive(clap::Args)]
 struct Create {
     /// A name for it, such as files
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = identifier)]
     alias: Option<String>,
     /// What it is for
     #[arg(long, value_name = "TEXT")]
@@ -124,11 +126,11 @@ fn create(arguments: &Create) -> Result<Value, Failed> {
         require_free(&mut customer, &alias::full_name(name))?;
     }
     let mut input = Map::new();
-    input.insert("KeySpec".to_owned(), arguments.spec.clone().into());
+    input.insert("KeySpec".to_owned(), constant(&arguments.spec).into());
     input.insert("MultiRegion".to_owned(), arguments.multi_region.into());
     for (name, value) in [
         ("Description", &arguments.description),
-        ("KeyUsage", &arguments.usage),
+        ("KeyUsage", &arguments.usage.as_deref().map(constant)),
     ] {
         input.extend(
             value

@@ -21,7 +21,7 @@ use tracing::Level;
 
 use crate::output::Standard;
 use crate::secret_source::credentials;
-use crate::{Failed, config, server};
+use crate::{Failed, config, input, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     /// Keep objects in this S3 store instead: http://host:port or https://host
     #[arg(
         long,
-        value_name = "URL",
+        value_name = "URL", value_parser = input::url,
         conflicts_with = "folder",
         requires = "store_credentials"
     )]
@@ -54,7 +54,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", requires = "store")]
     store_ca: Option<PathBuf>,
     /// Where to listen; port 0 chooses a free one
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:9000")]
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:9000", value_parser = input::listen)]
     listen: SocketAddr,
     /// The certificate chain of this endpoint, a PEM file; plain HTTP without it
     #[arg(long, value_name = "FILE", requires = "key")]
@@ -69,7 +69,7 @@ pub(crate) struct Arguments {
     #[arg(long, requires = "socket")]
     socket_group: bool,
     /// A domain whose subdomains are buckets: BUCKET.NAME. Again for more
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = input::domain)]
     domain: Vec<String>,
     /// How lines of the log are written
     #[arg(long, value_name = "FORMAT", default_value = "text")]
@@ -94,11 +94,7 @@ async fn start(arguments: &Arguments, env: Env) -> Result<(), Failed> {
         service: Service::new(arguments.service.clone(), Arc::clone(&env.clock)),
         env,
         store,
-        domains: arguments
-            .domain
-            .iter()
-            .map(|name| name.to_ascii_lowercase())
-            .collect(),
+        domains: arguments.domain.clone(),
     });
     let mut out = BufWriter::new(Standard);
     writeln!(
@@ -146,7 +142,7 @@ fn store(arguments: &Arguments, env: &Env) -> Result<Arc<dyn Store>, Failed> {
             let ca = arguments.store_ca.as_deref();
             let options = RemoteOptions {
                 endpoint: endpoint.clone(),
-                region: arguments.store_region.clone(),
+                region: arguments.store_region.trim().to_owned(),
                 credentials: credentials::read(file, "what --store-credentials names")?,
                 trusted: ca.map(strongroom_client::roots).transpose()?,
             };

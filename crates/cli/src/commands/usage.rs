@@ -7,8 +7,9 @@ mod printed;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use strongroom_aws::time::typed::time as moment;
 use strongroom_base::id::AccountId;
-use strongroom_base::{Env, UnixMillis};
+use strongroom_base::{Env, UnixMillis, input};
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::usage_report::{By, Scope, StandingKey, UsageCount};
 
@@ -28,7 +29,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "TIME", value_parser = moment)]
     to: Option<UnixMillis>,
     /// Only what this account pays for: its calls, and the keys it owns
-    #[arg(long, value_name = "ID", value_parser = account)]
+    #[arg(long, value_name = "ID", value_parser = input::account_id)]
     account: Option<AccountId>,
     /// What to tell calls apart by, besides account, Region and class; by default by key and principal
     #[arg(long, value_enum)]
@@ -110,18 +111,6 @@ fn scope(arguments: &Arguments) -> Result<Scope, Failed> {
 fn start_of_month(to: UnixMillis) -> Result<UnixMillis, Failed> {
     let last = Timestamp::from_millisecond(to.0.saturating_sub(1))?;
     Ok(moment(&last.strftime("%Y-%m-01").to_string())?)
-}
-
-fn moment(text: &str) -> Result<UnixMillis, String> {
-    let day = || format!("{text}T00:00:00Z").parse();
-    let time: Result<Timestamp, _> = text.parse().or_else(|_| day());
-    let time = time.map_err(|_| "neither a day such as 2026-11-01 nor a time in RFC 3339")?;
-    Ok(UnixMillis(time.as_millisecond()))
-}
-
-fn account(text: &str) -> Result<AccountId, String> {
-    let id = text.parse();
-    id.map_err(|_| "an account id has 12 digits".to_owned())
 }
 
 /// Every key the server holds. The count is whole without them, but what became of old keys may be unknown.

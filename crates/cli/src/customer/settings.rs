@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use strongroom_base::id::Region;
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
 
 use super::Api;
-use crate::documents::unquoted;
 use crate::{Failed, output};
 
 /// What `strongroom dev` leaves for shells.
@@ -79,19 +78,26 @@ impl Settings {
         // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
         let no_region =
             "what --region or AWS_REGION says is no Region: they are called as us-east-1 is";
+        let bundle = variable("AWS_CA_BUNDLE").filter(|_| api.ca.is_none());
+        let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
+        let bundle = bundle
+            .transpose()
+            .map_err(|reason| format!("AWS_CA_BUNDLE: {reason}"))?;
         Ok(Self {
             endpoint: api.endpoint_url.clone().or(configured),
-            region: region.parse().map_err(|_| no_region)?,
+            region: input::region(&region).map_err(|_| no_region)?,
             is_region_asked_for: api.region.is_some(),
             credentials: Arc::new(credentials),
-            ca: (api.ca.clone()).or_else(|| variable("AWS_CA_BUNDLE").map(PathBuf::from)),
+            ca: api.ca.clone().or(bundle),
         })
     }
 
     /// Whether the API is AWS's own.
     pub(super) fn is_aws(&self, region: &Region) -> bool {
         let url = self.url(region).unwrap_or_default();
-        AWS_DOMAINS.iter().any(|(_, domain)| url.ends_with(domain))
+        AWS_DOMAINS
+            .iter()
+            .any(|(_, domain)| url.trim_end_matches('/').ends_with(domain))
     }
 
     /// Where the API of a Region is.
@@ -129,13 +135,12 @@ fn credentials(variable: &dyn Fn(&str) -> Option<String>) -> Option<Credentials>
     })
 }
 
-/// A variable that is set to something.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "customers have their credentials where AWS's tools look for them"
-)]
+/// The value of a variable, without the quotes and CR that environment files leave around it.
 fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
+    let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
+    let value = input::trim(&value.to_string_lossy()).to_owned();
+    // A blank endpoint is refused later: dropping it would send the request to AWS.
+    (!value.is_empty() || ENDPOINT.contains(&name)).then_some(value)
 }
 
 /// The variables in the file that `strongroom dev` wrote; none when there is no file. A file that somebody else could have
@@ -158,7 +163,7 @@ fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, Failed> 
     let exported = lines.filter_map(|line| line.strip_prefix("export "));
     let pairs = exported.filter_map(|line| line.split_once('='));
     Ok(pairs
-        .map(|(name, value)| (name.to_owned(), unquoted(value.trim_end()).to_owned()))
+        .map(|(name, value)| (name.to_owned(), input::trim(value).to_owned()))
         .collect())
 }
 

@@ -4,22 +4,21 @@
 use std::fs::File;
 use std::path::Path;
 
-use strongroom_base::{FileFault, Secret, saved};
+use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_client::Credentials;
-
-use crate::documents::unquoted;
 
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The section that is read of a file that has any.
-const DEFAULT_SECTION: &str = "[default]";
+const DEFAULT_SECTION: &str = "default";
+/// How POSIX shells, cmd.exe and PowerShell begin an assignment, in lower case.
+const ASSIGNMENTS: [&str; 3] = ["export", "set", "$env:"];
 
 /// The credentials in the file at `path`, which `setting` names.
 pub(crate) fn read(path: &Path, setting: &'static str) -> Result<Credentials, FileFault> {
     let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
     let read = saved::read_text(file, FILE_BYTES_MAX);
     let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    let reason =
-        "it must have aws_access_key_id and aws_secret_access_key, each with its value in a line";
+    let reason = "it must have aws_access_key_id and aws_secret_access_key, each with its value in a line; if it has profiles, under [default]";
     credentials(text.expose()).ok_or_else(|| FileFault::new(path, reason))
 }
 
@@ -33,17 +32,22 @@ fn credentials(text: &str) -> Option<Credentials> {
 
 fn value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let mut is_meant = true;
-    text.lines().find_map(|line| {
-        let line = line.trim();
-        if line.starts_with('[') {
-            is_meant = line == DEFAULT_SECTION;
+    text.split(['\r', '\n']).find_map(|line| {
+        let line = input::trim(line);
+        if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            is_meant = section.trim_start_matches("profile ").trim() == DEFAULT_SECTION;
         }
-        let line = line.strip_prefix("export ").unwrap_or(line);
         let (found, value) = line.split_once('=')?;
-        let is_it = is_meant && found.trim().eq_ignore_ascii_case(name);
+        let found = found.to_ascii_lowercase();
+        let assigned = ASSIGNMENTS.iter().find_map(|word| found.strip_prefix(word));
+        let is_it = is_meant && input::trim(assigned.unwrap_or(&found)) == name;
         // A comment behind it, for which neither AWS's tools nor services have a use.
-        let value = value.split(" #").next().unwrap_or_default();
-        Some(unquoted(value.trim())).filter(|value| is_it && !value.is_empty())
+        let comment = [" #", "\t#", " ; "]
+            .iter()
+            .filter_map(|start| value.find(start))
+            .min();
+        let value = value.get(..comment.unwrap_or(value.len()))?;
+        Some(input::trim(value)).filter(|value| is_it && !value.is_empty())
     })
 }
 

@@ -16,8 +16,9 @@ use strongroom_client::{Credentials, Endpoint, KmsClient, roots};
 use strongroom_store::replace_file;
 
 use super::credentials;
+use crate::input::{self, fields};
 use crate::table::printable;
-use crate::{Failed, documents};
+use crate::{Failed, config, documents};
 
 /// What a file that cannot be opened is called: its name may be the secret itself.
 const CREDENTIALS: &str = "what [seal.kms] credentials_file names";
@@ -37,6 +38,7 @@ pub(crate) struct Kms {
     endpoint: String,
     region: String,
     /// The key: an id, an ARN or an alias.
+    #[serde(deserialize_with = "fields::trimmed")]
     key: String,
     credentials_file: PathBuf,
     /// PEM certificates to be trusted instead of the system's.
@@ -51,9 +53,16 @@ pub(crate) struct Encrypted {
 }
 
 impl Kms {
-    /// The files that are named.
-    pub(super) fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        self.ca.iter_mut().chain([&mut self.credentials_file])
+    /// Makes relative paths relative to `folder`.
+    pub(super) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+        if let Some(ca) = &mut self.ca {
+            config::place_file(folder, "[seal.kms] ca", ca)?;
+        }
+        config::place_file(
+            folder,
+            "[seal.kms] credentials_file",
+            &mut self.credentials_file,
+        )
     }
 
     /// Encrypts the secret that unseals `domain`; with `credentials`, or those of the server without them.
@@ -107,7 +116,7 @@ impl Kms {
         operation: &str,
         input: &Value,
     ) -> Result<S, Failed> {
-        let region = self.region.parse();
+        let region = strongroom_base::input::region(&self.region);
         let region =
             region.map_err(|_| "[seal.kms] region is none; they are called as us-east-1 is")?;
         let endpoint = self.open()?;
@@ -124,8 +133,8 @@ impl Kms {
     }
 
     fn open(&self) -> Result<Endpoint, Failed> {
-        let uri = self.endpoint.parse();
-        let uri = uri.map_err(|_| "[seal.kms] endpoint is no URL such as https://host")?;
+        let uri = input::url(&self.endpoint);
+        let uri = uri.map_err(|reason| format!("[seal.kms] endpoint: {reason}"))?;
         let trusted = self.ca.as_deref().map(roots).transpose()?;
         let endpoint = Endpoint::new(uri, trusted);
         let endpoint = endpoint.map_err(|error| format!("[seal.kms] endpoint: {error}"))?;
@@ -140,7 +149,7 @@ impl Kms {
 /// Whether `host` is this machine.
 fn is_here(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
-    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
 }
 
 /// Puts the ciphertext into the data folder `data`; returns the name of its file. A server may run there.

@@ -13,20 +13,21 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
+use strongroom_aws::time::typed;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_base::{Secret, UnixMillis};
+use strongroom_base::{Secret, UnixMillis, input};
 use strongroom_server::development::seeds::{KeyName, Seed, SeededKey};
 use strongroom_server::keys::chosen::{self, ChosenKey, Material, Rotation};
 
-use super::{Source, of_hex, of_pem, told};
+use super::{Source, alias_name, of_hex, of_pem, told};
+use crate::input::fields;
 use crate::{Failed, documents};
 
 /// KMS API, EnableKeyRotation: the default period.
 const PERIOD_DAYS: u32 = 365;
-const ALIAS_PREFIX: &str = "alias/";
 const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct File {
     #[serde(default)]
@@ -34,7 +35,7 @@ struct File {
     version: IgnoredAny,
     #[serde(default)]
     keys: Keys,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     aliases: Vec<Alias>,
 }
 
@@ -79,27 +80,27 @@ impl<'de> Deserialize<'de> for Keys {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct ByKind {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     symmetric: Symmetric,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     asymmetric: Asymmetric,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct Symmetric {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     aes: Vec<Key>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     hmac: Vec<Key>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct Asymmetric {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     rsa: Vec<Key>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     ecc: Vec<Key>,
 }
 
@@ -108,29 +109,36 @@ struct Asymmetric {
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct Key {
     key_id: Option<Spanned<String>>,
+    #[serde(default, deserialize_with = "fields::or_empty")]
     metadata: Metadata,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     backing_keys: Vec<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
     private_key_pem: Option<String>,
     material: Option<KeyMaterial>,
+    #[serde(default, deserialize_with = "fields::optional")]
     next_key_rotation: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct KeyMaterial {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::or_empty")]
     backing_keys: Vec<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
     private_key_pem: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "PascalCase")]
 struct Metadata {
     key_id: Option<Spanned<String>>,
     description: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     origin: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     key_spec: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     key_usage: Option<String>,
     #[serde(default)]
     #[expect(dead_code, reason = "local-kms enables every key of a seed")]
@@ -145,8 +153,9 @@ struct Alias {
 }
 
 pub(super) fn read(source: &Source<'_>, home: (AccountId, &Region)) -> Result<Seed, Failed> {
-    let file: File =
+    let file: Option<File> =
         documents::from_yaml(source.path, source.text).map_err(|fault| told(&fault))?;
+    let file = file.unwrap_or_default();
     let reading = Reading { source, home };
     let mut keys: Vec<SeededKey> = match file.keys {
         Keys::Listed(keys) => reading.all(keys, Kind::Told)?,
@@ -169,24 +178,20 @@ pub(super) fn read(source: &Source<'_>, home: (AccountId, &Region)) -> Result<Se
     for alias in file.aliases {
         let target = &alias.target_key_id;
         // It may be an ARN.
-        let id = target.value.rsplit('/').next().unwrap_or_default();
+        let id = input::trim(&target.value)
+            .rsplit('/')
+            .next()
+            .unwrap_or_default();
         let known = aliases_by_id.get_mut(&id.to_ascii_lowercase());
         let missing = || format!("{}: the file has no such key", reading.place(target));
-        known.ok_or_else(missing)?.push(alias.full_name());
+        known
+            .ok_or_else(missing)?
+            .push(alias_name(&alias.alias_name));
     }
     Ok(Seed {
         people: Vec::new(),
         keys: keys.into_iter().map(Arc::new).collect(),
     })
-}
-
-impl Alias {
-    fn full_name(&self) -> String {
-        match self.alias_name.starts_with(ALIAS_PREFIX) {
-            true => self.alias_name.clone(),
-            false => format!("{ALIAS_PREFIX}{}", self.alias_name),
-        }
-    }
 }
 
 /// What the place of a key in the file says of it.
@@ -231,7 +236,9 @@ impl Reading<'_> {
         let name = KeyName {
             account: self.home.0,
             region: self.home.1.clone(),
-            id: id.value.parse().map_err(|_| fault("a KeyId is a UUID"))?,
+            id: input::trim(&id.value)
+                .parse()
+                .map_err(|_| fault("a KeyId is a UUID"))?,
         };
         Ok(SeededKey {
             chosen: Arc::new(ChosenKey::new(name.id.clone(), materials, rotation)),
@@ -299,7 +306,9 @@ impl Key {
 
 /// A date of YAML 1.1: without an offset it is of UTC, without a time it is midnight.
 fn instant(date: &str) -> Option<Timestamp> {
-    let with_offset = date.parse().ok();
+    let with_offset = typed::time(date)
+        .ok()
+        .and_then(|time| Timestamp::from_millisecond(time.0).ok());
     with_offset.or_else(|| {
         let date: DateTime = date.parse().ok()?;
         date.to_zoned(TimeZone::UTC)

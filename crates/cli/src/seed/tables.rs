@@ -3,22 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
+use strongroom_base::input::{account_id, region, trim};
 use strongroom_server::development::seeds::{
     KeyName, People, Seed, SeededAccessKey, SeededKey, SeededUser,
 };
 use strongroom_server::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use toml::Spanned;
 
-use super::{Source, account, of_hex, of_pem, region, told};
+use super::{DEFAULT_REGION, Source, alias_name, of_hex, of_pem, told};
+use crate::input::{self, fields};
 use crate::{Failed, documents};
 
-const REGION_DEFAULT: &str = "us-east-1";
 /// IAM API, accessKeyIdType.
 const ACCESS_KEY_ID_LENGTHS: std::ops::RangeInclusive<usize> = 16..=128;
 /// What the key process takes in, in bytes.
@@ -34,7 +33,7 @@ struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Account {
-    id: Spanned<String>,
+    id: Spanned<fields::Scalar>,
     #[serde(default)]
     access_key: Vec<AccessKey>,
     #[serde(default)]
@@ -56,7 +55,7 @@ struct User {
     name: Spanned<String>,
     #[serde(default)]
     policies: BTreeMap<String, String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::trimmed_list")]
     managed_policies: Vec<String>,
     #[serde(default)]
     access_key: Vec<AccessKey>,
@@ -66,9 +65,13 @@ struct User {
 #[serde(deny_unknown_fields)]
 struct Key {
     id: Spanned<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
     region: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     spec: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     usage: Option<String>,
+    #[serde(default, deserialize_with = "fields::constant")]
     origin: Option<String>,
     multi_region: Option<bool>,
     description: Option<String>,
@@ -99,8 +102,11 @@ enum Words {
 #[serde(deny_unknown_fields)]
 struct Grant {
     name: String,
+    #[serde(deserialize_with = "fields::trimmed")]
     grantee: String,
+    #[serde(default, deserialize_with = "fields::optional")]
     retiring: Option<String>,
+    #[serde(deserialize_with = "fields::trimmed_list")]
     operations: Vec<String>,
     encryption_context_equals: Option<BTreeMap<String, String>>,
     encryption_context_subset: Option<BTreeMap<String, String>>,
@@ -111,7 +117,7 @@ pub(super) fn read(source: &Source<'_>) -> Result<Seed, Failed> {
         documents::from_toml(source.path, source.text).map_err(|fault| told(&fault))?;
     let mut seed = Seed::default();
     for one in file.account {
-        let id = account(one.id.get_ref())
+        let id = account_id(&one.id.get_ref().0)
             .map_err(|reason| format!("{}: {reason}", source.place(one.id.span())))?;
         for key in one.key {
             seed.keys.push(Arc::new(key.read(source, id)?));
@@ -132,9 +138,9 @@ fn all<T, R>(items: Vec<T>, read: impl FnMut(T) -> Result<R, Failed>) -> Result<
 impl AccessKey {
     fn read(self, source: &Source<'_>) -> Result<SeededAccessKey, Failed> {
         let place = source.place(self.id.span());
-        let id = self.id.into_inner();
+        let id = trim(self.id.get_ref()).to_owned();
         let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-        let is_account = account(&id).is_ok();
+        let is_account = account_id(&id).is_ok();
         if !ACCESS_KEY_ID_LENGTHS.contains(&id.len()) || !id.bytes().all(is_word) || is_account {
             return Err(format!(
                 "{place}: an access key id has 16 to 128 letters, digits and underscores"
@@ -154,7 +160,7 @@ impl User {
     fn read(self, source: &Source<'_>) -> Result<SeededUser, Failed> {
         Ok(SeededUser {
             place: source.place(self.name.span()),
-            name: self.name.into_inner(),
+            name: trim(self.name.get_ref()).to_owned(),
             policies: self.policies.into_iter().collect(),
             managed_policies: self.managed_policies,
             access_keys: all(self.access_key, |key| key.read(source))?,
@@ -165,11 +171,11 @@ impl User {
 impl Key {
     fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededKey, Failed> {
         let place = source.place(self.id.span());
-        let id = self.id.get_ref().parse();
+        let id = trim(self.id.get_ref()).parse();
         let id = id.map_err(|_| {
             format!("{place}: a key id is a UUID, or mrk- and 32 hexadecimal digits")
         })?;
-        let region = region(self.region.as_deref().unwrap_or(REGION_DEFAULT))
+        let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
             .map_err(|reason| format!("{place}: {reason}"))?;
         let creation = self.creation();
         let name = KeyName {
@@ -190,7 +196,7 @@ impl Key {
             name,
             chosen: Arc::new(chosen),
             creation,
-            aliases: self.aliases,
+            aliases: self.aliases.iter().map(|name| alias_name(name)).collect(),
             grants: self.grant.into_iter().map(Grant::input).collect(),
         })
     }
@@ -223,7 +229,7 @@ fn materials(words: Vec<Words>, origin: Option<&str>) -> Option<Vec<Material>> {
         Words::Text(text) => Some(Material::Derived(Secret::new(text))),
         Words::Hex(text) => of_hex(&text),
         Words::Base64(text) => {
-            let bytes = STANDARD.decode(text.trim()).ok()?;
+            let bytes = input::base64(&text)?;
             Some(Material::Given(Secret::from(bytes)))
         }
         Words::Pem(text) => of_pem(&text),

@@ -21,6 +21,7 @@ mod customers;
 mod damage;
 mod domain;
 mod faults;
+mod first_contact;
 mod forms;
 mod full_disk;
 mod kill;

@@ -268,7 +268,7 @@ fn a_passphrase_opens_however_its_file_was_saved() {
         assert!(opened.starts_with("The server is open.\n"), "{saved:?}");
         made.run("seal", &[]).succeeded();
     }
-    let told = made.unseal(&format!("{PASSPHRASE} ")).failed();
+    let told = made.unseal(&format!("{PASSPHRASE}x ")).failed();
     assert!(told.contains("there is white space in it"), "{told}");
 }
 
@@ -454,7 +454,7 @@ fn a_configuration_that_is_not_understood_is_refused() {
         ("listen = \"127.0.0.1:0\"", ": missing field `data`"),
         (
             "data = \"d\"\nlisten = \"here\"",
-            ", line 2: a value that does not fit",
+            ", line 2: invalid value, expected HOST:PORT",
         ),
     ] {
         fs::write(&path, text).unwrap();

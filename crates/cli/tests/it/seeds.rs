@@ -230,7 +230,7 @@ fn a_seed_that_cannot_be_applied_says_where_and_why() {
     for (name, seed, line, reason) in [
         (
             "seed.toml",
-            "[[account]]\nid = 1".to_owned(),
+            "[[account]]\nid = true".to_owned(),
             "line 2",
             "invalid type",
         ),
@@ -251,7 +251,7 @@ fn a_seed_that_cannot_be_applied_says_where_and_why() {
             "seed.toml",
             format!("{key}region = \"Mars\""),
             "line 4",
-            "no Region",
+            "a Region name such as",
         ),
         (
             "seed.toml",
@@ -285,7 +285,7 @@ fn a_seed_that_cannot_be_applied_says_where_and_why() {
         ),
         (
             "seed.toml",
-            format!("{key}aliases = [\"orders\"]"),
+            format!("{key}aliases = [\"my orders\"]"),
             "line 4",
             "alias/",
         ),

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use jiff::Timestamp;
 use serde::Deserialize;
 use strongroom_audit::digest::Place;
 use strongroom_audit::exported::{self, Exported, Object, PublicKeys, Report, Scope};
 use strongroom_aws::time::iso8601;
+use strongroom_base::input::compact;
 use strongroom_base::{FileFault, UnixMillis};
 use strongroom_server::delivery::folder::METADATA_SUFFIX;
 
@@ -43,7 +43,9 @@ pub(super) struct Asked<'a> {
 pub(super) fn run(asked: &Asked<'_>) -> Result<Verdict, Failed> {
     let scope = Scope {
         since: asked.since.map(time).transpose()?,
-        kept: asked.digest.map(str::to_ascii_lowercase),
+        kept: asked
+            .digest
+            .map(|digest| compact(digest).to_ascii_lowercase()),
     };
     let keys = trusted(asked.public_keys)?;
     let report = exported::verify(&Folder(asked.folder), &keys, &scope)?;
@@ -60,10 +62,7 @@ pub(super) fn run(asked: &Asked<'_>) -> Result<Verdict, Failed> {
 }
 
 fn time(text: &str) -> Result<UnixMillis, Failed> {
-    let time: Timestamp = text
-        .parse()
-        .map_err(|_| format!("{text}: no time such as 2026-11-22T09:00:00Z"))?;
-    Ok(UnixMillis(time.as_millisecond()))
+    Ok(strongroom_aws::time::typed::time(text).map_err(|reason| format!("--since: {reason}"))?)
 }
 
 /// CloudTrail API, ListPublicKeys, as its clients print it.
@@ -91,7 +90,7 @@ fn trusted(files: &[PathBuf]) -> Result<PublicKeys, Failed> {
         let text = documents::read_text(path, KEYS_BYTES_MAX)?;
         let listed: Listed = documents::from_json(path, &text)?;
         for key in listed.public_key_list {
-            let value = STANDARD.decode(key.value);
+            let value = STANDARD.decode(compact(&key.value));
             let value = value.map_err(|_| FileFault::new(path, "a Value in it is no base64"))?;
             keys.trust(&value);
         }

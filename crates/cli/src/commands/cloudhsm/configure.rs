@@ -4,7 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf, absolute};
 
-use strongroom_hsm_client::{Cluster, Configuration};
+use strongroom_base::saved;
+use strongroom_hsm_client::{Cluster, Configuration, Place};
 
 use super::answer::{Answer, Outcome, Refused};
 use super::files;
@@ -12,8 +13,7 @@ use super::files;
 #[cfg(test)]
 mod tests;
 
-/// Where AWS's HSMs listen.
-const PORT: u16 = 2223;
+const FILE_BYTES_MAX: u64 = 256 << 10;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -63,11 +63,12 @@ impl Arguments {
     pub(super) fn run(&self) -> Outcome {
         let usual = Configuration::usual_path();
         let path = self.config.as_deref().unwrap_or(&usual);
-        let text = match fs::read_to_string(path) {
-            Ok(text) => text,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-            Err(error) => return Err(files::fault(path, &error)),
-        };
+        let text =
+            match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
+                Ok(text) => text.expose().clone(),
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
+                Err(error) => return Err(files::fault(path, &error)),
+            };
         let known = match text.is_empty() {
             true => Vec::new(),
             false => read(path)?,
@@ -118,7 +119,7 @@ impl New {
         let (sockets, addresses): (Vec<_>, Vec<_>) = self
             .address
             .iter()
-            .partition(|address| address.contains('/'));
+            .partition(|address| address.contains('/') && !address.contains("://"));
         let mut cluster = toml::Table::new();
         cluster.insert("name".to_owned(), self.cluster_id.clone().into());
         if !sockets.is_empty() {
@@ -127,7 +128,7 @@ impl New {
         }
         if !addresses.is_empty() {
             let addresses = addresses.into_iter().map(|address| with_port(address));
-            let addresses = addresses.collect::<Vec<_>>();
+            let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
             cluster.insert("address".to_owned(), addresses.into());
         }
         for (name, file) in [
@@ -148,14 +149,9 @@ impl New {
     }
 }
 
-fn with_port(address: &str) -> String {
-    let has_port = address
-        .rsplit_once(':')
-        .is_some_and(|(host, port)| port.parse::<u16>().is_ok() && !host.ends_with(':'));
-    match has_port {
-        true => address.to_owned(),
-        false => format!("{address}:{PORT}"),
-    }
+fn with_port(address: &str) -> Result<String, Refused> {
+    Place::parse_address(address)
+        .map_err(|expected| Refused::new(format!("Invalid address: expected {expected}")))
 }
 
 /// The text without its cluster at `place`, from its heading to the next one.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use clap::ValueEnum;
-use strongroom_base::Secret;
+use strongroom_base::{Secret, input};
 use strongroom_hsm_api::application;
 
 use super::answer::Refused;
@@ -137,9 +137,9 @@ impl Credentials {
         role: &str,
         pin: &Secret<String>,
     ) -> Result<Self, Refused> {
-        let role = Role::from_str(role, false)
+        let role = Role::from_str(input::trim(role), true)
             .map_err(|_| Refused::new(format!("{role_variable} must be admin or crypto-user")))?;
-        let parts = pin.expose().split_once(':');
+        let parts = pin.expose().trim_end_matches(['\r', '\n']).split_once(':');
         let (name, password) = parts
             .ok_or_else(|| Refused::new(format!("{pin_variable} must be username:password")))?;
         Ok(Self {
@@ -158,7 +158,7 @@ mod tests {
     fn a_pin_is_a_name_and_a_password_that_may_have_colons() {
         let read =
             |role, pin: &str| Credentials::read(VARIABLES, role, &Secret::new(pin.to_owned()));
-        let credentials = read("crypto-user", "alice:a:b").ok().unwrap();
+        let credentials = read("Crypto-User\r", "alice:a:b\r").ok().unwrap();
         assert_eq!(credentials.role, Role::CryptoUser);
         assert_eq!(credentials.name, "alice");
         assert_eq!(credentials.password.expose(), "a:b");

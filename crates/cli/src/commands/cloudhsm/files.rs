@@ -45,8 +45,8 @@ pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, 
 }
 
 pub(super) fn base64(text: &str) -> Result<Vec<u8>, Refused> {
-    let decoded = STANDARD.decode(text.trim());
-    decoded.map_err(|_| Refused::new("The data are not in base64"))
+    let decoded = crate::input::base64(text);
+    decoded.ok_or_else(|| Refused::new("The data are not in base64"))
 }
 
 /// All of a file.

@@ -106,13 +106,15 @@ fn read_line() -> io::Result<Option<String>> {
 
 /// Carries out a line. Only that standard output is gone ends the shell with an error.
 fn run_line(session: &mut Session, line: &str) -> io::Result<Next> {
-    let Some(words) = shlex::split(line) else {
+    // Scripts saved on Windows have a byte-order mark and CR LF.
+    let line = line.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let Some(words) = shlex::split(&line) else {
         return print_refusal(&Refused::new("A quotation mark is missing"));
     };
     if words.is_empty() {
         return Ok(Next::Done);
     }
-    let line = match Line::try_parse_from(words) {
+    let line = match crate::input::parse_arguments::<Line>(words) {
         Ok(line) => line,
         Err(error) => {
             output::written(error.print())?;

@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+use strongroom_base::{input, saved};
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::wire::List;
@@ -152,8 +153,9 @@ pub(super) fn file(prompt: &str) -> Result<Option<PathBuf>, Refused> {
     }
     let mut line = String::new();
     io::stdin().read_line(&mut line).map_err(fault)?;
-    let line = line.trim();
-    Ok((!line.is_empty()).then(|| line.into()))
+    let line = input::trim(&line);
+    let path = (!line.is_empty()).then(|| input::path::expand(Path::new(""), Path::new(line)));
+    path.transpose().map_err(Refused::new)
 }
 
 /// Writes a file with `digest`, waits until somebody signed it, and returns the signature.
@@ -213,12 +215,12 @@ pub(super) fn approve(connected: &Connected, path: Option<&Path>) -> Result<(), 
     let approvals = file.signatures.into_iter().map(|signature| {
         let role = match signature.role.as_deref() {
             None => Ok(usual),
-            Some(role) => Role::from_str(role, false),
+            Some(role) => Role::from_str(input::trim(role), true),
         };
         let role = role.map_err(|_| Refused::new("A role is admin or crypto-user"))?;
         Ok(Approval {
             role: role.into(),
-            name: signature.username,
+            name: input::trim(&signature.username).to_owned(),
             signature: files::base64(&signature.signature)?,
         })
     });
@@ -241,12 +243,18 @@ fn write(path: &Path, file: &impl Serialize) -> Result<(), Refused> {
 }
 
 fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, Refused> {
-    let text = files::read(path)?;
-    serde_json::from_slice(&text).map_err(|error| {
-        Refused::new(format!(
-            "{}: not such a token file (line {})",
-            path.display(),
-            error.line()
-        ))
-    })
+    let text = saved::text(files::read(path)?.into());
+    // `base64` wraps signatures, but JSON allows no line break inside a string.
+    let mut unwrapped = text.expose().clone();
+    unwrapped.retain(|byte| !b"\r\n".contains(byte));
+    let parsed = serde_json::from_slice(text.expose());
+    parsed
+        .or_else(|error| serde_json::from_slice(&unwrapped).map_err(|_| error))
+        .map_err(|error| {
+            Refused::new(format!(
+                "{}: not such a token file (line {})",
+                path.display(),
+                error.line()
+            ))
+        })
 }

@@ -44,6 +44,14 @@ fn files_of_tools_and_of_shells_are_read() {
             "[other]\naws_access_key_id = AKIA\naws_secret_access_key = s\n",
             &None,
         ),
+        (
+            "SET AWS_ACCESS_KEY_ID=AKIA\r$Env:AWS_SECRET_ACCESS_KEY=“s/+=”",
+            &whole,
+        ),
+        (
+            "[ default ] # a\naws_access_key_id=AKIA\t# b\naws_secret_access_key=s/+= ; c",
+            &whole,
+        ),
         ("", &None),
     ] {
         assert_eq!(read(text), *wanted, "{text}");

@@ -72,6 +72,13 @@ fn every_form_of_the_file_is_read() {
 fn what_does_not_fit_is_told_by_its_line() {
     for (text, reason) in [
         ("Keys:\n- Metadata: {}\n", "seed.yaml: a key has no KeyId"),
+        ("Keys:\nKeys:\n", "remove one, or merge them"),
+        ("Keys: []\n---\nAliases: []", "remove the `---`"),
+        ("Aliases:\n  AliasName: a", "after `- `"),
+        ("Aliases:\n- AliasName:\n", "remove the entry"),
+        ("Aliases:\n- AliasName:a\n", "after each colon"),
+        ("Aliases:\n- AliasName:\u{a0}a\n", "retype it"),
+        ("```yaml\nKeys:\n```", "code fence; remove it"),
         (
             &format!("Keys:\n- KeyId: {ID}\n  Metadata: {{KeySpec: RSA_2048}}\n"),
             "line 2: PrivateKeyPem is missing",
@@ -101,4 +108,30 @@ fn dates_may_lack_time_and_offset() {
         assert_eq!(instant(date), Some(known), "{date}");
     }
     assert_eq!(instant("tomorrow"), None);
+}
+
+#[test]
+fn keys_without_values_are_empty() {
+    for text in [
+        "",
+        "# none\n",
+        "Keys:\n---\n",
+        "---\n",
+        "Aliases:\n",
+        "Keys: ~\nAliases: null\n",
+        "Keys:\n  Symmetric:\n  Asymmetric:\n",
+        "Keys:\n  Symmetric:\n    Aes:\n    Hmac:\n  Asymmetric:\n    Rsa:\n    Ecc:\n",
+    ] {
+        assert_eq!(seed(text).map(|seed| seed.keys.len()), Ok(0), "{text}");
+    }
+    for rest in [
+        "Metadata:",
+        "BackingKeys:",
+        "Material:",
+        "NextKeyRotation: ''",
+        "Metadata: {KeySpec: '', KeyUsage: encrypt_decrypt}",
+    ] {
+        let (spec, usage, _) = only(&format!("Keys:\n- KeyId: ' {ID} '\n  {rest}\n"));
+        assert_eq!((&*spec, &*usage), ("SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT"));
+    }
 }

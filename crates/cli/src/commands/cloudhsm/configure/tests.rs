@@ -70,6 +70,6 @@ fn addresses_have_the_port_of_aws_unless_they_say_another() {
         ("[::1]", "[::1]:2223"),
         ("[::1]:99", "[::1]:99"),
     ] {
-        assert_eq!(with_port(address), expected);
+        assert_eq!(with_port(address).ok().unwrap(), expected);
     }
 }

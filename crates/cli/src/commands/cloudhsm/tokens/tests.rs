@@ -46,3 +46,11 @@ fn a_signature_is_read_where_people_put_it() {
     let broken = read_proof(&path).unwrap_err().to_string();
     assert!(!broken.contains("hunter2"), "{broken}");
 }
+
+#[test]
+fn a_wrapped_signature_saved_on_windows_is_read() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"{"version": "2.0", "tokens": [{"unsigned": "", "signed": "YWJj|ZGVm"}]}"#;
+    std::fs::write(&file, format!("\u{feff}{}", text.replace('|', "\r\n"))).unwrap();
+    assert_eq!(super::read_proof(file.path()).ok().unwrap(), b"abcdef");
+}

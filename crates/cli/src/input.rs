@@ -1,0 +1,82 @@
+//! Parsers for option values and settings, built on `strongroom_base::input`.
+
+pub(crate) mod fields;
+
+use std::any::TypeId;
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::{Arg, Command, Parser};
+use http::Uri;
+use strongroom_base::input::{self, address, path};
+
+/// Parses a command line. All paths may start with `~`, and all keywords are case-insensitive.
+pub(crate) fn parse_arguments<P: Parser>(
+    words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
+) -> Result<P, clap::Error> {
+    let mut command = relax_command(P::command());
+    let mut matches = command.try_get_matches_from_mut(words)?;
+    P::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
+/// Parses an address to listen on.
+pub(crate) fn listen(text: &str) -> Result<SocketAddr, String> {
+    address::listen(text).map_err(|expected| format!("expected {expected}"))
+}
+
+/// Parses a name, id or ARN.
+pub(crate) fn identifier(text: &str) -> Result<String, &'static str> {
+    match input::trim(text) {
+        "" => Err("the value is blank; if it comes from a shell variable, check that it is set"),
+        text => Ok(text.to_owned()),
+    }
+}
+
+/// Spells a constant as the KMS API does: `rsa-2048` becomes `RSA_2048`.
+pub(crate) fn constant(text: &str) -> String {
+    input::trim(text).to_ascii_uppercase().replace('-', "_")
+}
+
+/// Parses the URL of an endpoint. The scheme is never guessed, because it decides on encryption.
+pub(crate) fn url(text: &str) -> Result<Uri, &'static str> {
+    let uri = input::trim(text).parse::<Uri>().ok();
+    uri.filter(|uri| uri.scheme().is_some())
+        .ok_or("expected a URL that starts with http:// or https://, such as https://host:4599")
+}
+
+/// Parses a DNS domain, which may be written as `*.example.com` or `.example.com`.
+pub(crate) fn domain(text: &str) -> Result<String, &'static str> {
+    let name = input::trim(text).trim_start_matches(['*', '.']);
+    if name.is_empty() || name.contains(['/', ':', ',', ' ']) {
+        return Err("expected one domain such as s3.example.com, without a scheme or port");
+    }
+    Ok(name.to_ascii_lowercase())
+}
+
+/// Decodes base64 that may be wrapped, unpadded or URL-safe.
+pub(crate) fn base64(text: &str) -> Option<Vec<u8>> {
+    let text = input::compact(text).replace('-', "+").replace('_', "/");
+    STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
+}
+
+fn relax_command(command: Command) -> Command {
+    command
+        .mut_args(relax_argument)
+        .mut_subcommands(relax_command)
+}
+
+fn relax_argument(argument: Arg) -> Arg {
+    if argument.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
+        let expand = |given: PathBuf| path::expand(Path::new(""), &given);
+        return argument.value_parser(PathBufValueParser::new().try_map(expand));
+    }
+    let takes_values = argument.get_action().takes_values();
+    argument.ignore_case(takes_values)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,36 @@
+use clap::CommandFactory;
+use proptest::prelude::*;
+use strongroom_aws::time::typed;
+
+use super::*;
+use crate::unseal_secret::shares;
+
+#[test]
+fn every_command_stays_valid() {
+    relax_command(crate::Arguments::command()).debug_assert();
+}
+
+#[test]
+fn base64_may_be_wrapped_unpadded_or_url_safe() {
+    for text in ["+/8=", "+/\r\n 8=\n", "+/8", "-_8", "\"+/8=\""] {
+        assert_eq!(base64(text), Some(vec![0xfb, 0xff]), "{text}");
+    }
+    assert_eq!(base64("+/8=+/8="), None);
+}
+
+#[test]
+fn urls_need_a_scheme_and_domains_have_none() {
+    assert_eq!(url(" HTTP://host:1/\r").unwrap(), "http://host:1/");
+    assert!(url("host:1").unwrap_err().contains("http://"));
+    assert_eq!(domain("*.S3.example").unwrap(), "s3.example");
+    assert!(domain("https://s3.example").is_err());
+}
+
+proptest! {
+    #[test]
+    fn no_input_causes_a_panic(text in r#"(srshare1-|2030-01-31)?([0-9a-fTZ:/@\[\]"~ \n+-]|\PC){0,99}"#) {
+        let _addresses = (listen(&text), address::remote(&text, None), url(&text));
+        let _bytes = (base64(&text), input::hex(&text), shares::parse(&text));
+        let _times = (typed::time(&text), typed::duration(&text));
+    }
+}
