@@ -36,8 +36,6 @@ class Programs:
         self.shell = Shell(folder)
         (folder / "strongroom-data").symlink_to(self.hsm.data)
         self.first, self.ssh, self.openssl, self.gnutls, self.nss = blocks(PAGE)
-        # The path in the file is that of an installed library.
-        self.first = self.first.replace(". strongroom-data/pkcs11.env", ": ")
 
     def run(self, *commands: str) -> str:
         return self.shell.run(*commands, **self.hsm.environment())

@@ -12,7 +12,7 @@ LIBRARY = "libstrongroom_pkcs11.so"
 def module() -> str:
     """The library, where cargo puts it: beside the program or among what tests are made of; else its name."""
     program = pathlib.Path(os.environ["STRONGROOM"])
-    places = [program.with_name(LIBRARY), program.parent / "deps" / LIBRARY]
+    places = [program.parent / "deps" / LIBRARY, program.with_name(LIBRARY)]
     return next((str(place) for place in places if place.exists()), LIBRARY)
 
 

@@ -69,6 +69,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "hsm",
             "hsm-client",
             "partition",
+            "pkcs11",
             "attestation",
             "client",
             "envelope",

@@ -1,21 +1,21 @@
 //! The HSM of a development server, and what applications need to find it: a socket, the file that the PKCS#11 library reads, and one
 //! that a shell reads.
 
+mod library;
+
 use std::path::{Path, PathBuf};
 
 use strongroom_base::Secret;
 use strongroom_server::clusters::{DEVELOPMENT, DevelopmentHsm, Hosting};
 use strongroom_store::Folder;
 
+use self::library::Library;
 use crate::Failed;
 use crate::operator;
 
 /// The file that a shell reads.
 pub(crate) const ENV_FILE: &str = "pkcs11.env";
 const CONFIGURATION_FILE: &str = "pkcs11.toml";
-/// The library, as it lies beside the program or in the folder for libraries beside the program's.
-const LIBRARY: &str = "libstrongroom_pkcs11.so";
-const LIBRARY_FOLDERS: &[&str] = &[".", "../lib", "../lib/strongroom"];
 
 /// The PIN of the crypto user `user` and of the admin `admin`. It is no secret, as the credentials test/test are none.
 const PIN: &str = "1234";
@@ -37,28 +37,30 @@ pub(crate) fn write_down(folder: &Folder, socket: &Path) -> Result<(), Failed> {
     let socket = toml::Value::from(socket.to_string_lossy().into_owned());
     let configuration = format!("[[cluster]]\nname = \"{DEVELOPMENT}\"\nsocket = {socket}\n");
     folder.remake_file(CONFIGURATION_FILE, configuration.as_bytes())?;
-    folder.remake_file(ENV_FILE, variables(folder.path())?.as_bytes())?;
+    let library = Library::find();
+    let mut script = exports(folder.path(), &library)?;
+    if let Some(advice) = library.advice {
+        script += &format!("printf '%s\\n' {} >&2\n", shlex::try_quote(&advice)?);
+    }
+    folder.remake_file(ENV_FILE, script.as_bytes())?;
     Ok(())
 }
 
-/// What a shell needs to know for PKCS#11 programs.
+/// What a shell needs to know for PKCS#11 programs, and how to get the library if it is missing.
 pub(crate) fn variables(data: &Path) -> Result<String, Failed> {
-    let configuration = std::path::absolute(data)?.join(CONFIGURATION_FILE);
-    let library = library().unwrap_or_else(|| LIBRARY.into());
-    Ok(format!(
-        "export STRONGROOM_PKCS11={}\n\
-         export STRONGROOM_PKCS11_MODULE={}\n\
-         export STRONGROOM_PKCS11_PIN={PIN}\n",
-        operator::quoted(&configuration),
-        operator::quoted(&library),
-    ))
+    let library = Library::find();
+    let exports = exports(data, &library)?;
+    Ok(match library.advice {
+        Some(advice) => format!("{exports}\n{advice}\n"),
+        None => exports,
+    })
 }
 
-fn library() -> Option<PathBuf> {
-    let program = std::env::current_exe().ok()?;
-    let beside = program.parent()?;
-    let mut places = LIBRARY_FOLDERS
-        .iter()
-        .map(|folder| beside.join(folder).join(LIBRARY));
-    places.find_map(|path| path.canonicalize().ok())
+fn exports(data: &Path, library: &Library) -> Result<String, Failed> {
+    let configuration = operator::quoted(&std::path::absolute(data)?.join(CONFIGURATION_FILE));
+    let mut text = format!("export STRONGROOM_PKCS11={configuration}\n");
+    if let Some(path) = library.path.as_deref().map(operator::quoted) {
+        text += &format!("export STRONGROOM_PKCS11_MODULE={path}\n");
+    }
+    Ok(format!("{text}export STRONGROOM_PKCS11_PIN={PIN}\n"))
 }
