@@ -1,14 +1,16 @@
 """Pages that people copy from, and a shell that runs their commands as they stand there."""
 
+import contextlib
 import itertools
 import os
 import pathlib
 import random
 import re
-import signal
 import socket
 import subprocess
 import sys
+import textwrap
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).parents[2]
 # What the commands leave running ends with them, at once: some programs take half a minute to end when they are asked.
@@ -23,7 +25,14 @@ DISABLE = f'{AS_ROOT} aws kms disable-key --key-id "$KEY"'
 def blocks(page: str, language: str = "sh") -> list[str]:
     """The blocks of a language on a page of the project, in their order."""
     text = (ROOT / page).read_text()
-    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
+    found = re.findall(rf"^( *)```{language}\n(.*?)^\1```$", text, re.DOTALL | re.MULTILINE)
+    return [textwrap.dedent(block) if indent else block for indent, block in found]
+
+
+def block(page: str, text: str, language: str = "sh") -> str:
+    """The only block of a page that contains `text`."""
+    [found] = [block for block in blocks(page, language) if text in block]
+    return found
 
 
 def answering(url: str) -> str:
@@ -50,6 +59,13 @@ def is_free(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) != 0
 
 
+@contextlib.contextmanager
+def process_group() -> Iterator[int]:
+    """A process group that is killed when the block ends, or when this process dies."""
+    with subprocess.Popen(["sh", "-c", "read -r _; kill -KILL 0"], stdin=subprocess.PIPE, process_group=0) as watchdog:
+        yield watchdog.pid
+
+
 class Shell:
     """Runs commands in a folder, as the root of an account that nobody else has, with the programs of these suites."""
 
@@ -61,7 +77,9 @@ class Shell:
         self.environment = {
             **os.environ,
             "HOME": str(folder),
-            "PATH": os.pathsep.join([str(programs), str(pathlib.Path(sys.executable).parent), os.environ["PATH"]]),
+            "PATH": os.pathsep.join(
+                [str(programs), str(pathlib.Path(sys.executable).parent), os.environ["PATH"], "/sbin"]
+            ),
             "AWS_ACCESS_KEY_ID": str(random.randrange(10**11, 10**12)),
             "HTTP_PROXY": NOWHERE,
             "HTTPS_PROXY": NOWHERE,
@@ -71,23 +89,17 @@ class Shell:
     def run(self, *commands: str, **variables: str) -> str:
         """What the commands print, each of which must succeed. `variables` are added to their environment."""
         script = "\n".join(["set -euo pipefail", END_JOBS, *commands])
-        with (self.folder / "printed").open("w+") as printed:
-            shell = subprocess.Popen(
+        with (self.folder / "printed").open("w+") as printed, process_group() as group:
+            status = subprocess.run(
                 ["bash", "-c", script],
                 cwd=self.folder,
                 env={**self.environment, **variables},
                 stdin=subprocess.DEVNULL,
                 stdout=printed,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,
-            )
-            try:
-                status = shell.wait()
-            finally:
-                # The test took too long.
-                if shell.poll() is None:
-                    os.killpg(shell.pid, signal.SIGKILL)
-                    shell.wait()
+                process_group=group,
+                check=False,
+            ).returncode
             printed.seek(0)
             text = printed.read()
         assert status == 0, text

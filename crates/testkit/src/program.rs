@@ -4,6 +4,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use crate::tether::{tether, watchdog};
+
 /// The binary under test.
 #[derive(Clone, Debug)]
 pub struct Program {
@@ -31,6 +33,8 @@ pub struct Ended {
 impl Program {
     /// The binary at `path`; tests pass `env!("CARGO_BIN_EXE_strongroom")`.
     pub fn new(path: &str) -> Self {
+        // Started now, for tests that build their own command from the path.
+        watchdog();
         Self {
             path: PathBuf::from(path),
             variables: Vec::new(),
@@ -76,6 +80,7 @@ impl Program {
             command.current_dir(folder);
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+        tether(&mut command);
         command
     }
 

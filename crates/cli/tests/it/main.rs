@@ -25,6 +25,7 @@ mod first_contact;
 mod forms;
 mod full_disk;
 mod kill;
+mod leftovers;
 mod load;
 mod locked_memory;
 mod materials;

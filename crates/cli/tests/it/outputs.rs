@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-use strongroom_testkit::Server;
+use strongroom_testkit::{Server, tether};
 
 use crate::seal::{Made, PASSPHRASE};
 use crate::{program, scratch};
@@ -28,7 +28,7 @@ const LINES_OF_ACCOUNT: usize = 3;
 fn spawn(words: &[&str], output: impl Into<Stdio>) -> Child {
     let mut command = command(words);
     command.stdout(output).stderr(Stdio::piped());
-    command.spawn().unwrap()
+    tether(&mut command).spawn().unwrap()
 }
 
 fn command(words: &[&str]) -> Command {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use strongroom_testkit::{Process, Server, elapsed_millis, eventually, now};
+use strongroom_testkit::{Process, Server, elapsed_millis, eventually, now, tether};
 
 use crate::{program, scratch, scratch_alone};
 
@@ -91,7 +91,7 @@ fn a_quiet_server_says_nothing() {
         .args(["dev", "--quiet", "--listen", "127.0.0.1:0", "--data"])
         .arg(&data);
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let child = command.spawn().unwrap();
+    let child = tether(&mut command).spawn().unwrap();
     let variables = eventually("aws.env", START_MAX, || {
         fs::read_to_string(data.join("aws.env")).ok()
     });
@@ -110,7 +110,7 @@ fn a_server_that_is_told_to_end_while_it_starts_ends() {
         .args(["dev", "--listen", "127.0.0.1:0", "--data"])
         .arg(data);
     command.stdout(Stdio::null()).stderr(Stdio::null());
-    let mut child = command.spawn().unwrap();
+    let mut child = tether(&mut command).spawn().unwrap();
     let service = Process::find(child.id()).unwrap();
     // Nothing is ready before the key process is.
     eventually("a key process", START_MAX, || {
