@@ -4,20 +4,29 @@ use std::ffi::c_void;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::ptr::null_mut;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cryptoki_sys::*;
 use strongroom_pkcs11::*;
+
+/// Waits for exclusive use of the library: `cargo test` runs all tests in one process.
+pub(crate) fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// The service, whose HSM ends with it.
 pub(crate) struct Service {
     child: Child,
     input: Option<ChildStdin>,
     _folder: tempfile::TempDir,
+    _turn: MutexGuard<'static, ()>,
 }
 
 impl Service {
     /// Starts an HSM for development, with the crypto user `user` whose PIN is 1234, and initializes the library.
     pub(crate) fn start() -> Self {
+        let turn = take_turn();
         let folder = tempfile::tempdir().unwrap();
         let tests = std::env::current_exe().unwrap();
         let profile = tests.parent().and_then(|deps| deps.parent()).unwrap();
@@ -33,19 +42,21 @@ impl Service {
         let mut output = BufReader::new(child.stdout.take().unwrap());
         output.read_line(&mut line).unwrap();
         let file = line.trim().strip_prefix("export STRONGROOM_PKCS11=");
-        // Each test is a process of its own, with one thread here.
+        // Other tests of this process are waiting for their turn.
         unsafe { std::env::set_var("STRONGROOM_PKCS11", file.unwrap()) };
         assert_eq!(unsafe { C_Initialize(null_mut()) }, CKR_OK);
         Self {
             child,
             input,
             _folder: folder,
+            _turn: turn,
         }
     }
 }
 
 impl Drop for Service {
     fn drop(&mut self) {
+        let _maybe_finalized = unsafe { C_Finalize(null_mut()) };
         drop(self.input.take());
         let _ended = self.child.wait();
     }

@@ -13,6 +13,7 @@ const TRUE: CK_BBOOL = CK_TRUE;
 
 #[test]
 fn without_initialization_there_is_only_the_list_of_functions() {
+    let _turn = crate::caller::take_turn();
     let mut list = null_mut();
     assert_eq!(unsafe { C_GetFunctionList(&mut list) }, CKR_OK);
     let list = unsafe { &*list };
