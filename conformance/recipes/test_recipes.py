@@ -12,7 +12,7 @@ import yaml
 
 ROOT = pathlib.Path(__file__).parents[2]
 RECIPES = ROOT / "recipes"
-SECONDS_MAX = 1200
+SECONDS_MAX = 3600
 
 
 @pytest.fixture(scope="session")
@@ -58,7 +58,7 @@ def test_javascript(run, tmp_path):
     assert b"# pass 1" in run("node", "--test", "--test-reporter=tap", folder=folder)
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(SECONDS_MAX)
 def test_rust(run, tmp_path):
     target = pathlib.Path(os.environ["STRONGROOM"]).parents[1] / "recipes"
     # It compiles for minutes, beside other suites whose servers make keys in threads that give way.

@@ -8,8 +8,9 @@ use crate::Outcome;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
-use crate::run::{cargo, run_and_keep};
+use crate::run::{cargo, run, run_and_keep};
 use crate::server::SERVER;
+use crate::silence::{self, RUST_TEST_MAX};
 use crate::tools::install_strace;
 
 /// The campaigns, and the test that each is.
@@ -55,6 +56,7 @@ const PROOF_TIME: Duration = Duration::from_secs(60);
 const SEED: u64 = 1;
 /// How long each runs in its turn of a soak.
 const SOAK_TURN: Duration = Duration::from_secs(3 * 60);
+const TEST_BINARY: &[&str] = &["test", "--package", SERVER, "--locked", "--test", "it"];
 const SECONDS_VARIABLE: &str = "STRONGROOM_CAMPAIGN_SECONDS";
 const SEED_VARIABLE: &str = "STRONGROOM_CAMPAIGN_SEED";
 
@@ -132,11 +134,14 @@ pub(crate) fn exists(name: &str) -> bool {
 
 fn run_one(test: &str, time: Duration, seed: Option<u64>) -> Outcome<Proof> {
     install_strace()?;
+    run(cargo().args(TEST_BINARY).arg("--no-run"))?;
     let mut command = command(test, time);
     if let Some(seed) = seed {
         command.env(SEED_VARIABLE, seed.to_string());
     }
-    let (printed, succeeded) = run_and_keep(&mut command)?;
+    // A campaign checks its results after its time is over, which takes longer the longer it ran.
+    let limit = time.saturating_mul(2).saturating_add(RUST_TEST_MAX);
+    let (printed, succeeded) = silence::at_most(limit, || run_and_keep(&mut command))?;
     Proof::of_campaign(&printed, succeeded)
 }
 
@@ -150,7 +155,7 @@ fn closing(done: &Proof) -> Outcome<()> {
 
 fn command(test: &str, time: Duration) -> Command {
     let mut command = cargo();
-    command.args(["test", "--package", SERVER, "--locked", "--test", "it"]);
+    command.args(TEST_BINARY);
     command.args(["--", "--exact", "--nocapture", test]);
     command.env(SECONDS_VARIABLE, time.as_secs().to_string());
     command

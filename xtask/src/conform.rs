@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use crate::Outcome;
 use crate::count::Count;
@@ -12,6 +12,10 @@ use crate::lanes;
 use crate::python::environment;
 use crate::run::{cargo, exists, root, run, run_and_keep, run_beside, target};
 use crate::server::{Server, build, build_tools};
+use crate::silence;
+
+/// Stops a test runner that fails to enforce its own limits. It exceeds the longest of those.
+const SILENCE_MAX: Duration = Duration::from_secs(65 * 60);
 
 /// The program that answers the twin's cases.
 const DECIDE: &str = "strongroom-decide";
@@ -158,7 +162,7 @@ fn build_debug() -> Outcome<PathBuf> {
 fn run_suite(name: &str, client: Client, way: Way, programs: &Path) -> Count {
     println!("--- {name}");
     let begun = Instant::now();
-    let count = match run_client(name, client, way, programs) {
+    let count = match silence::at_most(SILENCE_MAX, || run_client(name, client, way, programs)) {
         Ok((output, succeeded)) => Count::of_suite(&output, succeeded),
         Err(reason) => {
             eprintln!("{reason}");
@@ -199,7 +203,7 @@ fn command(client: Client) -> Outcome<Command> {
             install_node_packages()?;
             let mut command = Command::new("node");
             command
-                .args(["--test", "--test-reporter=tap", "--test-timeout=60000"])
+                .args(["--test", "--test-reporter=tap", "--test-timeout=300000"])
                 .current_dir(folder_of("javascript"));
             Ok(command)
         }

@@ -57,12 +57,13 @@ impl Watch {
 }
 
 /// Kills a process and all that it started, itself first so that it starts no more.
-fn end(process: u32) {
-    let processes = descendants(process).into_iter().map(|id| id.to_string());
+pub(crate) fn end(process: u32) {
     let mut kill = Command::new("kill");
-    // Its group, if it has one, also has those whose parent is gone.
-    kill.args(["-KILL", "--", &format!("-{process}")]);
-    kill.args(processes);
+    kill.args(["-KILL", "--"]);
+    for id in descendants(process) {
+        // Its group, if it leads one, also has those whose parent is gone.
+        kill.args([id.to_string(), format!("-{id}")]);
+    }
     // What ended meanwhile cannot be killed, and kill says so.
     let _status = kill.stderr(Stdio::null()).status();
 }

@@ -15,6 +15,7 @@ mod count;
 mod counts;
 mod failures;
 mod fuzz;
+mod group;
 mod lanes;
 mod limit;
 mod options;
@@ -25,6 +26,7 @@ mod python;
 mod release;
 mod run;
 mod server;
+mod silence;
 mod sim;
 mod specification;
 mod test;
@@ -35,7 +37,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 const USAGE: &str = "\
-cargo xtask test            what every change must pass, in 45 minutes at most; installs what it needs
+cargo xtask test [--minutes N]
+                            what every change must pass; installs what it needs; stops after N minutes if given
 cargo xtask prove           what takes longer: the shipped binary, instructions, all campaigns, the simulator, fuzz targets,
                             planted faults, a million decisions of two evaluators, all operations with all kinds of keys
 cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
@@ -67,7 +70,7 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
-        ["test"] => test::test(),
+        ["test", options @ ..] => test::test(options),
         ["prove"] => prove::prove(),
         ["tidy"] => tidy::tidy(),
         ["release"] => release::release(),

@@ -1,4 +1,4 @@
-//! The parts of a long run: each has a limit, tells its seconds when it ends, and fails alone. The last line counts all tests.
+//! The parts of a long run: each may have a limit, tells its seconds when it ends, and fails alone. The last line counts all tests.
 
 use std::time::{Duration, Instant};
 
@@ -11,18 +11,18 @@ use crate::limit;
 pub(crate) struct Part {
     /// What it is called in the output.
     pub(crate) name: &'static str,
-    /// How long it may take. Its commands are ended then.
-    pub(crate) minutes_max: u64,
+    /// How long it may take, if it has a limit of its own. Its commands are ended then.
+    pub(crate) minutes_max: Option<u64>,
     /// Does it.
     pub(crate) run: fn() -> Outcome<Proof>,
 }
 
-/// Runs all `parts`, whatever becomes of the others, for at most `minutes` in all.
+/// Runs all `parts`, whatever becomes of the others, for at most `minutes` in all if given.
 ///
 /// # Errors
 /// When something failed, or a part was left out because there was no time.
-pub(crate) fn run_all(parts: &[Part], minutes: u64) -> Outcome<()> {
-    let stop = Instant::now() + of_minutes(minutes);
+pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
+    let stop = minutes.and_then(after_minutes);
     let (mut all, mut summary) = (Proof::default(), Vec::new());
     for part in parts {
         println!("=== {}", part.name);
@@ -42,13 +42,16 @@ pub(crate) fn run_all(parts: &[Part], minutes: u64) -> Outcome<()> {
 }
 
 /// What came of a part: one that could not do its work counts as one failure.
-fn run(part: &Part, stop: Instant) -> Proof {
-    let now = Instant::now();
-    if now >= stop {
+fn run(part: &Part, stop: Option<Instant>) -> Proof {
+    if stop.is_some_and(|stop| Instant::now() >= stop) {
         return failure(part, "left out, there was no time");
     }
-    let own_stop = now + of_minutes(part.minutes_max);
-    match limit::until(own_stop.min(stop), part.run) {
+    let own_stop = part.minutes_max.and_then(after_minutes);
+    let outcome = match own_stop.into_iter().chain(stop).min() {
+        Some(stop) => limit::until(stop, part.run),
+        None => (part.run)(),
+    };
+    match outcome {
         Ok(proof) => proof,
         Err(reason) => failure(part, &reason),
     }
@@ -80,8 +83,8 @@ fn close(summary: &[String], all: &Proof) -> Outcome<()> {
     }
 }
 
-fn of_minutes(minutes: u64) -> Duration {
-    Duration::from_secs(minutes.saturating_mul(60))
+fn after_minutes(minutes: u64) -> Option<Instant> {
+    Instant::now().checked_add(Duration::from_secs(minutes.saturating_mul(60)))
 }
 
 #[cfg(test)]
@@ -92,12 +95,12 @@ mod tests {
 
     const PASSES: Part = Part {
         name: "passes",
-        minutes_max: 1,
+        minutes_max: None,
         run: || Ok(Count::new(3, 0).into()),
     };
     const BREAKS: Part = Part {
         name: "breaks",
-        minutes_max: 1,
+        minutes_max: Some(1),
         run: || Err("no compiler".to_owned()),
     };
 
@@ -114,7 +117,7 @@ mod tests {
                 vec!["passes: left out, there was no time"],
             ),
         ] {
-            let tests = run(&part, stop).tests;
+            let tests = run(&part, Some(stop)).tests;
             assert_eq!(
                 (tests.passed, tests.failures),
                 (passed, failures.iter().map(ToString::to_string).collect())
@@ -124,8 +127,8 @@ mod tests {
 
     #[test]
     fn a_run_fails_with_any_of_its_parts() {
-        assert!(run_all(&[PASSES, PASSES], 1).is_ok());
-        assert!(run_all(&[BREAKS, PASSES], 1).is_err());
-        assert!(run_all(&[PASSES], 0).is_err());
+        assert!(run_all(&[PASSES, PASSES], None).is_ok());
+        assert!(run_all(&[BREAKS, PASSES], Some(1)).is_err());
+        assert!(run_all(&[PASSES], Some(0)).is_err());
     }
 }

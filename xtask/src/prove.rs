@@ -21,27 +21,27 @@ const MINUTES_MAX: u64 = 180;
 const PARTS: &[Part] = &[
     Part {
         name: "packages",
-        minutes_max: 10,
+        minutes_max: Some(10),
         run: || tools::install_for_proof().map(|()| Proof::default()),
     },
     Part {
         name: "release",
-        minutes_max: 40,
+        minutes_max: Some(40),
         run: || release::release().map(|()| Proof::default()),
     },
     Part {
         name: "package",
-        minutes_max: 10,
+        minutes_max: Some(10),
         run: || package::package().map(|()| Proof::default()),
     },
     Part {
         name: "budget of instructions",
-        minutes_max: 10,
+        minutes_max: Some(10),
         run: || bench::check_budget().map(Proof::from),
     },
     Part {
         name: "growth",
-        minutes_max: 40,
+        minutes_max: Some(40),
         run: || {
             let rows = ["growth", "--seconds", "2", "--keys", "50000"];
             bench::bench(&rows).map(|()| Proof::default())
@@ -49,37 +49,37 @@ const PARTS: &[Part] = &[
     },
     Part {
         name: "decisions of two evaluators",
-        minutes_max: 30,
+        minutes_max: Some(30),
         run: || conform::compare_evaluators().map(Proof::from),
     },
     Part {
         name: "all operations, and vectors of others",
-        minutes_max: 40,
+        minutes_max: Some(40),
         run: || conform::run_long().map(Proof::from),
     },
     Part {
         name: "campaigns",
-        minutes_max: 30,
+        minutes_max: Some(30),
         run: campaign::run_all,
     },
     Part {
         name: "simulator",
-        minutes_max: 10,
+        minutes_max: Some(10),
         run: sim::run_for_proof,
     },
     Part {
         name: "fuzz targets",
-        minutes_max: 40,
+        minutes_max: Some(40),
         run: fuzz::run_all,
     },
     Part {
         name: "planted faults",
-        minutes_max: 90,
+        minutes_max: Some(90),
         run: || bugs::plant(None),
     },
 ];
 
 /// Runs all of it.
 pub(crate) fn prove() -> Outcome<()> {
-    run_all(PARTS, MINUTES_MAX)
+    run_all(PARTS, Some(MINUTES_MAX))
 }

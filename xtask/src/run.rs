@@ -1,13 +1,17 @@
 //! Runs other programs: shown before they start, their output passed on while it is read.
 
-use std::io::{BufRead, BufReader, IsTerminal, Read, Write};
-use std::os::unix::process::CommandExt;
+#[cfg(test)]
+mod tests;
+
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 
 use crate::Outcome;
+use crate::group::Group;
 use crate::limit::Watch;
+use crate::silence::Silence;
 
 /// How a line ends that names a command which took too long.
 pub(crate) const OVERDUE: &str = "was ended: its time was over";
@@ -74,53 +78,59 @@ pub(crate) fn run(command: &mut Command) -> Outcome<()> {
 /// Runs `command`, passes its output on, and returns it with whether it succeeded.
 pub(crate) fn run_and_keep(command: &mut Command) -> Outcome<(String, bool)> {
     println!("$ {}", shown(command));
-    let (mut child, watch) = start_watched(command)?;
-    let stderr = child.stderr.take();
-    let errors = thread::spawn(move || pass_on(stderr, std::io::stderr()));
-    let mut text = pass_on(child.stdout.take(), std::io::stdout());
-    text.push_str(&errors.join().unwrap_or_default());
-    let status = child.wait().map_err(|error| unstartable(command, &error))?;
-    let was_ended = watch.was_ended();
-    if was_ended {
-        let reason = overdue(command);
-        eprintln!("{reason}");
-        text.push_str(&reason);
-    }
-    Ok((text, status.success() && !was_ended))
+    keep(command, io::stdout(), io::stderr())
 }
 
 /// As [`run_and_keep`], but passes the output on when the command has ended: something else runs beside it.
 pub(crate) fn run_beside(command: &mut Command) -> Outcome<(String, bool)> {
-    let (child, watch) = start_watched(command)?;
-    let done = child.wait_with_output();
-    let done = done.map_err(|error| unstartable(command, &error))?;
-    let [printed, errors] = [&done.stdout, &done.stderr].map(|text| String::from_utf8_lossy(text));
-    let mut text = format!("{printed}{errors}");
-    let was_ended = watch.was_ended();
-    if was_ended {
-        text.push_str(&overdue(command));
-    }
+    let (text, succeeded) = keep(command, io::sink(), io::sink())?;
     println!("$ {}\n{text}", shown(command));
-    Ok((text, done.status.success() && !was_ended))
+    Ok((text, succeeded))
+}
+
+/// Runs `command`, copies its output to `out` and `errors`, and kills what it leaves running.
+fn keep(
+    command: &mut Command,
+    out: impl Write + Send + 'static,
+    errors: impl Write + Send + 'static,
+) -> Outcome<(String, bool)> {
+    let (mut child, watch, group) = start_watched(command)?;
+    let silence = Silence::watch(child.id());
+    let stdout = child.stdout.take().map(|pipe| silence.observe(pipe));
+    let stderr = child.stderr.take().map(|pipe| silence.observe(pipe));
+    let readers = [
+        thread::spawn(move || pass_on(stdout, out)),
+        thread::spawn(move || pass_on(stderr, errors)),
+    ];
+    let status = child.wait().map_err(|error| unstartable(command, &error))?;
+    // A process that was left behind would keep the pipes open.
+    drop(group);
+    let text = readers
+        .map(|reader| reader.join().unwrap_or_default())
+        .concat();
+    let reason = match (watch.was_ended(), silence.exceeded()) {
+        (true, _) => overdue(command),
+        (_, Some(limit)) => format!("{} was killed: no output for {limit:?}", shown(command)),
+        (false, None) => return Ok((text, status.success())),
+    };
+    eprintln!("{reason}");
+    Ok((text + &reason, false))
 }
 
 /// Starts `command` with nothing to read and its output kept, to be ended when the time of its part is over.
-fn start_watched(command: &mut Command) -> Outcome<(Child, Watch)> {
+fn start_watched(command: &mut Command) -> Outcome<(Child, Watch, Group)> {
     command.stdin(Stdio::null());
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    // In a group of its own even what has lost its parent is ended with it; at a terminal, Ctrl-C must reach it.
-    if !std::io::stdin().is_terminal() {
-        command.process_group(0);
-    }
+    let group = Group::around(command)?;
     let child = command.spawn();
     let child = child.map_err(|error| unstartable(command, &error))?;
     let watch = Watch::over(&child);
-    Ok((child, watch))
+    Ok((child, watch, group))
 }
 
 /// Runs `command` silently and returns its standard output.
 pub(crate) fn output(command: &mut Command) -> Outcome<String> {
-    let (child, _watch) = start_watched(command)?;
+    let (child, _watch, _group) = start_watched(command)?;
     let done = child.wait_with_output();
     let done = done.map_err(|error| unstartable(command, &error))?;
     if !done.status.success() {

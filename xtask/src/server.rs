@@ -10,11 +10,14 @@ use std::thread;
 use std::time::Duration;
 
 use crate::Outcome;
+use crate::group::Group;
 use crate::run::{cargo, root, run, target};
 
 const START_SECONDS_MAX: u64 = 60;
 /// The package of the server.
 pub(crate) const SERVER: &str = "strongroom";
+/// The file name of the PKCS#11 library.
+pub(crate) const LIBRARY: &str = "libstrongroom_pkcs11.so";
 /// How the shipped binary is linked. Other crates need not know, so they are built once for this and for all else.
 const SHIPPED: &[&str] = &[
     // One file is all there is of it: where the platform allows, it brings the C library along.
@@ -26,6 +29,7 @@ const SHIPPED: &[&str] = &[
 /// A running server; ends with this value.
 pub(crate) struct Server {
     child: Child,
+    _group: Group,
     /// For suites that start servers of their own.
     binary: PathBuf,
     pub(crate) endpoint: String,
@@ -62,6 +66,7 @@ impl Server {
         let log = fs::File::create(folder.join("stderr"))
             .map_err(|error| format!("server log: {error}"))?;
         command.stderr(log);
+        let group = Group::around(&mut command)?;
         let mut child = command
             .spawn()
             .map_err(|error| format!("the server cannot be run: {error}"))?;
@@ -69,6 +74,7 @@ impl Server {
         // Only now, so that the child is ended whatever the line says.
         let mut server = Self {
             child,
+            _group: group,
             binary,
             endpoint: String::new(),
             metrics: String::new(),
@@ -155,10 +161,21 @@ pub(crate) fn build_tools(names: &[&str]) -> Outcome<()> {
     let mut command = cargo();
     command.args(["build", "--release", "--locked"]);
     command.args(["--package", SERVER, "--package", "strongroom-bench"]);
+    // Crates that the library uses are compiled differently without it, which would rebuild them.
+    command.args(["--package", "strongroom-pkcs11", "--lib"]);
     for name in names {
         command.args(["--bin", name]);
     }
     run(&mut command)
+}
+
+/// The PKCS#11 library that was built or laid out with `binary`.
+pub(crate) fn library_of(binary: &Path) -> Option<PathBuf> {
+    let places = [
+        binary.with_file_name("deps").join(LIBRARY),
+        binary.with_file_name(LIBRARY),
+    ];
+    places.into_iter().find(|place| place.is_file())
 }
 
 /// What `processes` have in memory, in KiB; code that several map counts for each.

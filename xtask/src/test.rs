@@ -8,46 +8,46 @@ use crate::campaign;
 use crate::conform;
 use crate::count::Count;
 use crate::counts::Proof;
+use crate::options::Options;
 use crate::parts::{Part, run_all};
 use crate::python;
 use crate::run::{cargo, exists, run, run_and_keep};
+use crate::silence::{self, RUST_TEST_MAX};
 use crate::tidy;
 use crate::tools;
-
-/// After this time nothing goes on.
-const MINUTES_MAX: u64 = 45;
 
 const PARTS: &[Part] = &[
     Part {
         name: "packages",
-        minutes_max: 10,
+        minutes_max: None,
         run: || tools::install_for_tests().map(|()| Proof::default()),
     },
     Part {
         name: "format, lints, tidy",
-        minutes_max: 15,
+        minutes_max: None,
         run: || lint().map(|()| Proof::default()),
     },
     Part {
         name: "tests",
-        minutes_max: 30,
+        minutes_max: None,
         run: || run_tests().map(Proof::from),
     },
     Part {
         name: "clients",
-        minutes_max: 20,
+        minutes_max: None,
         run: || conform::run_beside_each_other().map(Proof::from),
     },
     Part {
         name: "campaigns",
-        minutes_max: 5,
+        minutes_max: None,
         run: campaign::run_for_a_change,
     },
 ];
 
-/// Runs all of it.
-pub(crate) fn test() -> Outcome<()> {
-    run_all(PARTS, MINUTES_MAX)
+/// Runs all of it, for as long as it takes unless `--minutes N` sets a limit.
+pub(crate) fn test(words: &[&str]) -> Outcome<()> {
+    let options = Options::read(words, &["--minutes"])?;
+    run_all(PARTS, options.number("--minutes")?)
 }
 
 fn lint() -> Outcome<()> {
@@ -75,6 +75,8 @@ fn lint() -> Outcome<()> {
 /// The tests of the workspace but the campaigns, which run later and for longer. One that fails is run once more, so that
 /// nothing but a fault that stays fails a change; one that passes then is named at the end nevertheless.
 fn run_tests() -> Outcome<Count> {
+    // Compiling has no limit.
+    run(cargo().args(["test", "--workspace", "--locked", "--no-run"]))?;
     let mut command = cargo();
     if exists(cargo().args(["nextest", "--version"])) {
         let campaigns: Vec<_> = campaign::tests()
@@ -90,6 +92,6 @@ fn run_tests() -> Outcome<Count> {
         command.args(["test", "--workspace", "--locked", "--no-fail-fast", "--"]);
         command.args(campaign::tests().flat_map(|name| ["--skip", name]));
     }
-    let (output, succeeded) = run_and_keep(&mut command)?;
+    let (output, succeeded) = silence::at_most(RUST_TEST_MAX, || run_and_keep(&mut command))?;
     Ok(Count::of_suite(&output, succeeded))
 }

@@ -9,8 +9,8 @@ use super::finding::{Finding, Goal, shown};
 use super::lab::Lab;
 use super::load::{Run, middle, ratio};
 use crate::Outcome;
-use crate::run::{cargo, output, run};
-use crate::server::empty;
+use crate::run::output;
+use crate::server::{build_tools, empty};
 use crate::tools::install_softhsm;
 
 pub(super) const TIMES: &str = "strongroom-pkcs11-times";
@@ -126,8 +126,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 
 /// Builds the PKCS#11 library where the other programs are.
 pub(super) fn build_library() -> Outcome<()> {
-    let shipped = ["--release", "--locked", "--package", "strongroom-pkcs11"];
-    run(cargo().arg("build").args(shipped))
+    build_tools(&[])
 }
 
 /// SoftHSM with a new token in `folder`.
