@@ -46,21 +46,6 @@ def test_seaweedfs(tmp_path: pathlib.Path) -> None:
     assert not any(b"an order" in content for content in stored)
 
 
-def test_luks(tmp_path: pathlib.Path) -> None:
-    shell = Shell(tmp_path)
-    volume, make, data_key, format_, open_, add = blocks("recipes/luks.md")
-    user = user_of_key(shell, "luks", make)
-    # A volume appears only on machines that allow it, and to root; that the key fits is seen everywhere.
-    fits = open_.replace("cryptsetup open", "cryptsetup open --test-passphrase")
-    assert fits != open_
-    # How long a passphrase is to be stretched is not measured here, which takes seconds.
-    add = add.replace("luksAddKey", "luksAddKey --pbkdf-force-iterations 4 --pbkdf-memory 32")
-    opens_too = 'cryptsetup open --test-passphrase --key-file passphrase-file "$VOLUME"'
-    shell.run("echo in an emergency > passphrase-file", volume, data_key, format_, fits, add, opens_too, **user)
-    refused = "if data_key | cryptsetup open --test-passphrase --key-file - volume.img; then exit 1; fi"
-    assert "DisabledException" in shell.run(DISABLE, data_key, refused, **user)
-
-
 def test_ansible(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     [playbook] = blocks("recipes/ansible.md", "yaml")

@@ -5,7 +5,6 @@ import pathlib
 import re
 
 import boto3
-import hsm
 import yaml
 from mongodb import Database
 from pages import DISABLE, Shell, blocks, development, free_ports, user_of_key
@@ -17,8 +16,8 @@ def test_the_first_screen(tmp_path: pathlib.Path) -> None:
     install, start, encrypt, more, others, copy = blocks("README.md")
     assert install.startswith("cargo install")
     assert copy.startswith("cargo run")
-    others = others.replace("$STRONGROOM_PKCS11_MODULE", hsm.module())
-    printed = Shell(tmp_path).run(HERE, development(start), encrypt, more, others)
+    read_back = "aws s3 cp s3://orders/note - | cmp - note; strongroom decrypt note.encrypted --output - | cmp - note"
+    printed = Shell(tmp_path).run(HERE, development(start), encrypt, more, others, read_back)
     assert "\na secret\n" in printed
     assert "Secret Key Object; AES length 32" in printed
 
@@ -44,6 +43,7 @@ def test_sops(tmp_path: pathlib.Path) -> None:
     # Once it is replaced, the first key is not needed any more.
     opened = shell.run(replace, DISABLE, "sops decrypt secrets/app.yaml", KEY=user["KEY"], ROOT=user["ROOT"])
     assert "correct horse" in opened
+    assert user["KEY"] not in (tmp_path / ".sops.yaml").read_text()
 
 
 def test_mongodb(tmp_path: pathlib.Path) -> None:

@@ -1,0 +1,157 @@
+"""Runs the guides in docs/operations and checks that the data is still readable afterwards.
+
+System paths move into the test's folder, and servers listen on free loopback ports.
+"""
+
+import os
+import re
+
+import hsm
+import pytest
+from pages import ROOT, Shell, block, blocks, development
+
+pytestmark = pytest.mark.timeout(900)
+SECRET = "correct horse battery"
+PROMPTING = re.compile("strongroom (init|unseal|cloudhsm cluster activate|cloudhsm user create)")
+# Stand-ins for systemd and for the machine that receives backups.
+FUNCTIONS = r"""
+endpoint() { until grep -m 1 -oE 'https://[0-9.:]+' "$1"; do kill -0 $! || exit; sleep 0.1; done; }
+start() {
+    : > greeting
+    strongroom serve --config strongroom.toml > greeting &
+    server=$!
+    AWS_ENDPOINT_URL=$(endpoint greeting)
+}
+stop() { kill $server; wait $server; }
+systemctl() { stop; start; }
+ssh() { sh -c "$2"; }
+"""
+UNSEAL = "strongroom unseal --config strongroom.toml"
+ENCRYPT = block("README.md", "strongroom encrypt")
+READ_BACK = "strongroom decrypt note.encrypted --output - | cmp - note"
+
+
+class Reader(Shell):
+    """A shell in which every prompt for a secret gets the same answer."""
+
+    def step(self, page: str, text: str, language: str = "sh") -> str:
+        """The block of a guide that contains `text`."""
+        found = block(f"docs/operations/{page}.md", text, language)
+        found = re.sub(r'(?<=[ "=])/(?=(backup|etc|other|srv|usr|var)/)', f"{self.folder}/", found)
+        found = re.sub(r"(?<!//)\b(127\.0\.0\.1|0\.0\.0\.0):\d+", "127.0.0.1:0", found)
+        # `set -e` ignores a failure within a chain of commands.
+        return f"{found}[ $? = 0 ]\n" if language == "sh" else found
+
+    def follow(self, *steps: str) -> str:
+        (self.folder / "typed").write_text(f"{SECRET}\n" * 2)
+        answered = (PROMPTING.sub(r"\g<0> < typed", step) for step in steps)
+        return self.run(FUNCTIONS, *answered, AWS_CONFIG_FILE=str(self.folder / "aws-config"))
+
+    def production(self, settings: str = "") -> str:
+        """The commands of production.md up to the first call, with more `settings`."""
+        clients = self.step("production", "get-caller-identity").replace("https://127.0.0.1:4599", "$AWS_ENDPOINT_URL")
+        return "\n".join(
+            [
+                self.step("production", "cat > strongroom.toml"),
+                f"cat >> strongroom.toml <<'END'\n{settings}END",
+                self.step("production", "openssl req"),
+                "{ " + self.step("production", "init --config strongroom.toml\n") + "} > credentials",
+                re.sub("strongroom serve .*", "start", self.step("production", "strongroom serve")),
+                re.sub(".*….*", ". <(grep ^export credentials)", clients),
+            ]
+        )
+
+
+@pytest.fixture
+def reader(tmp_path_factory: pytest.TempPathFactory) -> Reader:
+    # The path must be short enough for sockets.
+    return Reader(tmp_path_factory.mktemp("g"))
+
+
+def test_rotation_backup_restore_and_upgrade(reader: Reader) -> None:
+    program = os.environ["STRONGROOM"]
+    printed = reader.follow(
+        "mkdir -p backup other/disk usr/local/bin target/container",
+        f"ln -s '{program}' usr/local/bin; ln -s '{program}' '{hsm.module()}' target/container",
+        reader.production(reader.step("anchor", "[anchor]", "toml")),
+        ENCRYPT,
+        reader.step("production", "domain rotate"),
+        reader.step("backup", "verify /backup/strongroom"),
+        reader.step("backup", "ssh "),
+        "strongroom key create --alias later; stop; mv var/lib/strongroom/data old-data",
+        "{ " + reader.step("backup", "strongroom restore") + "} > restored",
+        f"start; {UNSEAL} || true",
+        reader.step("backup", "anchor accept").replace("2026-12-01T02:00:00Z", "$(awk 'END { print $NF }' restored)"),
+        READ_BACK,
+        reader.step("backup", "before-upgrade"),
+        READ_BACK,
+        "rm -r usr; aws kms list-aliases --query 'Aliases[].AliasName' --output text",
+    )
+    assert {"alias/first", "alias/later"} & set(printed.splitlines()[-1].split()) == {"alias/first"}
+
+
+def test_accounts_audit_and_usage(reader: Reader) -> None:
+    (reader.folder / "docs").symlink_to(ROOT / "docs")
+    delivery, _ = reader.step("audit", "[delivery]", "toml").split("[delivery.s3]")
+    printed = reader.follow(
+        "mkdir -p srv/trails/audit",
+        reader.production(delivery),
+        ENCRYPT,
+        *(reader.step("accounts", text) for text in ("account create", "guardrail set", "--strict")),
+        *(reader.step("audit", text) for text in ("audit list", "create-trail", "audit checkpoint")),
+        reader.step("usage", "--prices").replace("DIR", "var/lib/strongroom/data"),
+        READ_BACK,
+    )
+    assert '"IsLogging": true' in printed
+
+
+def test_s3_in_development(reader: Reader) -> None:
+    url = "$(tail -n 1 printed)"
+    reader.follow(development(reader.step("s3", "presign")), f'curl --silent --fail "{url}" > fetched')
+    assert (reader.folder / "fetched").read_text() == "an invoice\n"
+
+
+def test_s3_in_production(reader: Reader) -> None:
+    reader.follow(
+        reader.production(reader.step("s3", "[[service]]", "toml")),
+        "mkdir srv; cp server.pem s3.pem; cp server.key s3.key; : > gateway",
+        "{ exec " + reader.step("s3", "--folder") + "} > gateway &",
+        "AWS_ENDPOINT_URL=$(endpoint gateway)",
+        reader.step("s3", "presign").split("\n", 2)[2],
+        "aws s3 cp s3://orders/invoice.txt fetched",
+    )
+    assert (reader.folder / "fetched").read_text() == "an invoice\n"
+
+
+def test_a_cluster_and_its_backup(reader: Reader) -> None:
+    page = "docs/operations/cloudhsm.md"
+    folders, create, verify, sign, activate, *later = (reader.step("cloudhsm", text) for text in blocks(page))
+    cipher = f"pkcs11-tool --module '{hsm.module()}' --login --pin '{SECRET}' --id 01 --mechanism AES-ECB"
+    restored = "aws cloudhsmv2 describe-clusters --query 'Clusters[?SourceBackupId].ClusterId' --output text"
+    reader.follow(
+        development(blocks("docs/start.md")[0]),
+        folders.replace("var/lib/strongroom/data", "strongroom-data"),
+        *(create, verify, sign, activate),
+        f"export CLOUDHSM_ROLE=admin CLOUDHSM_PIN='admin:{SECRET}'",
+        "strongroom cloudhsm user create --username user --role crypto-user",
+        cipher.replace("--mechanism AES-ECB", "--keygen --key-type AES:32"),
+        f"printf 'sixteen bytes...' > plain; {cipher} --encrypt -i plain -o cipher",
+        *later,
+        f'OLD=$CLUSTER CLUSTER=$({restored}); sed -i "s/$OLD/$CLUSTER/" machine.toml',
+        'aws cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone us-east-1a',
+        "while [ \"$(cluster 'Hsms[0].State')\" = CREATE_IN_PROGRESS ]; do :; done",
+        f"{cipher} --decrypt -i cipher -o recovered",
+    )
+    assert (reader.folder / "recovered").read_text() == "sixteen bytes..."
+
+
+def test_the_hsm_command_line(reader: Reader) -> None:
+    printed = reader.follow(
+        development(blocks("docs/start.md")[0]),
+        *(reader.step("cloudhsm-cli", text) for text in ("generate-symmetric", "interactive", "genrsa")),
+        "jq -n --arg token \"$(openssl rand -base64 32)\" '{$token, signatures: []}' > rules.token",
+        reader.step("cloudhsm-cli", "pkeyutl"),
+        "jq -r '.signatures[0].signature' rules.token | base64 -d > signature",
+        "openssl pkeyutl -verify -pubin -inkey officer2.pub -pkeyopt digest:sha256 -in token.bin -sigfile signature",
+    )
+    assert '"label": "files"' in printed
