@@ -1,12 +1,16 @@
 //! The package for Debian. Scripts in `packaging/debian` make it of a binary, and try it where nothing else is installed; they
 //! need Debian's own tools.
 
-use std::path::Path;
+use std::env;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Outcome;
+use crate::conform::python_programs;
 use crate::run::{output, root, run, target};
-use crate::server::{build, empty};
+use crate::server::{LIBRARY, build, build_tools, empty, library_of};
+use crate::tools;
 
 /// Builds the binary that is shipped, and a package of it.
 pub(crate) fn package() -> Outcome<()> {
@@ -16,13 +20,28 @@ pub(crate) fn package() -> Outcome<()> {
 
 /// Makes a package of a binary that was built, such as a profiled one, and holds it to what users do with it.
 pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
+    tools::install_for_package()?;
+    let library = library_of(built).map_or_else(build_library, Ok)?;
     let folder = target()?.join("package");
     empty(&folder)?;
-    let told = output(script("build").arg(built).arg(folder))?;
+    let told = output(script("build").arg(built).arg(folder).arg(library))?;
     let package = told.trim();
-    run(script("check").arg(package))?;
+    run(script("check").arg(package).env("PATH", path_with_aws()?))?;
     println!("{package}");
     Ok(())
+}
+
+fn build_library() -> Outcome<PathBuf> {
+    build_tools(&[])?;
+    Ok(target()?.join("release").join(LIBRARY))
+}
+
+/// The search path, beginning with the pinned AWS CLI of the client suites.
+fn path_with_aws() -> Outcome<OsString> {
+    let mut path = python_programs()?.into_os_string();
+    path.push(":");
+    path.push(env::var_os("PATH").unwrap_or_default());
+    Ok(path)
 }
 
 fn script(name: &str) -> Command {

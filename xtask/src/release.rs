@@ -10,7 +10,9 @@ use crate::Outcome;
 use crate::bench::build_profiled;
 use crate::limit::Watch;
 use crate::run::{output, root, target};
-use crate::server::{build, descendants, empty, first_line, member, resident_kib};
+use crate::server::{
+    LIBRARY, build, descendants, empty, first_line, library_of, member, resident_kib,
+};
 
 const CONTAINERFILE: &str = "Containerfile";
 /// The user of the Containerfile.
@@ -32,6 +34,9 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let target = target()?;
     let figures = try_alone(built, &target.join("alone"))?;
     let binary = lay_out(built, &target.join("container"))?;
+    let library = library_of(built).ok_or("the build produced no PKCS#11 library")?;
+    let copied = fs::copy(&library, binary.with_file_name(LIBRARY));
+    copied.map_err(|error| format!("{}: {error}", library.display()))?;
     let size = fs::metadata(&binary).map_err(|error| format!("{}: {error}", binary.display()))?;
     println!("{}: {} KiB; {figures}", binary.display(), size.len() / 1024);
     Ok(())

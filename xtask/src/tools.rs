@@ -25,20 +25,12 @@ const fn tool(probe: &'static [&'static str], package: &'static str, named: &'st
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
 const FOR_TESTS: &[Tool] = &[
-    tool(
-        &["python3", "-c", "import venv, ensurepip"],
-        "python3-venv",
-        "Python 3 with venv",
-    ),
+    PYTHON,
     tool(&["node", "-e", NODE_PROBE], "nodejs", "Node.js 20 or newer"),
     tool(&["npm", "--version"], "npm", "npm"),
-    tool(&["openssl", "version"], "openssl", "openssl 3 or newer"),
+    OPENSSL,
     tool(&["kill", "-l"], "procps", "kill of procps"),
-    tool(
-        &["opensc-tool", "--info"],
-        "opensc",
-        "pkcs11-tool of OpenSC",
-    ),
+    OPENSC,
     tool(&["p11tool", "--version"], "gnutls-bin", "p11tool of GnuTLS"),
     tool(
         &["sh", "-c", "command -v certutil && command -v modutil"],
@@ -57,6 +49,13 @@ const FOR_TESTS: &[Tool] = &[
         "default-jdk-headless",
         "a Java development kit, 17 or newer",
     ),
+    tool(
+        &["/sbin/cryptsetup", "--version"],
+        "cryptsetup-bin",
+        "cryptsetup",
+    ),
+    tool(&["curl", "--version"], "curl", "curl"),
+    tool(&["jq", "--version"], "jq", "jq"),
     STRACE,
 ];
 const FOR_PROOF: &[Tool] = &[
@@ -67,8 +66,19 @@ const FOR_PROOF: &[Tool] = &[
         "util-linux",
         "unshare of util-linux",
     ),
-    tool(&["cryptsetup", "--version"], "cryptsetup-bin", "cryptsetup"),
 ];
+const PYTHON: Tool = tool(
+    &["python3", "-c", "import venv, ensurepip"],
+    "python3-venv",
+    "Python 3 with venv",
+);
+const OPENSC: Tool = tool(
+    &["opensc-tool", "--info"],
+    "opensc",
+    "pkcs11-tool of OpenSC",
+);
+const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "systemd");
+const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
 const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
 const VALGRIND: Tool = tool(
@@ -86,6 +96,11 @@ pub(crate) fn install_for_tests() -> Outcome<()> {
 pub(crate) fn install_for_proof() -> Outcome<()> {
     install(FOR_TESTS)?;
     install(FOR_PROOF)
+}
+
+/// Makes sure of what the check of the Debian package needs.
+pub(crate) fn install_for_package() -> Outcome<()> {
+    install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD])
 }
 
 /// Makes sure of strace, by which the campaigns record what a server does to its disk and let calls fail.
