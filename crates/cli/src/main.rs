@@ -10,6 +10,7 @@ mod ephemeral;
 mod files;
 mod input;
 mod key_sets;
+mod log_filter;
 mod name_lookups;
 mod operator;
 mod output;

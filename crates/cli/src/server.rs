@@ -17,12 +17,12 @@ use strongroom_server::server::{Options, Server};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
-use tracing_subscriber::filter::{EnvFilter, filter_fn};
+use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::config::LogFormat;
-use crate::{Failed, name_lookups};
+use crate::{Failed, log_filter, name_lookups};
 
 /// Where a server listens.
 pub(crate) struct Listen {
@@ -78,11 +78,8 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failed>>) -> Resu
 /// Logs to standard error; never secrets, at `level` and above unless STRONGROOM_LOG says otherwise.
 /// Only events of this program are written, whatever it says: those of the libraries below tell of headers and frames.
 pub(crate) fn start_logging(format: LogFormat, level: Level) {
-    let filter = EnvFilter::builder()
-        .with_default_directive(level.into())
-        .with_env_var("STRONGROOM_LOG")
-        .from_env_lossy();
-    let own = filter_fn(|event| event.target().starts_with("strongroom"));
+    let filter = log_filter::from_environment(level);
+    let own = filter_fn(|event| event.target().starts_with(log_filter::OWN_TARGETS));
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr);
     let log = tracing_subscriber::registry().with(filter).with(own);
     match format {
