@@ -15,6 +15,7 @@ use strongroom_s3::store::remote::{Remote, RemoteOptions};
 use strongroom_s3::{Gateway, Options, Service};
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
+use strongroom_server::server::gateway_health::HEARTBEAT_INTERVAL;
 use strongroom_workers::{Threads, processors};
 use tokio::sync::oneshot;
 use tracing::Level;
@@ -110,9 +111,27 @@ async fn start(arguments: &Arguments, env: Env) -> Result<(), Failed> {
             () = input_ended(), if arguments.until_input_ends => {}
         }
     };
+    // A server that started this gateway watches the process itself.
+    if !arguments.until_input_ends {
+        tokio::spawn(send_heartbeats(arguments.service.clone()));
+    }
     let threads = Threads::start(processors(), || {})?;
     serve(Arc::new(gateway), listener, threads.workers(), stop).await;
     Ok(())
+}
+
+/// Connects to the server periodically, so that `strongroom status` can report an idle gateway.
+async fn send_heartbeats(service: PathBuf) {
+    let mut was_reachable = true;
+    loop {
+        let connected = tokio::net::UnixStream::connect(&service).await.map(drop);
+        if let (true, Err(error)) = (was_reachable, &connected) {
+            let socket = service.display();
+            tracing::warn!(%socket, %error, "cannot reach the server; start it, or check --service");
+        }
+        was_reachable = connected.is_ok();
+        tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+    }
 }
 
 /// Completes when nobody holds the other end of standard input any more.
