@@ -8,6 +8,7 @@ use serde::Deserialize;
 use strongroom_base::{FileFault, input};
 use strongroom_server::development::faults;
 use strongroom_server::http::places::CONNECTIONS_MAX;
+use strongroom_server::key_process::Program;
 use strongroom_server::usage::quotas;
 
 use crate::delivery::Configured;
@@ -29,6 +30,9 @@ pub(crate) struct Config {
     pub(crate) tls: Option<Tls>,
     /// Where the unseal secret comes from; from people without it.
     pub(crate) seal: Option<secret_source::Configured>,
+    /// Whether key processes and HSMs refuse to start without secret memory.
+    #[serde(default)]
+    require_secret_memory: bool,
     /// Whose enclaves may be recipients, as a PEM file of root certificates; AWS's without it.
     pub(crate) attestation_roots: Option<PathBuf>,
     /// Whose tokens begin sessions of roles.
@@ -58,6 +62,13 @@ pub(crate) struct Config {
     /// How the log is written.
     #[serde(default)]
     pub(crate) log: Log,
+}
+
+impl Config {
+    /// Returns the program that runs as key process and as HSM.
+    pub(crate) fn key_program(&self) -> Program {
+        Program::itself().with_secret_memory(self.require_secret_memory.into())
+    }
 }
 
 /// Where HSMs for applications are reached.

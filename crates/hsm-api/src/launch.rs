@@ -23,3 +23,13 @@ pub enum SecretMemory {
     /// Obtain all memory for keys as secret memory at start, or refuse to start.
     Required,
 }
+
+impl From<bool> for SecretMemory {
+    fn from(is_required: bool) -> Self {
+        if is_required {
+            Self::Required
+        } else {
+            Self::Preferred
+        }
+    }
+}

@@ -60,6 +60,9 @@ pub(crate) struct Arguments {
     /// Let every call wait until its audit record is on the disk
     #[arg(long)]
     strict_audit: bool,
+    /// Refuse to start unless all keys can be kept in memory that is hidden from root
+    #[arg(long)]
+    require_secret_memory: bool,
     /// A service, such as s3.amazonaws.com, and where its socket is to be; relative to the data folder. Again for more
     #[arg(long, value_name = "PRINCIPAL=PATH", value_parser = service)]
     service: Vec<(String, PathBuf)>,
@@ -135,7 +138,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             development: Some(Arc::new(development)),
         },
         folder,
-        program: Program::itself(),
+        program: Program::itself().with_secret_memory(arguments.require_secret_memory.into()),
         unsealing: Unsealing::Automatic(key),
         audit: AuditOptions::DEVELOPMENT,
         delivery,

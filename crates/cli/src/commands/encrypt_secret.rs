@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
-    let source = config.seal.map(|seal| seal.source()).transpose()?;
+    let source = config.seal.as_ref().map(|seal| seal.source()).transpose()?;
     let Some(Source::Kms(kms)) = source else {
         return Err(
             "the configuration has no [seal.kms]: it names the key to encrypt under".into(),
@@ -38,7 +38,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     };
     let secret_file = arguments.secret_file.as_deref();
     require_own(&config.data)?;
-    server::block_on(encrypt(&kms, &config.data, secret_file))
+    server::block_on(encrypt(
+        &config.key_program(),
+        &kms,
+        &config.data,
+        secret_file,
+    ))
 }
 
 /// The server must be able to read what is made here, and the credentials that are tried.
@@ -54,8 +59,13 @@ fn require_own(data: &Path) -> Result<(), Failed> {
     .into())
 }
 
-async fn encrypt(kms: &Kms, data: &Path, secret_file: Option<&Path>) -> Result<(), Failed> {
-    let trial = Trial::begin(&Program::itself(), data).await?;
+async fn encrypt(
+    program: &Program,
+    kms: &Kms,
+    data: &Path,
+    secret_file: Option<&Path>,
+) -> Result<(), Failed> {
+    let trial = Trial::begin(program, data).await?;
     let secret = ask(&trial, secret_file).await?;
     let domain = hex::encode(&trial.status().domain);
     let credentials = customer::credentials_of_environment();

@@ -88,7 +88,7 @@ async fn make(
     let folder = Folder::open_or_create(data, Kind::Server)?;
     let in_folder = || data.join(ANCHOR_FILE);
     let anchor = config.anchor.file.clone().unwrap_or_else(in_folder);
-    let made = fill(&folder, env, seal, &anchor, account).await;
+    let made = fill(&folder, env, &config.key_program(), seal, &anchor, account).await;
     if made.is_err() {
         // Whatever stays is taken up again, too.
         let _emptied = folder.clear_unused();
@@ -103,6 +103,7 @@ async fn make(
 async fn fill(
     folder: &Folder,
     env: &Env,
+    program: &Program,
     seal: &NewSeal<'_>,
     anchor: &Path,
     account: AccountId,
@@ -111,7 +112,7 @@ async fn fill(
     if domain::exists(folder)? {
         return Err(format!("{data} is initialised already; choose another folder").into());
     }
-    let draft = bootstrap::draft(env, &Program::itself(), seal, anchor, account).await?;
+    let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
     output::show_once(secrets(&draft)?.expose()).inspect_err(|_| {
         output::note(&format!(
             "strongroom: {data} was not made; secrets that were shown are void"

@@ -10,7 +10,6 @@ use strongroom_server::clusters::Hosting;
 use strongroom_server::delivery::INTERVAL;
 use strongroom_server::http::for_clients;
 use strongroom_server::http::tls::Certificate;
-use strongroom_server::key_process::Program;
 use strongroom_server::kms::Settings;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_server::server::{Options, Unsealing};
@@ -91,6 +90,7 @@ fn options(
     workers: Workers,
 ) -> Result<Options, Failed> {
     let env = Env::system();
+    let program = config.key_program();
     let delivery = config.delivery.as_ref();
     let delivery = delivery.map(|configured| configured.open(&env, INTERVAL));
     let quotas = config.quotas.as_ref();
@@ -114,7 +114,7 @@ fn options(
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,
-        program: Program::itself(),
+        program,
         unsealing: match source {
             Some(source) => Unsealing::Fetched(Arc::new(ByErrand { source, data })),
             None => Unsealing::ByOperators,
