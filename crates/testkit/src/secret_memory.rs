@@ -9,6 +9,8 @@ use rustix::thread::{
 /// Runs `start` with a real user id of its own, which the processes that it starts inherit. The
 /// effective user stays root. Without root, it runs `start` unchanged.
 pub fn with_own_secret_memory<T: Send>(start: impl FnOnce() -> T + Send) -> T {
+    // It must not inherit the other user id.
+    crate::tether::watchdog();
     let runtime = tokio::runtime::Handle::try_current();
     let switched = || {
         let _runtime = runtime.as_ref().map(tokio::runtime::Handle::enter);

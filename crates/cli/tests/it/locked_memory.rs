@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use strongroom_testkit::{Process, eventually};
+use strongroom_testkit::{Process, eventually, tether};
 
 use crate::{program, scratch};
 
@@ -25,7 +25,7 @@ fn program_limited_to(kib: u64) -> Command {
     if rustix::process::geteuid().is_root() {
         command.args(["setpriv", "--bounding-set=-ipc_lock,-sys_resource"]);
     }
-    command.arg(program().path());
+    tether(&mut command).arg(program().path());
     command
 }
 
@@ -43,11 +43,15 @@ fn without_room_for_any_key_a_server_says_what_to_raise() {
         for words in [
             "keys need at least 5 MiB",
             &format!("the limit RLIMIT_MEMLOCK is {kib} KiB"),
-            "LimitMEMLOCK=192M",
+            "LimitMEMLOCK=infinity",
             "--ulimit memlock=-1",
         ] {
             assert!(sentence.contains(words), "{words} not in {told}");
         }
+        assert!(
+            told.contains("the key process exited with status 3"),
+            "{told}"
+        );
     }
 }
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 use http::Method;
 use strongroom_testkit::{Process, Request, Server, eventually};
 
+use crate::children::child;
 use crate::full_disk::Disk;
 use crate::{program, scratch};
 
@@ -23,7 +24,12 @@ const KILLS: usize = 4;
 const OBJECTS_BETWEEN: usize = 12;
 
 /// What came of a request: status and body; nothing when the connection ended before there was all of it.
-fn send(address: SocketAddr, method: &str, target: &str, body: &[u8]) -> Option<(u16, Vec<u8>)> {
+pub(crate) fn send(
+    address: SocketAddr,
+    method: &str,
+    target: &str,
+    body: &[u8],
+) -> Option<(u16, Vec<u8>)> {
     let mut request = Request::json(address, "", body);
     request.method = Method::from_bytes(method.as_bytes()).unwrap();
     request.target = target.to_owned();
@@ -49,13 +55,7 @@ fn send(address: SocketAddr, method: &str, target: &str, body: &[u8]) -> Option<
 
 /// The gateway of a server, as soon as there is one.
 fn gateway(server: &Server) -> Process {
-    let is_gateway = |process: &Process| {
-        let line = std::fs::read(format!("/proc/{}/cmdline", process.id()));
-        line.is_ok_and(|line| line.starts_with(b"strongroom\0s3\0"))
-    };
-    eventually("a gateway", GONE_MAX, || {
-        server.process().children().into_iter().find(is_gateway)
-    })
+    child(server, "s3")
 }
 
 /// What the object with this key holds: every third is long enough for a file of its own.

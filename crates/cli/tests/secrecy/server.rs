@@ -144,7 +144,7 @@ pub(crate) fn copy_files(from: &Path, to: &Path) {
 
 /// Starts a server; its first line.
 fn start(command: &mut Command) -> (Child, String) {
-    let mut child = command
+    let mut child = strongroom_testkit::tether(command)
         .env("STRONGROOM_LOG", "warn")
         .stdout(Stdio::piped())
         .spawn()
