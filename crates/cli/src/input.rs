@@ -8,8 +8,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, Parser};
 use http::Uri;
 use strongroom_base::input::{self, address, path};
@@ -19,7 +20,7 @@ pub(crate) fn parse_arguments<P: Parser>(
     words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<P, clap::Error> {
     let mut command = relax_command(P::command());
-    let mut matches = command.try_get_matches_from_mut(words)?;
+    let mut matches = command.try_get_matches_from_mut(words).map_err(redact)?;
     P::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
 
@@ -61,6 +62,26 @@ pub(crate) fn domain(text: &str) -> Result<String, &'static str> {
 pub(crate) fn base64(text: &str) -> Option<Vec<u8>> {
     let text = input::compact(text).replace('-', "+").replace('_', "/");
     STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
+}
+
+/// Decodes standard base64 that may be wrapped. Unlike [`base64`], it refuses most plain text.
+pub(crate) fn standard_base64(text: &str) -> Option<Vec<u8>> {
+    STANDARD
+        .decode(text.lines().map(str::trim).collect::<String>())
+        .ok()
+}
+
+/// Withholds a refused URL or file name: it may contain credentials, or be a misplaced secret.
+fn redact(mut error: clap::Error) -> clap::Error {
+    let option = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+    let is_sensitive = |option: String| option.ends_with("<URL>") || option.ends_with("<FILE>");
+    if error.kind() == ErrorKind::ValueValidation && option.is_some_and(is_sensitive) {
+        error.insert(
+            ContextKind::InvalidValue,
+            ContextValue::String("...".to_owned()),
+        );
+    }
+    error
 }
 
 fn relax_command(command: Command) -> Command {

@@ -17,7 +17,7 @@ pub(crate) fn from_environment(default: Level) -> EnvFilter {
     let (directives, unknown) = parse(&setting.to_string_lossy());
     for word in unknown {
         output::note(&format!(
-            "strongroom: STRONGROOM_LOG: {word:?} is not a level; use error, warn, info, debug or trace"
+            "strongroom: STRONGROOM_LOG: {word:?} names no level or target of Strongroom; use error, warn, info, debug or trace"
         ));
     }
     // The builder reports malformed directives on standard error.
@@ -31,9 +31,5 @@ fn parse(setting: &str) -> (Vec<String>, Vec<String>) {
     let words = setting.split(',').filter(|word| !word.is_empty());
     words
         .map(|word| word.replace("warning", "warn"))
-        .partition(|word| {
-            word.contains('=')
-                || word.starts_with(OWN_TARGETS)
-                || word.parse::<LevelFilter>().is_ok()
-        })
+        .partition(|word| word.starts_with(OWN_TARGETS) || word.parse::<LevelFilter>().is_ok())
 }

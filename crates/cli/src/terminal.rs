@@ -16,11 +16,16 @@ const PASTE_PAUSE: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
 };
+/// How long to wait for further shares on a pipe that stays open.
+const PIPE_PAUSE: Timespec = Timespec {
+    tv_sec: 3,
+    tv_nsec: 0,
+};
 const STANDARD_INPUT: &str = "standard input";
 
 /// Reads a passphrase or shares from `file`, or asks for them.
 pub(crate) fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, Failed> {
-    match (kind, file) {
+    match (kind, unless_terminal(file)) {
         (Kind::Shares, None) => ask(kind.prompt(), read_shares),
         _ => secret(kind.prompt(), file),
     }
@@ -28,19 +33,26 @@ pub(crate) fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<St
 
 /// The secret in `file`, or one that is typed after `prompt`. Final line breaks are not part of it.
 pub(crate) fn secret(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Failed> {
-    let Some(path) = file else {
+    let Some(path) = unless_terminal(file) else {
         return ask(prompt, read_line);
     };
-    if path == Path::new("-") && !path.exists() {
-        return ask(prompt, || {
-            Ok(unseal_secret::read(
-                std::io::stdin(),
-                Path::new(STANDARD_INPUT),
-            )?)
-        });
+    if is_standard_input(path) {
+        return Ok(unseal_secret::read(
+            std::io::stdin(),
+            Path::new(STANDARD_INPUT),
+        )?);
     }
     let file = File::open(path).map_err(|error| FileFault::unopened("the secret file", &error))?;
     Ok(unseal_secret::read(file, path)?)
+}
+
+/// Returns `file`, unless it names standard input and that is a terminal, which needs a prompt.
+pub(crate) fn unless_terminal(file: Option<&Path>) -> Option<&Path> {
+    file.filter(|path| !(is_standard_input(path) && std::io::stdin().is_terminal()))
+}
+
+fn is_standard_input(path: &Path) -> bool {
+    path == Path::new("-") && !path.exists()
 }
 
 fn ask(
@@ -93,8 +105,22 @@ fn read_shares() -> Result<Secret<String>, Failed> {
         if length > 0 && (!bytes.expose().contains(&b'\n') || is_input_waiting()?) {
             continue;
         }
-        let text = decode(bytes.expose())?;
+        // A share is ASCII, so the encoding of the text around it does not matter.
+        let ascii: Vec<u8> = bytes
+            .expose()
+            .iter()
+            .copied()
+            .filter(u8::is_ascii)
+            .collect();
+        let ascii = Secret::new(ascii);
+        let text =
+            decode(bytes.expose()).or_else(|error| decode(ascii.expose()).map_err(|_| error))?;
         if length == 0 || is_cancelled || !needs_more(text.expose()) {
+            if length > 0 && !stdin.is_terminal() {
+                output::note(
+                    "Standard input is still open. To wait for more shares, use --secret-file -.",
+                );
+            }
             return Ok(text);
         }
         if stdin.is_terminal() {
@@ -109,17 +135,18 @@ fn read_shares() -> Result<Secret<String>, Failed> {
 
 fn is_input_waiting() -> std::io::Result<bool> {
     let stdin = std::io::stdin();
-    Ok(poll(
-        &mut [PollFd::new(&stdin, PollFlags::IN)],
-        Some(&PASTE_PAUSE),
-    )? > 0)
+    let pause = if stdin.is_terminal() {
+        PASTE_PAUSE
+    } else {
+        PIPE_PAUSE
+    };
+    Ok(poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&pause))? > 0)
 }
 
 /// Returns whether `text` ends before or inside a share.
 fn needs_more(text: &str) -> bool {
     match shares::parse(text) {
-        Err(shares::Error::Incomplete(_)) => true,
-        Err(shares::Error::Missing) => text.trim().is_empty() || text.trim_end().ends_with(':'),
+        Err(shares::Error::Incomplete(_) | shares::Error::Missing) => true,
         Ok(_) | Err(shares::Error::Damaged(_)) => false,
     }
 }

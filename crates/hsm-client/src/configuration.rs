@@ -233,7 +233,7 @@ fn authority(path: &Path) -> Result<Arc<[u8]>, FileFault> {
 impl Configuration {
     /// The file that an application reads: the one that [`VARIABLE`] names, or that of the machine.
     pub fn usual_path() -> PathBuf {
-        let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
+        let named = std::env::var_os(VARIABLE);
         let path = named.map_or_else(|| USUAL_FILE.into(), PathBuf::from);
         // A path that cannot be resolved is reported when it is opened.
         input::path::configured(Path::new(""), &path).unwrap_or(path)

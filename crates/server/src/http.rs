@@ -352,8 +352,7 @@ async fn respond(
     if !matches!(peer.channel, Channel::Service(_))
         && let Some(rejection) = unsupported::rejection(&shared.server, &request)
     {
-        let discarding =
-            tokio::time::timeout(RECEIVE_TIME_MAX, unsupported::discard(request.into_body()));
+        let discarding = tokio::time::timeout(RECEIVE_TIME_MAX, unsupported::discard(request));
         // A client that is too slow gets the same error.
         let _ = Box::pin(discarding).await;
         return Ok(rejection);

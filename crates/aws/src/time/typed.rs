@@ -23,6 +23,10 @@ pub fn time(text: &str) -> Result<UnixMillis, &'static str> {
 
 /// Parses a duration such as `1.5s`, `1h30m` or `8 days`. Months and years have no fixed length.
 pub fn duration(text: &str) -> Option<Duration> {
+    // A comma may separate thousands or decimals.
+    if text.replace(", ", " ").contains(',') {
+        return None;
+    }
     let span: Span = input::trim(text).parse().ok()?;
     span.to_duration(SpanRelativeTo::days_are_24_hours())
         .ok()?

@@ -6,7 +6,8 @@ use super::trim;
 
 const PORT_EXPECTED: &str = "HOST:PORT with a port from 0 to 65535";
 
-/// Parses an address to listen on. A port alone means loopback; `:PORT` means all IPv4 interfaces.
+/// Parses an address to listen on. A port alone means loopback; `*:PORT` means all IPv4 interfaces.
+/// An empty host is refused, because it is often an unset variable.
 pub fn listen(text: &str) -> Result<SocketAddr, &'static str> {
     let text = trim(text).to_ascii_lowercase();
     let text = text
@@ -23,7 +24,7 @@ pub fn listen(text: &str) -> Result<SocketAddr, &'static str> {
     let port = port.trim().parse().map_err(|_| PORT_EXPECTED)?;
     let ip: IpAddr = match host.trim() {
         "localhost" => Ipv4Addr::LOCALHOST.into(),
-        "" | "*" => Ipv4Addr::UNSPECIFIED.into(),
+        "*" => Ipv4Addr::UNSPECIFIED.into(),
         host => host.parse().map(IpAddr::V4).map_err(
             |_| "localhost or an IP address before the port, as in 0.0.0.0:4599 or [::1]:4599",
         )?,
@@ -42,7 +43,10 @@ pub fn remote(text: &str, default_port: Option<u16>) -> Result<String, &'static 
         return Err("HOST:PORT of a TCP server, without a scheme or path");
     }
     let (host, port) = match text.rsplit_once(':') {
-        Some((host, _)) if host.ends_with(':') && text.parse::<Ipv6Addr>().is_ok() => {
+        Some((host, port))
+            if (host.ends_with(':') || port.parse::<u16>().is_err())
+                && text.parse::<Ipv6Addr>().is_ok() =>
+        {
             (format!("[{text}]"), default_port)
         }
         Some((host, port)) if !text.ends_with(']') => (host.to_owned(), port.trim().parse().ok()),

@@ -141,7 +141,7 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
 }
 
 fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
-    let file = arguments.passphrase_file.as_deref();
+    let file = terminal::unless_terminal(arguments.passphrase_file.as_deref());
     let first = terminal::secret("Passphrase that will unseal the server", file)?;
     if is_fragile(first.expose()) {
         return Err("a passphrase is one line with no white space but plain spaces between words: what else there is gets lost when it is typed, or its file saved again".into());

@@ -26,6 +26,34 @@ fn urls_need_a_scheme_and_domains_have_none() {
     assert!(domain("https://s3.example").is_err());
 }
 
+#[test]
+fn ambiguous_input_is_refused() {
+    assert_eq!(standard_base64(" +/\r\n 8=\n"), Some(vec![0xfb, 0xff]));
+    for text in ["pay Bob 10", "release-2030", "abc"] {
+        assert_eq!(standard_base64(text), None, "{text}");
+    }
+    assert_eq!(typed::duration("86,400s"), None);
+    assert!(listen(":4599").unwrap_err().contains("0.0.0.0:4599"));
+    assert_eq!(
+        address::remote("fd00::a:b", Some(1)).unwrap(),
+        "[fd00::a:b]:1"
+    );
+}
+
+#[test]
+fn refused_urls_and_file_names_are_not_quoted() {
+    for line in [
+        "strongroom unseal --secret-file $hunter2/x",
+        "strongroom s3 --service s --store-credentials c --store id:hunter2@host:1",
+    ] {
+        let error = parse_arguments::<crate::Arguments>(line.split(' '))
+            .err()
+            .unwrap();
+        assert_eq!(error.kind(), ErrorKind::ValueValidation);
+        assert!(!error.to_string().contains("hunter2"), "{error}");
+    }
+}
+
 proptest! {
     #[test]
     fn no_input_causes_a_panic(text in r#"(srshare1-|2030-01-31)?([0-9a-fTZ:/@\[\]"~ \n+-]|\PC){0,99}"#) {

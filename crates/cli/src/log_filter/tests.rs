@@ -7,6 +7,7 @@ fn levels_are_normalized_and_unknown_words_are_reported() {
         ("WARNING\r", ["warn", ""]),
         ("info, strongroom = debug", ["info,strongroom=debug", ""]),
         ("strongroom_server", ["strongroom_server", ""]),
+        ("level=debug", ["", "level=debug"]),
         ("verbose", ["", "verbose"]),
     ] {
         let (directives, unknown) = super::parse(setting);

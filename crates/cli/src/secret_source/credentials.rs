@@ -34,8 +34,9 @@ fn value<'t>(text: &'t str, name: &str) -> Option<&'t str> {
     let mut is_meant = true;
     text.split(['\r', '\n']).find_map(|line| {
         let line = input::trim(line);
-        if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            is_meant = section.trim_start_matches("profile ").trim() == DEFAULT_SECTION;
+        if let Some(header) = line.strip_prefix('[') {
+            let section = header.split_once(']').map(|(section, _)| section.trim());
+            is_meant = section == Some(DEFAULT_SECTION);
         }
         let (found, value) = line.split_once('=')?;
         let found = found.to_ascii_lowercase();

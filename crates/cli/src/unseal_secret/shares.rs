@@ -8,6 +8,8 @@ use strongroom_hsm::share::{TEXT_DIGITS, UnsealShare};
 const PREFIX: &str = "srshare1";
 /// This many hexadecimal digits in a row are a damaged share rather than a label.
 const DAMAGED_DIGITS_MIN: usize = 32;
+/// The same after a valid share, which notes with ids or hashes often follow.
+const DAMAGED_DIGITS_AFTER_SHARE_MIN: usize = TEXT_DIGITS * 3 / 4;
 
 /// Why a text yields no shares.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +48,12 @@ pub(crate) fn parse(text: &str) -> Result<Vec<UnsealShare>, Error> {
         }
         let is_digit = rest.starts_with(|first: char| first.is_ascii_hexdigit());
         stray_digits = if is_digit { stray_digits + 1 } else { 0 };
-        if rest.starts_with(PREFIX) || stray_digits == DAMAGED_DIGITS_MIN {
+        let damaged_digits = if shares.is_empty() {
+            DAMAGED_DIGITS_MIN
+        } else {
+            DAMAGED_DIGITS_AFTER_SHARE_MIN
+        };
+        if rest.starts_with(PREFIX) || stray_digits == damaged_digits {
             let is_incomplete = stray_digits + body.len() < TEXT_DIGITS
                 && body.bytes().all(|byte| byte.is_ascii_hexdigit());
             return Err(if is_incomplete {

@@ -97,6 +97,12 @@ fn wrapped_shares_unseal_from_every_source() {
     };
     check(made.unseal(&text).succeeded());
     check(unseal_from_stdin(&made, text.as_bytes(), &[]));
+    let note = b"M\xfcller, ticket 550e8400-e29b-41d4-a716-446655440000\n";
+    check(unseal_from_stdin(
+        &made,
+        &[text.as_bytes(), note].concat(),
+        &[],
+    ));
     check(unseal_from_stdin(&made, &utf16(&text), &[]));
     check(unseal_from_stdin(
         &made,

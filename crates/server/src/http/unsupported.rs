@@ -2,7 +2,7 @@
 //! on the request's head, so it needs no authentication and a sealed server returns it too.
 
 use bytes::Bytes;
-use http::header::{CONNECTION, TRANSFER_ENCODING};
+use http::header::{CONNECTION, EXPECT, TRANSFER_ENCODING};
 use http::{HeaderValue, Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
@@ -32,7 +32,7 @@ pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Resp
     server.metrics().note_rejection(Rejection::UnknownOperation);
     tracing::debug!(request_id, "request for an unsupported service rejected");
     let mut response = unsupported::response(uri, headers, name, &message(name), &request_id);
-    if headers.contains_key(TRANSFER_ENCODING) {
+    if headers.contains_key(TRANSFER_ENCODING) || headers.contains_key(EXPECT) {
         // RFC 9112 §6.3: a proxy may disagree about where the next request starts.
         response
             .headers_mut()
@@ -42,7 +42,12 @@ pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Resp
 }
 
 /// Discards a request body. Most clients finish an upload before they read the response.
-pub(super) async fn discard(mut body: Incoming) {
+pub(super) async fn discard(request: Request<Incoming>) {
+    // Reading would send 100 Continue and invite the upload.
+    if request.headers().contains_key(EXPECT) {
+        return;
+    }
+    let mut body = request.into_body();
     while let Some(Ok(_)) = body.frame().await {}
 }
 

@@ -38,15 +38,18 @@ impl Data {
 /// What an argument in base64 says, or else what a file has.
 pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, Refused> {
     match (text, path) {
-        (Some(text), _) => base64(text),
+        (Some(text), _) => crate::input::standard_base64(text).ok_or_else(not_base64),
         (None, Some(path)) => read(path),
         (None, None) => Ok(Vec::new()),
     }
 }
 
 pub(super) fn base64(text: &str) -> Result<Vec<u8>, Refused> {
-    let decoded = crate::input::base64(text);
-    decoded.ok_or_else(|| Refused::new("The data are not in base64"))
+    crate::input::base64(text).ok_or_else(not_base64)
+}
+
+fn not_base64() -> Refused {
+    Refused::new("The data are not in base64")
 }
 
 /// All of a file.

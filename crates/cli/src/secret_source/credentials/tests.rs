@@ -52,6 +52,11 @@ fn files_of_tools_and_of_shells_are_read() {
             "[ default ] # a\naws_access_key_id=AKIA\t# b\naws_secret_access_key=s/+= ; c",
             &whole,
         ),
+        (
+            "[profile default]\naws_session_token=no\n[other\naws_access_key_id=no\n\
+             [default]\naws_access_key_id=AKIA\naws_secret_access_key=s/+=",
+            &whole,
+        ),
         ("", &None),
     ] {
         assert_eq!(read(text), *wanted, "{text}");
