@@ -108,7 +108,7 @@ impl Vault {
         let material = Material::decode(bytes.expose()).map_err(|_| Refusal::GeneralError)?;
         let material = Arc::new(material);
         // Where there is little, it is opened again the next time.
-        if self.room.check_for_little().is_ok() {
+        if self.room.check_for_user().is_ok() {
             self.opened.insert(*salt, &object.token, &material);
         }
         Ok(material)

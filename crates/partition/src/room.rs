@@ -59,17 +59,25 @@ impl Room {
         }
     }
 
-    /// Refuses to keep anything more where there is little left. The last quarter is for what is under way, and half is out of
+    /// Refuses to keep anything more where there is little left. The last third is for connections and commands, and half is out of
     /// reach of those who are not logged in.
     ///
     /// # Errors
     /// [`Refusal::DeviceMemory`], as it says.
     pub(crate) fn check(&self, caller: Caller) -> Result<(), Refusal> {
-        let kept = match caller {
-            Caller::User { .. } => self.whole / 4,
-            Caller::Nobody => self.whole / 2,
-        };
-        self.check_kept(kept)
+        match caller {
+            Caller::User { .. } => self.check_for_user(),
+            Caller::Nobody => self.check_kept(self.whole / 2),
+        }
+    }
+
+    /// Checks that a user's object or cached key may be kept. This fails before connections are
+    /// refused, so that users can still connect to a full HSM and delete objects.
+    ///
+    /// # Errors
+    /// [`Refusal::DeviceMemory`] if less than a third is free.
+    pub(crate) fn check_for_user(&self) -> Result<(), Refusal> {
+        self.check_kept(self.whole / 3)
     }
 
     /// The same for what everybody may have, and what takes little.
@@ -141,7 +149,9 @@ mod tests {
         };
         assert_eq!(refuses(500), [false, false, false]);
         assert_eq!(refuses(499), [true, false, false]);
-        assert_eq!(refuses(250), [true, false, false]);
+        assert_eq!(refuses(333), [true, false, false]);
+        assert_eq!(refuses(332), [true, true, false]);
+        assert_eq!(refuses(250), [true, true, false]);
         assert_eq!(refuses(249), [true, true, true]);
     }
 }

@@ -64,7 +64,9 @@ fn failed(error: &dyn Display) -> ExitCode {
 }
 
 fn report(error: &dyn Display) {
-    output::note(&format!(
-        "strongroom: the key process cannot start: {error}"
-    ));
+    let process = match std::env::args().nth(3).as_deref() {
+        Some("partition") => "an HSM",
+        _ => "the key process",
+    };
+    output::note(&format!("strongroom: {process} cannot start: {error}"));
 }

@@ -197,7 +197,7 @@ fn an_hsm_keeps_its_capacity_when_another_process_takes_the_secret_memory() {
         (server, hsm, (0..4).map_while(take).collect::<Vec<_>>())
     });
     let before = status(&data)["hsms"][0].take();
-    assert!(fill(&hsm, 15_000).len() > 200);
+    assert!(fill(&hsm, 15_000).len() > 150);
     let after = status(&data)["hsms"][0].take();
     assert_eq!(after["failures"], 0);
     assert_eq!(
@@ -225,7 +225,10 @@ fn a_fragmented_arena_refuses_objects_and_recovers() {
     for object in kept {
         hsm.call(&DestroyObject { object }).unwrap();
     }
-    assert!(fill(&hsm, 30_000).len() > 80);
+    assert!(fill(&hsm, 30_000).len() > 70);
+    // A full HSM still accepts users, who can then delete objects.
+    fill(&hsm, 100);
+    log_in(&data);
     assert_eq!(status(&data)["hsms"][0]["failures"], 0);
 }
 

@@ -172,7 +172,8 @@ impl<G: Send + Sync> Connections<G> {
             Ok(socket) => self.take_in(host, socket),
             // Nobody is accepted before somebody ends.
             Err(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM) => {
-                return self.make_room(host);
+                self.make_room(host);
+                return;
             }
             // Whoever it was is gone.
             Err(_) => {}
@@ -191,8 +192,12 @@ impl<G: Send + Sync> Connections<G> {
             return;
         };
         let line = Arc::new(Line(socket));
-        let Some(guest) = host.welcome(Arc::clone(&line)) else {
-            return self.make_room(host);
+        let guest = loop {
+            match host.welcome(Arc::clone(&line)) {
+                Some(guest) => break guest,
+                None if self.make_room(host) => {}
+                None => return,
+            }
         };
         let held = Arc::new(Held {
             line: Arc::clone(&line),
@@ -248,8 +253,8 @@ impl<G: Send + Sync> Connections<G> {
         Ok(())
     }
 
-    /// Ends one connection that can be spared, if there is any.
-    fn make_room<H: Host<Guest = G>>(&self, host: &H) {
+    /// Ends one connection that can be spared, and returns whether there was one.
+    fn make_room<H: Host<Guest = G>>(&self, host: &H) -> bool {
         let spared = self.places.iter().find(|place| {
             let held = hold(place);
             held.as_ref()
@@ -258,6 +263,7 @@ impl<G: Send + Sync> Connections<G> {
         if let Some(place) = spared {
             self.end(host, place);
         }
+        spared.is_some()
     }
 
     fn end<H: Host<Guest = G>>(&self, host: &H, place: &Place<G>) {

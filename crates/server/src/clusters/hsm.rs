@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::net::{SocketFlags, accept_with};
 use strongroom_base::Secret;
 use strongroom_hsm_api::command::{GetStatus, LoadSeal, Unseal, UnsealOutcome};
 use strongroom_hsm_api::tending::{
@@ -38,6 +39,8 @@ const RESTART_PAUSE_MAX: Duration = Duration::from_secs(10);
 const INITIALIZED_LOOK_PAUSE: Duration = Duration::from_secs(1);
 /// How often an HSM is asked what it is busy with.
 const MEASURE_PAUSE: Duration = Duration::from_secs(60);
+/// The most waiting connections that are closed after one failed start.
+const WAITING_CONNECTIONS_MAX: usize = 1024;
 const NOW: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 0,
@@ -145,7 +148,8 @@ impl Hosted {
     }
 
     async fn run(&self, socket: &mut Socket, pause: &mut Duration) -> Result<Settled, HsmError> {
-        let process = self.start(&socket.listener).await?;
+        let started = self.start(&socket.listener).await;
+        let process = started.inspect_err(|_| close_waiting(&socket.listener))?;
         self.unseal(&process, socket).await?;
         self.open_cluster(&process.asking).await?;
         self.make_first_users(&process.asking).await?;
@@ -351,6 +355,14 @@ fn new_identity(opened: ClusterSeal) -> HsmIdentityRecord {
         certificate: Vec::new(),
         authority: Vec::new(),
     }
+}
+
+/// Closes the connections that wait for an HSM that cannot start, so that their clients fail at once.
+fn close_waiting(listener: &OwnedFd) {
+    let accept = |_| accept_with(listener, SocketFlags::CLOEXEC).ok();
+    (0..WAITING_CONNECTIONS_MAX)
+        .map_while(accept)
+        .for_each(drop);
 }
 
 /// Completes when a connection waits at `listener`: who connects is the HSM's to accept.
