@@ -107,10 +107,8 @@ pub(crate) struct Log {
 pub(crate) enum LogFormat {
     /// For people.
     #[default]
-    #[serde(alias = "TEXT", alias = "Text")]
     Text,
     /// An object a line.
-    #[serde(alias = "JSON", alias = "Json")]
     Json,
 }
 
