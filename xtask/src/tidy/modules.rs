@@ -1,5 +1,6 @@
-//! Which module of the server may use which: its folders have an order, and no more than two modules of a folder use each other in
-//! a circle. Reads `use` and paths as the compiler would, but no macros and no tests.
+//! Checks imports between modules: the server's folders are layered, and no import cycle in a
+//! listed crate has more than two modules. Resolves `use` declarations and paths, but ignores
+//! macros and tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +10,13 @@ use super::files;
 use crate::Outcome;
 use crate::run::root;
 
-const SOURCES: &str = "crates/server/src";
+const SERVER: &str = "server";
+
+/// The folders of `crates/` that are checked for import cycles.
+#[rustfmt::skip]
+const ACYCLIC: &[&str] = &[
+    SERVER,
+];
 
 /// The folders of the server, from the lowest: each may use those before it (ARCHITECTURE.md, "Inside the server").
 const ORDER: &[&str] = &[
@@ -54,9 +61,19 @@ struct Use {
     line: usize,
 }
 
-/// What is wrong with the order of the server's modules.
+/// Returns the layering violations and import cycles.
 pub(super) fn check() -> Outcome<Vec<String>> {
-    let folder = root().join(SOURCES);
+    let mut found = Vec::new();
+    for name in ACYCLIC {
+        let order = (*name == SERVER).then_some(ORDER);
+        found.extend(problems(name, &sources(name)?, order));
+    }
+    Ok(found)
+}
+
+/// Returns the modules of the crate `name`, each with its text.
+fn sources(name: &str) -> Outcome<Vec<(Name, String)>> {
+    let folder = root().join("crates").join(name).join("src");
     let mut sources = Vec::new();
     for path in files(&folder)? {
         let name = path.strip_prefix(&folder).map(module).unwrap_or_default();
@@ -67,14 +84,16 @@ pub(super) fn check() -> Outcome<Vec<String>> {
             fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         sources.push((name, text));
     }
-    Ok(problems(&sources, ORDER))
+    Ok(sources)
 }
 
 /// The module that is in the file `path`; nothing for the root.
 fn module(path: &Path) -> Name {
     let path = path.with_extension("");
     let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
-    parts.filter(|part| part != "lib").collect()
+    parts
+        .filter(|part| part != "lib" && part != "main")
+        .collect()
 }
 
 /// Whether what a module uses is nobody's concern.
@@ -83,7 +102,7 @@ fn is_apart(module: &[String]) -> bool {
     module.first().is_none_or(is_outside) || module.iter().any(|part| part == "tests")
 }
 
-fn problems(sources: &[(Name, String)], order: &[&str]) -> Vec<String> {
+fn problems(name: &str, sources: &[(Name, String)], order: Option<&[&str]>) -> Vec<String> {
     let modules: BTreeSet<&Name> = sources.iter().map(|(name, _)| name).collect();
     let found = sources.iter().flat_map(|(name, text)| uses(name, text));
     let uses: BTreeSet<Use> = found
@@ -92,8 +111,8 @@ fn problems(sources: &[(Name, String)], order: &[&str]) -> Vec<String> {
             ..found
         })
         .collect();
-    let mut problems = out_of_order(&uses, &modules, order);
-    problems.extend(circles(&uses));
+    let mut problems = order.map_or_else(Vec::new, |order| out_of_order(&uses, &modules, order));
+    problems.extend(circles(name, &uses));
     problems
 }
 
@@ -129,7 +148,7 @@ fn first(name: &Name) -> Option<&str> {
 }
 
 /// The circles of too many modules, in every folder: a module there stands for all that is in it.
-fn circles(uses: &BTreeSet<Use>) -> Vec<String> {
+fn circles(name: &str, uses: &BTreeSet<Use>) -> Vec<String> {
     let mut folders: BTreeMap<&[String], BTreeMap<&str, BTreeSet<&str>>> = BTreeMap::new();
     for found in uses {
         let same = found.from.iter().zip(&found.to);
@@ -150,7 +169,7 @@ fn circles(uses: &BTreeSet<Use>) -> Vec<String> {
                 .filter(|other| reached(graph, other).contains(module));
             let circle: Vec<&str> = circle.collect();
             if circle.len() > CIRCLE_MAX && !told.contains(module) {
-                let place = [&["server".to_owned()], *folder].concat().join("::");
+                let place = [&[name.to_owned()], *folder].concat().join("::");
                 let modules = circle.join(", ");
                 problems.push(format!(
                     "modules of {place} use each other in a circle: {modules}"
@@ -290,7 +309,7 @@ mod tests {
             .map(|(name, text)| (named(name), (*text).to_owned()))
             .collect();
         assert_eq!(
-            problems(&sources, &["a", "b", "c"]),
+            problems("server", &sources, Some(&["a", "b", "c"])),
             expected,
             "{sources:?}"
         );
@@ -351,6 +370,16 @@ mod tests {
         check(
             &three,
             &["modules of server::a use each other in a circle: x, y, z"],
+        );
+    }
+
+    #[test]
+    fn crates_without_layers_are_checked_for_cycles() {
+        let sources = [("x", "y"), ("y", "z"), ("z", "x")]
+            .map(|(from, to)| (vec![from.to_owned()], format!("use crate::{to}::T;")));
+        assert_eq!(
+            problems("s3", &sources, None),
+            ["modules of s3 use each other in a circle: x, y, z"]
         );
     }
 
