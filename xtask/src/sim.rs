@@ -1,5 +1,5 @@
 //! Runs the simulators of the KMS (`crates/testkit/tests/sim`) and of HSMs
-//! (`crates/partition/tests/hsm_sim`).
+//! (`crates/cloudhsm/tests/hsm_sim`).
 
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

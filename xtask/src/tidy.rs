@@ -32,10 +32,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-store", &["base", "crypto"]),
     ("strongroom-hsm-api", &["base"]),
     ("strongroom-hsm", &["base", "crypto", "hsm-api"]),
-    (
-        "strongroom-partition",
-        &["base", "crypto", "hsm-api", "hsm"],
-    ),
+    ("strongroom-cloudhsm", &["base", "crypto", "hsm-api", "hsm"]),
     ("strongroom-hsm-client", &["base", "crypto", "hsm-api"]),
     (
         "strongroom-pkcs11",
@@ -69,7 +66,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "hsm-api",
             "hsm",
             "hsm-client",
-            "partition",
+            "cloudhsm",
             "pkcs11",
             "attestation",
             "client",
@@ -203,7 +200,7 @@ fn check_key_process() -> Outcome<Vec<String>> {
     let mut problems = Vec::new();
     for (package, forbidden) in [
         ("strongroom-hsm", NOT_IN_THE_KEY_PROCESS),
-        ("strongroom-partition", NOT_IN_AN_HSM),
+        ("strongroom-cloudhsm", NOT_IN_AN_HSM),
     ] {
         let used = tree(package, &[])?;
         let found = used

@@ -22,6 +22,7 @@ use rustix::net::{
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_base::hex;
+use strongroom_cloudhsm::process::Partition;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_hsm::arena::Heap;
@@ -36,7 +37,6 @@ use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::tending as api;
 use strongroom_hsm_api::wire::{List, decode, encode};
 use strongroom_hsm_client::{Configuration, Hsm};
-use strongroom_partition::process::Partition;
 
 /// The secret arena, once this is the HSM.
 #[global_allocator]

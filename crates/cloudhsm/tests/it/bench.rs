@@ -14,6 +14,7 @@ use rustix::net::{
     listen, recv, send, socket_with, socketpair,
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
+use strongroom_cloudhsm::process::Partition;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_crypto::kdf::Argon2Block;
@@ -29,7 +30,6 @@ use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::tending as api;
 use strongroom_hsm_api::wire::{List, decode, encode};
 use strongroom_hsm_client::{Cluster, Failure, Hsm, Identity, Place, Proof};
-use strongroom_partition::process::Partition;
 
 pub(crate) const SECRET: [u8; 32] = [9; 32];
 pub(crate) const PASSWORD: &[u8] = b"correct horse";

@@ -8,12 +8,12 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme};
+use strongroom_cloudhsm::{Guest, Hsm, Outlet};
 use strongroom_hsm::serve::connections::Standing;
 use strongroom_hsm_api::application::{Command, Greet, Greeting, VERSION};
 use strongroom_hsm_api::frame::{ReplyFrame, append_request};
 use strongroom_hsm_api::refusal::{Refusal, SUCCESS};
 use strongroom_hsm_api::wire::decode;
-use strongroom_partition::{Guest, Hsm, Outlet};
 
 /// The body of a reply, or the refusal.
 pub(crate) type Reply = Result<Vec<u8>, Refusal>;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strongroom_cloudhsm::{Hsm, Room};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::core::Setup;
 use strongroom_hsm::serve::Answers;
@@ -11,7 +12,6 @@ use strongroom_hsm_api::frame::ReplyFrame;
 use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::tending::{self as api, Command};
 use strongroom_hsm_api::wire::{List, decode};
-use strongroom_partition::{Hsm, Room};
 
 use crate::bench::{HEAP, Memory, SECRET, applying, setup};
 use crate::client::{Client, Reply, frame};
