@@ -74,15 +74,15 @@ pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
             decode::<api::Login<'_>>(request.body).is_ok_and(|login| login.role == Role::Admin)
         }
         api::Greet::NUMBER
-        | api::ProveFactor::NUMBER
+        | api::VerifyMfa::NUMBER
         | api::Logout::NUMBER
         | api::GetPolicies::NUMBER
         | api::NewToken::NUMBER
         | api::ApproveToken::NUMBER
         | api::ListUsers::NUMBER
-        | api::ListAnchors::NUMBER
-        | api::AddAnchor::NUMBER
-        | api::RequireCertificates::NUMBER => true,
+        | api::ListTrustAnchors::NUMBER
+        | api::AddTrustAnchor::NUMBER
+        | api::SetMtlsEnforcement::NUMBER => true,
         _ => false,
     }
 }

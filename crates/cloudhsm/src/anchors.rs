@@ -13,8 +13,8 @@ use rustls::{
 };
 use strongroom_base::UnixMillis;
 use strongroom_crypto::certificate::Certificate;
-use strongroom_hsm_api::application::{self as api, ANCHOR_LENGTH_MAX, ANCHORS_MAX};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::application::{self as api, TRUST_ANCHOR_LENGTH_MAX, TRUST_ANCHORS_MAX};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
 
 use crate::records::Records;
@@ -39,22 +39,22 @@ impl Anchors {
     /// With one more, and its number: the first that is free.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] where there is no room, [`Refusal::PublicKeyInvalid`] for what is no certificate of a usual key, and
-    /// [`Refusal::ActionProhibited`] for one that is there.
-    pub(crate) fn with(&self, certificate: &[u8]) -> Result<(Self, u8), Refusal> {
-        if self.all.len() >= ANCHORS_MAX || certificate.len() > ANCHOR_LENGTH_MAX {
-            return Err(Refusal::DeviceMemory);
+    /// [`ErrorCode::DeviceMemory`] where there is no room, [`ErrorCode::PublicKeyInvalid`] for what is no certificate of a usual key, and
+    /// [`ErrorCode::ActionProhibited`] for one that is there.
+    pub(crate) fn with(&self, certificate: &[u8]) -> Result<(Self, u8), ErrorCode> {
+        if self.all.len() >= TRUST_ANCHORS_MAX || certificate.len() > TRUST_ANCHOR_LENGTH_MAX {
+            return Err(ErrorCode::DeviceMemory);
         }
-        let read = Certificate::read(certificate).map_err(|_| Refusal::PublicKeyInvalid)?;
+        let read = Certificate::read(certificate).map_err(|_| ErrorCode::PublicKeyInvalid)?;
         if !read.has_usual_key() {
-            return Err(Refusal::PublicKeyInvalid);
+            return Err(ErrorCode::PublicKeyInvalid);
         }
         let mut known = self.all.iter();
         if known.any(|anchor| anchor.certificate == certificate) {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         let is_free = |number: &u8| self.all.iter().all(|anchor| anchor.number != *number);
-        let number = (1..=u8::MAX).find(is_free).ok_or(Refusal::DeviceMemory)?;
+        let number = (1..=u8::MAX).find(is_free).ok_or(ErrorCode::DeviceMemory)?;
         let mut changed = self.clone();
         changed.all.push(Anchor {
             number,
@@ -67,15 +67,15 @@ impl Anchors {
     /// Without one.
     ///
     /// # Errors
-    /// [`Refusal::ArgumentsBad`] when there is no such anchor, [`Refusal::ActionProhibited`] when nobody could connect afterwards.
-    pub(crate) fn without(&self, number: u8) -> Result<Self, Refusal> {
+    /// [`ErrorCode::ArgumentsBad`] when there is no such anchor, [`ErrorCode::ActionProhibited`] when nobody could connect afterwards.
+    pub(crate) fn without(&self, number: u8) -> Result<Self, ErrorCode> {
         let mut changed = self.clone();
         changed.all.retain(|anchor| anchor.number != number);
         if changed.all.len() == self.all.len() {
-            return Err(Refusal::ArgumentsBad);
+            return Err(ErrorCode::ArgumentsBad);
         }
         match changed.is_required && changed.all.is_empty() {
-            true => Err(Refusal::ActionProhibited),
+            true => Err(ErrorCode::ActionProhibited),
             false => Ok(changed),
         }
     }
@@ -100,12 +100,12 @@ impl Anchors {
     }
 
     /// What applications are told.
-    pub(crate) fn show(&self) -> api::Anchors {
-        let anchors = self.all.iter().map(|anchor| api::Anchor {
+    pub(crate) fn show(&self) -> api::TrustAnchors {
+        let anchors = self.all.iter().map(|anchor| api::TrustAnchor {
             number: anchor.number,
             certificate: anchor.certificate.clone(),
         });
-        api::Anchors {
+        api::TrustAnchors {
             anchors: List(anchors.collect()),
             is_required: self.is_required,
         }
@@ -127,7 +127,7 @@ impl Anchors {
         if reader.field::<u8>()? != FORMAT {
             return Err(Malformed);
         }
-        let stored: api::Anchors = reader.field()?;
+        let stored: api::TrustAnchors = reader.field()?;
         reader.end()?;
         let all = stored.anchors.0.into_iter().map(|anchor| Anchor {
             number: anchor.number,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use strongroom_base::{Instant, Random, Secret, UnixMillis};
 use strongroom_crypto::Unauthentic;
 use strongroom_hsm_api::application::{self as api, Role, TOKEN_SECONDS};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
 
 use crate::objects::{Object, is_key};
@@ -129,15 +129,15 @@ impl Application {
     /// Runs `add`, which creates state that a logout must remove, and blocks logouts meanwhile.
     ///
     /// # Errors
-    /// [`Refusal::UserNotLoggedIn`] if `epoch` has ended, and the errors of `add`.
+    /// [`ErrorCode::UserNotLoggedIn`] if `epoch` has ended, and the errors of `add`.
     pub(crate) fn during<T>(
         &self,
         epoch: Epoch,
-        add: impl FnOnce() -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
+        add: impl FnOnce() -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         if state.epoch != epoch {
-            return Err(Refusal::UserNotLoggedIn);
+            return Err(ErrorCode::UserNotLoggedIn);
         }
         add()
     }
@@ -153,8 +153,8 @@ impl Application {
     /// Logs in, unless somebody is.
     ///
     /// # Errors
-    /// [`Refusal::UserAlreadyLoggedIn`], or [`Refusal::UserAnotherAlreadyLoggedIn`].
-    pub(crate) fn log_in(&self, wanted: Login) -> Result<(), Refusal> {
+    /// [`ErrorCode::UserAlreadyLoggedIn`], or [`ErrorCode::UserAnotherAlreadyLoggedIn`].
+    pub(crate) fn log_in(&self, wanted: Login) -> Result<(), ErrorCode> {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         check_login(state.login.as_ref(), wanted.role, &wanted.name)?;
         state.login = Some(wanted);
@@ -184,13 +184,13 @@ impl Application {
     /// Records a context-specific login, which permits one use of `key`.
     ///
     /// # Errors
-    /// [`Refusal::UserNotLoggedIn`] if `epoch` has ended.
+    /// [`ErrorCode::UserNotLoggedIn`] if `epoch` has ended.
     pub(crate) fn reauthenticate(
         &self,
         epoch: Epoch,
         key: u64,
         now: Instant,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         self.during(epoch, || {
             let mut unused = hold(&self.reauthentications);
             if unused.len() >= REAUTHENTICATIONS_MAX {
@@ -204,12 +204,12 @@ impl Application {
     /// Consumes one context-specific login for `key`.
     ///
     /// # Errors
-    /// [`Refusal::UserNotLoggedIn`] if there is none, or it has expired.
-    pub(crate) fn use_reauthentication(&self, key: u64, now: Instant) -> Result<(), Refusal> {
+    /// [`ErrorCode::UserNotLoggedIn`] if there is none, or it has expired.
+    pub(crate) fn use_reauthentication(&self, key: u64, now: Instant) -> Result<(), ErrorCode> {
         let mut unused = hold(&self.reauthentications);
         unused.retain(|(_, since)| now.since(*since).as_secs() < u64::from(TOKEN_SECONDS));
         let index = unused.iter().position(|(permitted, _)| *permitted == key);
-        unused.remove(index.ok_or(Refusal::UserNotLoggedIn)?);
+        unused.remove(index.ok_or(ErrorCode::UserNotLoggedIn)?);
         Ok(())
     }
 
@@ -240,15 +240,15 @@ impl Application {
     /// Adds new session objects, all or none.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if the application would have too many.
-    pub(crate) fn add_objects(&self, new: &[Arc<Object>]) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if the application would have too many.
+    pub(crate) fn add_objects(&self, new: &[Arc<Object>]) -> Result<(), ErrorCode> {
         let most = match new.iter().any(|object| object.owner == 0) {
             true => OBJECTS_OF_NOBODY_MAX,
             false => OBJECTS_MAX,
         };
         let mut objects = self.objects();
         if objects.len() + new.len() > most {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         objects.extend(new.iter().map(|object| (object.handle, Arc::clone(object))));
         Ok(())
@@ -280,7 +280,7 @@ impl Application {
         key: &SealingKey,
         random: &dyn Random,
         now: UnixMillis,
-    ) -> api::LoggedIn {
+    ) -> api::LoginStatus {
         let login = self.login();
         let ticket = Ticket {
             application: self.id,
@@ -288,7 +288,7 @@ impl Application {
             generation: login.as_ref().map_or(0, |login| login.generation),
             made: now.0,
         };
-        api::LoggedIn {
+        api::LoginStatus {
             ticket: Secret::new(ticket.seal(key, random)),
             role: List(login.iter().map(|login| login.role).collect()),
             name: login.map_or_else(String::new, |login| login.name.to_string()),
@@ -301,13 +301,17 @@ impl Application {
 ///
 /// # Errors
 /// As of [`Application::log_in`].
-pub(crate) fn check_login(present: Option<&Login>, role: Role, name: &str) -> Result<(), Refusal> {
+pub(crate) fn check_login(
+    present: Option<&Login>,
+    role: Role,
+    name: &str,
+) -> Result<(), ErrorCode> {
     match present {
         None => Ok(()),
         Some(login) if login.role == role && &*login.name == name => {
-            Err(Refusal::UserAlreadyLoggedIn)
+            Err(ErrorCode::UserAlreadyLoggedIn)
         }
-        Some(_) => Err(Refusal::UserAnotherAlreadyLoggedIn),
+        Some(_) => Err(ErrorCode::UserAnotherAlreadyLoggedIn),
     }
 }
 

@@ -9,8 +9,8 @@ use strongroom_base::{Clock, Random};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::application::Service;
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_api::tending::{self as api, RECORDS_LENGTH_MAX};
+use strongroom_hsm_api::control::{self as api, RECORDS_LENGTH_MAX};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, LIST_MAX, List, Malformed, Reader};
 
 use crate::cluster::Cluster;
@@ -139,7 +139,7 @@ pub(crate) enum Undone {
     NotStored,
 }
 
-impl From<Undone> for Refusal {
+impl From<Undone> for ErrorCode {
     fn from(_: Undone) -> Self {
         Self::DeviceError
     }
@@ -317,7 +317,7 @@ impl Changes {
             None => root,
         };
         let root = changes
-            .ended
+            .deleted
             .0
             .iter()
             .fold(desk.head.root, |root, id| without(root, *id));
@@ -329,7 +329,7 @@ impl Changes {
         {
             return Err(Code::AnchorRefused);
         }
-        for id in &changes.ended.0 {
+        for id in &changes.deleted.0 {
             records.remove(*id);
         }
         for (record, identity) in opened {
@@ -596,9 +596,9 @@ impl<'r> Draft<'r> {
         let events = List(events.collect());
         let changes = api::Changes {
             sequence: head.sequence,
-            follows: self.follows,
+            previous: self.follows,
             records: List(self.written),
-            ended: List(self.ended),
+            deleted: List(self.ended),
             events,
             head: head.encode(&self.cluster.heads),
             is_zeroized: self.given.is_last,

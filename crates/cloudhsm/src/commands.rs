@@ -19,9 +19,9 @@ use strongroom_base::{Instant, Secret};
 use strongroom_hsm::keys::rsa_pool::RsaPairs;
 use strongroom_hsm_api::application::{self as api, Command, Role};
 use strongroom_hsm_api::attribute::{self as cka, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::mechanism::{self as ckm, Family};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::wire::{self, Malformed, Reader};
 
 use crate::applications::{Application, Epoch, Login, LoginState, Ticket};
@@ -186,11 +186,11 @@ impl Visit<'_> {
     /// The number of the user.
     ///
     /// # Errors
-    /// [`Refusal::UserNotLoggedIn`] when nobody is.
-    fn user_id(&self) -> Result<u32, Refusal> {
+    /// [`ErrorCode::UserNotLoggedIn`] when nobody is.
+    fn user_id(&self) -> Result<u32, ErrorCode> {
         match self.caller {
             Caller::User { id, .. } => Ok(id),
-            Caller::Nobody => Err(Refusal::UserNotLoggedIn),
+            Caller::Nobody => Err(ErrorCode::UserNotLoggedIn),
         }
     }
 
@@ -222,7 +222,7 @@ impl Hsm {
             return;
         };
         let id = request.id;
-        if api::is_repeatable(request.command) {
+        if api::is_retryable(request.command) {
             if let Err(refusal) = self.use_keys(guest, &request) {
                 guest.refuse(id, refusal);
             }
@@ -239,8 +239,8 @@ impl Hsm {
     }
 
     /// A command that leaves nothing behind.
-    fn use_keys(&self, guest: &Guest, request: &RequestFrame<'_>) -> Result<(), Refusal> {
-        let open = self.open.get().ok_or(Refusal::GeneralError)?;
+    fn use_keys(&self, guest: &Guest, request: &RequestFrame<'_>) -> Result<(), ErrorCode> {
+        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
         if request.command == api::Greet::NUMBER {
             let greeting = self.greet(open, guest, &read(request)?);
             guest.answer(request.id, greeting);
@@ -264,7 +264,7 @@ impl Hsm {
             api::GetAccess::NUMBER => answer!(get_access),
             api::ListKeys::NUMBER => answer!(list_keys),
             api::ExposesWrappedKeys::NUMBER => answer!(exposes_wrapped_keys),
-            api::ListAnchors::NUMBER => answer!(list_anchors),
+            api::ListTrustAnchors::NUMBER => answer!(list_anchors),
             api::GetTokenState::NUMBER => answer!(get_token_state),
             api::ListUsers::NUMBER => answer!(list_users),
             api::FindObjects::NUMBER => answer!(find_objects),
@@ -275,7 +275,7 @@ impl Hsm {
             api::Decrypt::NUMBER => answer!(decrypt),
             api::Sign::NUMBER => answer!(sign),
             api::Verify::NUMBER => answer!(verify),
-            _ => Err(Refusal::FunctionNotSupported),
+            _ => Err(ErrorCode::FunctionNotSupported),
         }
     }
 
@@ -287,11 +287,11 @@ impl Hsm {
         }
     }
 
-    fn begin_change(self: &Arc<Self>, guest: &Arc<Guest>, ask: Ask) -> Result<(), Refusal> {
-        let open = self.open.get().ok_or(Refusal::GeneralError)?;
+    fn begin_change(self: &Arc<Self>, guest: &Arc<Guest>, ask: Ask) -> Result<(), ErrorCode> {
+        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
         let frame = Arc::clone(&ask.frame);
         let request: RequestFrame<'_> =
-            wire::decode(frame.expose()).map_err(|Malformed| Refusal::ArgumentsBad)?;
+            wire::decode(frame.expose()).map_err(|Malformed| ErrorCode::ArgumentsBad)?;
         let visit = open.visit(guest.application()?, self.clock.monotonic());
         self.dispatch_change(&visit, guest, ask, &request)
             .inspect_err(|_| visit.application.refund(visit.epoch, &visit.spent))
@@ -303,7 +303,7 @@ impl Hsm {
         guest: &Arc<Guest>,
         ask: Ask,
         request: &RequestFrame<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let open = visit.open;
         macro_rules! answer {
             ($method:ident) => {{
@@ -316,14 +316,14 @@ impl Hsm {
             api::Login::NUMBER => self.log_in(open, guest, ask.id, &read(request)?),
             api::Reauthenticate::NUMBER => self.reauthenticate(visit, &ask, &read(request)?),
             api::Logout::NUMBER => answer!(log_out),
-            api::ProveFactor::NUMBER => self.prove_factor(open, guest, ask.id, &read(request)?),
-            api::SetFactor::NUMBER => self.set_factor(visit, ask, &read(request)?),
+            api::VerifyMfa::NUMBER => self.prove_factor(open, guest, ask.id, &read(request)?),
+            api::SetMfaKey::NUMBER => self.set_factor(visit, ask, &read(request)?),
             api::SetQuorumValue::NUMBER => self.set_quorum_value(visit, ask, &read(request)?),
             api::SetLockoutPolicy::NUMBER => self.set_lockout_policy(visit, ask, &read(request)?),
             api::SetTokenSeconds::NUMBER => self.set_token_seconds(visit, ask, &read(request)?),
-            api::AddAnchor::NUMBER => self.add_anchor(visit, ask, &read(request)?),
-            api::RemoveAnchor::NUMBER => self.remove_anchor(visit, ask, &read(request)?),
-            api::RequireCertificates::NUMBER => {
+            api::AddTrustAnchor::NUMBER => self.add_anchor(visit, ask, &read(request)?),
+            api::RemoveTrustAnchor::NUMBER => self.remove_anchor(visit, ask, &read(request)?),
+            api::SetMtlsEnforcement::NUMBER => {
                 self.require_certificates(visit, ask, &read(request)?)
             }
             api::Zeroize::NUMBER => {
@@ -334,12 +334,12 @@ impl Hsm {
             api::UnshareKey::NUMBER => self.unshare_key(visit, ask, &read(request)?),
             api::SetTrusted::NUMBER => self.set_trusted(visit, ask, &read(request)?),
             api::WrapKey::NUMBER => self.wrap_key(visit, ask, &read(request)?),
-            api::GiveKey::NUMBER => self.give_key(visit, ask, &read(request)?),
-            api::TakeKey::NUMBER => self.take_key(visit, ask, &read(request)?),
-            api::GiveUser::NUMBER => self.give_user(visit, ask, &read(request)?),
+            api::ExportKeyReplica::NUMBER => self.give_key(visit, ask, &read(request)?),
+            api::ImportKeyReplica::NUMBER => self.take_key(visit, ask, &read(request)?),
+            api::ExportUserReplica::NUMBER => self.give_user(visit, ask, &read(request)?),
             api::ClearToken::NUMBER => self.clear_token(visit, ask, &read(request)?),
-            api::NameToken::NUMBER => self.name_token(visit, ask, &read(request)?),
-            api::TakeUser::NUMBER => self.take_user(visit, ask, &read(request)?),
+            api::SetTokenLabel::NUMBER => self.name_token(visit, ask, &read(request)?),
+            api::ImportUserReplica::NUMBER => self.take_user(visit, ask, &read(request)?),
             api::NewChallenge::NUMBER => answer!(new_challenge),
             api::NewToken::NUMBER => answer!(new_token),
             api::ApproveToken::NUMBER => answer!(approve_token),
@@ -357,11 +357,11 @@ impl Hsm {
             api::DeriveKey::NUMBER => self.derive_key(visit, ask, &read(request)?),
             api::EncapsulateKey::NUMBER => self.encapsulate_key(visit, ask, &read(request)?),
             api::DecapsulateKey::NUMBER => self.decapsulate_key(visit, ask, &read(request)?),
-            api::Begin::NUMBER => answer!(begin),
-            api::Continue::NUMBER => answer!(update),
-            api::Finish::NUMBER => answer!(finish),
-            api::Cancel::NUMBER => answer!(cancel),
-            _ => Err(Refusal::FunctionNotSupported),
+            api::InitOperation::NUMBER => answer!(begin),
+            api::UpdateOperation::NUMBER => answer!(update),
+            api::FinishOperation::NUMBER => answer!(finish),
+            api::CancelOperation::NUMBER => answer!(cancel),
+            _ => Err(ErrorCode::FunctionNotSupported),
         }
     }
 
@@ -370,9 +370,9 @@ impl Hsm {
         open: &Open,
         guest: &Guest,
         command: &api::Greet<'_>,
-    ) -> Result<api::Greeting, Refusal> {
+    ) -> Result<api::Greeting, ErrorCode> {
         if command.version > api::VERSION {
-            return Err(Refusal::FunctionNotSupported);
+            return Err(ErrorCode::FunctionNotSupported);
         }
         let now = self.clock.now();
         let ticket = Ticket::open(&open.cluster.tickets, command.ticket, now);
@@ -406,6 +406,6 @@ impl Hsm {
     }
 }
 
-fn read<'r, C: Command<'r>>(request: &RequestFrame<'r>) -> Result<C, Refusal> {
-    wire::decode(request.body).map_err(|Malformed| Refusal::ArgumentsBad)
+fn read<'r, C: Command<'r>>(request: &RequestFrame<'r>) -> Result<C, ErrorCode> {
+    wire::decode(request.body).map_err(|Malformed| ErrorCode::ArgumentsBad)
 }

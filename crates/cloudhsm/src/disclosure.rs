@@ -4,8 +4,8 @@
 pub(crate) mod intermediate;
 
 use strongroom_hsm_api::attribute::{self as cka, class};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use crate::objects::{Object, locks};
 use crate::rights::{Act, Caller};
@@ -92,24 +92,24 @@ impl Oracle {
     /// Checks that `caller` may have this oracle. The key must already allow the mechanism.
     ///
     /// # Errors
-    /// [`Refusal::MechanismParamInvalid`] if the HSM must choose the IV, and
-    /// [`Refusal::MechanismInvalid`] if no parameter would make the call safe.
-    pub(crate) fn check(self, caller: Caller, key: &Object) -> Result<(), Refusal> {
+    /// [`ErrorCode::MechanismParamInvalid`] if the HSM must choose the IV, and
+    /// [`ErrorCode::MechanismInvalid`] if no parameter would make the call safe.
+    pub(crate) fn check(self, caller: Caller, key: &Object) -> Result<(), ErrorCode> {
         let hides_wrapped_keys = || !can_decrypt(caller, key) && key.is_wrapping_key();
         match self {
             Self::InverseCipher if key.flag(intermediate::POSSIBLE_TRANSPORT_KEY) => {
-                Err(Refusal::MechanismInvalid)
+                Err(ErrorCode::MechanismInvalid)
             }
             Self::None | Self::InverseCipher => Ok(()),
             _ if hides_derived_keys(key) && !names_mechanisms(key) => {
-                Err(Refusal::MechanismInvalid)
+                Err(ErrorCode::MechanismInvalid)
             }
-            Self::GcmKeyStream if hides_wrapped_keys() => Err(Refusal::MechanismParamInvalid),
+            Self::GcmKeyStream if hides_wrapped_keys() => Err(ErrorCode::MechanismParamInvalid),
             Self::BlockCipher if hides_wrapped_keys() && allows_gcm(key) => {
-                Err(Refusal::MechanismInvalid)
+                Err(ErrorCode::MechanismInvalid)
             }
             Self::RsaPrivate if hides_wrapped_keys() && !names_mechanisms(key) => {
-                Err(Refusal::MechanismInvalid)
+                Err(ErrorCode::MechanismInvalid)
             }
             Self::GcmKeyStream | Self::BlockCipher | Self::RsaPrivate | Self::Mac => Ok(()),
         }
@@ -128,7 +128,7 @@ pub(crate) fn check_call(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     data: &[u8],
-) -> Result<(), Refusal> {
+) -> Result<(), ErrorCode> {
     let check = |act: Act| Oracle::of(act, mechanism, parameter, data).check(caller, key);
     check(act)?;
     match act {
@@ -143,13 +143,13 @@ pub(crate) fn check_call(
 /// checked too, so that the HSM exports nothing that it would refuse to import.
 ///
 /// # Errors
-/// [`Refusal::MechanismInvalid`], or [`Refusal::MechanismParamInvalid`] for a short tag.
+/// [`ErrorCode::MechanismInvalid`], or [`ErrorCode::MechanismParamInvalid`] for a short tag.
 pub(crate) fn check_integrity(
     caller: Caller,
     key: &Object,
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), ErrorCode> {
     if !key.has_template(cka::UNWRAP_TEMPLATE) {
         return Ok(());
     }
@@ -167,7 +167,7 @@ pub(crate) fn check_integrity(
             {
                 Ok(())
             }
-            _ => Err(Refusal::MechanismParamInvalid),
+            _ => Err(ErrorCode::MechanismParamInvalid),
         },
         Family::AesKeyWrap
         | Family::AesKeyWrapPadded
@@ -175,7 +175,7 @@ pub(crate) fn check_integrity(
         | Family::RsaOaep
         | Family::RsaAesWrap => Ok(()),
         _ if names_mechanisms(key) => Ok(()),
-        _ => Err(Refusal::MechanismInvalid),
+        _ => Err(ErrorCode::MechanismInvalid),
     }
 }
 
@@ -212,5 +212,9 @@ fn names_mechanisms(key: &Object) -> bool {
 
 fn allows_gcm(key: &Object) -> bool {
     let mut gcm = ckm::TABLE.iter().filter(|row| row.family == Family::AesGcm);
-    gcm.any(|row| key.attributes().lists(cka::ALLOWED_MECHANISMS, row.number) != Some(false))
+    gcm.any(|row| {
+        key.attributes()
+            .list_contains(cka::ALLOWED_MECHANISMS, row.number)
+            != Some(false)
+    })
 }

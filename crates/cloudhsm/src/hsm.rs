@@ -13,8 +13,8 @@ use strongroom_hsm::keys::seal::WorkingMemory;
 use strongroom_hsm::serve::connections::Standing;
 use strongroom_hsm::serve::queue::{Bytes, Queue};
 use strongroom_hsm_api::application::{Activate, Command};
+use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::{RequestFrame, append_reply_with_status};
-use strongroom_hsm_api::refusal::{Refusal, SUCCESS};
 use strongroom_hsm_api::wire::{Field, decode};
 
 use crate::admission::{Activity, Stage, is_for_repair};
@@ -139,11 +139,11 @@ impl Hsm {
     /// Somebody connected.
     ///
     /// # Errors
-    /// [`Refusal::GeneralError`] while the HSM is not open, and [`Refusal::DeviceMemory`] where there is none left.
-    pub fn welcome(&self, outlet: Arc<dyn Outlet>) -> Result<Guest, Refusal> {
-        let open = self.open.get().ok_or(Refusal::GeneralError)?;
+    /// [`ErrorCode::GeneralError`] while the HSM is not open, and [`ErrorCode::DeviceMemory`] where there is none left.
+    pub fn welcome(&self, outlet: Arc<dyn Outlet>) -> Result<Guest, ErrorCode> {
+        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
         self.room.check_for_little()?;
-        let channel = Channel::new(&open.tls).map_err(|Broken| Refusal::GeneralError)?;
+        let channel = Channel::new(&open.tls).map_err(|Broken| ErrorCode::GeneralError)?;
         self.guests.fetch_add(1, Ordering::Relaxed);
         Ok(Guest {
             outlet,
@@ -203,7 +203,7 @@ impl Hsm {
                 return Err(Broken);
             }
             if !is_for_repair(&request) {
-                guest.refuse(id, Refusal::ActionProhibited);
+                guest.refuse(id, ErrorCode::ActionProhibited);
                 return Ok(());
             }
         }
@@ -300,12 +300,14 @@ impl Hsm {
     }
 
     /// Queues a job for the slow worker if it takes long, and otherwise for the pool.
-    pub(crate) fn enqueue(&self, pace: Pace, job: Job) -> Result<(), Refusal> {
+    pub(crate) fn enqueue(&self, pace: Pace, job: Job) -> Result<(), ErrorCode> {
         let queue = match pace {
             Pace::Now | Pace::Milliseconds => &self.pooled,
             Pace::Long => &self.slow,
         };
-        queue.push(job).map_err(|_| Refusal::TokenResourceExceeded)
+        queue
+            .push(job)
+            .map_err(|_| ErrorCode::TokenResourceExceeded)
     }
 
     /// Queues a password comparison, of which each user has at most one. The attempt is already
@@ -342,9 +344,9 @@ impl Guest {
     /// The application that it belongs to.
     ///
     /// # Errors
-    /// [`Refusal::FunctionFailed`] before it has greeted.
-    pub(crate) fn application(&self) -> Result<&Arc<Application>, Refusal> {
-        self.application.get().ok_or(Refusal::FunctionFailed)
+    /// [`ErrorCode::FunctionFailed`] before it has greeted.
+    pub(crate) fn application(&self) -> Result<&Arc<Application>, ErrorCode> {
+        self.application.get().ok_or(ErrorCode::FunctionFailed)
     }
 
     /// Says which application it belongs to, once.
@@ -354,14 +356,14 @@ impl Guest {
     }
 
     /// Answers a command.
-    pub(crate) fn answer<'a, R: Field<'a>>(&self, id: u64, reply: Result<R, Refusal>) {
+    pub(crate) fn answer<'a, R: Field<'a>>(&self, id: u64, reply: Result<R, ErrorCode>) {
         match reply {
             Ok(reply) => self.say(id, SUCCESS, |out| reply.write(out)),
             Err(refusal) => self.refuse(id, refusal),
         }
     }
 
-    pub(crate) fn refuse(&self, id: u64, refusal: Refusal) {
+    pub(crate) fn refuse(&self, id: u64, refusal: ErrorCode) {
         self.say(id, refusal.number(), |_| {});
     }
 

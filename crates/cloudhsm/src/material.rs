@@ -15,7 +15,7 @@ use strongroom_crypto::x25519::{self, X25519KeyPair};
 use strongroom_crypto::{Unauthentic, der, ec, rsa};
 use strongroom_hsm::keys::cache::{KeyCache, PLACE_BYTES, Weigh};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::objects::template::Sort;
 use crate::rights::Allowed;
@@ -100,24 +100,24 @@ impl Vault {
     /// The key that somebody may use.
     ///
     /// # Errors
-    /// [`Refusal::KeyTypeInconsistent`] of a public key, which has no material.
+    /// [`ErrorCode::KeyTypeInconsistent`] of a public key, which has no material.
     pub(crate) fn open(
         &self,
         key: &SealingKey,
         allowed: &Allowed<'_>,
-    ) -> Result<Arc<Material>, Refusal> {
+    ) -> Result<Arc<Material>, ErrorCode> {
         if !allowed.takes_key() {
-            return Err(Refusal::GeneralError);
+            return Err(ErrorCode::GeneralError);
         }
         let object = allowed.object();
-        let (salt, _) = sealing::split(&object.token).ok_or(Refusal::KeyTypeInconsistent)?;
+        let (salt, _) = sealing::split(&object.token).ok_or(ErrorCode::KeyTypeInconsistent)?;
         if let Some(material) = self.opened.get(salt, &object.token) {
             return Ok(material);
         }
         let bytes = key
             .open(&object.handle.to_be_bytes(), &object.token)
-            .map_err(|Unauthentic| Refusal::GeneralError)?;
-        let material = Material::decode(bytes.expose()).map_err(|_| Refusal::GeneralError)?;
+            .map_err(|Unauthentic| ErrorCode::GeneralError)?;
+        let material = Material::decode(bytes.expose()).map_err(|_| ErrorCode::GeneralError)?;
         let material = Arc::new(material);
         // Where there is little, it is opened again the next time.
         if self.room.check_for_user().is_ok() {
@@ -175,20 +175,20 @@ impl Material {
     /// The bytes of a secret key.
     ///
     /// # Errors
-    /// [`Refusal::KeyTypeInconsistent`] of others.
-    pub(crate) fn secret(&self) -> Result<&[u8], Refusal> {
+    /// [`ErrorCode::KeyTypeInconsistent`] of others.
+    pub(crate) fn secret(&self) -> Result<&[u8], ErrorCode> {
         match self {
             Self::Secret(bytes) => Ok(bytes.expose()),
-            _ => Err(Refusal::KeyTypeInconsistent),
+            _ => Err(ErrorCode::KeyTypeInconsistent),
         }
     }
 
     /// The key of a template (PKCS#11 3.1 §5.7.1), from somebody who is not trusted.
     ///
     /// # Errors
-    /// [`Refusal::TemplateIncomplete`] without what the type needs, [`Refusal::AttributeValueInvalid`] when it is none.
-    pub(crate) fn of_template(sort: Sort, template: Attributes<'_>) -> Result<Self, Refusal> {
-        let get = |number| template.get(number).ok_or(Refusal::TemplateIncomplete);
+    /// [`ErrorCode::TemplateIncomplete`] without what the type needs, [`ErrorCode::AttributeValueInvalid`] when it is none.
+    pub(crate) fn of_template(sort: Sort, template: Attributes<'_>) -> Result<Self, ErrorCode> {
+        let get = |number| template.get(number).ok_or(ErrorCode::TemplateIncomplete);
         let made = match (sort.class, sort.key_type) {
             (class::SECRET_KEY, _) => {
                 return Self::of_secret(sort.key_type, get(cka::VALUE)?.to_vec().into());
@@ -228,27 +228,27 @@ impl Material {
             }
             (_, key_type::ML_DSA) => {
                 let level = parameter_set(template)?;
-                let level = ml_dsa_level(level).ok_or(Refusal::ParameterSetNotSupported)?;
+                let level = ml_dsa_level(level).ok_or(ErrorCode::ParameterSetNotSupported)?;
                 // An expanded key alone cannot be checked.
                 let seed = exactly(get(cka::SEED)?);
                 seed.map(|seed| Self::MlDsa(MlDsaKeyPair::from_seed(level, seed)))
             }
             (_, key_type::ML_KEM) => {
                 let size = parameter_set(template)?;
-                let size = ml_kem_size(size).ok_or(Refusal::ParameterSetNotSupported)?;
+                let size = ml_kem_size(size).ok_or(ErrorCode::ParameterSetNotSupported)?;
                 let seed = exactly(get(cka::SEED)?);
                 seed.map(|seed| Self::MlKem(MlKemKeyPair::from_seed(size, seed)))
             }
-            _ => return Err(Refusal::AttributeValueInvalid),
+            _ => return Err(ErrorCode::AttributeValueInvalid),
         };
-        made.map_err(|KeyRejected| Refusal::AttributeValueInvalid)
+        made.map_err(|KeyRejected| ErrorCode::AttributeValueInvalid)
     }
 
     /// A secret key of this type.
     ///
     /// # Errors
-    /// [`Refusal::AttributeValueInvalid`] when keys of the type are not as long, or there is no such type.
-    pub(crate) fn of_secret(key_type: u64, bytes: Secret<Vec<u8>>) -> Result<Self, Refusal> {
+    /// [`ErrorCode::AttributeValueInvalid`] when keys of the type are not as long, or there is no such type.
+    pub(crate) fn of_secret(key_type: u64, bytes: Secret<Vec<u8>>) -> Result<Self, ErrorCode> {
         let length = bytes.expose().len();
         let suits = match key_type {
             key_type::AES => matches!(length, 16 | 24 | 32),
@@ -258,7 +258,7 @@ impl Material {
         if suits {
             Ok(Self::Secret(bytes))
         } else {
-            Err(Refusal::AttributeValueInvalid)
+            Err(ErrorCode::AttributeValueInvalid)
         }
     }
 
@@ -282,8 +282,8 @@ impl Material {
     /// What a wrapping mechanism wraps: the bytes of a secret key, or a PrivateKeyInfo.
     ///
     /// # Errors
-    /// [`Refusal::KeyNotWrappable`] of ML-DSA keys, which have no settled form yet.
-    pub(crate) fn to_wrap(&self) -> Result<Secret<Vec<u8>>, Refusal> {
+    /// [`ErrorCode::KeyNotWrappable`] of ML-DSA keys, which have no settled form yet.
+    pub(crate) fn to_wrap(&self) -> Result<Secret<Vec<u8>>, ErrorCode> {
         match self {
             Self::Secret(bytes) => Ok(bytes.expose().clone().into()),
             Self::Rsa(key) => Ok(key.to_pkcs8()),
@@ -292,12 +292,12 @@ impl Material {
             Self::Ed448(pair) => Ok(pair.to_pkcs8()),
             Self::X25519(pair) => Ok(pair.to_pkcs8()),
             Self::MlKem(pair) => Ok(pair.to_pkcs8()),
-            Self::MlDsa(_) => Err(Refusal::KeyNotWrappable),
+            Self::MlDsa(_) => Err(ErrorCode::KeyNotWrappable),
         }
     }
 
     /// Sets the attributes of a private or secret key that follow from its material.
-    pub(crate) fn describe(&self, set: &mut AttributeSet) -> Result<(), Refusal> {
+    pub(crate) fn describe(&self, set: &mut AttributeSet) -> Result<(), ErrorCode> {
         if let Self::Secret(bytes) = self {
             let length = u64::try_from(bytes.expose().len()).unwrap_or(0);
             agree(set, cka::VALUE_LEN, length.to_be_bytes().to_vec())?;
@@ -307,7 +307,7 @@ impl Material {
         match self {
             Self::Rsa(_) => {
                 let (modulus, exponent) =
-                    rsa::public_numbers(&spki).map_err(|_| Refusal::GeneralError)?;
+                    rsa::public_numbers(&spki).map_err(|_| ErrorCode::GeneralError)?;
                 set.set(cka::MODULUS, modulus);
                 set.set(cka::PUBLIC_EXPONENT, exponent);
             }
@@ -330,10 +330,10 @@ impl Material {
     }
 
     /// Sets the attributes of the public key that belongs to this private one.
-    pub(crate) fn describe_public(&self, set: &mut AttributeSet) -> Result<(), Refusal> {
+    pub(crate) fn describe_public(&self, set: &mut AttributeSet) -> Result<(), ErrorCode> {
         self.describe(set)?;
         let spki = self.public_spki();
-        let key = der::subject_public_key(&spki).map_err(|_| Refusal::GeneralError)?;
+        let key = der::subject_public_key(&spki).map_err(|_| ErrorCode::GeneralError)?;
         match self {
             Self::Rsa(private) => {
                 let bits = u64::try_from(private.bits()).unwrap_or(0);
@@ -363,11 +363,11 @@ impl Material {
 
     /// §4.10.2: the first three bytes of an encrypted block of zeros, or of the SHA-1 of other secrets. Who gives an empty one
     /// wants none.
-    fn describe_check_value(&self, set: &mut AttributeSet, bytes: &[u8]) -> Result<(), Refusal> {
+    fn describe_check_value(&self, set: &mut AttributeSet, bytes: &[u8]) -> Result<(), ErrorCode> {
         let whole = match set.number(cka::KEY_TYPE) {
             Some(key_type::AES) => Cipher::new(Mode::Ecb, Direction::Encrypt, bytes, &[])
                 .and_then(|mut cipher| cipher.update(&[0; 16]))
-                .map_err(|_| Refusal::GeneralError)?
+                .map_err(|_| ErrorCode::GeneralError)?
                 .expose()
                 .clone(),
             _ => Hash::Sha1.digest(bytes),
@@ -379,10 +379,10 @@ impl Material {
     }
 
     /// The attributes that are key material, for an owner who may see them.
-    pub(crate) fn reveal(&self) -> Result<AttributeSet, Refusal> {
+    pub(crate) fn reveal(&self) -> Result<AttributeSet, ErrorCode> {
         let mut set = AttributeSet::default();
         let pkcs8 = self.to_wrap();
-        let broken = |KeyRejected| Refusal::GeneralError;
+        let broken = |KeyRejected| ErrorCode::GeneralError;
         match self {
             Self::Secret(bytes) => set.set(cka::VALUE, bytes.expose().as_slice()),
             Self::Rsa(_) => rsa::show_numbers(pkcs8?.expose(), |numbers| {
@@ -409,7 +409,7 @@ impl Material {
 }
 
 /// Sets `CKA_PUBLIC_KEY_INFO`. One in the template must hold the same key, in any encoding.
-fn set_public_key_info(set: &mut AttributeSet, spki: Vec<u8>) -> Result<(), Refusal> {
+fn set_public_key_info(set: &mut AttributeSet, spki: Vec<u8>) -> Result<(), ErrorCode> {
     let given = set.get(cka::PUBLIC_KEY_INFO).unwrap_or_default();
     let agrees = match (
         der::subject_public_key(given),
@@ -419,7 +419,7 @@ fn set_public_key_info(set: &mut AttributeSet, spki: Vec<u8>) -> Result<(), Refu
         _ => given.is_empty(),
     };
     if !agrees {
-        return Err(Refusal::AttributeValueInvalid);
+        return Err(ErrorCode::AttributeValueInvalid);
     }
     set.set(cka::PUBLIC_KEY_INFO, spki);
     Ok(())
@@ -436,9 +436,9 @@ fn compresses_to(point: &[u8], compressed: &[u8]) -> bool {
 }
 
 /// Sets what follows from the material; who said something else was wrong.
-fn agree(set: &mut AttributeSet, number: u32, value: Vec<u8>) -> Result<(), Refusal> {
+fn agree(set: &mut AttributeSet, number: u32, value: Vec<u8>) -> Result<(), ErrorCode> {
     if set.get(number).is_some_and(|said| said != value) {
-        return Err(Refusal::TemplateInconsistent);
+        return Err(ErrorCode::TemplateInconsistent);
     }
     set.set(number, value);
     Ok(())
@@ -448,12 +448,12 @@ fn agree(set: &mut AttributeSet, number: u32, value: Vec<u8>) -> Result<(), Refu
 ///
 /// # Errors
 /// As of [`Material::of_template`].
-pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), Refusal> {
-    let get = |number| set.get(number).ok_or(Refusal::TemplateIncomplete);
+pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), ErrorCode> {
+    let get = |number| set.get(number).ok_or(ErrorCode::TemplateIncomplete);
     let spki = match sort.key_type {
         key_type::RSA => {
             let key = rsa::PublicKey::from_numbers(get(cka::MODULUS)?, get(cka::PUBLIC_EXPONENT)?)
-                .map_err(|_| Refusal::AttributeValueInvalid)?;
+                .map_err(|_| ErrorCode::AttributeValueInvalid)?;
             let bits = u64::try_from(key.bits()).unwrap_or(0);
             agree(set, cka::MODULUS_BITS, bits.to_be_bytes().to_vec())?;
             key.to_spki()
@@ -461,37 +461,39 @@ pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), 
         key_type::EC => {
             let curve = curve(get(cka::EC_PARAMS)?)?;
             let point = ec_point(curve, get(cka::EC_POINT)?);
-            ec::check_point(curve, point).map_err(|_| Refusal::AttributeValueInvalid)?;
+            ec::check_point(curve, point).map_err(|_| ErrorCode::AttributeValueInvalid)?;
             ec::spki_of_point(curve, point)
         }
         key_type::EC_EDWARDS if EDWARDS448.contains(&get(cka::EC_PARAMS)?) => {
             let point = exactly(raw_point(get(cka::EC_POINT)?, ed448::KEY_BYTES));
-            ed448::spki(point.map_err(|KeyRejected| Refusal::AttributeValueInvalid)?)
+            ed448::spki(point.map_err(|KeyRejected| ErrorCode::AttributeValueInvalid)?)
         }
         key_type::EC_EDWARDS => {
             check_edwards(get(cka::EC_PARAMS)?)?;
             let point = point_25519(get(cka::EC_POINT)?);
-            strongroom_crypto::signature::ed25519_spki(point.ok_or(Refusal::AttributeValueInvalid)?)
+            strongroom_crypto::signature::ed25519_spki(
+                point.ok_or(ErrorCode::AttributeValueInvalid)?,
+            )
         }
         key_type::EC_MONTGOMERY => {
             check_montgomery(get(cka::EC_PARAMS)?)?;
             let point = point_25519(get(cka::EC_POINT)?);
-            x25519::spki(point.ok_or(Refusal::AttributeValueInvalid)?)
+            x25519::spki(point.ok_or(ErrorCode::AttributeValueInvalid)?)
         }
         key_type::ML_DSA | key_type::ML_KEM => {
             let parameter = set
                 .number(cka::PARAMETER_SET)
-                .ok_or(Refusal::TemplateIncomplete)?;
+                .ok_or(ErrorCode::TemplateIncomplete)?;
             let (key, is_dsa) = (get(cka::VALUE)?, sort.key_type == key_type::ML_DSA);
             match (ml_dsa_level(parameter), ml_kem_size(parameter)) {
                 (Some(level), _) if is_dsa => strongroom_crypto::signature::ml_dsa_spki(level, key),
                 (_, Some(size)) if !is_dsa && key.len() == size.public_bytes() => {
                     ml_kem::spki_of(size, key)
                 }
-                _ => return Err(Refusal::AttributeValueInvalid),
+                _ => return Err(ErrorCode::AttributeValueInvalid),
             }
         }
-        _ => return Err(Refusal::AttributeValueInvalid),
+        _ => return Err(ErrorCode::AttributeValueInvalid),
     };
     set_public_key_info(set, spki)
 }
@@ -499,31 +501,31 @@ pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), 
 /// The curve that `CKA_EC_PARAMS` names.
 ///
 /// # Errors
-/// [`Refusal::CurveNotSupported`] for others, and for those that are spelled out.
-pub(crate) fn curve(parameters: &[u8]) -> Result<Curve, Refusal> {
-    Curve::of_parameters(parameters).ok_or(Refusal::CurveNotSupported)
+/// [`ErrorCode::CurveNotSupported`] for others, and for those that are spelled out.
+pub(crate) fn curve(parameters: &[u8]) -> Result<Curve, ErrorCode> {
+    Curve::of_parameters(parameters).ok_or(ErrorCode::CurveNotSupported)
 }
 
 /// Refuses other Edwards curves than that of Ed25519.
 ///
 /// # Errors
 /// As of [`curve`].
-pub(crate) fn check_edwards(parameters: &[u8]) -> Result<(), Refusal> {
+pub(crate) fn check_edwards(parameters: &[u8]) -> Result<(), ErrorCode> {
     if EDWARDS25519.contains(&parameters) {
         Ok(())
     } else {
-        Err(Refusal::CurveNotSupported)
+        Err(ErrorCode::CurveNotSupported)
     }
 }
 
 /// Checks that `CKA_EC_PARAMS` names X25519.
 ///
 /// # Errors
-/// [`Refusal::CurveNotSupported`] for other curves.
-pub(crate) fn check_montgomery(parameters: &[u8]) -> Result<(), Refusal> {
+/// [`ErrorCode::CurveNotSupported`] for other curves.
+pub(crate) fn check_montgomery(parameters: &[u8]) -> Result<(), ErrorCode> {
     (CURVE25519.contains(&parameters) || parameters == CURVE25519_OF_OPENSC)
         .then_some(())
-        .ok_or(Refusal::CurveNotSupported)
+        .ok_or(ErrorCode::CurveNotSupported)
 }
 
 /// Returns a point on `curve` that is given raw or in an OCTET STRING.
@@ -544,10 +546,10 @@ fn raw_point(value: &[u8], raw_bytes: usize) -> &[u8] {
     der::read_one(der::OCTET_STRING, value).unwrap_or(value)
 }
 
-fn parameter_set(template: Attributes<'_>) -> Result<u64, Refusal> {
+fn parameter_set(template: Attributes<'_>) -> Result<u64, ErrorCode> {
     template
         .number(cka::PARAMETER_SET)
-        .ok_or(Refusal::TemplateIncomplete)
+        .ok_or(ErrorCode::TemplateIncomplete)
 }
 
 /// `CKP_ML_DSA_44`, `_65` and `_87`.

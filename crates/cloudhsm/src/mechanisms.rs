@@ -9,17 +9,17 @@ pub(crate) mod signature;
 pub(crate) mod wrapping;
 
 use strongroom_crypto::hash::Hash;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Mechanism};
-use strongroom_hsm_api::refusal::Refusal;
 
 /// The row of a mechanism that can be used so, with one of [`ckm::uses`].
 ///
 /// # Errors
-/// [`Refusal::MechanismInvalid`] when there is none.
-pub(crate) fn find(number: u32, uses: u32) -> Result<&'static Mechanism, Refusal> {
+/// [`ErrorCode::MechanismInvalid`] when there is none.
+pub(crate) fn find(number: u32, uses: u32) -> Result<&'static Mechanism, ErrorCode> {
     ckm::find(number)
         .filter(|mechanism| mechanism.uses & uses != 0)
-        .ok_or(Refusal::MechanismInvalid)
+        .ok_or(ErrorCode::MechanismInvalid)
 }
 
 /// A hash function in the terms of the crypto crate.

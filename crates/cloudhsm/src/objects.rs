@@ -7,7 +7,7 @@ pub(crate) mod template;
 
 use strongroom_hsm_api::application::{self, Service};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 use attributes::is_secret;
@@ -33,16 +33,16 @@ impl Object {
     /// An object with these attributes.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] when they are too long.
+    /// [`ErrorCode::DeviceMemory`] when they are too long.
     pub(crate) fn new(
         handle: u64,
         owner: u32,
         attributes: &AttributeSet,
         token: Vec<u8>,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ErrorCode> {
         let attributes = attributes.encode();
         if attributes.len() > ATTRIBUTES_LENGTH_MAX {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         Ok(Self {
             handle,
@@ -56,14 +56,14 @@ impl Object {
     ///
     /// # Errors
     /// As of [`Object::new`].
-    pub(crate) fn with(&self, attributes: &AttributeSet) -> Result<Self, Refusal> {
+    pub(crate) fn with(&self, attributes: &AttributeSet) -> Result<Self, ErrorCode> {
         Self::new(self.handle, self.owner, attributes, self.token.to_vec())
     }
 
     /// Its attributes but key material.
     pub(crate) fn attributes(&self) -> Attributes<'_> {
         // We encoded them, or read them when they were loaded.
-        Attributes::known(&self.attributes)
+        Attributes::from_encoded(&self.attributes)
     }
 
     pub(crate) fn flag(&self, number: u32) -> bool {
@@ -84,7 +84,7 @@ impl Object {
 
     /// Whether the template in attribute `number` is set and not empty.
     pub(crate) fn has_template(&self, number: u32) -> bool {
-        self.attributes().template(number) != Attributes::none()
+        self.attributes().template(number) != Attributes::empty()
     }
 
     /// Whether other keys may have been wrapped under this one.
@@ -100,7 +100,9 @@ impl Object {
 
     /// Whether the owner is barred from enabling or setting an attribute.
     pub(crate) fn is_locked(&self, number: u32) -> bool {
-        self.attributes().lists(cka::LOCKED_ATTRIBUTES, number) == Some(true)
+        self.attributes()
+            .list_contains(cka::LOCKED_ATTRIBUTES, number)
+            == Some(true)
             || self.flag(cka::TRUSTED) && locks::LOCKED_BY_TRUST.contains(&number)
     }
 

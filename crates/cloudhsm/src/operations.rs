@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::Random;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::disclosure::Oracle;
 use crate::mechanisms::running::Running;
@@ -49,15 +49,15 @@ impl Operations {
     /// Adds an operation and returns its id.
     ///
     /// # Errors
-    /// [`Refusal::OperationActive`] if too many are active, [`Refusal::DeviceMemory`] once the
+    /// [`ErrorCode::OperationActive`] if too many are active, [`ErrorCode::DeviceMemory`] once the
     /// application has used all 2^32 ids.
-    pub(crate) fn begin(&self, operation: Operation) -> Result<u32, Refusal> {
+    pub(crate) fn begin(&self, operation: Operation) -> Result<u32, ErrorCode> {
         let mut table = lock(&self.0);
         if table.active.len() >= ACTIVE_MAX {
-            return Err(Refusal::OperationActive);
+            return Err(ErrorCode::OperationActive);
         }
         let id = table.first_id.wrapping_add(table.issued);
-        table.issued = table.issued.checked_add(1).ok_or(Refusal::DeviceMemory)?;
+        table.issued = table.issued.checked_add(1).ok_or(ErrorCode::DeviceMemory)?;
         table
             .active
             .insert(id, Arc::new(Mutex::new(Some(operation))));
@@ -67,17 +67,17 @@ impl Operations {
     /// Runs one step of an operation.
     ///
     /// # Errors
-    /// [`Refusal::OperationNotInitialized`] for an unknown id. An error of `step` ends the
+    /// [`ErrorCode::OperationNotInitialized`] for an unknown id. An error of `step` ends the
     /// operation.
     pub(crate) fn update<T>(
         &self,
         id: u32,
-        step: impl FnOnce(&mut Operation) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
+        step: impl FnOnce(&mut Operation) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
         let slot = lock(&self.0).active.get(&id).cloned();
-        let slot = slot.ok_or(Refusal::OperationNotInitialized)?;
+        let slot = slot.ok_or(ErrorCode::OperationNotInitialized)?;
         let mut slot = lock(&slot);
-        let result = step(slot.as_mut().ok_or(Refusal::OperationNotInitialized)?);
+        let result = step(slot.as_mut().ok_or(ErrorCode::OperationNotInitialized)?);
         if result.is_err() {
             *slot = None;
             lock(&self.0).active.remove(&id);
@@ -88,11 +88,11 @@ impl Operations {
     /// Removes an operation and returns it.
     ///
     /// # Errors
-    /// [`Refusal::OperationNotInitialized`] for an unknown id.
-    pub(crate) fn remove(&self, id: u32) -> Result<Operation, Refusal> {
+    /// [`ErrorCode::OperationNotInitialized`] for an unknown id.
+    pub(crate) fn remove(&self, id: u32) -> Result<Operation, ErrorCode> {
         let slot = lock(&self.0).active.remove(&id);
         let operation = slot.and_then(|slot| lock(&slot).take());
-        operation.ok_or(Refusal::OperationNotInitialized)
+        operation.ok_or(ErrorCode::OperationNotInitialized)
     }
 
     /// Ends all operations.

@@ -10,7 +10,7 @@ use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf;
 use strongroom_crypto::signature::{Curve, EcKeyPair, Hash, Input};
 use strongroom_hsm::keys::domain::Domain;
-use strongroom_hsm_api::tending::Papers;
+use strongroom_hsm_api::control::ClusterCertificates;
 
 use crate::cluster::Cluster;
 
@@ -28,7 +28,7 @@ const SERIAL_BYTES: usize = 16;
 const KEY_TRIES: u8 = 8;
 
 /// Makes them, all but their signatures the same each time. `None` when the crypto library fails.
-pub(crate) fn of(domain: &Domain, cluster: &Cluster) -> Option<Papers> {
+pub(crate) fn of(domain: &Domain, cluster: &Cluster) -> Option<ClusterCertificates> {
     let place = hex::encode(&domain.id());
     let root = Authority::derived(
         domain,
@@ -48,7 +48,7 @@ pub(crate) fn of(domain: &Domain, cluster: &Cluster) -> Option<Papers> {
         &key,
         &der::element(der::context_constructed(0), &[]),
     ]);
-    Some(Papers {
+    Some(ClusterCertificates {
         request: signed(&cluster.identity, &request)?,
         hsm: hardware.certify(&subject, &key, Purpose::Hsm)?,
         hardware: root.certify(

@@ -3,7 +3,7 @@
 use strongroom_hsm_api::application::{
     self as api, LockoutPolicy, Role, Service, TOKEN_SECONDS, TOKEN_SECONDS_MAX,
 };
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 const FORMAT: u8 = 1;
@@ -118,12 +118,12 @@ impl Policies {
     /// The same with other times; 0 leaves one as it is.
     ///
     /// # Errors
-    /// [`Refusal::ArgumentsBad`] for more than an hour.
-    pub(crate) fn with_seconds(self, generated: u16, approved: u16) -> Result<Self, Refusal> {
+    /// [`ErrorCode::ArgumentsBad`] for more than an hour.
+    pub(crate) fn with_seconds(self, generated: u16, approved: u16) -> Result<Self, ErrorCode> {
         let choose = |wanted, present| match wanted {
             0 => Ok(present),
             1..=TOKEN_SECONDS_MAX => Ok(wanted),
-            _ => Err(Refusal::ArgumentsBad),
+            _ => Err(ErrorCode::ArgumentsBad),
         };
         let seconds = Seconds {
             generated: choose(generated, self.seconds.generated)?,

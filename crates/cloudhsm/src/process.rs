@@ -20,7 +20,7 @@ use crate::room::Room;
 const OF_SERVICE: usize = 2;
 
 /// The role. Its sockets are two SOCK_SEQPACKET ends of the service, and a listener for applications of the same type.
-pub struct Partition {
+pub struct HsmProcess {
     hsm: Arc<Hsm>,
     service: Server<'static, Arc<Hsm>>,
     connections: Connections<Guest>,
@@ -32,7 +32,7 @@ pub struct Sockets {
     connections: Connections<Guest>,
 }
 
-impl Role for Partition {
+impl Role for HsmProcess {
     const CONTACTS: Contacts = Contacts::Applications;
     const LANES_MIN: usize = OF_SERVICE + 1;
     const ORDINARY_BYTES: usize = 1 << 30;
@@ -82,7 +82,7 @@ impl Role for Partition {
     }
 }
 
-impl Host for Partition {
+impl Host for HsmProcess {
     type Guest = Guest;
 
     fn welcome(&self, line: Arc<Line>) -> Option<Guest> {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strongroom_base::{Instant, Random, UnixMillis};
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application::{Service, TOKEN_LENGTH};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Field;
 
 use crate::policies::Seconds;
@@ -64,17 +64,17 @@ impl Tokens {
     /// Makes a token. One about users, numbers or trust anchors takes the place of an older one.
     ///
     /// # Errors
-    /// [`Refusal::TokenResourceExceeded`] when there are too many.
+    /// [`ErrorCode::TokenResourceExceeded`] when there are too many.
     pub(crate) fn make(
         &self,
         subject: &Subject<'_>,
         random: &dyn Random,
         (now, time): (Instant, UnixMillis),
         seconds: Seconds,
-    ) -> Result<[u8; TOKEN_LENGTH], Refusal> {
+    ) -> Result<[u8; TOKEN_LENGTH], ErrorCode> {
         let Subject { service, key, user } = *subject;
         if user.is_empty() {
-            return Err(Refusal::UserNotLoggedIn);
+            return Err(ErrorCode::UserNotLoggedIn);
         }
         let data = encode(subject, random, time)?;
         self.keep(Token {
@@ -99,7 +99,7 @@ impl Tokens {
         digest: [u8; 32],
         now: Instant,
         seconds: Seconds,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         self.keep(Token {
             data: [0; TOKEN_LENGTH],
             digest,
@@ -112,14 +112,14 @@ impl Tokens {
         })
     }
 
-    fn keep(&self, token: Token) -> Result<(), Refusal> {
+    fn keep(&self, token: Token) -> Result<(), ErrorCode> {
         let (service, key, now) = (token.service, token.key, token.since);
         let mut tokens = self.all();
         tokens.retain(|token| {
             token.seconds_left(now).is_some() && (key != 0 || !token.is_about(service, key))
         });
         if tokens.len() >= TOKENS_MAX {
-            return Err(Refusal::TokenResourceExceeded);
+            return Err(ErrorCode::TokenResourceExceeded);
         }
         tokens.push(token);
         Ok(())
@@ -128,19 +128,19 @@ impl Tokens {
     /// Notes who approved a token, after `verify` has said so for its digest, service and key.
     ///
     /// # Errors
-    /// [`Refusal::ApprovalInvalid`] without such a token, and those of `verify`.
+    /// [`ErrorCode::ApprovalInvalid`] without such a token, and those of `verify`.
     pub(crate) fn approve(
         &self,
         data: &[u8],
         now: Instant,
         seconds: Seconds,
-        verify: impl FnOnce(&Token) -> Result<Vec<u32>, Refusal>,
-    ) -> Result<(), Refusal> {
+        verify: impl FnOnce(&Token) -> Result<Vec<u32>, ErrorCode>,
+    ) -> Result<(), ErrorCode> {
         let mut tokens = self.all();
         let token = tokens
             .iter_mut()
             .find(|token| token.data == data && token.seconds_left(now).is_some());
-        let token = token.ok_or(Refusal::ApprovalInvalid)?;
+        let token = token.ok_or(ErrorCode::ApprovalInvalid)?;
         let approvers = verify(token)?;
         if token.approvers.is_empty() {
             (token.since, token.seconds) = (now, seconds.approved);
@@ -154,14 +154,14 @@ impl Tokens {
     /// Takes a token that enough people approved.
     ///
     /// # Errors
-    /// [`Refusal::QuorumRequired`] without any approval, [`Refusal::QuorumTooFew`] with too few. The token stays.
+    /// [`ErrorCode::QuorumRequired`] without any approval, [`ErrorCode::QuorumNotMet`] with too few. The token stays.
     pub(crate) fn take(
         &self,
         (service, key): (Service, u64),
         needed: u8,
         now: Instant,
         still_approves: impl Fn(u32) -> bool,
-    ) -> Result<Token, Refusal> {
+    ) -> Result<Token, ErrorCode> {
         let mut tokens = self.all();
         tokens.retain(|token| token.seconds_left(now).is_some());
         for token in tokens
@@ -177,13 +177,13 @@ impl Tokens {
         let about = || tokens.iter().filter(|token| token.is_about(service, key));
         let most = about().map(approvals).max().unwrap_or(0);
         if most == 0 {
-            return Err(Refusal::QuorumRequired);
+            return Err(ErrorCode::QuorumRequired);
         }
         let is_enough = |token: &Token| approvals(token) >= usize::from(needed);
         let found = tokens
             .iter()
             .position(|token| token.is_about(service, key) && is_enough(token));
-        let found = found.ok_or(Refusal::QuorumTooFew)?;
+        let found = found.ok_or(ErrorCode::QuorumNotMet)?;
         Ok(tokens.swap_remove(found))
     }
 
@@ -249,7 +249,7 @@ fn encode(
     subject: &Subject<'_>,
     random: &dyn Random,
     time: UnixMillis,
-) -> Result<[u8; TOKEN_LENGTH], Refusal> {
+) -> Result<[u8; TOKEN_LENGTH], ErrorCode> {
     let mut drawn = [0; 20];
     random.fill(&mut drawn);
     let mut name = subject.user.as_bytes().to_vec();
@@ -269,7 +269,7 @@ fn encode(
     out.extend_from_slice(&name);
     u64::try_from(time.seconds()).unwrap_or(0).write(&mut out);
     0_u64.write(&mut out);
-    out.try_into().map_err(|_| Refusal::GeneralError)
+    out.try_into().map_err(|_| ErrorCode::GeneralError)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use strongroom_crypto::hmac::HmacSha256;
 use strongroom_hsm::arena::Heap;
 use strongroom_hsm_api::application::{Role, Service};
 use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::anchors::Anchors;
 use crate::objects::index::Index;
@@ -257,12 +257,12 @@ impl Records {
     /// Whether enough admins can approve things without the key or the user that is about to go.
     ///
     /// # Errors
-    /// [`Refusal::ApproversTooFew`] when not.
-    pub(crate) fn check_approvers_without(&self, user: &User) -> Result<(), Refusal> {
+    /// [`ErrorCode::TooFewApprovers`] when not.
+    pub(crate) fn check_approvers_without(&self, user: &User) -> Result<(), ErrorCode> {
         let is_approver = user.role == Role::Admin && user.factor.is_some();
         let remaining = self.approvers_but(user.id);
         if is_approver && remaining < self.policies.most_needed().into() {
-            return Err(Refusal::ApproversTooFew);
+            return Err(ErrorCode::TooFewApprovers);
         }
         Ok(())
     }

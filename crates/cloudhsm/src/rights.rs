@@ -3,7 +3,7 @@
 
 use strongroom_hsm_api::application::{Role, Service};
 use strongroom_hsm_api::attribute::{self as cka, class};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::objects::{Object, is_key};
 
@@ -29,14 +29,14 @@ pub(crate) trait Asker {
     /// Uses up the approval of `needed` people.
     ///
     /// # Errors
-    /// [`Refusal::QuorumRequired`] and [`Refusal::QuorumTooFew`] when there is none.
-    fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), Refusal>;
+    /// [`ErrorCode::QuorumRequired`] and [`ErrorCode::QuorumNotMet`] when there is none.
+    fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), ErrorCode>;
 
     /// Consumes one context-specific login for `key`.
     ///
     /// # Errors
-    /// [`Refusal::UserNotLoggedIn`] if there is none.
-    fn use_reauthentication(&self, key: u64) -> Result<(), Refusal>;
+    /// [`ErrorCode::UserNotLoggedIn`] if there is none.
+    fn use_reauthentication(&self, key: u64) -> Result<(), ErrorCode>;
 }
 
 /// What somebody wants of an object.
@@ -85,8 +85,8 @@ struct Rule {
     who: Who,
     needs: Option<u32>,
     approval: Option<Service>,
-    unknown: Refusal,
-    forbidden: Refusal,
+    unknown: ErrorCode,
+    forbidden: ErrorCode,
 }
 
 const fn rule(
@@ -94,8 +94,8 @@ const fn rule(
     who: Who,
     needs: Option<u32>,
     approval: Option<Service>,
-    unknown: Refusal,
-    forbidden: Refusal,
+    unknown: ErrorCode,
+    forbidden: ErrorCode,
 ) -> Rule {
     Rule {
         act,
@@ -107,12 +107,12 @@ const fn rule(
     }
 }
 
-use Refusal::{
+use ErrorCode::{
     ActionProhibited, AttributeSensitive, KeyFunctionNotPermitted, KeyHandleInvalid,
     KeyUnextractable, ObjectHandleInvalid, UnwrappingKeyHandleInvalid, WrappingKeyHandleInvalid,
 };
 
-const NOT_PERMITTED: Refusal = KeyFunctionNotPermitted;
+const NOT_PERMITTED: ErrorCode = KeyFunctionNotPermitted;
 /// Each use of a key gives what other uses give: who decrypts with an RSA key can sign with it.
 const USE: Option<Service> = Some(Service::KeyUsage);
 const MANAGEMENT: Option<Service> = Some(Service::KeyManagement);
@@ -287,12 +287,12 @@ pub(crate) fn decide<'o>(
     asker: &impl Asker,
     act: Act,
     object: Option<&'o Object>,
-) -> Result<Allowed<'o>, Refusal> {
+) -> Result<Allowed<'o>, ErrorCode> {
     let caller = asker.caller();
     let rule = RULES
         .iter()
         .find(|rule| rule.act == act)
-        .ok_or(Refusal::GeneralError)?;
+        .ok_or(ErrorCode::GeneralError)?;
     let object = object
         .filter(|object| sees(caller, object))
         .ok_or(rule.unknown)?;
@@ -305,7 +305,7 @@ pub(crate) fn decide<'o>(
             // An application ends those of its sessions with them, also when it has logged out before.
             _ if act == Act::Destroy && object.is_of_session() => {}
             (Who::Owner, Relation::Sharer) => return Err(rule.forbidden),
-            _ if caller == Caller::Nobody => return Err(Refusal::UserNotLoggedIn),
+            _ if caller == Caller::Nobody => return Err(ErrorCode::UserNotLoggedIn),
             _ => return Err(rule.unknown),
         }
     }
@@ -395,31 +395,31 @@ fn is_about_keys(act: Act) -> bool {
 /// that the wrapping key asks for.
 ///
 /// # Errors
-/// [`Refusal::KeyNotWrappable`] when not.
-pub(crate) fn check_wrapping(wrapping: &Object, key: &Object) -> Result<(), Refusal> {
+/// [`ErrorCode::KeyNotWrappable`] when not.
+pub(crate) fn check_wrapping(wrapping: &Object, key: &Object) -> Result<(), ErrorCode> {
     if key.flag(cka::WRAP_WITH_TRUSTED) && !wrapping.flag(cka::TRUSTED) {
-        return Err(Refusal::KeyNotWrappable);
+        return Err(ErrorCode::KeyNotWrappable);
     }
     let template = wrapping.attributes().get(cka::WRAP_TEMPLATE);
-    let template = cka::Attributes::known(template.unwrap_or_default());
+    let template = cka::Attributes::from_encoded(template.unwrap_or_default());
     if key.matches(template) {
         Ok(())
     } else {
-        Err(Refusal::KeyNotWrappable)
+        Err(ErrorCode::KeyNotWrappable)
     }
 }
 
 /// Whether a mechanism may be used with this key (`CKA_ALLOWED_MECHANISMS`).
 ///
 /// # Errors
-/// [`Refusal::MechanismInvalid`] when not.
-pub(crate) fn check_mechanism(object: &Object, mechanism: u32) -> Result<(), Refusal> {
+/// [`ErrorCode::MechanismInvalid`] when not.
+pub(crate) fn check_mechanism(object: &Object, mechanism: u32) -> Result<(), ErrorCode> {
     match object
         .attributes()
-        .lists(cka::ALLOWED_MECHANISMS, mechanism)
+        .list_contains(cka::ALLOWED_MECHANISMS, mechanism)
     {
         None | Some(true) => Ok(()),
-        Some(false) => Err(Refusal::MechanismInvalid),
+        Some(false) => Err(ErrorCode::MechanismInvalid),
     }
 }
 

@@ -2,7 +2,7 @@
 //! others asked for it is refused in time.
 
 use strongroom_hsm::arena::Heap;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::rights::Caller;
 
@@ -49,11 +49,11 @@ impl Room {
     /// Refuses to keep one more object that lasts where there is little ordinary memory left.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`], as it says.
-    pub(crate) fn check_for_object(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`], as it says.
+    pub(crate) fn check_for_object(&self) -> Result<(), ErrorCode> {
         match self.heap {
             Some(heap) if heap.free_ordinary_bytes() < ORDINARY_BYTES_KEPT => {
-                Err(Refusal::DeviceMemory)
+                Err(ErrorCode::DeviceMemory)
             }
             _ => Ok(()),
         }
@@ -63,8 +63,8 @@ impl Room {
     /// reach of those who are not logged in.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`], as it says.
-    pub(crate) fn check(&self, caller: Caller) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`], as it says.
+    pub(crate) fn check(&self, caller: Caller) -> Result<(), ErrorCode> {
         match caller {
             Caller::User { .. } => self.check_for_user(),
             Caller::Nobody => self.check_kept(self.whole / 2),
@@ -75,8 +75,8 @@ impl Room {
     /// refused, so that users can still connect to a full HSM and delete objects.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than a third is free.
-    pub(crate) fn check_for_user(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than a third is free.
+    pub(crate) fn check_for_user(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 3)
     }
 
@@ -84,21 +84,21 @@ impl Room {
     /// full of objects.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than a quarter is free.
-    pub(crate) fn check_for_operation(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than a quarter is free.
+    pub(crate) fn check_for_operation(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 4)
     }
 
     /// Allocates a large buffer for a user.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than a third would remain free.
-    pub(crate) fn allocate(&self, capacity: usize) -> Result<Vec<u8>, Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than a third would remain free.
+    pub(crate) fn allocate(&self, capacity: usize) -> Result<Vec<u8>, ErrorCode> {
         self.check_kept((self.whole / 3).saturating_add(capacity))?;
         let mut buffer = Vec::new();
         buffer
             .try_reserve_exact(capacity)
-            .map_err(|_| Refusal::DeviceMemory)?;
+            .map_err(|_| ErrorCode::DeviceMemory)?;
         // Another thread may have passed the first check at the same time.
         self.check_for_user()?;
         Ok(buffer)
@@ -107,38 +107,38 @@ impl Room {
     /// The same for what everybody may have, and what takes little.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`], as it says.
-    pub(crate) fn check_for_little(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`], as it says.
+    pub(crate) fn check_for_little(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 4)
     }
 
     /// Checks that a command may wait in a queue. In a small arena, full queues would not fit.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than a sixth is free.
-    pub(crate) fn check_for_queue(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than a sixth is free.
+    pub(crate) fn check_for_queue(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 6)
     }
 
     /// Checks that a connection without a login may keep its buffers.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than a fifth is free.
-    pub(crate) fn check_for_anonymous_buffer(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than a fifth is free.
+    pub(crate) fn check_for_anonymous_buffer(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 5)
     }
 
     /// Checks that a logged-in connection may keep its buffers.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] if less than an eighth is free, which running commands need.
-    pub(crate) fn check_for_buffer(&self) -> Result<(), Refusal> {
+    /// [`ErrorCode::DeviceMemory`] if less than an eighth is free, which running commands need.
+    pub(crate) fn check_for_buffer(&self) -> Result<(), ErrorCode> {
         self.check_kept(self.whole / 8)
     }
 
-    fn check_kept(&self, kept: usize) -> Result<(), Refusal> {
+    fn check_kept(&self, kept: usize) -> Result<(), ErrorCode> {
         if (self.free)() < kept {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         Ok(())
     }
@@ -159,11 +159,14 @@ mod tests {
             whole: 1000,
             ..Room::with(move || free)
         };
-        assert_eq!(room(250).check_for_user(), Err(Refusal::DeviceMemory));
+        assert_eq!(room(250).check_for_user(), Err(ErrorCode::DeviceMemory));
         assert_eq!(room(250).check_for_operation(), Ok(()));
-        assert_eq!(room(249).check_for_operation(), Err(Refusal::DeviceMemory));
+        assert_eq!(
+            room(249).check_for_operation(),
+            Err(ErrorCode::DeviceMemory)
+        );
         assert!(room(433).allocate(100).is_ok());
-        assert_eq!(room(432).allocate(100), Err(Refusal::DeviceMemory));
+        assert_eq!(room(432).allocate(100), Err(ErrorCode::DeviceMemory));
     }
 
     #[test]
@@ -182,7 +185,7 @@ mod tests {
                 room.check(user),
                 room.check_for_little(),
             ];
-            checks.map(|checked| checked == Err(Refusal::DeviceMemory))
+            checks.map(|checked| checked == Err(ErrorCode::DeviceMemory))
         };
         assert_eq!(refuses(500), [false, false, false]);
         assert_eq!(refuses(499), [true, false, false]);

@@ -10,9 +10,9 @@ use strongroom_hsm::serve::{Answers, InLane};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::application::Role;
 use strongroom_hsm_api::command::{PURPOSE_UNSEAL, UnsealProgress};
+use strongroom_hsm_api::control::{self as api, Command};
 use strongroom_hsm_api::frame::{RequestFrame, append_reply};
 use strongroom_hsm_api::status::{Phase, Status};
-use strongroom_hsm_api::tending::{self as api, Command};
 use strongroom_hsm_api::wire::{self, Field, List, Malformed};
 
 use crate::applications::Applications;
@@ -90,7 +90,7 @@ impl Hsm {
             api::OpenCluster::NUMBER => run(request, out, |command| {
                 with_root_keys(|| self.open_cluster(&command))
             }),
-            api::MakeFirstUsers::NUMBER => {
+            api::CreateInitialUsers::NUMBER => {
                 run(request, out, |command| self.make_first_users(&command))
             }
             api::LoadRecords::NUMBER => run(request, out, |command| self.load_records(&command)),
@@ -222,11 +222,11 @@ impl Hsm {
         Ok(api::ClusterSeal {
             seal,
             public,
-            papers,
+            certificates: papers,
         })
     }
 
-    fn make_first_users(&self, command: &api::MakeFirstUsers<'_>) -> Outcome<api::Changes> {
+    fn make_first_users(&self, command: &api::CreateInitialUsers<'_>) -> Outcome<api::Changes> {
         let life = self.life();
         let loading = life.loading.as_ref().ok_or(Code::Sealed)?;
         if !loading.is_for_development || !loading.records.is_empty() {

@@ -10,7 +10,7 @@ use strongroom_hsm_api::application::{
     ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
     Role, USER_NAME_LENGTH_MAX,
 };
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
 
 pub(crate) use factor::Factor;
@@ -56,14 +56,14 @@ impl Password {
     /// Takes a password for somebody to have from now on.
     ///
     /// # Errors
-    /// [`Refusal::PinLengthRange`], or [`Refusal::PinInvalid`] for what cannot be typed.
-    pub(crate) fn chosen(password: &[u8], is_for_development: bool) -> Result<Self, Refusal> {
+    /// [`ErrorCode::PinLengthRange`], or [`ErrorCode::PinInvalid`] for what cannot be typed.
+    pub(crate) fn chosen(password: &[u8], is_for_development: bool) -> Result<Self, ErrorCode> {
         let least = match is_for_development {
             true => PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
             false => PASSWORD_LENGTH_MIN,
         };
         if password.len() < least {
-            return Err(Refusal::PinLengthRange);
+            return Err(ErrorCode::PinLengthRange);
         }
         Self::offered(password)
     }
@@ -72,13 +72,13 @@ impl Password {
     ///
     /// # Errors
     /// As of [`Password::chosen`], but it may be short.
-    pub(crate) fn offered(password: &[u8]) -> Result<Self, Refusal> {
+    pub(crate) fn offered(password: &[u8]) -> Result<Self, ErrorCode> {
         if password.len() > PASSWORD_LENGTH_MAX {
-            return Err(Refusal::PinLengthRange);
+            return Err(ErrorCode::PinLengthRange);
         }
         match std::str::from_utf8(password) {
             Ok(text) if !text.chars().any(char::is_control) => Ok(Self(password.to_vec().into())),
-            _ => Err(Refusal::PinInvalid),
+            _ => Err(ErrorCode::PinInvalid),
         }
     }
 
@@ -87,15 +87,15 @@ impl Password {
         costs: Argon2Costs,
         salt: &[u8; 16],
         memory: &mut dyn WorkingMemory,
-    ) -> Result<Secret<[u8; 32]>, Refusal> {
+    ) -> Result<Secret<[u8; 32]>, ErrorCode> {
         let mut hashed = Secret::<[u8; 32]>::zeroed();
-        let mut outcome = Err(Refusal::GeneralError);
+        let mut outcome = Err(ErrorCode::GeneralError);
         let lent = memory.lend(costs.memory_kib, &mut |blocks| {
             outcome = kdf::argon2id(self.0.expose(), salt, costs, blocks, hashed.expose_mut())
-                .map_err(|_| Refusal::GeneralError);
+                .map_err(|_| ErrorCode::GeneralError);
         });
         if !lent {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         outcome.map(|()| hashed)
     }
@@ -186,7 +186,7 @@ impl User {
         &self,
         password: &Password,
         memory: &mut dyn WorkingMemory,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, ErrorCode> {
         let Verifier { costs, salt, hash } = &self.verifier;
         Ok(password.hash(*costs, salt, memory)?.matches(hash))
     }
@@ -231,12 +231,12 @@ impl Verifier {
     /// That of a password. Takes some milliseconds.
     ///
     /// # Errors
-    /// [`Refusal::DeviceMemory`] without memory to hash it in.
+    /// [`ErrorCode::DeviceMemory`] without memory to hash it in.
     pub(crate) fn new(
         password: &Password,
         memory: &mut dyn WorkingMemory,
         random: &dyn Random,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ErrorCode> {
         let mut salt = [0; 16];
         random.fill(&mut salt);
         let hash = password.hash(COSTS, &salt, memory)?;
@@ -273,12 +273,12 @@ impl Field<'_> for Verifier {
 /// The name of a user as it is kept: case does not matter.
 ///
 /// # Errors
-/// [`Refusal::ArgumentsBad`] for what is no name.
-pub(crate) fn name(name: &[u8]) -> Result<String, Refusal> {
+/// [`ErrorCode::ArgumentsBad`] for what is no name.
+pub(crate) fn name(name: &[u8]) -> Result<String, ErrorCode> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     if !(1..=USER_NAME_LENGTH_MAX).contains(&name.len()) || !name.iter().all(is_allowed) {
-        return Err(Refusal::ArgumentsBad);
+        return Err(ErrorCode::ArgumentsBad);
     }
     let name = name.to_ascii_lowercase();
-    String::from_utf8(name).map_err(|_| Refusal::ArgumentsBad)
+    String::from_utf8(name).map_err(|_| ErrorCode::ArgumentsBad)
 }

@@ -33,22 +33,22 @@ pub const TOKEN_SECONDS: u16 = 600;
 /// The longest that an admin may say: an hour.
 pub const TOKEN_SECONDS_MAX: u16 = 3600;
 /// The most trust anchors of a cluster.
-pub const ANCHORS_MAX: usize = 2;
+pub const TRUST_ANCHORS_MAX: usize = 2;
 /// The longest certificate of a trust anchor, in bytes.
-pub const ANCHOR_LENGTH_MAX: usize = 6980;
+pub const TRUST_ANCHOR_LENGTH_MAX: usize = 6980;
 /// The bytes of a token: format (u16), service (u16), number (u32), key (u64), nonce (16 bytes), name of the user (32 bytes, filled
 /// up with zeroes), seconds since the Unix epoch (u64), zero (u64).
 pub const TOKEN_LENGTH: usize = 80;
 /// The first number of a command that leaves nothing behind: who does not know whether it was carried out asks again.
-const REPEATABLE_FROM: u8 = 64;
+const RETRYABLE_FROM: u8 = 64;
 
 /// Whether a command may be sent again after its connection was lost.
-pub fn is_repeatable(command: u8) -> bool {
-    command >= REPEATABLE_FROM
+pub fn is_retryable(command: u8) -> bool {
+    command >= RETRYABLE_FROM
 }
 
 /// Whether a command makes, changes or uses keys.
-pub fn is_about_keys(command: u8) -> bool {
+pub fn is_key_command(command: u8) -> bool {
     matches!(command, 16..=32 | 80..)
 }
 
@@ -109,9 +109,9 @@ commands! {
         name: &'a [u8],
         /// The password.
         password: &'a [u8],
-    } -> LoggedIn;
+    } -> LoginStatus;
     /// Logs the application out; its private session objects end. Succeeds without a login, too.
-    3 Logout {} -> LoggedIn;
+    3 Logout {} -> LoginStatus;
     /// Makes a user. For admins.
     4 CreateUser<'a> {
         /// The role.
@@ -135,17 +135,17 @@ commands! {
         /// The name.
         name: &'a [u8],
         /// The present password, of a user who changes its own; else empty.
-        present: &'a [u8],
+        current: &'a [u8],
         /// The new one.
         password: &'a [u8],
     } -> ();
     /// Ends the login of a user whose password was right, and who needs more than that.
-    7 ProveFactor<'a> {
+    7 VerifyMfa<'a> {
         /// An RSA signature over the challenge that came with the answer to Login.
         signature: &'a [u8],
-    } -> LoggedIn;
+    } -> LoginStatus;
     /// Gives a user a key for signatures, or takes it. For the user itself, and for admins.
-    8 SetFactor<'a> {
+    8 SetMfaKey<'a> {
         /// The role.
         role: Role,
         /// The name.
@@ -179,17 +179,17 @@ commands! {
         approved: u16,
     } -> ();
     /// Takes the certificate of an authority: programs with a certificate that it signed may connect. For admins.
-    13 AddAnchor<'a> {
+    13 AddTrustAnchor<'a> {
         /// In DER.
         certificate: &'a [u8],
-    } -> Anchor;
+    } -> TrustAnchor;
     /// Forgets one. For admins.
-    14 RemoveAnchor {
+    14 RemoveTrustAnchor {
         /// Its number.
         number: u8,
     } -> ();
     /// Says whether programs without such a certificate may still connect. For the user `admin`, over a connection that has shown one.
-    15 RequireCertificates {
+    15 SetMtlsEnforcement {
         /// Whether they may not.
         is_required: bool,
     } -> ();
@@ -315,17 +315,17 @@ commands! {
         key: u64,
     } -> Data;
     /// Seals a key for another cluster with the same root key: one was made of a backup of the other. For its owner, and for admins.
-    30 GiveKey {
+    30 ExportKeyReplica {
         /// The key.
         key: u64,
     } -> Replica;
-    /// Takes in what [`GiveKey`] gave, for the same owner and the same others.
-    31 TakeKey<'a> {
+    /// Takes in what [`ExportKeyReplica`] gave, for the same owner and the same others.
+    31 ImportKeyReplica<'a> {
         /// What another cluster gave.
         sealed: &'a [u8],
     } -> Object;
     /// Begins an operation of several parts, for data longer than [`DATA_LENGTH_MAX`].
-    32 Begin<'a> {
+    32 InitOperation<'a> {
         /// For what.
         purpose: Purpose,
         /// How.
@@ -334,23 +334,23 @@ commands! {
         parameter: Parameter<'a>,
         /// The key.
         key: u64,
-    } -> Begun;
+    } -> OperationStarted;
     /// Goes on with it.
-    33 Continue<'a> {
+    33 UpdateOperation<'a> {
         /// The operation.
         operation: u32,
         /// The next data.
         data: &'a [u8],
     } -> Data;
     /// Ends it.
-    34 Finish<'a> {
+    34 FinishOperation<'a> {
         /// The operation.
         operation: u32,
         /// The signature or MAC to verify; else empty.
         signature: &'a [u8],
     } -> Data;
     /// Forgets it.
-    35 Cancel {
+    35 CancelOperation {
         /// The operation.
         operation: u32,
     } -> ();
@@ -376,22 +376,22 @@ commands! {
         /// Whether those of others, too.
         all: bool,
     } -> ();
-    /// Seals a user for another cluster, as [`GiveKey`] does keys. For admins.
-    44 GiveUser<'a> {
+    /// Seals a user for another cluster, as [`ExportKeyReplica`] does keys. For admins.
+    44 ExportUserReplica<'a> {
         /// The role.
         role: Role,
         /// The name.
         name: &'a [u8],
     } -> Replica;
-    /// Takes in what [`GiveUser`] gave. The user has the password that it had there. For admins.
-    45 TakeUser<'a> {
+    /// Takes in what [`ExportUserReplica`] gave. The user has the password that it had there. For admins.
+    45 ImportUserReplica<'a> {
         /// What another cluster gave.
         sealed: &'a [u8],
     } -> User;
     /// Ends some objects and crypto users of an HSM for development. For admins.
     46 ClearToken {} -> Cleared;
     /// Gives the token of an HSM for development another name. For admins.
-    47 NameToken<'a> {
+    47 SetTokenLabel<'a> {
         /// The name, at most 32 bytes of UTF-8.
         label: &'a [u8],
     } -> ();
@@ -453,7 +453,7 @@ commands! {
         after: u64,
     } -> Keys;
     /// Who may connect. For everybody.
-    74 ListAnchors {} -> Anchors;
+    74 ListTrustAnchors {} -> TrustAnchors;
     /// Returns the state of the token that other applications can change. Needs no login.
     75 GetTokenState<'a> {
         /// The crypto user whose failed logins are reported.
@@ -528,7 +528,7 @@ crate::message! {
         /// The certificate of the cluster in DER; empty without one.
         certificate: Vec<u8>,
         /// Who the application is.
-        state: LoggedIn,
+        state: LoginStatus,
     }
     /// The reply to GetTokenState.
     TokenState {
@@ -546,14 +546,14 @@ crate::message! {
         admin_attempts: u8,
     }
     /// Who an application is now.
-    LoggedIn {
+    LoginStatus {
         /// Lets further connections join, here and at the cluster's other HSMs. A secret.
         ticket: Secret<Vec<u8>>,
         /// The role; nothing while nobody is logged in.
         role: List<Role>,
         /// The name of the user.
         name: String,
-        /// What the user must sign before it is logged in, with [`ProveFactor`]; empty where the password was enough.
+        /// What the user must sign before it is logged in, with [`VerifyMfa`]; empty where the password was enough.
         challenge: Vec<u8>,
     }
     /// A user.
@@ -631,7 +631,7 @@ crate::message! {
         signature: &'a [u8],
     }
     /// A token that waits to be used.
-    WaitingToken {
+    PendingToken {
         /// Whose it is.
         user: String,
         /// What it is for.
@@ -648,7 +648,7 @@ crate::message! {
     /// The answer to ListTokens.
     Tokens {
         /// The tokens, at most 255.
-        tokens: List<WaitingToken>,
+        tokens: List<PendingToken>,
     }
     /// The answer to GetPolicies.
     Policies {
@@ -666,16 +666,16 @@ crate::message! {
         approved_seconds: u16,
     }
     /// An authority whose certificates let programs connect.
-    Anchor {
+    TrustAnchor {
         /// What tells it from the others.
         number: u8,
         /// Its certificate in DER.
         certificate: Vec<u8>,
     }
-    /// The answer to ListAnchors.
-    Anchors {
+    /// The answer to ListTrustAnchors.
+    TrustAnchors {
         /// The authorities.
-        anchors: List<Anchor>,
+        anchors: List<TrustAnchor>,
         /// Whether programs need a certificate.
         is_required: bool,
     }
@@ -715,7 +715,7 @@ crate::message! {
         has_more: bool,
     }
     /// An operation of several parts.
-    Begun {
+    OperationStarted {
         /// Its number.
         operation: u32,
     }

@@ -206,12 +206,12 @@ impl<'a> Attributes<'a> {
     }
 
     /// The same without a check, of bytes that were read or encoded before. Others would only hide attributes.
-    pub const fn known(bytes: &'a [u8]) -> Self {
+    pub const fn from_encoded(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
 
     /// None at all.
-    pub const fn none() -> Self {
+    pub const fn empty() -> Self {
         Self(&[])
     }
 
@@ -244,7 +244,7 @@ impl<'a> Attributes<'a> {
     }
 
     /// Whether the list of numbers in attribute `number` contains `wanted`; `None` without a list.
-    pub fn lists(&self, number: u32, wanted: u32) -> Option<bool> {
+    pub fn list_contains(&self, number: u32, wanted: u32) -> Option<bool> {
         let (numbers, _) = self.get(number)?.as_chunks();
         Some(numbers.contains(&u64::from(wanted).to_be_bytes()))
     }
@@ -319,7 +319,7 @@ pub struct AttributeSet(BTreeMap<u32, Vec<u8>>);
 
 impl AttributeSet {
     /// A copy of `attributes`.
-    pub fn of(attributes: Attributes<'_>) -> Self {
+    pub fn from_attributes(attributes: Attributes<'_>) -> Self {
         let copied = attributes
             .iter()
             .map(|(number, value)| (number, value.to_vec()));

@@ -27,7 +27,7 @@ pub struct RequestFrame<'a> {
 pub struct ReplyFrame<'a> {
     /// The id of the request.
     pub id: u64,
-    /// The number of a [`Code`], or of a [`Refusal`](crate::refusal::Refusal) to an application.
+    /// The number of a [`Code`], or of an [`ErrorCode`](crate::error::ErrorCode) to an application.
     pub status: u16,
     /// The reply's fields; empty unless the status is 0.
     pub body: &'a [u8],

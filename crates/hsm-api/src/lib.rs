@@ -8,15 +8,15 @@ pub mod checkpoint;
 pub mod ciphertext;
 pub mod command;
 pub mod context;
+pub mod control;
+pub mod error;
 pub mod frame;
 pub mod key;
 pub mod launch;
 pub mod mechanism;
-pub mod refusal;
 pub mod scheme;
 pub mod status;
 pub mod table;
-pub mod tending;
 pub mod wire;
 
 mod code;

@@ -17,7 +17,7 @@ use rustls::{
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 
-use crate::configuration::{Cluster, Proof};
+use crate::configuration::{Cluster, Trust};
 
 /// The bytes before a frame that tell its length.
 const PREFIX_BYTES: usize = size_of::<u32>();
@@ -30,7 +30,7 @@ pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {
         ..default_provider()
     };
     let known = KnownKey {
-        proof: cluster.proof.clone(),
+        trust: cluster.trust.clone(),
         algorithms: provider.signature_verification_algorithms,
     };
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
@@ -49,7 +49,7 @@ pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {
 /// Takes one public key and no other, unless the connection has proven enough.
 #[derive(Debug)]
 struct KnownKey {
-    proof: Proof,
+    trust: Trust,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -62,12 +62,12 @@ impl ServerCertVerifier for KnownKey {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match &self.proof {
-            Proof::Key(key) if sha256(&[end_entity]) != *key => {
+        match &self.trust {
+            Trust::PinnedKey(key) if sha256(&[end_entity]) != *key => {
                 Err(CertificateError::ApplicationVerificationFailure.into())
             }
             // The certificate comes with the first answer.
-            Proof::Key(_) | Proof::Authority(_) | Proof::SameUser => {
+            Trust::PinnedKey(_) | Trust::Ca(_) | Trust::SameUser => {
                 Ok(ServerCertVerified::assertion())
             }
         }
@@ -150,8 +150,8 @@ impl Channel {
                 return Err(ErrorKind::InvalidData.into());
             }
             self.heard.resize(start + more, 0);
-            let place = self.heard.get_mut(start..).unwrap_or_default();
-            self.tls.reader().read_exact(place)?;
+            let endpoint = self.heard.get_mut(start..).unwrap_or_default();
+            self.tls.reader().read_exact(endpoint)?;
             if state.peer_has_closed() {
                 return Err(ErrorKind::UnexpectedEof.into());
             }

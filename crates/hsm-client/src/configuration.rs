@@ -11,7 +11,7 @@ use strongroom_base::{FileFault, input};
 use crate::{Identity, files};
 
 /// Names the file with the clusters.
-pub const VARIABLE: &str = "STRONGROOM_PKCS11";
+pub const PATH_VARIABLE: &str = "STRONGROOM_PKCS11";
 /// The file where nothing names one.
 const USUAL_FILE: &str = "/etc/strongroom/pkcs11.toml";
 /// The port of an address that names none, as in AWS CloudHSM.
@@ -19,7 +19,7 @@ const DEFAULT_PORT: u16 = 2223;
 /// The most clusters that a file may name.
 const CLUSTERS_MAX: usize = 64;
 /// The most HSMs of a cluster, as AWS has them.
-const PLACES_MAX: usize = 28;
+const ENDPOINTS_MAX: usize = 28;
 
 /// The clusters of a file, in its order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,13 +36,13 @@ pub struct Cluster {
     /// What the service calls it, if it told: `cluster-…`.
     pub id: Option<String>,
     /// Its HSMs, one at least.
-    pub places: Vec<Place>,
+    pub endpoints: Vec<Endpoint>,
     /// How they prove that they are the right ones.
-    pub proof: Proof,
+    pub trust: Trust,
     /// What the application shows them, where they ask.
     pub identity: Option<Identity>,
     /// Whether keys are made and used only while two HSMs answer.
-    pub needs_two: bool,
+    pub availability_check: bool,
 }
 
 impl Cluster {
@@ -56,7 +56,7 @@ impl Cluster {
 
 /// Where an HSM listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Endpoint {
     /// At a socket of this machine, or at any of those in a folder, whose names end in `.sock`.
     Socket(PathBuf),
     /// On another machine.
@@ -68,7 +68,7 @@ pub enum Place {
     },
 }
 
-impl Place {
+impl Endpoint {
     /// Normalizes `HOST` or `HOST:PORT` to `HOST:PORT`. An error describes the expected input.
     pub fn parse_address(text: &str) -> Result<String, &'static str> {
         input::address::remote(text, Some(DEFAULT_PORT))
@@ -77,11 +77,11 @@ impl Place {
 
 /// What tells the right HSMs from others.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Proof {
+pub enum Trust {
     /// SHA-256 of their public key, a DER SubjectPublicKeyInfo.
-    Key([u8; 32]),
+    PinnedKey([u8; 32]),
     /// The DER certificate of the authority that signed the cluster's.
-    Authority(Arc<[u8]>),
+    Ca(Arc<[u8]>),
     /// They listen as the user that the application runs as: a development server, which has a key only once it is used.
     SameUser,
 }
@@ -100,7 +100,7 @@ pub enum ConfigurationError {
     /// Of a certificate and its private key, one is missing.
     Identity(String),
     /// A cluster has no HSM, or too many.
-    Places(String),
+    Endpoints(String),
     /// Whoever answers at an address could be anybody.
     Unproven(String),
     /// There are more clusters than an application may have.
@@ -126,9 +126,9 @@ impl fmt::Display for ConfigurationError {
                 out,
                 "cluster {name} needs client_certificate and client_key together"
             ),
-            Self::Places(name) => write!(
+            Self::Endpoints(name) => write!(
                 out,
-                "cluster {name} must have a socket, sockets or an address, for {PLACES_MAX} HSMs at most"
+                "cluster {name} must have a socket, sockets or an address, for {ENDPOINTS_MAX} HSMs at most"
             ),
             Self::Unproven(name) => write!(
                 out,
@@ -192,17 +192,17 @@ impl WrittenCluster {
             input::path::configured(folder, path)
                 .map_err(|reason| ConfigurationError::Path(self.name.clone(), reason))
         };
-        let sockets = sockets.map(|socket| resolve(&socket).map(Place::Socket));
+        let sockets = sockets.map(|socket| resolve(&socket).map(Endpoint::Socket));
         let id = self.id.as_deref().map(|id| input::trim(id).to_owned());
         let addresses = addresses.iter().map(|address| {
-            let address = Place::parse_address(address)
+            let address = Endpoint::parse_address(address)
                 .map_err(|expected| ConfigurationError::Address(self.name.clone(), expected))?;
             let cluster = id.clone();
-            Ok(Place::Address { address, cluster })
+            Ok(Endpoint::Address { address, cluster })
         });
-        let places = sockets.chain(addresses).collect::<Result<Vec<_>, _>>()?;
-        if !(1..=PLACES_MAX).contains(&places.len()) {
-            return Err(ConfigurationError::Places(self.name));
+        let endpoints = sockets.chain(addresses).collect::<Result<Vec<_>, _>>()?;
+        if !(1..=ENDPOINTS_MAX).contains(&endpoints.len()) {
+            return Err(ConfigurationError::Endpoints(self.name));
         }
         let identity = match (&self.client_certificate, &self.client_key) {
             (None, None) => None,
@@ -212,23 +212,23 @@ impl WrittenCluster {
             }
             _ => return Err(ConfigurationError::Identity(self.name)),
         };
-        let proof = match (&self.key, &self.ca) {
+        let trust = match (&self.key, &self.ca) {
             // The key says more.
             (Some(key), _) => {
                 let key = input::hex(key).and_then(|key| key.try_into().ok());
-                Proof::Key(key.ok_or_else(|| ConfigurationError::Key(self.name.clone()))?)
+                Trust::PinnedKey(key.ok_or_else(|| ConfigurationError::Key(self.name.clone()))?)
             }
-            (None, Some(file)) => Proof::Authority(authority(&resolve(file)?)?),
+            (None, Some(file)) => Trust::Ca(authority(&resolve(file)?)?),
             (None, None) if has_address => return Err(ConfigurationError::Unproven(self.name)),
-            (None, None) => Proof::SameUser,
+            (None, None) => Trust::SameUser,
         };
         Ok(Cluster {
             name: self.name,
             id,
-            places,
-            proof,
+            endpoints,
+            trust,
             identity,
-            needs_two: self.availability_check,
+            availability_check: self.availability_check,
         })
     }
 }
@@ -240,9 +240,9 @@ fn authority(path: &Path) -> Result<Arc<[u8]>, FileFault> {
 }
 
 impl Configuration {
-    /// The file that an application reads: the one that [`VARIABLE`] names, or that of the machine.
-    pub fn usual_path() -> PathBuf {
-        let named = std::env::var_os(VARIABLE);
+    /// The file that an application reads: the one that [`PATH_VARIABLE`] names, or that of the machine.
+    pub fn default_path() -> PathBuf {
+        let named = std::env::var_os(PATH_VARIABLE);
         let path = named.map_or_else(|| USUAL_FILE.into(), PathBuf::from);
         // A path that cannot be resolved is reported when it is opened.
         input::path::configured(Path::new(""), &path).unwrap_or(path)

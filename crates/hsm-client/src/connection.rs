@@ -21,7 +21,7 @@ use strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX;
 use zeroize::Zeroize;
 
 use crate::channel::Channel;
-use crate::configuration::{Place, Proof};
+use crate::configuration::{Endpoint, Trust};
 
 /// How long an HSM may take for an answer: it makes RSA keys for one application after the other.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(180);
@@ -40,7 +40,7 @@ pub(crate) struct Connection {
     buffer: Vec<u8>,
     watch: Watch,
     /// Where the HSM is.
-    pub(crate) place: Arc<Place>,
+    pub(crate) endpoint: Arc<Endpoint>,
 }
 
 /// Why there was no answer.
@@ -52,21 +52,21 @@ pub(crate) enum Lost {
 }
 
 impl Connection {
-    /// Connects to the HSM at `place`, which may take `patience` for each step, and makes sure that it is the right one. With
-    /// [`Proof::Authority`] it remains to be seen whose [`Connection::key`] is.
+    /// Connects to the HSM at `endpoint`, which may take `patience` for each step, and makes sure that it is the right one. With
+    /// [`Trust::Ca`] it remains to be seen whose [`Connection::key`] is.
     pub(crate) fn open(
-        place: &Arc<Place>,
-        proof: &Proof,
+        endpoint: &Arc<Endpoint>,
+        trust: &Trust,
         config: &Arc<ClientConfig>,
         patience: Duration,
     ) -> io::Result<Self> {
-        let socket = match &**place {
-            Place::Socket(path) => beside(path, patience)?,
-            Place::Address { address, cluster } => {
+        let socket = match &**endpoint {
+            Endpoint::Socket(path) => beside(path, patience)?,
+            Endpoint::Address { address, cluster } => {
                 elsewhere(address, cluster.as_deref(), patience)?
             }
         };
-        if *proof == Proof::SameUser && socket_peercred(&socket)?.uid != geteuid() {
+        if *trust == Trust::SameUser && socket_peercred(&socket)?.uid != geteuid() {
             return Err(ErrorKind::PermissionDenied.into());
         }
         let mut connection = Self {
@@ -74,7 +74,7 @@ impl Connection {
             channel: Channel::new(config).map_err(io::Error::other)?,
             buffer: vec![0; MESSAGE_LENGTH_MAX],
             watch: Watch::of(AWAKE),
-            place: Arc::clone(place),
+            endpoint: Arc::clone(endpoint),
         };
         connection.shake_hands()?;
         Ok(connection)
@@ -96,7 +96,7 @@ impl Connection {
     /// the outcome of the command unknown. On a Unix socket the write itself fails.
     pub(crate) fn is_stale(&self) -> bool {
         let flags = RecvFlags::PEEK | RecvFlags::DONTWAIT;
-        matches!(*self.place, Place::Address { .. })
+        matches!(*self.endpoint, Endpoint::Address { .. })
             && recv(&self.socket, &mut [0_u8; 1], flags).err() != Some(Errno::AGAIN)
     }
 

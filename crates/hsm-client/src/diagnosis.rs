@@ -2,22 +2,22 @@
 
 use std::io::{self, ErrorKind};
 
-use crate::{Cluster, Place};
+use crate::{Cluster, Endpoint};
 
 /// The HSM is not the configured one.
 pub(crate) const UNTRUSTED: &str =
     "the HSM is not the one that the configuration names; check `ca` or `key`";
 
 /// Prefixes a cause with the socket or address that it concerns.
-pub(crate) fn at(place: &Place, cause: &str) -> String {
-    match place {
-        Place::Socket(path) => format!("{}: {cause}", path.display()),
-        Place::Address { address, .. } => format!("{address}: {cause}"),
+pub(crate) fn at(endpoint: &Endpoint, cause: &str) -> String {
+    match endpoint {
+        Endpoint::Socket(path) => format!("{}: {cause}", path.display()),
+        Endpoint::Address { address, .. } => format!("{address}: {cause}"),
     }
 }
 
 /// Explains an error while connecting or during the TLS handshake.
-pub(crate) fn of_connecting(place: &Place, error: &io::Error) -> String {
+pub(crate) fn of_connecting(endpoint: &Endpoint, error: &io::Error) -> String {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
     if let Some(rustls::Error::InvalidCertificate(_)) = tls {
         return UNTRUSTED.to_owned();
@@ -26,7 +26,7 @@ pub(crate) fn of_connecting(place: &Place, error: &io::Error) -> String {
         ErrorKind::PermissionDenied if error.raw_os_error().is_none() => {
             "the socket belongs to another user; configure `ca` to verify the HSM"
         }
-        ErrorKind::PermissionDenied if matches!(place, Place::Socket(_)) => {
+        ErrorKind::PermissionDenied if matches!(endpoint, Endpoint::Socket(_)) => {
             "permission denied; this user must be in the group of the server's [hsm] sockets"
         }
         ErrorKind::NotFound => {
@@ -38,7 +38,7 @@ pub(crate) fn of_connecting(place: &Place, error: &io::Error) -> String {
         ErrorKind::TimedOut | ErrorKind::WouldBlock => {
             "timed out; check that the server is reachable and unsealed"
         }
-        _ if is_closed(error) => closed_by_server(place),
+        _ if is_closed(error) => closed_by_server(endpoint),
         _ => return error.to_string(),
     };
     cause.to_owned()
@@ -52,15 +52,15 @@ pub(crate) fn is_closed(error: &io::Error) -> bool {
     )
 }
 
-fn closed_by_server(place: &Place) -> &'static str {
-    match place {
-        Place::Socket(_) => {
+fn closed_by_server(endpoint: &Endpoint) -> &'static str {
+    match endpoint {
+        Endpoint::Socket(_) => {
             "the server closed the connection; `strongroom status` shows the state of its HSMs"
         }
-        Place::Address { cluster: None, .. } => {
+        Endpoint::Address { cluster: None, .. } => {
             "the server has no active HSM for this cluster, or cannot tell which one is meant; check `strongroom status`, or configure the cluster's `id`"
         }
-        Place::Address { .. } => {
+        Endpoint::Address { .. } => {
             "the server has no active HSM for this cluster id; check the id and `strongroom status`"
         }
     }
@@ -82,13 +82,13 @@ pub(crate) fn of_rejection(cluster: &Cluster) -> &'static str {
 
 /// Explains why the configured folders yield no socket.
 pub(crate) fn of_empty_folders(cluster: &Cluster) -> Option<String> {
-    let place @ Place::Socket(folder) = cluster.places.first()? else {
+    let endpoint @ Endpoint::Socket(folder) = cluster.endpoints.first()? else {
         return None;
     };
     Some(match std::fs::read_dir(folder) {
-        Err(error) => at(place, &of_connecting(place, &error)),
+        Err(error) => at(endpoint, &of_connecting(endpoint, &error)),
         Ok(_) => at(
-            place,
+            endpoint,
             "no HSM is active here; `strongroom status` shows whether they are sealed, uninitialized or zeroized",
         ),
     })

@@ -9,16 +9,16 @@ use std::time::Duration;
 use rustls::ClientConfig;
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant, Secret};
-use strongroom_hsm_api::application::{self as api, Command, Role, is_about_keys, is_repeatable};
+use strongroom_hsm_api::application::{self as api, Command, Role, is_key_command, is_retryable};
+use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::{ReplyFrame, append_request};
-use strongroom_hsm_api::refusal::{Refusal, SUCCESS};
 use strongroom_hsm_api::wire::{Field, decode};
 
 use crate::certificate;
 use crate::connection::{Connection, Lost};
 use crate::diagnosis;
-use crate::places;
-use crate::{Cluster, Place, Proof};
+use crate::endpoints;
+use crate::{Cluster, Endpoint, Trust};
 
 /// The most connections that are kept for the next call.
 const IDLE_MAX: usize = 16;
@@ -44,7 +44,7 @@ pub struct Hsm {
     /// The connections that nobody uses, all to the same HSM.
     idle: Mutex<Vec<Connection>>,
     /// The HSM that the application is with; nothing before the first connection.
-    present: Mutex<Option<Arc<Place>>>,
+    present: Mutex<Option<Arc<Endpoint>>>,
     /// The key that the cluster's certificate proved. All its HSMs have the same.
     proven: OnceLock<Vec<u8>>,
     /// What lets new connections join the application; empty before the first.
@@ -58,31 +58,31 @@ pub struct Hsm {
 
 /// Why a call has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum ClientError {
     /// The HSM says no.
-    Refused(Refusal),
+    Refused(ErrorCode),
     /// No HSM is there, or all are others.
     Unreachable,
     /// Fewer than two HSMs of the cluster answer, and the configuration wants two.
-    Alone,
+    TooFewHsms,
     /// The connection was lost while the HSM had a command that changes something: nobody knows whether it did.
-    Unknown,
+    OutcomeUnknown,
 }
 
 /// Why there is no connection.
 enum Missed {
     /// There is a socket, and nobody listens any more.
     Ended,
-    Failed(Failure),
+    Failed(ClientError),
 }
 
-impl From<Failure> for Missed {
-    fn from(failure: Failure) -> Self {
+impl From<ClientError> for Missed {
+    fn from(failure: ClientError) -> Self {
         Self::Failed(failure)
     }
 }
 
-impl From<Missed> for Failure {
+impl From<Missed> for ClientError {
     fn from(missed: Missed) -> Self {
         match missed {
             Missed::Ended => Self::Unreachable,
@@ -91,7 +91,7 @@ impl From<Missed> for Failure {
     }
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for ClientError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(refusal) => write!(
@@ -100,16 +100,18 @@ impl fmt::Display for Failure {
                 *refusal as u16
             ),
             Self::Unreachable => out.write_str("the HSM cannot be reached, or is another one"),
-            Self::Alone => out.write_str("fewer than two HSMs of the cluster answer"),
-            Self::Unknown => out.write_str("the connection was lost before the HSM answered"),
+            Self::TooFewHsms => out.write_str("fewer than two HSMs of the cluster answer"),
+            Self::OutcomeUnknown => {
+                out.write_str("the connection was lost before the HSM answered")
+            }
         }
     }
 }
 
-impl std::error::Error for Failure {}
+impl std::error::Error for ClientError {}
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
+impl From<ErrorCode> for ClientError {
+    fn from(refusal: ErrorCode) -> Self {
         Self::Refused(refusal)
     }
 }
@@ -118,12 +120,12 @@ impl Hsm {
     /// The HSMs of `cluster`. Nothing is connected yet.
     ///
     /// # Errors
-    /// [`Failure::Unreachable`] when this machine cannot speak to any.
-    pub fn of(cluster: &Cluster) -> Result<Self, Failure> {
+    /// [`ClientError::Unreachable`] when this machine cannot speak to any.
+    pub fn new(cluster: &Cluster) -> Result<Self, ClientError> {
         let tls = crate::channel::configure(cluster);
         Ok(Self {
             cluster: cluster.clone(),
-            tls: tls.map_err(|_| Failure::Unreachable)?,
+            tls: tls.map_err(|_| ClientError::Unreachable)?,
             idle: Mutex::default(),
             present: Mutex::default(),
             proven: OnceLock::new(),
@@ -137,9 +139,9 @@ impl Hsm {
     /// Has the HSM carry out a command.
     ///
     /// # Errors
-    /// [`Failure`], as it says.
-    pub fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, Failure> {
-        if self.cluster.needs_two && is_about_keys(C::NUMBER) {
+    /// [`ClientError`], as it says.
+    pub fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, ClientError> {
+        if self.cluster.availability_check && is_key_command(C::NUMBER) {
             self.check_two()?;
         }
         let question = question(command);
@@ -152,30 +154,30 @@ impl Hsm {
                 }
                 // It was old: the HSM ended it, or is another process by now.
                 Err(Lost::Before) => {}
-                Err(Lost::After) if is_repeatable(C::NUMBER) => {}
-                Err(Lost::After) => return Err(Failure::Unknown),
+                Err(Lost::After) if is_retryable(C::NUMBER) => {}
+                Err(Lost::After) => return Err(ClientError::OutcomeUnknown),
             }
         }
-        Err(Failure::Unreachable)
+        Err(ClientError::Unreachable)
     }
 
     /// Tells what the HSM is, and who the application is there.
     ///
     /// # Errors
     /// As of [`Hsm::call`].
-    pub fn greet(&self) -> Result<api::Greeting, Failure> {
+    pub fn greet(&self) -> Result<api::Greeting, ClientError> {
         let (connection, greeting) = self.connect()?;
         self.keep(connection);
         Ok(greeting)
     }
 
     /// The HSMs of the cluster that answer now, with what they say. Who only asks this is no application of theirs afterwards.
-    pub fn greet_all(&self) -> Vec<(Arc<Place>, api::Greeting)> {
+    pub fn greet_all(&self) -> Vec<(Arc<Endpoint>, api::Greeting)> {
         let _alone = hold(&self.connecting);
-        let places = places::in_order(&self.cluster.places, None).into_iter();
-        let answers = places.filter_map(|place| {
-            let (_, greeting) = self.connect_to(&place, PATIENCE_BESIDE_OTHERS).ok()?;
-            Some((place, greeting))
+        let endpoints = endpoints::in_order(&self.cluster.endpoints, None).into_iter();
+        let answers = endpoints.filter_map(|endpoint| {
+            let (_, greeting) = self.connect_to(&endpoint, PATIENCE_BESIDE_OTHERS).ok()?;
+            Some((endpoint, greeting))
         });
         answers.collect()
     }
@@ -185,29 +187,29 @@ impl Hsm {
         hold(&self.connect_error).clone()
     }
 
-    fn unreachable(&self, place: &Place, cause: &str) -> Missed {
-        *hold(&self.connect_error) = Some(diagnosis::at(place, cause));
-        Failure::Unreachable.into()
+    fn unreachable(&self, endpoint: &Endpoint, cause: &str) -> Missed {
+        *hold(&self.connect_error) = Some(diagnosis::at(endpoint, cause));
+        ClientError::Unreachable.into()
     }
 
-    fn check_two(&self) -> Result<(), Failure> {
+    fn check_two(&self) -> Result<(), ClientError> {
         let mut were_two = hold(&self.were_two);
         let now = SystemClock.monotonic();
         if were_two.is_some_and(|then| now.since(then) < CERTAINTY) {
             return Ok(());
         }
         *were_two = Some(now).filter(|_| self.greet_all().len() > 1);
-        were_two.map(drop).ok_or(Failure::Alone)
+        were_two.map(drop).ok_or(ClientError::TooFewHsms)
     }
 
     /// Logs the application in.
     ///
     /// # Errors
-    /// As of [`Hsm::call`]; [`Refusal::FactorRequired`] of a user who must sign, too.
-    pub fn log_in(&self, role: Role, name: &str, password: &[u8]) -> Result<(), Failure> {
+    /// As of [`Hsm::call`]; [`ErrorCode::MfaRequired`] of a user who must sign, too.
+    pub fn log_in(&self, role: Role, name: &str, password: &[u8]) -> Result<(), ClientError> {
         match self.begin_login(role, name, password)? {
             None => Ok(()),
-            Some(_) => Err(Refusal::FactorRequired.into()),
+            Some(_) => Err(ErrorCode::MfaRequired.into()),
         }
     }
 
@@ -220,7 +222,7 @@ impl Hsm {
         role: Role,
         name: &str,
         password: &[u8],
-    ) -> Result<Option<Vec<u8>>, Failure> {
+    ) -> Result<Option<Vec<u8>>, ClientError> {
         let login = api::Login {
             role,
             name: name.as_bytes(),
@@ -228,7 +230,7 @@ impl Hsm {
         };
         let mut logged_in = self.call(&login);
         for _ in 0..LOCKED_LOOKS_MAX {
-            if !matches!(logged_in, Err(Failure::Refused(Refusal::PinLocked))) {
+            if !matches!(logged_in, Err(ClientError::Refused(ErrorCode::PinLocked))) {
                 break;
             }
             pause();
@@ -246,8 +248,8 @@ impl Hsm {
     ///
     /// # Errors
     /// As of [`Hsm::call`].
-    pub fn end_login(&self, signature: &[u8]) -> Result<(), Failure> {
-        let logged_in = self.call(&api::ProveFactor { signature })?;
+    pub fn finish_login(&self, signature: &[u8]) -> Result<(), ClientError> {
+        let logged_in = self.call(&api::VerifyMfa { signature })?;
         self.take_ticket(logged_in.ticket);
         Ok(())
     }
@@ -256,20 +258,20 @@ impl Hsm {
     ///
     /// # Errors
     /// As of [`Hsm::call`].
-    pub fn log_out(&self) -> Result<(), Failure> {
+    pub fn log_out(&self) -> Result<(), ClientError> {
         // The old ticket would restore the login when the HSM is back.
-        let logged_out = self.call(&api::Logout {}).inspect_err(|_| self.forget())?;
+        let logged_out = self.call(&api::Logout {}).inspect_err(|_| self.reset())?;
         self.take_ticket(logged_out.ticket);
         Ok(())
     }
 
     /// Ends all connections that nobody uses, and forgets who the application was.
-    pub fn forget(&self) {
+    pub fn reset(&self) {
         self.take_ticket(Secret::new(Vec::new()));
         hold(&self.idle).clear();
     }
 
-    fn connection(&self) -> Result<Connection, Failure> {
+    fn connection(&self) -> Result<Connection, ClientError> {
         let mut idle = std::iter::from_fn(|| hold(&self.idle).pop());
         match idle.find(|connection| !connection.is_stale()) {
             Some(connection) => Ok(connection),
@@ -278,17 +280,17 @@ impl Hsm {
     }
 
     /// A connection to the HSM that the application is with, or to the next one that answers.
-    fn connect(&self) -> Result<(Connection, api::Greeting), Failure> {
+    fn connect(&self) -> Result<(Connection, api::Greeting), ClientError> {
         let _alone = hold(&self.connecting);
         let present = hold(&self.present).clone();
         let (was_there, began) = (present.is_some(), SystemClock.monotonic());
-        let places = places::in_order(&self.cluster.places, present);
-        *hold(&self.connect_error) = match places.is_empty() {
+        let endpoints = endpoints::in_order(&self.cluster.endpoints, present);
+        *hold(&self.connect_error) = match endpoints.is_empty() {
             true => diagnosis::of_empty_folders(&self.cluster),
             false => None,
         };
         loop {
-            match self.connect_to_any(&places) {
+            match self.connect_to_any(&endpoints) {
                 // Its server was killed, and left the socket: it may be back soon.
                 Err(Missed::Ended)
                     if was_there && SystemClock.monotonic().since(began) < PATIENCE =>
@@ -300,22 +302,25 @@ impl Hsm {
         }
     }
 
-    fn connect_to_any(&self, places: &[Arc<Place>]) -> Result<(Connection, api::Greeting), Missed> {
-        let rounds: &[Duration] = match places.len() {
+    fn connect_to_any(
+        &self,
+        endpoints: &[Arc<Endpoint>],
+    ) -> Result<(Connection, api::Greeting), Missed> {
+        let rounds: &[Duration] = match endpoints.len() {
             0 | 1 => &[PATIENCE],
             _ => &[PATIENCE_BESIDE_OTHERS, PATIENCE],
         };
-        let mut failure = Missed::Failed(Failure::Unreachable);
-        for (patience, place) in rounds
+        let mut failure = Missed::Failed(ClientError::Unreachable);
+        for (patience, endpoint) in rounds
             .iter()
-            .flat_map(|patience| places.iter().map(move |place| (patience, place)))
+            .flat_map(|patience| endpoints.iter().map(move |endpoint| (patience, endpoint)))
         {
-            match self.connect_to(place, *patience) {
+            match self.connect_to(endpoint, *patience) {
                 Ok(connected) => {
-                    self.stay_with(place);
+                    self.stay_with(endpoint);
                     return Ok(connected);
                 }
-                Err(missed @ (Missed::Ended | Missed::Failed(Failure::Refused(_)))) => {
+                Err(missed @ (Missed::Ended | Missed::Failed(ClientError::Refused(_)))) => {
                     failure = missed;
                 }
                 Err(Missed::Failed(_)) => {}
@@ -326,50 +331,51 @@ impl Hsm {
 
     /// Opens a connection. Without a configured id, a name that looks like one is tried as the id.
     /// It may be only a name, so a server that rejects it is asked for its default cluster.
-    fn open(&self, place: &Arc<Place>, patience: Duration) -> io::Result<Connection> {
-        let open =
-            |place: &Arc<Place>| Connection::open(place, &self.cluster.proof, &self.tls, patience);
-        if let Place::Address {
+    fn open(&self, endpoint: &Arc<Endpoint>, patience: Duration) -> io::Result<Connection> {
+        let open = |endpoint: &Arc<Endpoint>| {
+            Connection::open(endpoint, &self.cluster.trust, &self.tls, patience)
+        };
+        if let Endpoint::Address {
             address,
             cluster: None,
-        } = &**place
+        } = &**endpoint
             && Cluster::is_id(&self.cluster.name)
         {
-            let named = Arc::new(Place::Address {
+            let named = Arc::new(Endpoint::Address {
                 address: address.clone(),
                 cluster: Some(self.cluster.name.clone()),
             });
             match open(&named) {
                 Ok(mut connection) => {
-                    connection.place = Arc::clone(place);
+                    connection.endpoint = Arc::clone(endpoint);
                     return Ok(connection);
                 }
                 Err(error) if diagnosis::is_closed(&error) => {}
                 Err(error) => return Err(error),
             }
         }
-        open(place)
+        open(endpoint)
     }
 
     fn connect_to(
         &self,
-        place: &Arc<Place>,
+        endpoint: &Arc<Endpoint>,
         patience: Duration,
     ) -> Result<(Connection, api::Greeting), Missed> {
-        let opened = self.open(place, patience);
+        let opened = self.open(endpoint, patience);
         let mut connection = opened.map_err(|error| {
-            let missed = self.unreachable(place, &diagnosis::of_connecting(place, &error));
+            let missed = self.unreachable(endpoint, &diagnosis::of_connecting(endpoint, &error));
             match error.kind() {
                 ErrorKind::ConnectionRefused => Missed::Ended,
                 _ => missed,
             }
         })?;
         // INVARIANT: nothing secret is said before the HSM is known. Until a certificate has proven its key, no ticket is.
-        let authority = match (&self.cluster.proof, self.proven.get()) {
-            (Proof::Authority(_), Some(proven)) if proven != connection.key() => {
-                return Err(self.unreachable(place, diagnosis::UNTRUSTED));
+        let authority = match (&self.cluster.trust, self.proven.get()) {
+            (Trust::Ca(_), Some(proven)) if proven != connection.key() => {
+                return Err(self.unreachable(endpoint, diagnosis::UNTRUSTED));
             }
-            (Proof::Authority(authority), None) => Some(authority),
+            (Trust::Ca(authority), None) => Some(authority),
             _ => None,
         };
         let ticket = Arc::clone(&hold(&self.ticket));
@@ -381,16 +387,16 @@ impl Hsm {
             },
         });
         let answer = connection.ask(question.expose());
-        let answer =
-            answer.map_err(|_| self.unreachable(place, diagnosis::of_rejection(&self.cluster)))?;
+        let answer = answer
+            .map_err(|_| self.unreachable(endpoint, diagnosis::of_rejection(&self.cluster)))?;
         let mut greeting: api::Greeting = read(answer.expose())?;
         if let Some(authority) = authority {
             if !certificate::proves(&greeting.certificate, connection.key(), authority) {
-                return Err(self.unreachable(place, diagnosis::UNTRUSTED));
+                return Err(self.unreachable(endpoint, diagnosis::UNTRUSTED));
             }
             let _first = self.proven.set(connection.key().to_vec());
         }
-        connection.trust().map_err(|_| Failure::Unreachable)?;
+        connection.trust().map_err(|_| ClientError::Unreachable)?;
         let fresh = std::mem::replace(&mut greeting.state.ticket, Secret::new(Vec::new()));
         // Only if nobody logged in or out meanwhile.
         let mut present = hold(&self.ticket);
@@ -401,16 +407,16 @@ impl Hsm {
         Ok((connection, greeting))
     }
 
-    /// What is kept for the next call is of the HSM at `place` from now on.
-    fn stay_with(&self, place: &Arc<Place>) {
-        let before = hold(&self.present).replace(Arc::clone(place));
-        if before.is_some_and(|before| before != *place) {
+    /// What is kept for the next call is of the HSM at `endpoint` from now on.
+    fn stay_with(&self, endpoint: &Arc<Endpoint>) {
+        let before = hold(&self.present).replace(Arc::clone(endpoint));
+        if before.is_some_and(|before| before != *endpoint) {
             hold(&self.idle).clear();
         }
     }
 
     fn keep(&self, connection: Connection) {
-        let is_present = hold(&self.present).as_ref() == Some(&connection.place);
+        let is_present = hold(&self.present).as_ref() == Some(&connection.endpoint);
         let mut idle = hold(&self.idle);
         if is_present && idle.len() < IDLE_MAX {
             idle.push(connection);
@@ -440,12 +446,14 @@ fn question<'a, C: Command<'a>>(command: &C) -> Secret<Vec<u8>> {
     question.into()
 }
 
-fn read<R: for<'b> Field<'b>>(answer: &[u8]) -> Result<R, Failure> {
-    let broken = |_| Failure::Unreachable;
+fn read<R: for<'b> Field<'b>>(answer: &[u8]) -> Result<R, ClientError> {
+    let broken = |_| ClientError::Unreachable;
     let frame: ReplyFrame<'_> = decode(answer).map_err(broken)?;
     if frame.status == SUCCESS {
         return decode(frame.body).map_err(broken);
     }
     let refusal = decode(&frame.status.to_be_bytes());
-    Err(Failure::Refused(refusal.unwrap_or(Refusal::GeneralError)))
+    Err(ClientError::Refused(
+        refusal.unwrap_or(ErrorCode::GeneralError),
+    ))
 }

@@ -6,11 +6,13 @@ mod channel;
 mod configuration;
 mod connection;
 mod diagnosis;
+mod endpoints;
 mod files;
 mod hsm;
 mod identity;
-mod places;
 
-pub use configuration::{Cluster, Configuration, ConfigurationError, Place, Proof, VARIABLE};
-pub use hsm::{Failure, Hsm};
+pub use configuration::{
+    Cluster, Configuration, ConfigurationError, Endpoint, PATH_VARIABLE, Trust,
+};
+pub use hsm::{ClientError, Hsm};
 pub use identity::Identity;

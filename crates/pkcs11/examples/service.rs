@@ -22,7 +22,7 @@ use rustix::net::{
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_base::hex;
-use strongroom_cloudhsm::process::Partition;
+use strongroom_cloudhsm::process::HsmProcess;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_hsm::arena::Heap;
@@ -31,10 +31,10 @@ use strongroom_hsm::core::{Core, NoMemory, Setup};
 use strongroom_hsm::process::{self, Start};
 use strongroom_hsm_api::application::{Activate, CreateUser, Role};
 use strongroom_hsm_api::command::{self as kms, Command, PURPOSE_UNSEAL, UnsealOutcome};
+use strongroom_hsm_api::control as api;
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request};
 use strongroom_hsm_api::launch::SecretMemory;
 use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::tending as api;
 use strongroom_hsm_api::wire::{List, decode, encode};
 use strongroom_hsm_client::{Configuration, Hsm};
 
@@ -64,7 +64,7 @@ fn main() {
 fn be_hsm(count: usize) {
     let first = CHANNEL.get_or_init(std::io::stdin).as_fd();
     let channels = Channels::receive(first, count).unwrap();
-    let Err(error) = process::run::<Partition>(Start {
+    let Err(error) = process::run::<HsmProcess>(Start {
         secret_memory: SecretMemory::Preferred,
         heap: &HEAP,
         channels,
@@ -226,7 +226,7 @@ fn store_changes(folder: &Path, changing: &OwnedFd) {
         for written in &changes.records.0 {
             fs::write(record(written.id), &written.value).unwrap();
         }
-        for ended in &changes.ended.0 {
+        for ended in &changes.deleted.0 {
             fs::remove_file(record(*ended)).unwrap();
         }
         fs::write(folder.join("head"), &changes.head).unwrap();
@@ -238,7 +238,7 @@ fn store_changes(folder: &Path, changing: &OwnedFd) {
 /// What a server for development does as a client of its own HSM.
 fn make_users(file: &Path) {
     let configuration = Configuration::read(file).unwrap();
-    let hsm = Hsm::of(configuration.clusters.first().unwrap()).unwrap();
+    let hsm = Hsm::new(configuration.clusters.first().unwrap()).unwrap();
     if hsm.greet().unwrap().is_activated {
         return;
     }

@@ -1,8 +1,8 @@
 //! What a function returns when it does not succeed (PKCS#11 3.1 §5.1).
 
 use cryptoki_sys::{CK_RV, CKR_DEVICE_ERROR, CKR_FUNCTION_REJECTED};
-use strongroom_hsm_api::refusal::{OWN, Refusal};
-use strongroom_hsm_client::Failure;
+use strongroom_hsm_api::error::{ErrorCode, VENDOR_DEFINED};
+use strongroom_hsm_client::ClientError;
 
 /// A return value other than `CKR_OK`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,21 +11,23 @@ pub(crate) struct Rv(pub(crate) CK_RV);
 /// What a function gives.
 pub(crate) type Outcome<T> = Result<T, Rv>;
 
-impl From<Refusal> for Rv {
+impl From<ErrorCode> for Rv {
     /// The numbers are the same, but for those who must be asked elsewhere: an admin's or approver's part has no function here.
-    fn from(refusal: Refusal) -> Self {
+    fn from(refusal: ErrorCode) -> Self {
         match refusal.number() {
-            OWN.. => Self(CKR_FUNCTION_REJECTED),
+            VENDOR_DEFINED.. => Self(CKR_FUNCTION_REJECTED),
             number => Self(number.into()),
         }
     }
 }
 
-impl From<Failure> for Rv {
-    fn from(failure: Failure) -> Self {
+impl From<ClientError> for Rv {
+    fn from(failure: ClientError) -> Self {
         match failure {
-            Failure::Refused(refusal) => refusal.into(),
-            Failure::Unreachable | Failure::Alone | Failure::Unknown => Self(CKR_DEVICE_ERROR),
+            ClientError::Refused(refusal) => refusal.into(),
+            ClientError::Unreachable | ClientError::TooFewHsms | ClientError::OutcomeUnknown => {
+                Self(CKR_DEVICE_ERROR)
+            }
         }
     }
 }

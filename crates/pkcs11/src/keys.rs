@@ -25,13 +25,13 @@ struct Template {
 impl Template {
     fn read(session: &Session, template: &[Attribute<'_>]) -> Outcome<Self> {
         let encoded = templates::encode(template)?;
-        let lasts = Attributes::known(encoded.expose()).flag(cka::TOKEN) == Some(true);
+        let lasts = Attributes::from_encoded(encoded.expose()).flag(cka::TOKEN) == Some(true);
         session.require_writing(lasts)?;
         Ok(Self { encoded })
     }
 
     fn attributes(&self) -> Attributes<'_> {
-        Attributes::known(self.encoded.expose())
+        Attributes::from_encoded(self.encoded.expose())
     }
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn encapsulate(
         return Err(Rv(CKR_MECHANISM_INVALID));
     }
     let key = session.slot.attributes(public)?;
-    let set = Attributes::known(&key).number(cka::PARAMETER_SET);
+    let set = Attributes::from_encoded(&key).number(cka::PARAMETER_SET);
     // FIPS 203 table 3.
     let length = match set {
         Some(1) => 768,
@@ -247,7 +247,7 @@ fn check_whole_segments(
     let mut length = template.number(cka::VALUE_LEN);
     if length.is_none() {
         let base = session.slot.attributes(base)?;
-        length = Attributes::known(&base)
+        length = Attributes::from_encoded(&base)
             .template(cka::DERIVE_TEMPLATE)
             .number(cka::VALUE_LEN);
     }

@@ -77,10 +77,11 @@ pub(crate) fn session(handle: CK_SESSION_HANDLE) -> Outcome<Arc<Session>> {
 
 impl Library {
     fn new() -> Outcome<Self> {
-        let configuration = Configuration::read(&Configuration::usual_path()).map_err(|error| {
-            complain(&error);
-            Rv(CKR_GENERAL_ERROR)
-        })?;
+        let configuration =
+            Configuration::read(&Configuration::default_path()).map_err(|error| {
+                complain(&error);
+                Rv(CKR_GENERAL_ERROR)
+            })?;
         let slots = (0..).zip(&configuration.clusters);
         let slots = slots.map(|(id, cluster)| Slot::new(id, cluster).map(Arc::new));
         Ok(Self {

@@ -8,7 +8,7 @@ use cryptoki_sys::{
     CKR_USER_NOT_LOGGED_IN, CKR_USER_TYPE_INVALID, CKU_CONTEXT_SPECIFIC, CKU_SO, CKU_USER,
 };
 use strongroom_hsm_api::application::{self as api, Role, USER_NAME_LENGTH_MAX};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::failure::{Outcome, Rv};
 use crate::library::{current, hold};
@@ -42,7 +42,7 @@ impl<'p> Credentials<'p> {
         };
         Ok(Self {
             role,
-            name: std::str::from_utf8(name).map_err(|_| Rv::from(Refusal::PinIncorrect))?,
+            name: std::str::from_utf8(name).map_err(|_| Rv::from(ErrorCode::PinIncorrect))?,
             password,
         })
     }
@@ -141,7 +141,7 @@ pub(crate) fn init_token(slot: &Slot, pin: &[u8], label: &[u8]) -> Outcome<()> {
     let initialize = || {
         while slot.call(&api::ClearToken {})?.has_more {}
         let label = label.trim_ascii_end();
-        slot.call(&api::NameToken { label })
+        slot.call(&api::SetTokenLabel { label })
     };
     let initialized = initialize();
     let _logged_out = hsm.log_out();
@@ -163,11 +163,11 @@ pub(crate) fn init_pin(session: &Session, pin: &[u8]) -> Outcome<()> {
     let changed = session.slot.call(&api::ChangePassword {
         role: new.role,
         name: new.name.as_bytes(),
-        present: &[],
+        current: &[],
         password: new.password,
     });
     // So the HSM says that there is no such user.
-    if changed != Err(Refusal::ArgumentsBad.into()) {
+    if changed != Err(ErrorCode::ArgumentsBad.into()) {
         return changed;
     }
     session.slot.call(&api::CreateUser {
@@ -195,7 +195,7 @@ pub(crate) fn set_pin(session: &Session, old: &[u8], new: &[u8]) -> Outcome<()> 
     let changed = session.slot.call(&api::ChangePassword {
         role,
         name: present.name.as_bytes(),
-        present: present.password,
+        current: present.password,
         password: new.password,
     });
     if login.is_none() {

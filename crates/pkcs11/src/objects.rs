@@ -33,7 +33,7 @@ pub(crate) struct Finding {
 /// As the standard has them.
 pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Outcome<u64> {
     let template = templates::encode(template)?;
-    let template = Attributes::known(template.expose());
+    let template = Attributes::from_encoded(template.expose());
     let lasts = template.flag(cka::TOKEN) == Some(true);
     session.require_writing(lasts)?;
     let made = session.slot.call(&api::CreateObject { template })?;
@@ -46,11 +46,11 @@ pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Outcome<u
 /// As the standard has them.
 pub(crate) fn copy(session: &Session, object: u64, template: &[Attribute<'_>]) -> Outcome<u64> {
     let template = templates::encode(template)?;
-    let template = Attributes::known(template.expose());
+    let template = Attributes::from_encoded(template.expose());
     let original = session.slot.attributes(object)?;
     let lasts = template
         .flag(cka::TOKEN)
-        .or_else(|| Attributes::known(&original).flag(cka::TOKEN));
+        .or_else(|| Attributes::from_encoded(&original).flag(cka::TOKEN));
     let lasts = lasts == Some(true);
     session.require_writing(lasts)?;
     let made = session.slot.call(&api::CopyObject { object, template })?;
@@ -76,7 +76,7 @@ fn require_writable(session: &Session, object: u64) -> Outcome<()> {
         return Ok(());
     }
     let attributes = session.slot.attributes(object)?;
-    session.require_writing(Attributes::known(&attributes).flag(cka::TOKEN) == Some(true))
+    session.require_writing(Attributes::from_encoded(&attributes).flag(cka::TOKEN) == Some(true))
 }
 
 /// C_GetObjectSize.
@@ -98,7 +98,7 @@ pub(crate) fn set_attributes(
 ) -> Outcome<()> {
     require_writable(session, object)?;
     let template = templates::encode(template)?;
-    let template = Attributes::known(template.expose());
+    let template = Attributes::from_encoded(template.expose());
     let changed = session
         .slot
         .call(&api::SetAttributes { object, template })?;
@@ -116,12 +116,14 @@ pub(crate) fn get_attributes(
     wanted: impl Iterator<Item = CK_ULONG>,
 ) -> Outcome<Vec<Outcome<Shown>>> {
     let attributes = session.slot.attributes(object)?;
-    let attributes = Attributes::known(&attributes);
+    let attributes = Attributes::from_encoded(&attributes);
     let mut secret = None;
     let values = wanted.map(|number| {
         let number = u32::try_from(number).unwrap_or(u32::MAX);
         let source = match is_secret(number, attributes) {
-            true => Attributes::known(reveal(session, object, attributes, &mut secret)?.expose()),
+            true => {
+                Attributes::from_encoded(reveal(session, object, attributes, &mut secret)?.expose())
+            }
             false => attributes,
         };
         match source.get(number) {
@@ -173,7 +175,7 @@ pub(crate) fn reveal_secret(session: &Session, key: u64) -> Outcome<Secret<Vec<u
         Rv(CKR_OBJECT_HANDLE_INVALID) => Rv(CKR_KEY_HANDLE_INVALID),
         other => other,
     })?;
-    let attributes = Attributes::known(&attributes);
+    let attributes = Attributes::from_encoded(&attributes);
     if attributes.number(cka::CLASS) != Some(class::SECRET_KEY) {
         return Err(Rv(CKR_KEY_INDIGESTIBLE));
     }
@@ -182,7 +184,7 @@ pub(crate) fn reveal_secret(session: &Session, key: u64) -> Outcome<Secret<Vec<u
         Rv(CKR_ATTRIBUTE_SENSITIVE) => Rv(CKR_KEY_INDIGESTIBLE),
         other => other,
     })?;
-    let value = Attributes::known(revealed.expose()).get(cka::VALUE);
+    let value = Attributes::from_encoded(revealed.expose()).get(cka::VALUE);
     let value = value.ok_or(Rv(CKR_KEY_INDIGESTIBLE))?;
     Ok(value.to_vec().into())
 }
@@ -217,7 +219,7 @@ pub(crate) fn find(session: &Session, template: &[Attribute<'_>]) -> Outcome<()>
     let template = templates::encode(template);
     let is_possible = template.is_ok();
     let template = template.unwrap_or_else(|_| Vec::new().into());
-    let profiles = profiles::find(Attributes::known(template.expose()));
+    let profiles = profiles::find(Attributes::from_encoded(template.expose()));
     let mut finding = Finding {
         template,
         last: 0,
@@ -267,7 +269,7 @@ impl Finding {
             return Ok(());
         }
         let page = session.slot.call(&api::FindObjects {
-            template: Attributes::known(self.template.expose()),
+            template: Attributes::from_encoded(self.template.expose()),
             after: self.last,
         })?;
         for object in &page.objects.0 {

@@ -122,7 +122,8 @@ impl Key {
     }
 
     fn new(handle: u64, attributes: Arc<[u8]>) -> Self {
-        let always = Attributes::known(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true);
+        let always =
+            Attributes::from_encoded(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true);
         Self {
             handle,
             attributes,
@@ -137,7 +138,7 @@ impl Key {
         if attributes.flag(permits) != Some(true) {
             return Err(Rv(CKR_KEY_FUNCTION_NOT_PERMITTED));
         }
-        if attributes.lists(cka::ALLOWED_MECHANISMS, mechanism.number) == Some(false) {
+        if attributes.list_contains(cka::ALLOWED_MECHANISMS, mechanism.number) == Some(false) {
             return Err(Rv(CKR_MECHANISM_INVALID));
         }
         if self.needs_login() && hold(&slot.login).role.is_none() {
@@ -178,7 +179,7 @@ impl Key {
     }
 
     pub(crate) fn attributes(&self) -> Attributes<'_> {
-        Attributes::known(&self.attributes)
+        Attributes::from_encoded(&self.attributes)
     }
 
     pub(crate) fn is_public(&self) -> bool {

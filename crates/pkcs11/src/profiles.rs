@@ -35,7 +35,7 @@ pub(crate) fn find(template: Attributes<'_>) -> Option<Vec<u64>> {
     let handles = PROFILES.into_iter().map(|profile| FIRST_HANDLE + profile);
     let matches = |handle: &u64| {
         let own = attributes(*handle).unwrap_or_default();
-        let own = Attributes::known(&own);
+        let own = Attributes::from_encoded(&own);
         template
             .iter()
             .all(|(number, value)| own.get(number) == Some(value))

@@ -54,7 +54,7 @@ fn always_authenticates(session: &Session, key: u64) -> Outcome<bool> {
     let cached = session.slot.cache.get(key);
     match cached.map_or_else(|| session.slot.attributes(key), Ok) {
         Ok(attributes) => {
-            Ok(Attributes::known(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true))
+            Ok(Attributes::from_encoded(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true))
         }
         // The command itself has a more specific error.
         Err(Rv(CKR_OBJECT_HANDLE_INVALID)) => Ok(false),

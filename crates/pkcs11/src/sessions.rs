@@ -125,7 +125,7 @@ impl Session {
     pub(crate) fn made(&self, object: &api::Object) -> u64 {
         self.slot.cache.insert(object);
         // The reply decides: another key's template may have made this a token object.
-        if Attributes::known(&object.attributes).flag(cka::TOKEN) != Some(true) {
+        if Attributes::from_encoded(&object.attributes).flag(cka::TOKEN) != Some(true) {
             self.operations().objects.push(object.handle);
         }
         object.handle

@@ -16,7 +16,7 @@ use strongroom_hsm_api::application::{
     PASSWORD_LENGTH_MIN_IN_DEVELOPMENT, USER_NAME_LENGTH_MAX,
 };
 use strongroom_hsm_api::mechanism;
-use strongroom_hsm_client::{Cluster, Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Cluster, Hsm};
 
 use self::login_state::{LoginState, pin_flags};
 use crate::failure::{Outcome, Rv};
@@ -49,7 +49,7 @@ impl Slot {
         Ok(Self {
             id,
             name: cluster.name.clone(),
-            hsm: Hsm::of(cluster).map_err(|_| Rv(CKR_GENERAL_ERROR))?,
+            hsm: Hsm::new(cluster).map_err(|_| Rv(CKR_GENERAL_ERROR))?,
             greeting: Mutex::default(),
             login: Mutex::default(),
             logouts: AtomicU64::new(0),
@@ -80,8 +80,10 @@ impl Slot {
         }
         let greeting = match self.hsm.greet() {
             Ok(greeting) => Arc::new(greeting),
-            Err(Failure::Refused(refusal)) => return Err(refusal.into()),
-            Err(Failure::Unreachable | Failure::Alone | Failure::Unknown) => {
+            Err(ClientError::Refused(refusal)) => return Err(refusal.into()),
+            Err(
+                ClientError::Unreachable | ClientError::TooFewHsms | ClientError::OutcomeUnknown,
+            ) => {
                 return Err(Rv(CKR_TOKEN_NOT_PRESENT));
             }
         };
@@ -111,7 +113,7 @@ impl Slot {
     /// Ends all connections.
     pub(crate) fn forget(&self) {
         self.end_login(&mut hold(&self.login));
-        self.hsm.forget();
+        self.hsm.reset();
     }
 
     /// C_GetSlotInfo.

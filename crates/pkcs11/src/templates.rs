@@ -103,7 +103,7 @@ pub(crate) fn show(number: u32, value: &[u8]) -> Shown {
             ))
         }
         Some(Kind::Template) => {
-            let entries = Attributes::known(value).iter();
+            let entries = Attributes::from_encoded(value).iter();
             Shown::Template(
                 entries
                     .map(|(number, value)| (number, show(number, value)))

@@ -14,7 +14,7 @@ use strongroom_hsm_api::application::{self as api, Command};
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use self::bench::{Bench, Template};
 
@@ -56,8 +56,8 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
         let pair = hsm.call(&api::GenerateKeyPair {
             mechanism,
             parameter: Parameter::None,
-            public: Attributes::known(&public),
-            private: Attributes::known(&private),
+            public: Attributes::from_encoded(&public),
+            private: Attributes::from_encoded(&private),
         });
         let pair = pair.unwrap();
         keys.extend([pair.private.handle, pair.public.handle]);
@@ -78,7 +78,7 @@ fn make_what_stays(hsm: &Hsm) -> u64 {
         .flag(cka::EXTRACTABLE, false)
         .bytes(cka::VALUE, STAYS)
         .encode();
-    let template = Attributes::known(&template);
+    let template = Attributes::from_encoded(&template);
     hsm.call(&api::CreateObject { template }).unwrap().handle
 }
 
@@ -118,11 +118,11 @@ macro_rules! commands {
 }
 
 commands! {
-    Logout DeleteUser ProveFactor SetFactor SetQuorumValue SetLockoutPolicy Zeroize CreateObject CopyObject DestroyObject
+    Logout DeleteUser VerifyMfa SetMfaKey SetQuorumValue SetLockoutPolicy Zeroize CreateObject CopyObject DestroyObject
     SetAttributes GenerateKey GenerateKeyPair UnwrapKey DeriveKey EncapsulateKey DecapsulateKey ShareKey UnshareKey SetTrusted
-    Begin Continue Finish Cancel NewChallenge NewToken ApproveToken DeleteTokens Greet ListUsers FindObjects GetObject RevealKey
-    GenerateRandom ListTokens GetPolicies GetAccess ListKeys Encrypt Decrypt Sign Verify WrapKey SetTokenSeconds AddAnchor
-    RemoveAnchor RequireCertificates GiveKey TakeKey GiveUser TakeUser ClearToken NameToken ListAnchors GetTokenState
+    InitOperation UpdateOperation FinishOperation CancelOperation NewChallenge NewToken ApproveToken DeleteTokens Greet ListUsers FindObjects GetObject RevealKey
+    GenerateRandom ListTokens GetPolicies GetAccess ListKeys Encrypt Decrypt Sign Verify WrapKey SetTokenSeconds AddTrustAnchor
+    RemoveTrustAnchor SetMtlsEnforcement ExportKeyReplica ImportKeyReplica ExportUserReplica ImportUserReplica ClearToken SetTokenLabel ListTrustAnchors GetTokenState
     ExposesWrappedKeys
 }
 
@@ -173,7 +173,7 @@ fn check<'a, C: Command<'a>>(hsm: &Hsm, body: &'a [u8]) {
             let is_told = told.windows(STAYS.len()).any(|part| part == STAYS);
             assert!(!is_told, "a key left that must stay");
         }
-        Err(Failure::Refused(_)) => {}
+        Err(ClientError::Refused(_)) => {}
         Err(failure) => panic!("command {}: {failure}", C::NUMBER),
     }
 }

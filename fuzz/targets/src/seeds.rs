@@ -358,7 +358,7 @@ fn of_application() -> Vec<Seed> {
     let mut set = AttributeSet::default();
     set.set_number(cka::VALUE_LEN, 32);
     let template = set.encode();
-    let template = cka::Attributes::known(&template);
+    let template = cka::Attributes::from_encoded(&template);
     let generate = api::GenerateKey {
         mechanism: ckm::AES_KEY_GEN,
         parameter: Parameter::None,
@@ -379,15 +379,15 @@ fn of_application() -> Vec<Seed> {
         template,
     };
     add("derive", api::DeriveKey::NUMBER, encode(&derive));
-    let begin = api::Begin {
+    let begin = api::InitOperation {
         purpose: api::Purpose::Decrypt,
         mechanism: ckm::AES_GCM,
         parameter: gcm,
         key: key(b'1'),
     };
-    add("begin", api::Begin::NUMBER, encode(&begin));
+    add("begin", api::InitOperation::NUMBER, encode(&begin));
     let find = api::FindObjects {
-        template: cka::Attributes::known(&[]),
+        template: cka::Attributes::from_encoded(&[]),
         after: 0,
     };
     add("find", api::FindObjects::NUMBER, encode(&find));

@@ -8,7 +8,7 @@ use std::os::fd::AsFd;
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
-use strongroom_cloudhsm::process::Partition;
+use strongroom_cloudhsm::process::HsmProcess;
 use strongroom_hsm::arena::Heap;
 use strongroom_hsm::channels::Channels;
 use strongroom_hsm::process::{self, Start};
@@ -42,7 +42,7 @@ pub(crate) fn run(heap: &'static Heap) -> ExitCode {
     };
     let ended = match std::env::args().nth(3).as_deref() {
         None | Some("keys") => process::run::<Server<'static>>(start),
-        Some("partition") => process::run::<Partition>(start),
+        Some("partition") => process::run::<HsmProcess>(start),
         Some(_) => return failed(&"there is no such role"),
     };
     let Err(error) = ended;

@@ -54,7 +54,7 @@ pub(crate) fn child(server: &Server, argument: &str) -> Process {
 /// Logs in to the HSM of a development server.
 pub(crate) fn log_in(data: &Path) -> Hsm {
     let configuration = Configuration::read(&data.join("pkcs11.toml")).unwrap();
-    let hsm = Hsm::of(&configuration.clusters[0]).unwrap();
+    let hsm = Hsm::new(&configuration.clusters[0]).unwrap();
     hsm.log_in(Role::CryptoUser, "user", b"1234").unwrap();
     hsm
 }

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use strongroom_hsm::arena::{Arena, Kernel, Source};
 use strongroom_hsm_api::application::{CreateObject, DestroyObject};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Hsm};
 use strongroom_testkit::{Process, Program, Server, base64, with_own_secret_memory};
 
 use crate::children::{child, log_in, status};
@@ -179,10 +179,10 @@ fn fill(hsm: &Hsm, bytes: usize) -> Vec<u64> {
     set.set(cka::VALUE, vec![7; bytes]);
     let encoded = set.encode();
     let create = || match hsm.call(&CreateObject {
-        template: Attributes::known(&encoded),
+        template: Attributes::from_encoded(&encoded),
     }) {
         Ok(object) => Some(object.handle),
-        Err(Failure::Refused(Refusal::DeviceMemory)) => None,
+        Err(ClientError::Refused(ErrorCode::DeviceMemory)) => None,
         Err(failure) => panic!("{failure}"),
     };
     std::iter::from_fn(create).collect()
@@ -252,7 +252,7 @@ fn incomplete_tls_records_do_not_exhaust_an_hsm() {
         let answer = hsm.call(&DestroyObject { object: u64::MAX });
         assert!(matches!(
             answer,
-            Err(Failure::Refused(Refusal::ObjectHandleInvalid))
+            Err(ClientError::Refused(ErrorCode::ObjectHandleInvalid))
         ));
     }
     assert_eq!(status(&data)["hsms"][0]["failures"], 0);

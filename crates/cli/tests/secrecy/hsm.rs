@@ -27,7 +27,7 @@ fn user(server: &Server, needles: &mut Needles) -> Hsm {
     let file = server.data().join("pkcs11.toml");
     let configuration = Configuration::read(&file).unwrap();
     let cluster = configuration.clusters.first().unwrap();
-    let connect = || Hsm::of(cluster).unwrap();
+    let connect = || Hsm::new(cluster).unwrap();
     let admin = connect();
     admin.log_in(Role::Admin, "admin", PIN).unwrap();
     let password = Secret::new(hex::encode(random::<16>().expose()));
@@ -46,7 +46,7 @@ fn user(server: &Server, needles: &mut Needles) -> Hsm {
 
 fn create(hsm: &Hsm, set: &AttributeSet) -> u64 {
     let template = set.encode();
-    let template = Attributes::known(&template);
+    let template = Attributes::from_encoded(&template);
     hsm.call(&CreateObject { template }).unwrap().handle
 }
 
@@ -67,11 +67,11 @@ fn use_aes(hsm: &Hsm, needles: &mut Needles) {
     let made = hsm.call(&GenerateKey {
         mechanism: ckm::AES_KEY_GEN,
         parameter: Parameter::None,
-        template: Attributes::known(&shown.encode()),
+        template: Attributes::from_encoded(&shown.encode()),
     });
     let made = made.unwrap().handle;
     let revealed = hsm.call(&RevealKey { key: made }).unwrap().attributes;
-    let value = Attributes::known(revealed.expose()).get(cka::VALUE);
+    let value = Attributes::from_encoded(revealed.expose()).get(cka::VALUE);
     needles.raw("AES key, made", value.unwrap());
     for key in [create(hsm, &set), made] {
         for round in 0..ROUNDS {

@@ -3,7 +3,7 @@ use std::process::Command;
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, UnixMillis};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use super::Anchors;
 
@@ -108,18 +108,21 @@ fn anchors_are_few_and_of_usual_keys() {
     let unusual = authority(folder, "unusual", &curve("secp256k1"));
     let refused = |anchors: &Anchors, certificate: &[u8]| anchors.with(certificate).err();
     let none = Anchors::default();
-    assert_eq!(refused(&none, &unusual), Some(Refusal::PublicKeyInvalid));
-    assert_eq!(refused(&none, b"none"), Some(Refusal::PublicKeyInvalid));
+    assert_eq!(refused(&none, &unusual), Some(ErrorCode::PublicKeyInvalid));
+    assert_eq!(refused(&none, b"none"), Some(ErrorCode::PublicKeyInvalid));
     let (one, _) = none.with(&certificates[0]).unwrap();
     assert_eq!(
         refused(&one, &certificates[0]),
-        Some(Refusal::ActionProhibited)
+        Some(ErrorCode::ActionProhibited)
     );
     let (two, _) = one.with(&certificates[1]).unwrap();
-    assert_eq!(refused(&two, &certificates[2]), Some(Refusal::DeviceMemory));
-    assert_eq!(two.without(7).err(), Some(Refusal::ArgumentsBad));
+    assert_eq!(
+        refused(&two, &certificates[2]),
+        Some(ErrorCode::DeviceMemory)
+    );
+    assert_eq!(two.without(7).err(), Some(ErrorCode::ArgumentsBad));
     let left = two.required(true).without(1).unwrap();
-    assert_eq!(left.without(2).err(), Some(Refusal::ActionProhibited));
+    assert_eq!(left.without(2).err(), Some(ErrorCode::ActionProhibited));
     // The number that is free is given again, and a record says all of it.
     let stored = Anchors::decode(&left.encode()).unwrap();
     assert_eq!(stored.with(&certificates[0]).unwrap().1, 1);

@@ -34,7 +34,7 @@ fn a_command_that_began_before_a_logout_adds_nothing_after_it() {
     let add = || application.add_objects(&[Arc::new(object_with(cka::PRIVATE))]);
     assert_eq!(
         application.during(before, add),
-        Err(Refusal::UserNotLoggedIn)
+        Err(ErrorCode::UserNotLoggedIn)
     );
     assert!(application.object(1).is_none());
     assert_eq!(application.during(after, add), Ok(()));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Field;
 
 use super::users::{FIRST_ADMIN, require_admin};
@@ -20,8 +20,8 @@ impl Hsm {
     pub(super) fn list_anchors(
         &self,
         visit: &Visit<'_>,
-        _: &api::ListAnchors,
-    ) -> Result<api::Anchors, Refusal> {
+        _: &api::ListTrustAnchors,
+    ) -> Result<api::TrustAnchors, ErrorCode> {
         Ok(visit.open.records().anchors().show())
     }
 
@@ -29,14 +29,14 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::AddAnchor<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::AddTrustAnchor<'_>,
+    ) -> Result<(), ErrorCode> {
         self.change_anchors(visit, ask, |anchors| {
             let (changed, number) = anchors.with(command.certificate)?;
             let certificate = command.certificate.to_vec();
             Ok((
                 changed,
-                api::Anchor {
+                api::TrustAnchor {
                     number,
                     certificate,
                 },
@@ -48,14 +48,14 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::RemoveAnchor,
-    ) -> Result<(), Refusal> {
+        command: &api::RemoveTrustAnchor,
+    ) -> Result<(), ErrorCode> {
         let certificate = ask.guest.certificate();
         self.change_anchors(visit, ask, |anchors| {
             let remaining = anchors.without(command.number)?;
             // The admin's own connection is the proof that anybody can still connect.
             if !remaining.admit(certificate.as_deref(), self.clock.now()) {
-                return Err(Refusal::ActionProhibited);
+                return Err(ErrorCode::ActionProhibited);
             }
             Ok((remaining, ()))
         })
@@ -65,8 +65,8 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::RequireCertificates,
-    ) -> Result<(), Refusal> {
+        command: &api::SetMtlsEnforcement,
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         let anchors = Arc::clone(visit.open.records().anchors());
         let is_repair = anchors.needs_repair() && !command.is_required;
@@ -76,7 +76,7 @@ impl Hsm {
             .certificate()
             .is_some_and(|shown| anchors.know(&shown, self.clock.now()));
         if visit.user != FIRST_ADMIN || !(is_trusted || is_repair) {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         self.change_anchors(visit, ask, |anchors| {
             Ok((anchors.required(command.is_required), ()))
@@ -87,8 +87,8 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        change: impl FnOnce(&Anchors) -> Result<(Anchors, R), Refusal>,
-    ) -> Result<(), Refusal>
+        change: impl FnOnce(&Anchors) -> Result<(Anchors, R), ErrorCode>,
+    ) -> Result<(), ErrorCode>
     where
         R: for<'a> Field<'a> + Send + 'static,
     {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use super::users::require_admin;
 use super::{Ask, Visit};
@@ -18,11 +18,11 @@ const LABEL_LENGTH_MAX: usize = 32;
 /// What one change ends at most.
 const ENDED_MAX: usize = 2;
 
-fn require_development(visit: &Visit<'_>) -> Result<(), Refusal> {
+fn require_development(visit: &Visit<'_>) -> Result<(), ErrorCode> {
     require_admin(visit)?;
     match visit.open.is_for_development {
         true => Ok(()),
-        false => Err(Refusal::FunctionNotSupported),
+        false => Err(ErrorCode::FunctionNotSupported),
     }
 }
 
@@ -32,10 +32,10 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         _: &api::ClearToken,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_development(visit)?;
         let records = visit.open.records();
-        let objects = records.matching(Attributes::none(), 0);
+        let objects = records.matching(Attributes::empty(), 0);
         let objects = objects.filter(|object| object.flag(cka::DESTROYABLE));
         let users = records.users_after(0).into_iter();
         let users = users.filter(|user| {
@@ -59,12 +59,12 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::NameToken<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::SetTokenLabel<'_>,
+    ) -> Result<(), ErrorCode> {
         require_development(visit)?;
-        let label = std::str::from_utf8(command.label).map_err(|_| Refusal::ArgumentsBad)?;
+        let label = std::str::from_utf8(command.label).map_err(|_| ErrorCode::ArgumentsBad)?;
         if label.len() > LABEL_LENGTH_MAX {
-            return Err(Refusal::ArgumentsBad);
+            return Err(ErrorCode::ArgumentsBad);
         }
         let records = visit.open.records();
         let edits = vec![Edit::put(&records, Record::Label(label.into()))];

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strongroom_hsm_api::application::{self as api, QUORUM_MAX, Role, Service};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
 use super::users::{about_user, require_admin};
@@ -30,7 +30,7 @@ impl Asker for Visit<'_> {
         self.caller
     }
 
-    fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), Refusal> {
+    fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), ErrorCode> {
         if self.spent.has(service, key) {
             return Ok(());
         }
@@ -47,7 +47,7 @@ impl Asker for Visit<'_> {
         Ok(())
     }
 
-    fn use_reauthentication(&self, key: u64) -> Result<(), Refusal> {
+    fn use_reauthentication(&self, key: u64) -> Result<(), ErrorCode> {
         self.application.use_reauthentication(key, self.now)
     }
 }
@@ -57,7 +57,7 @@ impl Visit<'_> {
     ///
     /// # Errors
     /// As of [`Asker::use_approval`].
-    pub(super) fn require_approval(&self, service: Service) -> Result<(), Refusal> {
+    pub(super) fn require_approval(&self, service: Service) -> Result<(), ErrorCode> {
         let needed = self.open.records().policies().needed(service);
         self.require_quorum(service, needed)
     }
@@ -65,13 +65,13 @@ impl Visit<'_> {
     /// Consumes the approval to choose the credentials of another user with this role.
     ///
     /// # Errors
-    /// [`Refusal::QuorumRequired`] or [`Refusal::QuorumTooFew`] without enough approvals.
-    pub(super) fn require_approval_of_credentials(&self, role: Role) -> Result<(), Refusal> {
+    /// [`ErrorCode::QuorumRequired`] or [`ErrorCode::QuorumNotMet`] without enough approvals.
+    pub(super) fn require_approval_of_credentials(&self, role: Role) -> Result<(), ErrorCode> {
         let needed = self.open.records().policies().needed_for_credentials(role);
         self.require_quorum(Service::User, needed)
     }
 
-    fn require_quorum(&self, service: Service, needed: u8) -> Result<(), Refusal> {
+    fn require_quorum(&self, service: Service, needed: u8) -> Result<(), ErrorCode> {
         match needed {
             0 => Ok(()),
             _ => self.use_approval(service, 0, needed),
@@ -79,10 +79,14 @@ impl Visit<'_> {
     }
 
     /// Who signed a token, if all of them may.
-    fn verify(&self, token: &Token, approvals: &[api::Approval<'_>]) -> Result<Vec<u32>, Refusal> {
+    fn verify(
+        &self,
+        token: &Token,
+        approvals: &[api::Approval<'_>],
+    ) -> Result<Vec<u32>, ErrorCode> {
         let object = match token.key {
             0 => None,
-            key => Some(self.object(key).ok_or(Refusal::ApprovalInvalid)?),
+            key => Some(self.object(key).ok_or(ErrorCode::ApprovalInvalid)?),
         };
         let records = self.open.records();
         let verify = |approval: &api::Approval<'_>| {
@@ -96,7 +100,7 @@ impl Visit<'_> {
             verified.is_ok().then_some(user.id)
         };
         let approvers = approvals.iter().map(verify).collect::<Option<_>>();
-        approvers.ok_or(Refusal::ApprovalInvalid)
+        approvers.ok_or(ErrorCode::ApprovalInvalid)
     }
 }
 
@@ -105,7 +109,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         _: &api::NewChallenge,
-    ) -> Result<api::Challenge, Refusal> {
+    ) -> Result<api::Challenge, ErrorCode> {
         visit.user_id()?;
         let mut digest = [0; 32];
         self.random.fill(&mut digest);
@@ -119,7 +123,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::NewToken,
-    ) -> Result<api::Token, Refusal> {
+    ) -> Result<api::Token, ErrorCode> {
         let api::NewToken { service, key } = *command;
         visit.user_id()?;
         match service {
@@ -127,7 +131,7 @@ impl Hsm {
                 let object = visit.object(key);
                 let allowed = decide(visit, Act::See, object.as_deref())?;
                 if allowed.object().quorum(service) == 0 {
-                    return Err(Refusal::ActionProhibited);
+                    return Err(ErrorCode::ActionProhibited);
                 }
             }
             Service::User | Service::Quorum | Service::Cluster => {
@@ -137,7 +141,7 @@ impl Hsm {
         }
         let about_cluster = !matches!(service, Service::KeyUsage | Service::KeyManagement);
         if about_cluster && key != 0 {
-            return Err(Refusal::ArgumentsBad);
+            return Err(ErrorCode::ArgumentsBad);
         }
         let user = visit.user.as_str();
         let subject = Subject { service, key, user };
@@ -154,11 +158,11 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::ApproveToken<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         visit.user_id()?;
         let approvals = &command.approvals.0;
         if approvals.is_empty() || approvals.len() > QUORUM_MAX.into() {
-            return Err(Refusal::ApprovalInvalid);
+            return Err(ErrorCode::ApprovalInvalid);
         }
         let verify = |token: &Token| visit.verify(token, approvals);
         let seconds = visit.open.records().policies().seconds;
@@ -170,7 +174,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::DeleteTokens,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         visit.user_id()?;
         if !command.all {
             visit.application.tokens.clear();
@@ -187,7 +191,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         _: &api::ListTokens,
-    ) -> Result<api::Tokens, Refusal> {
+    ) -> Result<api::Tokens, ErrorCode> {
         let caller = visit.user_id()?;
         let mut all = Vec::new();
         for application in visit.open.applications.all() {
@@ -202,7 +206,7 @@ impl Hsm {
             let waiting = tokens.filter(|token| token.service != Service::Registration);
             let shown = waiting.filter_map(|token| {
                 let seconds = token.seconds_left(visit.now)?;
-                Some(api::WaitingToken {
+                Some(api::PendingToken {
                     user: login.name.to_string(),
                     service: token.service,
                     key: token.key,
@@ -221,7 +225,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         _: &api::GetPolicies,
-    ) -> Result<api::Policies, Refusal> {
+    ) -> Result<api::Policies, ErrorCode> {
         Ok(visit.open.records().policies().show())
     }
 
@@ -230,23 +234,23 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::SetQuorumValue,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         let needed = match command.value {
             0 | 1 => 0,
             value if value <= QUORUM_MAX => value,
-            _ => return Err(Refusal::ArgumentsBad),
+            _ => return Err(ErrorCode::ArgumentsBad),
         };
         self.change_policies(visit, ask, |records| {
             // Nobody could ever change it again.
             if usize::from(needed) > records.approvers() {
-                return Err(Refusal::ApproversTooFew);
+                return Err(ErrorCode::TooFewApprovers);
             }
             let changed = records.policies().with(command.service, needed);
-            let changed = changed.ok_or(Refusal::ArgumentsBad)?;
+            let changed = changed.ok_or(ErrorCode::ArgumentsBad)?;
             // Else fewer people could lower the number than it asks for.
             if changed.needed(Service::User) > changed.needed(Service::Quorum) {
-                return Err(Refusal::ActionProhibited);
+                return Err(ErrorCode::ActionProhibited);
             }
             Ok(changed)
         })
@@ -257,7 +261,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::SetLockoutPolicy,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         self.change_policies(visit, ask, |records| {
             Ok(records.policies().with_lockout(command.policy))
@@ -269,7 +273,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::SetTokenSeconds,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         self.change_policies(visit, ask, |records| {
             let policies = records.policies();
@@ -281,8 +285,8 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        change: impl FnOnce(&Records) -> Result<Policies, Refusal>,
-    ) -> Result<(), Refusal> {
+        change: impl FnOnce(&Records) -> Result<Policies, ErrorCode>,
+    ) -> Result<(), ErrorCode> {
         let records = visit.open.records();
         let current = records.policies();
         let changed = change(&records);
@@ -300,8 +304,8 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::SetFactor<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::SetMfaKey<'_>,
+    ) -> Result<(), ErrorCode> {
         let caller = visit.user_id()?;
         let name = name(command.name)?;
         let found = {
@@ -315,20 +319,23 @@ impl Hsm {
                 _ => visit.require_approval_of_credentials(command.role)?,
             }
         }
-        let user = found.ok_or(Refusal::ArgumentsBad)?;
+        let user = found.ok_or(ErrorCode::ArgumentsBad)?;
         let factor = match command.public {
             [] => None,
             public => {
                 if let Some(token) = visit.application.tokens.take_registration(visit.now) {
                     visit.spent.push(token);
                 }
-                let digest = visit.spent.registration().ok_or(Refusal::ApprovalInvalid)?;
+                let digest = visit
+                    .spent
+                    .registration()
+                    .ok_or(ErrorCode::ApprovalInvalid)?;
                 let (is_for_login, signature) = (command.is_for_login, command.signature);
                 Some(Factor::proven(public, is_for_login, &digest, signature)?)
             }
         };
         let records = visit.open.records();
-        let user = records.user(user.id).ok_or(Refusal::ArgumentsBad)?;
+        let user = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
         if factor.is_none() {
             records.check_approvers_without(user)?;
         }

@@ -7,8 +7,8 @@ use strongroom_crypto::cipher::BLOCK_BYTES;
 use strongroom_crypto::ml_kem;
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Parameter, uses};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::{Ask, Visit};
 use crate::disclosure::{Oracle, check_integrity, intermediate};
@@ -27,12 +27,12 @@ struct Source {
 
 impl Visit<'_> {
     /// Authorizes and opens an input key, whether the command or a parameter names it.
-    fn source(&self, act: Act, handle: u64, mechanism: u32) -> Result<Source, Refusal> {
+    fn source(&self, act: Act, handle: u64, mechanism: u32) -> Result<Source, ErrorCode> {
         let object = self.object(handle);
         let allowed = decide(self, act, object.as_deref())?;
         check_mechanism(allowed.object(), mechanism)?;
         let material = self.open.vault.open(&self.open.cluster.tokens, &allowed)?;
-        let object = object.ok_or(Refusal::KeyHandleInvalid)?;
+        let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
         Ok(Source { object, material })
     }
 }
@@ -49,10 +49,10 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::GenerateKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let template = command.template;
         let mechanism = mechanisms::find(command.mechanism, uses::GENERATE)?;
-        let made = generation::type_of(mechanism, template).ok_or(Refusal::MechanismInvalid)?;
+        let made = generation::type_of(mechanism, template).ok_or(ErrorCode::MechanismInvalid)?;
         let sort = Sort::made(template, class::SECRET_KEY, made)?;
         let origin = Origin::Generated(command.mechanism);
         let mut set = template::complete(template, sort, origin)?;
@@ -68,10 +68,10 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::GenerateKeyPair<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::GENERATE_KEY_PAIR)?;
         let made = generation::type_of(mechanism, command.public);
-        let made = made.ok_or(Refusal::MechanismInvalid)?;
+        let made = made.ok_or(ErrorCode::MechanismInvalid)?;
         let origin = Origin::Generated(command.mechanism);
         let complete = |template, class| {
             let sort = Sort::made(template, class, made)?;
@@ -98,7 +98,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::UnwrapKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::UNWRAP)?;
         let (parameter, wrapped) = (&command.parameter, command.wrapped);
         let source = visit.source(Act::Unwrap, command.unwrapping, command.mechanism)?;
@@ -107,12 +107,12 @@ impl Hsm {
             .check(visit.caller, &source.object)?;
         let imposed = source.template(cka::UNWRAP_TEMPLATE);
         let template = merge(imposed, command.template)?;
-        let template = Attributes::known(&template);
+        let template = Attributes::from_encoded(&template);
         let sort = Sort::of(template)?;
         let mut set = template::complete(template, sort, Origin::Unwrapped)?;
         locks::lock_denied_usages(&mut set, imposed);
         // A length of the caller's choice would reveal whether a hidden key ends in zeros.
-        let length = match imposed == Attributes::none() {
+        let length = match imposed == Attributes::empty() {
             true => template.number(cka::VALUE_LEN),
             false => imposed.number(cka::VALUE_LEN),
         };
@@ -137,12 +137,12 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::DeriveKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::DERIVE)?;
         let source = |handle| visit.source(Act::Derive, handle, command.mechanism);
         let base = source(command.base)?;
         if mechanism.family == Family::AesDerive && base.object.key_type() != key_type::AES {
-            return Err(Refusal::KeyTypeInconsistent);
+            return Err(ErrorCode::KeyTypeInconsistent);
         }
         Oracle::of(Act::Derive, mechanism, &command.parameter, &[])
             .check(visit.caller, &base.object)?;
@@ -150,16 +150,16 @@ impl Hsm {
             Parameter::Hkdf { salt_key, .. } if salt_key != 0 => Some(source(salt_key)?),
             _ => None,
         };
-        let of_salt = salt.as_ref().map_or(Attributes::none(), |salt| {
+        let of_salt = salt.as_ref().map_or(Attributes::empty(), |salt| {
             salt.template(cka::DERIVE_TEMPLATE)
         });
         let imposed = merge(base.template(cka::DERIVE_TEMPLATE), of_salt)?;
-        let imposed = Attributes::known(&imposed);
+        let imposed = Attributes::from_encoded(&imposed);
         let template = merge(imposed, command.template)?;
-        let mut template = AttributeSet::of(Attributes::known(&template));
+        let mut template = AttributeSet::from_attributes(Attributes::from_encoded(&template));
         intermediate::restrict_extracted(&mut template, imposed, &command.parameter)?;
         let template = template.encode();
-        let template = Attributes::known(&template);
+        let template = Attributes::from_encoded(&template);
         let bytes = derivation::derive(
             mechanism,
             &command.parameter,
@@ -173,7 +173,7 @@ impl Hsm {
             && locks::is_protective(imposed)
             && !bytes.expose().len().is_multiple_of(BLOCK_BYTES)
         {
-            return Err(Refusal::KeySizeRange);
+            return Err(ErrorCode::KeySizeRange);
         }
         let made = match command.mechanism {
             ckm::HKDF_DATA => self.make_data(visit, template, bytes.expose())?,
@@ -194,7 +194,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::EncapsulateKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         mechanisms::find(command.mechanism, uses::ENCAPSULATE)?;
         let object = visit.object(command.public);
         let allowed = decide(visit, Act::Encapsulate, object.as_deref())?;
@@ -206,7 +206,7 @@ impl Hsm {
         let made = self.make_secret(
             visit,
             command.template,
-            Attributes::none(),
+            Attributes::empty(),
             Origin::Unwrapped,
             secret,
         )?;
@@ -222,7 +222,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::DecapsulateKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         mechanisms::find(command.mechanism, uses::DECAPSULATE)?;
         let source = visit.source(Act::Decapsulate, command.private, command.mechanism)?;
         // Decapsulation resembles both unwrapping and derivation, so both templates bind it.
@@ -230,15 +230,15 @@ impl Hsm {
             source.template(cka::UNWRAP_TEMPLATE),
             source.template(cka::DERIVE_TEMPLATE),
         )?;
-        let imposed = Attributes::known(&imposed);
+        let imposed = Attributes::from_encoded(&imposed);
         let template = merge(imposed, command.template)?;
-        let template = Attributes::known(&template);
+        let template = Attributes::from_encoded(&template);
         let Material::MlKem(pair) = &*source.material else {
-            return Err(Refusal::KeyTypeInconsistent);
+            return Err(ErrorCode::KeyTypeInconsistent);
         };
         let secret = pair
             .decapsulate(command.ciphertext)
-            .map_err(|_| Refusal::WrappedKeyLengthRange)?;
+            .map_err(|_| ErrorCode::WrappedKeyLengthRange)?;
         let secret = secret.expose().to_vec().into();
         let secret = derivation::first(secret, template)?;
         let made = self.make_secret(visit, template, imposed, Origin::Unwrapped, secret)?;
@@ -253,13 +253,13 @@ impl Hsm {
         visit: &Visit<'_>,
         template: Attributes<'_>,
         value: &[u8],
-    ) -> Result<Object, Refusal> {
+    ) -> Result<Object, ErrorCode> {
         let sort = Sort::made(template, class::DATA, cka::UNAVAILABLE)?;
-        let mut given = AttributeSet::of(template);
+        let mut given = AttributeSet::from_attributes(template);
         given.take(cka::VALUE_LEN);
         given.set_flag(cka::PRIVATE, template.flag(cka::PRIVATE).unwrap_or(true));
         let origin = Origin::Generated(ckm::HKDF_DATA);
-        let mut set = template::complete(Attributes::known(&given.encode()), sort, origin)?;
+        let mut set = template::complete(Attributes::from_encoded(&given.encode()), sort, origin)?;
         set.set(cka::VALUE, value);
         self.make(visit, &set, None)
     }
@@ -272,17 +272,17 @@ impl Hsm {
         imposed: Attributes<'_>,
         origin: Origin<'_>,
         bytes: Secret<Vec<u8>>,
-    ) -> Result<Object, Refusal> {
+    ) -> Result<Object, ErrorCode> {
         let sort = Sort::made(template, class::SECRET_KEY, wanted_type(template))?;
         let mut set: AttributeSet = template::complete(template, sort, origin)?;
         locks::lock_denied_usages(&mut set, imposed);
         let is_short = bytes.expose().len() < derivation::HIDDEN_KEY_BYTES_MIN;
         let key = Material::of_secret(sort.key_type, bytes);
         // The template chose the type, and so the length.
-        let key = key.map_err(|_| Refusal::TemplateInconsistent)?;
+        let key = key.map_err(|_| ErrorCode::TemplateInconsistent)?;
         let is_hidden = set.flag(cka::SENSITIVE) || !set.flag(cka::EXTRACTABLE);
         if is_short && is_hidden {
-            return Err(Refusal::KeySizeRange);
+            return Err(ErrorCode::KeySizeRange);
         }
         key.describe(&mut set)?;
         self.make(visit, &set, Some(&key))
@@ -294,16 +294,16 @@ fn wanted_type(template: Attributes<'_>) -> u64 {
     wanted.unwrap_or(key_type::GENERIC_SECRET)
 }
 
-fn encapsulate(public: &Object) -> Result<(Secret<Vec<u8>>, Vec<u8>), Refusal> {
+fn encapsulate(public: &Object) -> Result<(Secret<Vec<u8>>, Vec<u8>), ErrorCode> {
     if public.key_type() != key_type::ML_KEM {
-        return Err(Refusal::KeyTypeInconsistent);
+        return Err(ErrorCode::KeyTypeInconsistent);
     }
     let size = material::ml_kem_size(public.number(cka::PARAMETER_SET));
     let key = public.attributes().get(cka::VALUE);
     let (Some(size), Some(key)) = (size, key) else {
-        return Err(Refusal::GeneralError);
+        return Err(ErrorCode::GeneralError);
     };
     let made = ml_kem::encapsulate_to(size, key);
-    let (secret, ciphertext) = made.map_err(|_| Refusal::PublicKeyInvalid)?;
+    let (secret, ciphertext) = made.map_err(|_| ErrorCode::PublicKeyInvalid)?;
     Ok((secret.expose().to_vec().into(), ciphertext))
 }

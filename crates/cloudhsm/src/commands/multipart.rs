@@ -2,7 +2,7 @@
 //! outlives its login, its key or the permission to use the key.
 
 use strongroom_hsm_api::application::{self as api, Service};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use super::Visit;
 use crate::disclosure::Oracle;
@@ -20,11 +20,11 @@ impl Asker for Continuing {
         self.0
     }
 
-    fn use_approval(&self, _: Service, _: u64, _: u8) -> Result<(), Refusal> {
+    fn use_approval(&self, _: Service, _: u64, _: u8) -> Result<(), ErrorCode> {
         Ok(())
     }
 
-    fn use_reauthentication(&self, _: u64) -> Result<(), Refusal> {
+    fn use_reauthentication(&self, _: u64) -> Result<(), ErrorCode> {
         Ok(())
     }
 }
@@ -38,7 +38,7 @@ impl Visit<'_> {
         oracle: Oracle,
         mechanism: u32,
         key: u64,
-    ) -> Result<u32, Refusal> {
+    ) -> Result<u32, ErrorCode> {
         let operation = Operation {
             running,
             act,
@@ -50,7 +50,7 @@ impl Visit<'_> {
         application.during(self.epoch, || application.operations.begin(operation))
     }
 
-    fn authorize_part(&self, operation: &Operation) -> Result<(), Refusal> {
+    fn authorize_part(&self, operation: &Operation) -> Result<(), ErrorCode> {
         let key = self.object(operation.key);
         let allowed = decide(&Continuing(self.caller), operation.act, key.as_deref())?;
         check_mechanism(allowed.object(), operation.mechanism)?;
@@ -62,13 +62,13 @@ impl Hsm {
     pub(super) fn update(
         &self,
         visit: &Visit<'_>,
-        command: &api::Continue<'_>,
-    ) -> Result<api::Data, Refusal> {
+        command: &api::UpdateOperation<'_>,
+    ) -> Result<api::Data, ErrorCode> {
         let operations = &visit.application.operations;
         let data = operations.update(command.operation, |operation| {
             visit.authorize_part(operation)?;
             if command.data.len() > api::DATA_LENGTH_MAX {
-                return Err(Refusal::DataLengthRange);
+                return Err(ErrorCode::DataLengthRange);
             }
             operation.running.go_on(&self.room, command.data)
         })?;
@@ -78,15 +78,19 @@ impl Hsm {
     pub(super) fn finish(
         &self,
         visit: &Visit<'_>,
-        command: &api::Finish<'_>,
-    ) -> Result<api::Data, Refusal> {
+        command: &api::FinishOperation<'_>,
+    ) -> Result<api::Data, ErrorCode> {
         let operation = visit.application.operations.remove(command.operation)?;
         visit.authorize_part(&operation)?;
         let data = operation.running.finish(command.signature)?;
         Ok(api::Data { data })
     }
 
-    pub(super) fn cancel(&self, visit: &Visit<'_>, command: &api::Cancel) -> Result<(), Refusal> {
+    pub(super) fn cancel(
+        &self,
+        visit: &Visit<'_>,
+        command: &api::CancelOperation,
+    ) -> Result<(), ErrorCode> {
         let operations = &visit.application.operations;
         operations.remove(command.operation).map(drop)
     }

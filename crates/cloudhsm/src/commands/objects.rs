@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
 use super::{Ask, Visit, sharing};
@@ -22,9 +22,9 @@ const FOUND_BYTES_MAX: usize = 24 << 10;
 
 impl Visit<'_> {
     /// Returns the owner of a new object. Commands call this before they parse or generate a key.
-    pub(super) fn owner_of(&self, set: &AttributeSet) -> Result<u32, Refusal> {
+    pub(super) fn owner_of(&self, set: &AttributeSet) -> Result<u32, ErrorCode> {
         if self.is_admin() {
-            return Err(Refusal::UserTypeInvalid);
+            return Err(ErrorCode::UserTypeInvalid);
         }
         let needs_user = set.flag(cka::TOKEN)
             || set.flag(cka::PRIVATE)
@@ -41,7 +41,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::FindObjects<'_>,
-    ) -> Result<api::Objects, Refusal> {
+    ) -> Result<api::Objects, ErrorCode> {
         let (template, after) = (command.template, command.after);
         let of_session = visit.application.objects_after(after);
         let of_session = of_session.iter().filter(|object| object.matches(template));
@@ -72,7 +72,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::GetObject,
-    ) -> Result<api::Object, Refusal> {
+    ) -> Result<api::Object, ErrorCode> {
         let object = visit.object(command.object);
         let allowed = decide(visit, Act::See, object.as_deref())?;
         Ok(allowed.object().snapshot())
@@ -82,7 +82,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::RevealKey,
-    ) -> Result<api::Revealed, Refusal> {
+    ) -> Result<api::Revealed, ErrorCode> {
         let object = visit.object(command.key);
         let allowed = decide(visit, Act::Reveal, object.as_deref())?;
         let key = visit
@@ -99,7 +99,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::CreateObject<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let template = command.template;
         let sort = Sort::of(template)?;
         let mut set = template::complete(template, sort, Origin::Created)?;
@@ -130,7 +130,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::CopyObject<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let object = visit.object(command.object);
         let allowed = decide(visit, Act::Copy, object.as_deref())?;
         let set = template::copied(allowed.object(), command.template)?;
@@ -153,9 +153,9 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::SetAttributes<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let object = visit.object(command.object);
-        let object = object.ok_or(Refusal::ObjectHandleInvalid)?;
+        let object = object.ok_or(ErrorCode::ObjectHandleInvalid)?;
         // Sharing needs the same owner and approvals as a change, but not CKA_MODIFIABLE.
         let act = match template::only_names_mechanisms(&object, command.template) {
             true => Act::Share,
@@ -174,9 +174,9 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::DestroyObject,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let object = visit.object(command.object);
-        let object = object.ok_or(Refusal::ObjectHandleInvalid)?;
+        let object = object.ok_or(ErrorCode::ObjectHandleInvalid)?;
         decide(visit, Act::Destroy, Some(&object))?;
         if object.is_of_session() {
             visit.application.drop_object(object.handle);
@@ -195,7 +195,7 @@ impl Hsm {
         visit: &Visit<'_>,
         set: &AttributeSet,
         material: Option<&Material>,
-    ) -> Result<Object, Refusal> {
+    ) -> Result<Object, ErrorCode> {
         let is_token = set.flag(cka::TOKEN);
         let owner = visit.owner_of(set)?;
         let mut drawn = [0; 8];
@@ -212,17 +212,17 @@ impl Hsm {
 }
 
 /// PKCS#11 3.1 §4.6.3: the only kind of certificate there is here, and what it cannot do without.
-fn check_certificate(set: &AttributeSet) -> Result<(), Refusal> {
+fn check_certificate(set: &AttributeSet) -> Result<(), ErrorCode> {
     /// `CKC_X_509`.
     const X_509: u64 = 0;
     match set.number(cka::CERTIFICATE_TYPE) {
-        None => return Err(Refusal::TemplateIncomplete),
+        None => return Err(ErrorCode::TemplateIncomplete),
         Some(X_509) => {}
-        Some(_) => return Err(Refusal::AttributeValueInvalid),
+        Some(_) => return Err(ErrorCode::AttributeValueInvalid),
     }
     let is_missing = |number| set.get(number).is_none_or(<[u8]>::is_empty);
     if is_missing(cka::VALUE) && is_missing(cka::URL) {
-        return Err(Refusal::TemplateIncomplete);
+        return Err(ErrorCode::TemplateIncomplete);
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use strongroom_base::UnixMillis;
 use strongroom_crypto::Unauthentic;
 use strongroom_hsm_api::application::{self as api, Role, Service, TOKEN_SECONDS};
 use strongroom_hsm_api::attribute::AttributeSet;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Malformed, Reader};
 
 use super::sharing::set_sharers;
@@ -31,24 +31,24 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::GiveKey,
-    ) -> Result<(), Refusal> {
+        command: &api::ExportKeyReplica,
+    ) -> Result<(), ErrorCode> {
         let object = visit.object(command.key);
         let object = object.filter(|object| is_key(object.class()));
-        let object = object.ok_or(Refusal::KeyHandleInvalid)?;
+        let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
         if !visit.is_admin() {
             decide(visit, Act::Replicate, Some(&object))?;
         } else if object.quorum(Service::KeyManagement) == 0 {
             // Who may give its owner another password could use the key, too.
             visit.require_approval(Service::User)?;
         } else {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         if object.is_of_session() {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         let sharers = visit.open.records().existing_sharers(object.sharers());
-        let mut set = AttributeSet::of(object.attributes());
+        let mut set = AttributeSet::from_attributes(object.attributes());
         set_sharers(&mut set, &sharers);
         let object = object.with(&set)?;
         let handle = object.handle;
@@ -68,18 +68,18 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::TakeKey<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::ImportKeyReplica<'_>,
+    ) -> Result<(), ErrorCode> {
         let caller = visit.user_id()?;
         let content = self.open_replica(visit, KEY, command.sealed)?;
-        let (handle, object) = content.split_first_chunk().ok_or(Refusal::DataInvalid)?;
+        let (handle, object) = content.split_first_chunk().ok_or(ErrorCode::DataInvalid)?;
         let object = Object::decode(u64::from_be_bytes(*handle), object);
-        let object = object.map_err(|Malformed| Refusal::DataInvalid)?;
+        let object = object.map_err(|Malformed| ErrorCode::DataInvalid)?;
         if !visit.is_admin() && object.owner != caller {
-            return Err(Refusal::KeyHandleInvalid);
+            return Err(ErrorCode::KeyHandleInvalid);
         }
         check_users(&object, &visit.open.records())?;
-        let mut set = AttributeSet::of(object.attributes());
+        let mut set = AttributeSet::from_attributes(object.attributes());
         if !visit.is_admin() {
             locks::drop_trust(&mut set);
         }
@@ -92,13 +92,13 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::GiveUser<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::ExportUserReplica<'_>,
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         let name = name(command.name)?;
         let records = visit.open.records();
         let user = records.user_named(command.role, &name);
-        let content = user.ok_or(Refusal::ArgumentsBad)?.encode();
+        let content = user.ok_or(ErrorCode::ArgumentsBad)?.encode();
         drop(records);
         let replica = self.seal_replica(visit, USER, &content);
         self.store(
@@ -115,19 +115,19 @@ impl Hsm {
         self: &Arc<Self>,
         visit: &Visit<'_>,
         ask: Ask,
-        command: &api::TakeUser<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::ImportUserReplica<'_>,
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         let content = self.open_replica(visit, USER, command.sealed)?;
-        let user = User::decode(&content).map_err(|Malformed| Refusal::DataInvalid)?;
+        let user = User::decode(&content).map_err(|Malformed| ErrorCode::DataInvalid)?;
         visit.require_approval_of_credentials(user.role)?;
         let records = visit.open.records();
         let is_known = records.user_named(user.role, &user.name).is_some();
         if is_known || records.user(user.id).is_some() {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         if records.user_count() >= USERS_MAX {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         let (_, place) = records.next_user(&*self.random);
         drop(records);
@@ -154,14 +154,14 @@ impl Hsm {
         visit: &Visit<'_>,
         kind: &[u8],
         sealed: &[u8],
-    ) -> Result<Vec<u8>, Refusal> {
+    ) -> Result<Vec<u8>, ErrorCode> {
         let opened = visit.open.cluster.replicas.open(kind, sealed);
-        let opened = opened.map_err(|Unauthentic| Refusal::DataInvalid)?;
+        let opened = opened.map_err(|Unauthentic| ErrorCode::DataInvalid)?;
         let mut reader = Reader::new(opened.expose());
-        let made = reader.field().map_err(|Malformed| Refusal::DataInvalid)?;
+        let made = reader.field().map_err(|Malformed| ErrorCode::DataInvalid)?;
         let age = self.clock.now().since(UnixMillis(made));
         if age.as_secs() > TOKEN_SECONDS.into() {
-            return Err(Refusal::DataInvalid);
+            return Err(ErrorCode::DataInvalid);
         }
         let content = opened.expose().get(size_of::<i64>()..);
         Ok(content.unwrap_or_default().to_vec())
@@ -169,16 +169,16 @@ impl Hsm {
 }
 
 /// Whoever uses the key elsewhere must be here, and be the same user: a name alone could be anybody's.
-fn check_users(object: &Object, records: &Records) -> Result<(), Refusal> {
+fn check_users(object: &Object, records: &Records) -> Result<(), ErrorCode> {
     let is_here = |user: u32| {
         let user = records.user(user);
         user.is_some_and(|user| user.role == Role::CryptoUser)
     };
     if records.object(object.handle).is_some() {
-        return Err(Refusal::ActionProhibited);
+        return Err(ErrorCode::ActionProhibited);
     }
     match is_here(object.owner) && object.sharers().all(is_here) {
         true => Ok(()),
-        false => Err(Refusal::ArgumentsBad),
+        false => Err(ErrorCode::ArgumentsBad),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strongroom_hsm_api::application::{self as api, QUORUM_MAX, Role, Service};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
 use super::users::require_admin;
@@ -27,7 +27,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::ShareKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         self.change_sharers(visit, ask, (command.key, command.name), |sharers, user| {
             if !sharers.contains(&user) {
                 sharers.push(user);
@@ -40,7 +40,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::UnshareKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         self.change_sharers(visit, ask, (command.key, command.name), |sharers, user| {
             sharers.retain(|sharer| *sharer != user);
         })
@@ -52,22 +52,22 @@ impl Hsm {
         ask: Ask,
         (key, with): (u64, &[u8]),
         change: impl FnOnce(&mut Vec<u32>, u32),
-    ) -> Result<(), Refusal> {
-        let object = visit.object(key).ok_or(Refusal::KeyHandleInvalid)?;
+    ) -> Result<(), ErrorCode> {
+        let object = visit.object(key).ok_or(ErrorCode::KeyHandleInvalid)?;
         decide(visit, Act::Share, Some(&object))?;
         if object.is_of_session() || object.class() == class::PUBLIC_KEY {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         let with = name(with)?;
         let user = crypto_user(&visit.open.records(), &with, object.owner)?;
         let mut sharers = visit.open.records().existing_sharers(object.sharers());
         let before = sharers.len();
         change(&mut sharers, user);
-        let mut set = AttributeSet::of(object.attributes());
+        let mut set = AttributeSet::from_attributes(object.attributes());
         set_sharers(&mut set, &sharers);
         match check_quorum(&set) {
             // A key that is short of users regains them one at a time.
-            Err(Refusal::ApproversTooFew) if sharers.len() > before => {}
+            Err(ErrorCode::TooFewApprovers) if sharers.len() > before => {}
             checked => checked?,
         }
         let event = Happened {
@@ -82,14 +82,14 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::SetTrusted,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         let object = visit.open.records().object(command.key).cloned();
         let object = object.filter(|object| is_key(object.class()));
-        let object = object.ok_or(Refusal::KeyHandleInvalid)?;
-        let mut set = AttributeSet::of(object.attributes());
+        let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
+        let mut set = AttributeSet::from_attributes(object.attributes());
         if set.get(cka::TRUSTED).is_none() {
-            return Err(Refusal::AttributeTypeInvalid);
+            return Err(ErrorCode::AttributeTypeInvalid);
         }
         set.set_flag(cka::TRUSTED, command.is_trusted);
         let event = visit.happened("CN_MODIFY_OBJECT", object.handle);
@@ -100,9 +100,11 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::ExposesWrappedKeys,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, ErrorCode> {
         require_admin(visit)?;
-        let key = visit.object(command.key).ok_or(Refusal::KeyHandleInvalid)?;
+        let key = visit
+            .object(command.key)
+            .ok_or(ErrorCode::KeyHandleInvalid)?;
         Ok(disclosure::exposes_wrapped_keys(&key))
     }
 
@@ -110,7 +112,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::GetAccess,
-    ) -> Result<api::Access, Refusal> {
+    ) -> Result<api::Access, ErrorCode> {
         let object = visit.object(command.key);
         let allowed = decide(visit, Act::See, object.as_deref())?;
         let object = allowed.object();
@@ -129,11 +131,11 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::ListKeys,
-    ) -> Result<api::Keys, Refusal> {
+    ) -> Result<api::Keys, ErrorCode> {
         require_admin(visit)?;
         let records = visit.open.records();
         let mut keys = records
-            .matching(cka::Attributes::none(), command.after)
+            .matching(cka::Attributes::empty(), command.after)
             .filter(|object| is_key(object.class()))
             .map(|object| api::Key {
                 handle: object.handle,
@@ -151,28 +153,32 @@ impl Hsm {
 /// Makes of the names in a template the numbers of users, and refuses a quorum that could never be had.
 ///
 /// # Errors
-/// [`Refusal::AttributeValueInvalid`] for unknown names and impossible numbers.
-pub(super) fn settle(set: &mut AttributeSet, owner: u32, records: &Records) -> Result<(), Refusal> {
+/// [`ErrorCode::AttributeValueInvalid`] for unknown names and impossible numbers.
+pub(super) fn settle(
+    set: &mut AttributeSet,
+    owner: u32,
+    records: &Records,
+) -> Result<(), ErrorCode> {
     if let Some(names) = set.take(cka::SHARE_WITH) {
         let mut sharers = Vec::new();
         let names = names.split(|byte| *byte == b',');
         for with in names.filter(|name| !name.is_empty()) {
             let user = name(with).and_then(|name| crypto_user(records, &name, owner));
-            sharers.push(user.map_err(|_| Refusal::AttributeValueInvalid)?);
+            sharers.push(user.map_err(|_| ErrorCode::AttributeValueInvalid)?);
         }
         if !set.flag(cka::TOKEN) {
-            return Err(Refusal::TemplateInconsistent);
+            return Err(ErrorCode::TemplateInconsistent);
         }
         set_sharers(set, &records.existing_sharers(sharers.into_iter()));
     }
-    check_quorum(set).map_err(|_| Refusal::AttributeValueInvalid)
+    check_quorum(set).map_err(|_| ErrorCode::AttributeValueInvalid)
 }
 
 /// Another crypto user than the owner.
-fn crypto_user(records: &Records, name: &str, owner: u32) -> Result<u32, Refusal> {
+fn crypto_user(records: &Records, name: &str, owner: u32) -> Result<u32, ErrorCode> {
     let user = records.user_named(Role::CryptoUser, name);
     let user = user.map(|user| user.id).filter(|user| *user != owner);
-    user.ok_or(Refusal::ArgumentsBad)
+    user.ok_or(ErrorCode::ArgumentsBad)
 }
 
 pub(super) fn set_sharers(set: &mut AttributeSet, sharers: &[u32]) {
@@ -186,11 +192,11 @@ pub(super) fn set_sharers(set: &mut AttributeSet, sharers: &[u32]) {
 }
 
 /// Both numbers are there or none, and the owner and those whom it is shared with are enough for them.
-fn check_quorum(set: &AttributeSet) -> Result<(), Refusal> {
+fn check_quorum(set: &AttributeSet) -> Result<(), ErrorCode> {
     let sharers = set.get(cka::SHARED_WITH).unwrap_or_default();
     let sharers = sharers.len() / size_of::<u64>();
     if sharers > SHARERS_MAX {
-        return Err(Refusal::DeviceMemory);
+        return Err(ErrorCode::DeviceMemory);
     }
     let number = |attribute| set.number(attribute).unwrap_or(0);
     let (manage, use_) = (number(cka::MANAGE_QUORUM), number(cka::USE_QUORUM));
@@ -199,6 +205,6 @@ fn check_quorum(set: &AttributeSet) -> Result<(), Refusal> {
     if (manage, use_) == (0, 0) || can_be_had.contains(&manage) && can_be_had.contains(&use_) {
         Ok(())
     } else {
-        Err(Refusal::ApproversTooFew)
+        Err(ErrorCode::TooFewApprovers)
     }
 }

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::wire::{Field, decode};
 
 use super::{Ask, Pace, Visit};
@@ -82,7 +82,7 @@ impl Hsm {
     fn retry(&self, mut ask: Ask) {
         let (guest, id) = (Arc::clone(&ask.guest), ask.id);
         if ask.tries >= RETRIES_MAX {
-            return guest.refuse(id, Refusal::TokenResourceExceeded);
+            return guest.refuse(id, ErrorCode::TokenResourceExceeded);
         }
         ask.tries += 1;
         let pace = match decode::<RequestFrame<'_>>(ask.frame.expose()) {
@@ -103,7 +103,7 @@ impl Hsm {
         base: &Arc<Object>,
         changed: Object,
         reply: R,
-    ) -> Result<(), Refusal>
+    ) -> Result<(), ErrorCode>
     where
         R: for<'a> Field<'a> + Send + 'static,
     {
@@ -130,7 +130,7 @@ impl Hsm {
         operation: &'static str,
         objects: Vec<Object>,
         reply: R,
-    ) -> Result<(), Refusal>
+    ) -> Result<(), ErrorCode>
     where
         R: for<'a> Field<'a> + Send + 'static,
     {
@@ -142,7 +142,7 @@ impl Hsm {
         if !lasting.is_empty() {
             self.room.check_for_object()?;
             if visit.open.records().object_count() + lasting.len() > OBJECTS_MAX {
-                return Err(Refusal::DeviceMemory);
+                return Err(ErrorCode::DeviceMemory);
             }
         }
         let application = visit.application;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::{self as api, Purpose};
 use strongroom_hsm_api::attribute::class;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::{Ask, Visit};
 use crate::disclosure::{Oracle, check_call, check_integrity};
@@ -26,7 +26,7 @@ impl Visit<'_> {
         mechanism: &Mechanism,
         parameter: &Parameter<'_>,
         data: &[u8],
-    ) -> Result<Arc<Material>, Refusal> {
+    ) -> Result<Arc<Material>, ErrorCode> {
         let object = self.object(key);
         let allowed = decide(self, act, object.as_deref())?;
         check_mechanism(allowed.object(), mechanism.number)?;
@@ -43,9 +43,9 @@ impl Visit<'_> {
     }
 }
 
-fn check_length(data: &[u8]) -> Result<(), Refusal> {
+fn check_length(data: &[u8]) -> Result<(), ErrorCode> {
     if data.len() > api::DATA_LENGTH_MAX {
-        return Err(Refusal::DataLengthRange);
+        return Err(ErrorCode::DataLengthRange);
     }
     Ok(())
 }
@@ -55,10 +55,10 @@ impl Hsm {
         &self,
         _: &Visit<'_>,
         command: &api::GenerateRandom,
-    ) -> Result<api::Data, Refusal> {
+    ) -> Result<api::Data, ErrorCode> {
         let length = usize::from(command.length);
         if length > api::RANDOM_LENGTH_MAX {
-            return Err(Refusal::DataLengthRange);
+            return Err(ErrorCode::DataLengthRange);
         }
         let mut data = Secret::from(vec![0; length]);
         self.random.fill(data.expose_mut());
@@ -69,7 +69,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::Encrypt<'_>,
-    ) -> Result<api::Data, Refusal> {
+    ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::ENCRYPT)?;
         let (parameter, data) = (&command.parameter, command.data);
@@ -82,7 +82,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::Decrypt<'_>,
-    ) -> Result<api::Data, Refusal> {
+    ) -> Result<api::Data, ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::DECRYPT)?;
         let (parameter, data) = (&command.parameter, command.data);
         let key = visit.key_for(Act::Decrypt, command.key, mechanism, parameter, data)?;
@@ -94,7 +94,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::Sign<'_>,
-    ) -> Result<api::Data, Refusal> {
+    ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::SIGN)?;
         let (parameter, data) = (&command.parameter, command.data);
@@ -107,7 +107,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::Verify<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::VERIFY)?;
         let (parameter, data) = (&command.parameter, command.data);
@@ -121,7 +121,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::WrapKey<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::WRAP)?;
         let (wrapping, payload) = (visit.object(command.wrapping), visit.object(command.key));
         let wraps = decide(visit, Act::Wrap, wrapping.as_deref())?;
@@ -158,8 +158,8 @@ impl Hsm {
     pub(super) fn begin(
         &self,
         visit: &Visit<'_>,
-        command: &api::Begin<'_>,
-    ) -> Result<api::Begun, Refusal> {
+        command: &api::InitOperation<'_>,
+    ) -> Result<api::OperationStarted, ErrorCode> {
         let (act, used_for) = match command.purpose {
             Purpose::Encrypt => (Act::Encrypt, uses::ENCRYPT),
             Purpose::Decrypt => (Act::Decrypt, uses::DECRYPT),
@@ -174,6 +174,6 @@ impl Hsm {
         let oracle = Oracle::of(act, mechanism, parameter, &[]);
         let operation =
             visit.begin_operation(running, act, oracle, command.mechanism, command.key)?;
-        Ok(api::Begun { operation })
+        Ok(api::OperationStarted { operation })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strongroom_hsm_api::application::{self as api, Role, Service};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 
 use super::{Ask, Visit};
@@ -25,9 +25,9 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::Activate<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         if visit.open.records().has_admin() {
-            return Err(Refusal::UserAlreadyLoggedIn);
+            return Err(ErrorCode::UserAlreadyLoggedIn);
         }
         self.add_user(
             visit,
@@ -43,7 +43,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::CreateUser<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         visit.require_approval_of_credentials(command.role)?;
         self.add_user(
@@ -62,15 +62,15 @@ impl Hsm {
         role: Role,
         name: String,
         password: &[u8],
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let verifier = self.hash_new_password(visit, &mut ask, password)?;
         let records = visit.open.records();
         let made = User::new(records.next_user(&*self.random), role, name, verifier);
         if records.user_count() >= USERS_MAX {
-            return Err(Refusal::DeviceMemory);
+            return Err(ErrorCode::DeviceMemory);
         }
         if records.user_named(role, &made.name).is_some() {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         let event = about_user(visit, "CN_CREATE_USER", &made.name);
         let edits = vec![Edit::create(Record::User(Arc::new(made)))];
@@ -85,7 +85,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: &mut Ask,
         password: &[u8],
-    ) -> Result<Verifier, Refusal> {
+    ) -> Result<Verifier, ErrorCode> {
         if let Some(verifier) = &ask.verifier {
             return Ok(verifier.clone());
         }
@@ -99,20 +99,20 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: Ask,
         command: &api::DeleteUser<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let caller = require_admin(visit)?;
         let name = name(command.name)?;
         visit.require_approval(Service::User)?;
         let records = visit.open.records();
         let user = records.user_named(command.role, &name);
-        let user = user.ok_or(Refusal::ArgumentsBad)?;
+        let user = user.ok_or(ErrorCode::ArgumentsBad)?;
         // Who deleted itself could leave a cluster without any admin.
         if user.id == caller || records.owns_objects(user.id) {
-            return Err(Refusal::ActionProhibited);
+            return Err(ErrorCode::ActionProhibited);
         }
         records.check_approvers_without(user)?;
         if records.completes_key_quorum(user.id) {
-            return Err(Refusal::ApproversTooFew);
+            return Err(ErrorCode::TooFewApprovers);
         }
         let event = about_user(visit, "CN_DELETE_USER", &name);
         let edits = vec![Edit::end(&records, user_record(user.place))];
@@ -126,7 +126,7 @@ impl Hsm {
         visit: &Visit<'_>,
         mut ask: Ask,
         command: &api::ChangePassword<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let name = name(command.name)?;
         let user = {
             let records = visit.open.records();
@@ -143,7 +143,7 @@ impl Hsm {
                         id: ask.id,
                         application: Arc::clone(visit.application),
                         user: user.id,
-                        password: Password::offered(command.present)?,
+                        password: Password::offered(command.current)?,
                         goal: Goal::ChangePassword(chosen),
                     },
                 );
@@ -153,10 +153,10 @@ impl Hsm {
                 visit.require_approval_of_credentials(command.role)?;
             }
         }
-        let user = user.ok_or(Refusal::ArgumentsBad)?;
+        let user = user.ok_or(ErrorCode::ArgumentsBad)?;
         let verifier = self.hash_new_password(visit, &mut ask, command.password)?;
         let records = visit.open.records();
-        let present = records.user(user.id).ok_or(Refusal::ArgumentsBad)?;
+        let present = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
         let event = about_user(visit, CHANGE_PASSWORD, &name);
         let changed = Arc::new(present.with_password(verifier));
         let edits = vec![Edit::put(&records, Record::User(changed))];
@@ -170,7 +170,7 @@ impl Hsm {
         visit: &Visit<'_>,
         ask: &Ask,
         command: &api::Reauthenticate<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ErrorCode> {
         let attempt = Attempt {
             guest: Arc::clone(&ask.guest),
             id: ask.id,
@@ -186,7 +186,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::GetTokenState<'_>,
-    ) -> Result<api::TokenState, Refusal> {
+    ) -> Result<api::TokenState, ErrorCode> {
         let records = visit.open.records();
         let attempts = |role, user: &[u8]| {
             let user = name(user)
@@ -207,7 +207,7 @@ impl Hsm {
         })
     }
 
-    pub(super) fn zeroize(&self, visit: &Visit<'_>, ask: &Ask) -> Result<(), Refusal> {
+    pub(super) fn zeroize(&self, visit: &Visit<'_>, ask: &Ask) -> Result<(), ErrorCode> {
         require_admin(visit)?;
         visit.require_approval(Service::Cluster)?;
         let (guest, id) = (Arc::clone(&ask.guest), ask.id);
@@ -223,7 +223,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         command: &api::ListUsers,
-    ) -> Result<api::Users, Refusal> {
+    ) -> Result<api::Users, ErrorCode> {
         let records = visit.open.records();
         let after = records.users_after(command.after);
         let has_more = after.len() > LISTED_MAX;
@@ -236,7 +236,7 @@ impl Hsm {
         &self,
         visit: &Visit<'_>,
         _: &api::Logout,
-    ) -> Result<api::LoggedIn, Refusal> {
+    ) -> Result<api::LoginStatus, ErrorCode> {
         // The client cannot know whether a password change or a restart has ended its login.
         visit.application.log_out(visit.epoch);
         let (tickets, now) = (&visit.open.cluster.tickets, self.clock.now());
@@ -257,14 +257,14 @@ pub(super) fn show(user: &User) -> api::User {
 }
 
 /// The number of the admin who asks.
-pub(super) fn require_admin(visit: &Visit<'_>) -> Result<u32, Refusal> {
+pub(super) fn require_admin(visit: &Visit<'_>) -> Result<u32, ErrorCode> {
     match visit.caller {
         Caller::User {
             id,
             role: Role::Admin,
         } => Ok(id),
-        Caller::User { .. } => Err(Refusal::UserTypeInvalid),
-        Caller::Nobody => Err(Refusal::UserNotLoggedIn),
+        Caller::User { .. } => Err(ErrorCode::UserTypeInvalid),
+        Caller::Nobody => Err(ErrorCode::UserNotLoggedIn),
     }
 }
 

@@ -2,8 +2,8 @@
 //! key, and must also be kept from performing the second step without the template.
 
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use crate::objects::template::merge;
 use crate::objects::{Object, locks};
@@ -18,7 +18,7 @@ pub(crate) fn restrict_extracted(
     template: &mut AttributeSet,
     imposed: Attributes<'_>,
     parameter: &Parameter<'_>,
-) -> Result<(), Refusal> {
+) -> Result<(), ErrorCode> {
     let Parameter::Hkdf {
         expands: false,
         hash,
@@ -45,7 +45,7 @@ pub(crate) fn restrict_extracted(
             .iter()
             .any(|row| is_prf(row) && given.as_chunks().0.contains(&number(row)))
     {
-        return Err(Refusal::TemplateInconsistent);
+        return Err(ErrorCode::TemplateInconsistent);
     }
     Ok(())
 }
@@ -56,7 +56,7 @@ pub(crate) fn restrict_unwrapped(
     set: &mut AttributeSet,
     unwrapping: &Object,
     mechanism: &Mechanism,
-) -> Result<(), Refusal> {
+) -> Result<(), ErrorCode> {
     let imposed = unwrapping.attributes().template(cka::UNWRAP_TEMPLATE);
     if mechanism.family == Family::RsaOaep
         && matches!(set.number(cka::VALUE_LEN), Some(16 | 24 | 32))
@@ -71,8 +71,8 @@ pub(crate) fn restrict_unwrapped(
 }
 
 /// Adds `imposed` to the template in attribute `number`.
-fn inherit(set: &mut AttributeSet, number: u32, imposed: Attributes<'_>) -> Result<(), Refusal> {
-    let own = Attributes::known(set.get(number).unwrap_or_default());
+fn inherit(set: &mut AttributeSet, number: u32, imposed: Attributes<'_>) -> Result<(), ErrorCode> {
+    let own = Attributes::from_encoded(set.get(number).unwrap_or_default());
     set.set(number, merge(imposed, own)?);
     Ok(())
 }

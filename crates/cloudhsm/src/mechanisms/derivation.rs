@@ -6,8 +6,8 @@ use strongroom_crypto::ec;
 use strongroom_crypto::kdf::{self, Prf};
 use strongroom_crypto::mac::Unsuitable;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, KdfInput, Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::hash;
 use crate::material::{self, Material, SECRET_BYTES_MAX};
@@ -21,7 +21,7 @@ const INPUT_BYTES_MAX: usize = 4096;
 /// The bytes of the key that `base` gives, as long as `template` wants it. `salt` is the key that the parameters name.
 ///
 /// # Errors
-/// [`Refusal`], as the standard has it.
+/// [`ErrorCode`], as the standard has it.
 pub(crate) fn derive(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -29,7 +29,7 @@ pub(crate) fn derive(
     salt: Option<&Material>,
     key_type: u64,
     template: Attributes<'_>,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let wanted = length(key_type, template)?;
     match (mechanism.family, parameter) {
         (
@@ -42,11 +42,11 @@ pub(crate) fn derive(
         ) => {
             let secret = agree(base, public)?;
             match (kdf, wanted) {
-                (None, _) if !shared.is_empty() => Err(Refusal::MechanismParamInvalid),
+                (None, _) if !shared.is_empty() => Err(ErrorCode::MechanismParamInvalid),
                 (None, None) => Ok(secret),
-                (None, Some(..HIDDEN_KEY_BYTES_MIN)) => Err(Refusal::KeySizeRange),
+                (None, Some(..HIDDEN_KEY_BYTES_MIN)) => Err(ErrorCode::KeySizeRange),
                 (None, Some(wanted)) => last(&secret, wanted),
-                (Some(_), None) => Err(Refusal::TemplateIncomplete),
+                (Some(_), None) => Err(ErrorCode::TemplateIncomplete),
                 (Some(chosen), Some(wanted)) => {
                     Ok(kdf::x963(hash(*chosen), secret.expose(), shared, wanted))
                 }
@@ -63,7 +63,7 @@ pub(crate) fn derive(
             },
         ) => {
             let prf = chosen.map_or(Prf::Cmac, |chosen| Prf::Hmac(hash(chosen)));
-            let wanted = wanted.ok_or(Refusal::TemplateIncomplete)?;
+            let wanted = wanted.ok_or(ErrorCode::TemplateIncomplete)?;
             counter_mode(prf, base.secret()?, &input.0, wanted)
         }
         (Family::AesDerive, Parameter::EncryptData { iv, data }) => {
@@ -73,17 +73,17 @@ pub(crate) fn derive(
             };
             let encrypted = Cipher::new(mode, Direction::Encrypt, base.secret()?, iv)
                 .and_then(|mut cipher| cipher.update(data))
-                .map_err(|WrongLength| Refusal::MechanismParamInvalid)?;
-            first(encrypted, template).map_err(|_| Refusal::MechanismParamInvalid)
+                .map_err(|WrongLength| ErrorCode::MechanismParamInvalid)?;
+            first(encrypted, template).map_err(|_| ErrorCode::MechanismParamInvalid)
         }
         (Family::Ecdh | Family::Hkdf | Family::CounterKdf | Family::AesDerive, _) => {
-            Err(Refusal::MechanismParamInvalid)
+            Err(ErrorCode::MechanismParamInvalid)
         }
-        _ => Err(Refusal::MechanismInvalid),
+        _ => Err(ErrorCode::MechanismInvalid),
     }
 }
 
-fn agree(base: &Material, public: &[u8]) -> Result<Secret<Vec<u8>>, Refusal> {
+fn agree(base: &Material, public: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let secret = match base {
         Material::Ec(pair) => {
             let point = material::ec_point(pair.curve(), public);
@@ -92,47 +92,47 @@ fn agree(base: &Material, public: &[u8]) -> Result<Secret<Vec<u8>>, Refusal> {
         Material::X25519(pair) => {
             material::point_25519(public).and_then(|peer| pair.agree(peer).ok())
         }
-        _ => return Err(Refusal::KeyTypeInconsistent),
+        _ => return Err(ErrorCode::KeyTypeInconsistent),
     };
-    secret.ok_or(Refusal::MechanismParamInvalid)
+    secret.ok_or(ErrorCode::MechanismParamInvalid)
 }
 
 /// How long the key shall be; nothing when that is for the mechanism to say.
-fn length(key_type: u64, template: Attributes<'_>) -> Result<Option<usize>, Refusal> {
+fn length(key_type: u64, template: Attributes<'_>) -> Result<Option<usize>, ErrorCode> {
     match template.number(cka::VALUE_LEN) {
         Some(length) => usize::try_from(length)
             .ok()
             .filter(|length| (1..=SECRET_BYTES_MAX).contains(length))
             .map(Some)
-            .ok_or(Refusal::AttributeValueInvalid),
-        None if key_type == key_type::AES => Err(Refusal::TemplateIncomplete),
+            .ok_or(ErrorCode::AttributeValueInvalid),
+        None if key_type == key_type::AES => Err(ErrorCode::TemplateIncomplete),
         None => Ok(None),
     }
 }
 
 /// §6.3.17: bytes are taken off the beginning of a secret that is too long.
-fn last(secret: &Secret<Vec<u8>>, wanted: usize) -> Result<Secret<Vec<u8>>, Refusal> {
+fn last(secret: &Secret<Vec<u8>>, wanted: usize) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let secret = secret.expose();
     let start = secret.len().checked_sub(wanted);
     let kept = start.and_then(|start| secret.get(start..));
     kept.map(|kept| kept.to_vec().into())
-        .ok_or(Refusal::KeySizeRange)
+        .ok_or(ErrorCode::KeySizeRange)
 }
 
 /// As many of the first bytes of a secret as `template` wants, or all.
 ///
 /// # Errors
-/// [`Refusal::KeySizeRange`] when it wants more than there are.
+/// [`ErrorCode::KeySizeRange`] when it wants more than there are.
 pub(crate) fn first(
     mut secret: Secret<Vec<u8>>,
     template: Attributes<'_>,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let Some(wanted) = template.number(cka::VALUE_LEN) else {
         return Ok(secret);
     };
-    let wanted = usize::try_from(wanted).map_err(|_| Refusal::KeySizeRange)?;
+    let wanted = usize::try_from(wanted).map_err(|_| ErrorCode::KeySizeRange)?;
     if !(1..=secret.expose().len()).contains(&wanted) {
-        return Err(Refusal::KeySizeRange);
+        return Err(ErrorCode::KeySizeRange);
     }
     secret.expose_mut().truncate(wanted);
     Ok(secret)
@@ -143,7 +143,7 @@ fn hkdf(
     secret: &[u8],
     salt_key: Option<&Material>,
     wanted: Option<usize>,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let Parameter::Hkdf {
         extracts,
         expands,
@@ -153,9 +153,9 @@ fn hkdf(
         ..
     } = parameter
     else {
-        return Err(Refusal::MechanismParamInvalid);
+        return Err(ErrorCode::MechanismParamInvalid);
     };
-    let (chosen, refused) = (hash(*chosen), |Unsuitable| Refusal::MechanismParamInvalid);
+    let (chosen, refused) = (hash(*chosen), |Unsuitable| ErrorCode::MechanismParamInvalid);
     let salt = match salt_key {
         Some(key) => key.secret()?,
         None => salt,
@@ -165,9 +165,9 @@ fn hkdf(
         false => None,
     };
     match (extracted, expands) {
-        (None, false) => Err(Refusal::MechanismParamInvalid),
+        (None, false) => Err(ErrorCode::MechanismParamInvalid),
         (Some(key), false) => match wanted {
-            Some(wanted) if wanted != key.expose().len() => Err(Refusal::KeySizeRange),
+            Some(wanted) if wanted != key.expose().len() => Err(ErrorCode::KeySizeRange),
             _ => Ok(key),
         },
         (extracted, true) => {
@@ -184,13 +184,13 @@ fn counter_mode(
     key: &[u8],
     input: &[KdfInput<'_>],
     wanted: usize,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let has_counter = |part: &KdfInput<'_>| matches!(part, KdfInput::Counter { .. });
     // Without it, all blocks were the same.
     if input.iter().filter(|part| has_counter(part)).count() != 1 {
-        return Err(Refusal::MechanismParamInvalid);
+        return Err(ErrorCode::MechanismParamInvalid);
     }
-    let bits = u64::try_from(wanted * 8).map_err(|_| Refusal::KeySizeRange)?;
+    let bits = u64::try_from(wanted * 8).map_err(|_| ErrorCode::KeySizeRange)?;
     let mut out = Secret::from(Vec::with_capacity(wanted + 64));
     for counter in 1_u64.. {
         let mut block = Vec::new();
@@ -200,7 +200,7 @@ fn counter_mode(
                     bits,
                     is_little_endian,
                 } if *bits <= 32 => append(counter, *bits, *is_little_endian, &mut block)?,
-                KdfInput::Counter { .. } => return Err(Refusal::MechanismParamInvalid),
+                KdfInput::Counter { .. } => return Err(ErrorCode::MechanismParamInvalid),
                 KdfInput::Length {
                     bits: width,
                     is_little_endian,
@@ -209,10 +209,10 @@ fn counter_mode(
             }
         }
         if block.len() > INPUT_BYTES_MAX {
-            return Err(Refusal::MechanismParamInvalid);
+            return Err(ErrorCode::MechanismParamInvalid);
         }
         let made = prf.apply(key, &[&block]);
-        let made = made.map_err(|Unsuitable| Refusal::KeySizeRange)?;
+        let made = made.map_err(|Unsuitable| ErrorCode::KeySizeRange)?;
         out.expose_mut().extend_from_slice(made.expose());
         if out.expose().len() >= wanted {
             break;
@@ -223,11 +223,16 @@ fn counter_mode(
 }
 
 /// Appends the last `bits` of a number, which must hold it.
-fn append(number: u64, bits: u8, is_little_endian: bool, out: &mut Vec<u8>) -> Result<(), Refusal> {
+fn append(
+    number: u64,
+    bits: u8,
+    is_little_endian: bool,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
     let bytes = usize::from(bits / 8);
     let fits = bits >= 64 || number >> bits == 0;
     if !(1..=8).contains(&bytes) || !bits.is_multiple_of(8) || !fits {
-        return Err(Refusal::MechanismParamInvalid);
+        return Err(ErrorCode::MechanismParamInvalid);
     }
     let mut digits: Vec<u8> = number.to_be_bytes().into_iter().skip(8 - bytes).collect();
     if is_little_endian {

@@ -3,8 +3,8 @@
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
 use strongroom_crypto::{Unauthentic, cipher, rsa};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Family, GCM_IV_BYTES, Mechanism, Oaep, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::hash;
 use crate::material::Material;
@@ -12,18 +12,18 @@ use crate::material::Material;
 /// Encrypts with a secret key. With a public one, applications do it.
 ///
 /// # Errors
-/// [`Refusal`], as the standard has it.
+/// [`ErrorCode`], as the standard has it.
 pub(crate) fn encrypt(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     material: &Material,
     data: &[u8],
     random: &dyn Random,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let iv = generate_iv(parameter, random);
     let parameter = &with_iv(parameter, &iv);
     let key = material.secret()?;
-    let wrong_length = |WrongLength| Refusal::DataLengthRange;
+    let wrong_length = |WrongLength| ErrorCode::DataLengthRange;
     match mechanism.family {
         Family::AesKeyWrap => Ok(cipher::wrap(key, data).map_err(wrong_length)?.into()),
         Family::AesKeyWrapPadded => {
@@ -34,7 +34,7 @@ pub(crate) fn encrypt(
                 begin(mechanism, parameter, key, Direction::Encrypt, data)?;
             let mut out = cipher.update(data).map_err(wrong_length)?;
             if tag_bytes > 0 {
-                let tag = cipher.tag().map_err(|_| Refusal::GeneralError)?;
+                let tag = cipher.tag().map_err(|_| ErrorCode::GeneralError)?;
                 out.expose_mut().extend(tag.iter().take(tag_bytes));
                 out.expose_mut().splice(..0, iv.iter().copied());
             }
@@ -77,17 +77,17 @@ fn prefix_bytes(parameter: &Parameter<'_>) -> usize {
 /// Decrypts.
 ///
 /// # Errors
-/// [`Refusal`], as the standard has it.
+/// [`ErrorCode`], as the standard has it.
 pub(crate) fn decrypt(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     material: &Material,
     data: &[u8],
-) -> Result<Secret<Vec<u8>>, Refusal> {
-    let invalid = |Unauthentic| Refusal::EncryptedDataInvalid;
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
+    let invalid = |Unauthentic| ErrorCode::EncryptedDataInvalid;
     if let Material::Rsa(key) = material {
         if data.len() != key.bits().div_ceil(8) {
-            return Err(Refusal::EncryptedDataLengthRange);
+            return Err(ErrorCode::EncryptedDataLengthRange);
         }
         let padding = rsa_padding(mechanism, parameter)?;
         return key.decrypt(padding, data).map_err(invalid);
@@ -98,19 +98,19 @@ pub(crate) fn decrypt(
         Family::AesKeyWrapPadded => cipher::unwrap_padded(key, data).map_err(invalid),
         _ => {
             let parts = data.split_at_checked(prefix_bytes(parameter));
-            let (iv, data) = parts.ok_or(Refusal::EncryptedDataLengthRange)?;
+            let (iv, data) = parts.ok_or(ErrorCode::EncryptedDataLengthRange)?;
             let parameter = &with_iv(parameter, iv);
             let (mut cipher, tag_bytes) =
                 begin(mechanism, parameter, key, Direction::Decrypt, data)?;
             let end = data.len().checked_sub(tag_bytes);
             let parts = end.and_then(|end| data.split_at_checked(end));
-            let (ciphertext, tag) = parts.ok_or(Refusal::EncryptedDataLengthRange)?;
+            let (ciphertext, tag) = parts.ok_or(ErrorCode::EncryptedDataLengthRange)?;
             let out = cipher
                 .update(ciphertext)
-                .map_err(|WrongLength| Refusal::EncryptedDataLengthRange)?;
+                .map_err(|WrongLength| ErrorCode::EncryptedDataLengthRange)?;
             if tag_bytes > 0 {
                 let verified = cipher.verify(tag);
-                verified.map_err(|Unauthentic| Refusal::EncryptedDataInvalid)?;
+                verified.map_err(|Unauthentic| ErrorCode::EncryptedDataInvalid)?;
             }
             Ok(out)
         }
@@ -120,24 +120,25 @@ pub(crate) fn decrypt(
 /// Begins a message of AES, and tells the length of its tag: none but in GCM. `data` is what is known of it.
 ///
 /// # Errors
-/// [`Refusal::MechanismParamInvalid`] for parameters of other mechanisms, and those of impossible lengths.
+/// [`ErrorCode::MechanismParamInvalid`] for parameters of other mechanisms, and those of impossible lengths.
 pub(crate) fn begin(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     key: &[u8],
     direction: Direction,
     data: &[u8],
-) -> Result<(Cipher, usize), Refusal> {
+) -> Result<(Cipher, usize), ErrorCode> {
     mechanism.check_parameter(parameter)?;
     let new = |mode, iv: &[u8]| {
-        Cipher::new(mode, direction, key, iv).map_err(|WrongLength| Refusal::MechanismParamInvalid)
+        Cipher::new(mode, direction, key, iv)
+            .map_err(|WrongLength| ErrorCode::MechanismParamInvalid)
     };
     match (mechanism.family, parameter) {
         (Family::AesEcb, Parameter::None) => Ok((new(Mode::Ecb, &[])?, 0)),
         (Family::AesCbc | Family::AesCbcPad, Parameter::Iv(iv)) => Ok((new(Mode::Cbc, iv)?, 0)),
         (Family::AesCtr, Parameter::Counter { block, .. }) => {
             if data.len() as u128 > bytes_max(parameter)? {
-                return Err(Refusal::DataLengthRange);
+                return Err(ErrorCode::DataLengthRange);
             }
             Ok((new(Mode::Ctr, block)?, 0))
         }
@@ -151,22 +152,22 @@ pub(crate) fn begin(
         ) => {
             let mut cipher = new(Mode::Gcm, iv)?;
             let associated = cipher.associate(associated);
-            associated.map_err(|WrongLength| Refusal::MechanismParamInvalid)?;
+            associated.map_err(|WrongLength| ErrorCode::MechanismParamInvalid)?;
             Ok((cipher, usize::from(*tag_bits / 8)))
         }
         (
             Family::AesEcb | Family::AesCbc | Family::AesCbcPad | Family::AesCtr | Family::AesGcm,
             _,
-        ) => Err(Refusal::MechanismParamInvalid),
-        _ => Err(Refusal::KeyTypeInconsistent),
+        ) => Err(ErrorCode::MechanismParamInvalid),
+        _ => Err(ErrorCode::KeyTypeInconsistent),
     }
 }
 
 /// How many bytes one message may have. SP 800-38A appendix B.1: a counter that starts again would encrypt two blocks alike.
 ///
 /// # Errors
-/// [`Refusal::MechanismParamInvalid`] for a counter of no possible length.
-pub(super) fn bytes_max(parameter: &Parameter<'_>) -> Result<u128, Refusal> {
+/// [`ErrorCode::MechanismParamInvalid`] for a counter of no possible length.
+pub(super) fn bytes_max(parameter: &Parameter<'_>) -> Result<u128, ErrorCode> {
     match parameter {
         Parameter::Counter { bits: 128, .. } => Ok(u128::MAX),
         Parameter::Counter { bits, block } if (1..128).contains(bits) => {
@@ -174,7 +175,7 @@ pub(super) fn bytes_max(parameter: &Parameter<'_>) -> Result<u128, Refusal> {
             let start = u128::from_be_bytes(*block) & (room - 1);
             Ok((room - start).saturating_mul(cipher::BLOCK_BYTES as u128))
         }
-        Parameter::Counter { .. } => Err(Refusal::MechanismParamInvalid),
+        Parameter::Counter { .. } => Err(ErrorCode::MechanismParamInvalid),
         _ => Ok(u128::MAX),
     }
 }
@@ -182,19 +183,19 @@ pub(super) fn bytes_max(parameter: &Parameter<'_>) -> Result<u128, Refusal> {
 /// The padding of an RSA mechanism that encrypts.
 ///
 /// # Errors
-/// [`Refusal::MechanismParamInvalid`] for parameters of other mechanisms.
+/// [`ErrorCode::MechanismParamInvalid`] for parameters of other mechanisms.
 pub(crate) fn rsa_padding<'p>(
     mechanism: &Mechanism,
     parameter: &Parameter<'p>,
-) -> Result<rsa::Encryption<'p>, Refusal> {
+) -> Result<rsa::Encryption<'p>, ErrorCode> {
     match (mechanism.family, parameter) {
         (Family::RsaPkcs, Parameter::None) => Ok(rsa::Encryption::Pkcs1),
         (Family::RsaRaw, Parameter::None) => Ok(rsa::Encryption::Raw),
         (Family::RsaOaep, Parameter::Oaep(parameters)) => Ok(oaep(parameters)),
         (Family::RsaPkcs | Family::RsaRaw | Family::RsaOaep, _) => {
-            Err(Refusal::MechanismParamInvalid)
+            Err(ErrorCode::MechanismParamInvalid)
         }
-        _ => Err(Refusal::KeyTypeInconsistent),
+        _ => Err(ErrorCode::KeyTypeInconsistent),
     }
 }
 

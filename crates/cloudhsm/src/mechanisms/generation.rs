@@ -8,8 +8,8 @@ use strongroom_crypto::signature::{EcKeyPair, Ed25519KeyPair, MlDsaKeyPair, RsaK
 use strongroom_crypto::x25519::X25519KeyPair;
 use strongroom_hsm::keys::rsa_pool::RsaPairs;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism};
-use strongroom_hsm_api::refusal::Refusal;
 
 use crate::material::{self, Material, SECRET_BYTES_MAX};
 
@@ -40,18 +40,18 @@ pub(crate) fn type_of(mechanism: &Mechanism, template: Attributes<'_>) -> Option
 /// A new secret key.
 ///
 /// # Errors
-/// [`Refusal::TemplateIncomplete`] without a length, [`Refusal::AttributeValueInvalid`] for an impossible one.
+/// [`ErrorCode::TemplateIncomplete`] without a length, [`ErrorCode::AttributeValueInvalid`] for an impossible one.
 pub(crate) fn secret(
     key_type: u64,
     template: Attributes<'_>,
     random: &dyn Random,
-) -> Result<Material, Refusal> {
+) -> Result<Material, ErrorCode> {
     let length = template
         .number(cka::VALUE_LEN)
-        .ok_or(Refusal::TemplateIncomplete)?;
-    let length = usize::try_from(length).map_err(|_| Refusal::AttributeValueInvalid)?;
+        .ok_or(ErrorCode::TemplateIncomplete)?;
+    let length = usize::try_from(length).map_err(|_| ErrorCode::AttributeValueInvalid)?;
     if length > SECRET_BYTES_MAX {
-        return Err(Refusal::AttributeValueInvalid);
+        return Err(ErrorCode::AttributeValueInvalid);
     }
     let mut bytes = Secret::from(vec![0; length]);
     random.fill(bytes.expose_mut());
@@ -71,17 +71,17 @@ pub(crate) fn rsa_size(template: Attributes<'_>) -> Option<RsaKeySize> {
 /// A new key pair, for the template of its public key. Takes long for RSA without a spare.
 ///
 /// # Errors
-/// [`Refusal::TemplateIncomplete`] and others, as the standard has them.
+/// [`ErrorCode::TemplateIncomplete`] and others, as the standard has them.
 pub(crate) fn pair(
     mechanism: &Mechanism,
     template: Attributes<'_>,
     spares: &RsaPairs<'_>,
-) -> Result<Material, Refusal> {
-    let get = |number| template.get(number).ok_or(Refusal::TemplateIncomplete);
+) -> Result<Material, ErrorCode> {
+    let get = |number| template.get(number).ok_or(ErrorCode::TemplateIncomplete);
     let parameter_set = || {
         template
             .number(cka::PARAMETER_SET)
-            .ok_or(Refusal::TemplateIncomplete)
+            .ok_or(ErrorCode::TemplateIncomplete)
     };
     match mechanism.family {
         Family::RsaKeyPair => {
@@ -105,34 +105,34 @@ pub(crate) fn pair(
         }
         Family::MlDsaKeyPair => {
             let level = material::ml_dsa_level(parameter_set()?);
-            let level = level.ok_or(Refusal::ParameterSetNotSupported)?;
+            let level = level.ok_or(ErrorCode::ParameterSetNotSupported)?;
             Ok(Material::MlDsa(MlDsaKeyPair::generate(level)))
         }
         Family::MlKemKeyPair => {
             let size = material::ml_kem_size(parameter_set()?);
-            let size = size.ok_or(Refusal::ParameterSetNotSupported)?;
+            let size = size.ok_or(ErrorCode::ParameterSetNotSupported)?;
             Ok(Material::MlKem(MlKemKeyPair::generate(size)))
         }
-        _ => Err(Refusal::MechanismInvalid),
+        _ => Err(ErrorCode::MechanismInvalid),
     }
 }
 
-fn rsa_pair(template: Attributes<'_>, spares: &RsaPairs<'_>) -> Result<Material, Refusal> {
+fn rsa_pair(template: Attributes<'_>, spares: &RsaPairs<'_>) -> Result<Material, ErrorCode> {
     let bits = template
         .number(cka::MODULUS_BITS)
-        .ok_or(Refusal::TemplateIncomplete)?;
+        .ok_or(ErrorCode::TemplateIncomplete)?;
     let key = match rsa_size(template) {
         Some(size) => rsa::PrivateKey::from_pkcs8(spares.pair(size).to_pkcs8().expose()),
         None => {
-            let bits = usize::try_from(bits).map_err(|_| Refusal::AttributeValueInvalid)?;
+            let bits = usize::try_from(bits).map_err(|_| ErrorCode::AttributeValueInvalid)?;
             rsa::PrivateKey::generate(bits)
         }
     };
     key.map(Material::Rsa)
-        .map_err(|_| Refusal::AttributeValueInvalid)
+        .map_err(|_| ErrorCode::AttributeValueInvalid)
 }
 
-fn check_exponent(given: Option<&[u8]>) -> Result<(), Refusal> {
+fn check_exponent(given: Option<&[u8]>) -> Result<(), ErrorCode> {
     let Some(given) = given else {
         return Ok(());
     };
@@ -142,6 +142,6 @@ fn check_exponent(given: Option<&[u8]>) -> Result<(), Refusal> {
     if value == Some(EXPONENT) {
         Ok(())
     } else {
-        Err(Refusal::AttributeValueInvalid)
+        Err(ErrorCode::AttributeValueInvalid)
     }
 }

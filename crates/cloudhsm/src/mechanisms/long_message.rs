@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use strongroom_base::Secret;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::wire::{self, Malformed};
 
 use super::signature;
@@ -36,10 +36,10 @@ impl LongMessage {
         }
     }
 
-    pub(super) fn append(&mut self, room: &Room, data: &[u8]) -> Result<(), Refusal> {
+    pub(super) fn append(&mut self, room: &Room, data: &[u8]) -> Result<(), ErrorCode> {
         let length = self.message.expose().len() + data.len();
         if length > MESSAGE_BYTES_MAX {
-            return Err(Refusal::DataLengthRange);
+            return Err(ErrorCode::DataLengthRange);
         }
         if length > self.message.expose().capacity() {
             let mut grown = room.allocate(length.next_power_of_two())?;
@@ -50,8 +50,9 @@ impl LongMessage {
         Ok(())
     }
 
-    pub(super) fn sign(self) -> Result<Secret<Vec<u8>>, Refusal> {
-        let parameter = wire::decode(&self.parameter).map_err(|Malformed| Refusal::GeneralError)?;
+    pub(super) fn sign(self) -> Result<Secret<Vec<u8>>, ErrorCode> {
+        let parameter =
+            wire::decode(&self.parameter).map_err(|Malformed| ErrorCode::GeneralError)?;
         signature::sign(
             &self.mechanism,
             &parameter,

@@ -7,8 +7,8 @@ use strongroom_crypto::Unauthentic;
 use strongroom_crypto::cipher::{Cipher, Direction, WrongLength};
 use strongroom_crypto::mac::Mac;
 use strongroom_hsm_api::application::Purpose;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::long_message::LongMessage;
 use super::{encryption, signature};
@@ -38,20 +38,20 @@ impl Running {
     /// Begins an operation.
     ///
     /// # Errors
-    /// [`Refusal`], as the standard has it.
+    /// [`ErrorCode`], as the standard has it.
     pub(crate) fn begin(
         purpose: Purpose,
         mechanism: &Mechanism,
         parameter: &Parameter<'_>,
         material: &Arc<Material>,
         random: &dyn Random,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ErrorCode> {
         let iv = match purpose {
             Purpose::Encrypt => encryption::generate_iv(parameter, random),
             Purpose::Decrypt | Purpose::Sign | Purpose::Verify => Vec::new(),
         };
         let parameter = &encryption::with_iv(parameter, &iv);
-        let cipher = |direction| -> Result<State, Refusal> {
+        let cipher = |direction| -> Result<State, ErrorCode> {
             let key = material.secret()?;
             let (cipher, tag_bytes) = encryption::begin(mechanism, parameter, key, direction, &[])?;
             Ok(State::Cipher {
@@ -76,14 +76,14 @@ impl Running {
     /// Takes the next data: whole blocks, where the mode has blocks.
     ///
     /// # Errors
-    /// [`Refusal::DataLengthRange`] for other lengths, and past what one message may have.
-    pub(crate) fn go_on(&mut self, room: &Room, data: &[u8]) -> Result<Secret<Vec<u8>>, Refusal> {
+    /// [`ErrorCode::DataLengthRange`] for other lengths, and past what one message may have.
+    pub(crate) fn go_on(&mut self, room: &Room, data: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
         match &mut self.state {
             State::Cipher { cipher, left, .. } => {
                 let rest = left.checked_sub(data.len() as u128);
-                *left = rest.ok_or(Refusal::DataLengthRange)?;
+                *left = rest.ok_or(ErrorCode::DataLengthRange)?;
                 let data = cipher.update(data);
-                let mut data = data.map_err(|WrongLength| Refusal::DataLengthRange)?;
+                let mut data = data.map_err(|WrongLength| ErrorCode::DataLengthRange)?;
                 data.expose_mut().splice(..0, self.iv.drain(..));
                 Ok(data)
             }
@@ -101,8 +101,8 @@ impl Running {
     /// Ends: gives the MAC or tag, or compares it.
     ///
     /// # Errors
-    /// [`Refusal::SignatureInvalid`] or [`Refusal::EncryptedDataInvalid`] when it is another.
-    pub(crate) fn finish(self, signature: &[u8]) -> Result<Secret<Vec<u8>>, Refusal> {
+    /// [`ErrorCode::SignatureInvalid`] or [`ErrorCode::EncryptedDataInvalid`] when it is another.
+    pub(crate) fn finish(self, signature: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
         let nothing = Vec::new().into();
         match (self.state, self.purpose) {
             (State::Message(message), _) => message.sign(),
@@ -118,12 +118,12 @@ impl Running {
                 Purpose::Decrypt,
             ) => {
                 if signature.len() != tag_bytes {
-                    return Err(Refusal::EncryptedDataLengthRange);
+                    return Err(ErrorCode::EncryptedDataLengthRange);
                 }
                 let verified = cipher.verify(signature);
                 verified
                     .map(|()| nothing)
-                    .map_err(|Unauthentic| Refusal::EncryptedDataInvalid)
+                    .map_err(|Unauthentic| ErrorCode::EncryptedDataInvalid)
             }
             (
                 State::Cipher {
@@ -131,7 +131,9 @@ impl Running {
                 },
                 _,
             ) => {
-                let tag = cipher.tag().map_err(|WrongLength| Refusal::GeneralError)?;
+                let tag = cipher
+                    .tag()
+                    .map_err(|WrongLength| ErrorCode::GeneralError)?;
                 let mut out = self.iv;
                 out.extend(tag.iter().take(tag_bytes));
                 Ok(out.into())

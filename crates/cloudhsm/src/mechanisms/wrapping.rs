@@ -5,8 +5,8 @@ use strongroom_crypto::cipher::{self, WrongLength};
 use strongroom_crypto::padding::{NotPadded, pad, pad_to, unpad, unpad_from};
 use strongroom_crypto::{Unauthentic, der, rsa};
 use strongroom_hsm_api::attribute::{self as cka, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::encryption;
 use crate::material::Material;
@@ -27,14 +27,14 @@ pub(crate) enum Wrapping<'w> {
 /// Wraps `key`.
 ///
 /// # Errors
-/// [`Refusal`], as the standard has it.
+/// [`ErrorCode`], as the standard has it.
 pub(crate) fn wrap(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     wrapping: &Wrapping<'_>,
     key: &Material,
     random: &dyn Random,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let bytes = key.to_wrap()?;
     match wrapping {
         Wrapping::Public(object) => {
@@ -50,7 +50,7 @@ pub(crate) fn wrap(
         Wrapping::Secret(material) if mechanism.family == Family::AesKeyWrapPkcs7 => {
             let padded = pad_to::<KEY_WRAP_BLOCK_BYTES>(bytes.expose());
             let wrapped = cipher::wrap(material.secret()?, padded.expose());
-            let wrapped = wrapped.map_err(|WrongLength| Refusal::DataLengthRange);
+            let wrapped = wrapped.map_err(|WrongLength| ErrorCode::DataLengthRange);
             wrapped.map(Secret::from)
         }
         Wrapping::Secret(material) => {
@@ -64,8 +64,8 @@ pub(crate) fn wrap(
         }
     }
     .map_err(|refusal| match refusal {
-        Refusal::DataLengthRange => Refusal::KeySizeRange,
-        Refusal::KeyTypeInconsistent => Refusal::WrappingKeyTypeInconsistent,
+        ErrorCode::DataLengthRange => ErrorCode::KeySizeRange,
+        ErrorCode::KeyTypeInconsistent => ErrorCode::WrappingKeyTypeInconsistent,
         other => other,
     })
 }
@@ -93,27 +93,27 @@ fn wrap_publicly(
     key: &Material,
     bytes: &[u8],
     random: &dyn Random,
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     if wrapping.key_type() != key_type::RSA {
-        return Err(Refusal::WrappingKeyTypeInconsistent);
+        return Err(ErrorCode::WrappingKeyTypeInconsistent);
     }
     let number = |number| wrapping.attributes().get(number).unwrap_or_default();
     let public = rsa::PublicKey::from_numbers(number(cka::MODULUS), number(cka::PUBLIC_EXPONENT))
-        .map_err(|_| Refusal::GeneralError)?;
+        .map_err(|_| ErrorCode::GeneralError)?;
     let refused = |refusal| match refusal {
-        rsa::Refusal::Length => Refusal::KeySizeRange,
-        rsa::Refusal::Value => Refusal::FunctionFailed,
+        rsa::Refusal::Length => ErrorCode::KeySizeRange,
+        rsa::Refusal::Value => ErrorCode::FunctionFailed,
     };
     let (Family::RsaAesWrap, Parameter::RsaAes { key_bits, oaep }) = (mechanism.family, parameter)
     else {
         // §6.1.7 and §6.1.8: only secret keys are short enough.
-        key.secret().map_err(|_| Refusal::KeyNotWrappable)?;
+        key.secret().map_err(|_| ErrorCode::KeyNotWrappable)?;
         let padding = encryption::rsa_padding(mechanism, parameter)?;
         return Ok(public.encrypt(padding, bytes).map_err(refused)?.into());
     };
     let length = match key_bits {
         128 | 192 | 256 => usize::from(key_bits / 8),
-        _ => return Err(Refusal::MechanismParamInvalid),
+        _ => return Err(ErrorCode::MechanismParamInvalid),
     };
     let mut kek = Secret::from(vec![0; length]);
     random.fill(kek.expose_mut());
@@ -121,7 +121,7 @@ fn wrap_publicly(
         .encrypt(encryption::oaep(oaep), kek.expose())
         .map_err(refused)?;
     let rest = cipher::wrap_padded(kek.expose(), bytes);
-    wrapped.extend(rest.map_err(|WrongLength| Refusal::KeySizeRange)?);
+    wrapped.extend(rest.map_err(|WrongLength| ErrorCode::KeySizeRange)?);
     Ok(wrapped.into())
 }
 
@@ -129,7 +129,7 @@ fn wrap_publicly(
 /// Zero padding is removed after a private key, and after `length` bytes of a secret key.
 ///
 /// # Errors
-/// [`Refusal::WrappedKeyInvalid`], and those about mechanism and key.
+/// [`ErrorCode::WrappedKeyInvalid`], and those about mechanism and key.
 pub(crate) fn unwrap(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -137,12 +137,12 @@ pub(crate) fn unwrap(
     wrapped: &[u8],
     sort: Sort,
     length: Option<usize>,
-) -> Result<Material, Refusal> {
-    let invalid = |Unauthentic| Refusal::WrappedKeyInvalid;
+) -> Result<Material, ErrorCode> {
+    let invalid = |Unauthentic| ErrorCode::WrappedKeyInvalid;
     let mut bytes = match (mechanism.family, unwrapping, parameter) {
         (Family::RsaAesWrap, Material::Rsa(key), Parameter::RsaAes { oaep, .. }) => {
             let parts = wrapped.split_at_checked(key.bits().div_ceil(8));
-            let (encrypted, rest) = parts.ok_or(Refusal::WrappedKeyLengthRange)?;
+            let (encrypted, rest) = parts.ok_or(ErrorCode::WrappedKeyLengthRange)?;
             let kek = key
                 .decrypt(encryption::oaep(oaep), encrypted)
                 .map_err(invalid)?;
@@ -150,12 +150,12 @@ pub(crate) fn unwrap(
         }
         (Family::AesCbcPad, _, _) => {
             let padded = decrypt(mechanism, parameter, unwrapping, wrapped)?;
-            unpad(padded).map_err(|NotPadded| Refusal::WrappedKeyInvalid)?
+            unpad(padded).map_err(|NotPadded| ErrorCode::WrappedKeyInvalid)?
         }
         (Family::AesKeyWrapPkcs7, _, _) => {
             let padded = cipher::unwrap(unwrapping.secret()?, wrapped).map_err(invalid)?;
             unpad_from::<KEY_WRAP_BLOCK_BYTES>(padded)
-                .map_err(|NotPadded| Refusal::WrappedKeyInvalid)?
+                .map_err(|NotPadded| ErrorCode::WrappedKeyInvalid)?
         }
         _ => decrypt(mechanism, parameter, unwrapping, wrapped)?,
     };
@@ -174,9 +174,9 @@ pub(crate) fn unwrap(
             .ok()
             .filter(|(_, rest)| is_zero_padding(mechanism, rest))
             .and_then(|(pkcs8, _)| Material::of_pkcs8(sort.key_type, pkcs8.expose()).ok()),
-        _ => return Err(Refusal::TemplateInconsistent),
+        _ => return Err(ErrorCode::TemplateInconsistent),
     };
-    key.ok_or(Refusal::WrappedKeyInvalid)
+    key.ok_or(ErrorCode::WrappedKeyInvalid)
 }
 
 fn decrypt(
@@ -184,12 +184,12 @@ fn decrypt(
     parameter: &Parameter<'_>,
     unwrapping: &Material,
     wrapped: &[u8],
-) -> Result<Secret<Vec<u8>>, Refusal> {
+) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let decrypted = encryption::decrypt(mechanism, parameter, unwrapping, wrapped);
     decrypted.map_err(|refusal| match refusal {
-        Refusal::EncryptedDataInvalid => Refusal::WrappedKeyInvalid,
-        Refusal::EncryptedDataLengthRange => Refusal::WrappedKeyLengthRange,
-        Refusal::KeyTypeInconsistent => Refusal::UnwrappingKeyTypeInconsistent,
+        ErrorCode::EncryptedDataInvalid => ErrorCode::WrappedKeyInvalid,
+        ErrorCode::EncryptedDataLengthRange => ErrorCode::WrappedKeyLengthRange,
+        ErrorCode::KeyTypeInconsistent => ErrorCode::UnwrappingKeyTypeInconsistent,
         other => other,
     })
 }

@@ -1,7 +1,7 @@
 //! From a template to the attributes of a new object, or of a changed one (PKCS#11 3.1 §4.1). It never looks at key material.
 
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use super::attributes::{Change, Given, TABLE, find, is_hidden, is_secret};
 use super::{Object, is_key, locks};
@@ -31,17 +31,17 @@ impl Sort {
     /// What a template says alone.
     ///
     /// # Errors
-    /// [`Refusal::TemplateIncomplete`] when it does not, [`Refusal::AttributeValueInvalid`] for classes that there are not.
-    pub(crate) fn of(template: Attributes<'_>) -> Result<Self, Refusal> {
+    /// [`ErrorCode::TemplateIncomplete`] when it does not, [`ErrorCode::AttributeValueInvalid`] for classes that there are not.
+    pub(crate) fn of(template: Attributes<'_>) -> Result<Self, ErrorCode> {
         let class = template
             .number(cka::CLASS)
-            .ok_or(Refusal::TemplateIncomplete)?;
+            .ok_or(ErrorCode::TemplateIncomplete)?;
         let key_type = match class {
             class::DATA | class::CERTIFICATE => cka::UNAVAILABLE,
             _ if is_key(class) => template
                 .number(cka::KEY_TYPE)
-                .ok_or(Refusal::TemplateIncomplete)?,
-            _ => return Err(Refusal::AttributeValueInvalid),
+                .ok_or(ErrorCode::TemplateIncomplete)?,
+            _ => return Err(ErrorCode::AttributeValueInvalid),
         };
         Ok(Self { class, key_type })
     }
@@ -49,15 +49,15 @@ impl Sort {
     /// What a mechanism makes, unless the template says something else.
     ///
     /// # Errors
-    /// [`Refusal::TemplateInconsistent`] when it does.
+    /// [`ErrorCode::TemplateInconsistent`] when it does.
     pub(crate) fn made(
         template: Attributes<'_>,
         class: u64,
         key_type: u64,
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ErrorCode> {
         let says_other = |number, value| template.number(number).is_some_and(|said| said != value);
         if says_other(cka::CLASS, class) || says_other(cka::KEY_TYPE, key_type) {
-            return Err(Refusal::TemplateInconsistent);
+            return Err(ErrorCode::TemplateInconsistent);
         }
         Ok(Self { class, key_type })
     }
@@ -66,12 +66,12 @@ impl Sort {
 /// The attributes of a new object of this sort, without key material and without what follows from that.
 ///
 /// # Errors
-/// [`Refusal`], as the standard has it for each fault of a template.
+/// [`ErrorCode`], as the standard has it for each fault of a template.
 pub(crate) fn complete(
     template: Attributes<'_>,
     sort: Sort,
     origin: Origin<'_>,
-) -> Result<AttributeSet, Refusal> {
+) -> Result<AttributeSet, ErrorCode> {
     check(template, sort, origin)?;
     let is_token = template.flag(cka::TOKEN) == Some(true);
     let mut set = AttributeSet::default();
@@ -93,7 +93,7 @@ pub(crate) fn complete(
         remember_origin(&mut set, sort.class, origin);
     }
     if set.flag(cka::ALWAYS_AUTHENTICATE) && !set.flag(cka::PRIVATE) {
-        return Err(Refusal::TemplateInconsistent);
+        return Err(ErrorCode::TemplateInconsistent);
     }
     if sort.key_type == key_type::RSA {
         default_recovery(&mut set, template);
@@ -106,11 +106,11 @@ pub(crate) fn complete(
 }
 
 /// Encodes the union of two templates, which must not contradict each other.
-pub(crate) fn merge(first: Attributes<'_>, second: Attributes<'_>) -> Result<Vec<u8>, Refusal> {
-    let mut set = AttributeSet::of(first);
+pub(crate) fn merge(first: Attributes<'_>, second: Attributes<'_>) -> Result<Vec<u8>, ErrorCode> {
+    let mut set = AttributeSet::from_attributes(first);
     for (number, value) in second.iter() {
         if set.get(number).is_some_and(|other| other != value) {
-            return Err(Refusal::TemplateInconsistent);
+            return Err(ErrorCode::TemplateInconsistent);
         }
         set.set(number, value);
     }
@@ -134,21 +134,21 @@ fn default_recovery(set: &mut AttributeSet, template: Attributes<'_>) {
     }
 }
 
-fn check(template: Attributes<'_>, sort: Sort, origin: Origin<'_>) -> Result<(), Refusal> {
+fn check(template: Attributes<'_>, sort: Sort, origin: Origin<'_>) -> Result<(), ErrorCode> {
     for (number, value) in template.iter() {
-        let row = find(number).ok_or(Refusal::AttributeTypeInvalid)?;
+        let row = find(number).ok_or(ErrorCode::AttributeTypeInvalid)?;
         if !row.belongs_to(sort.class, sort.key_type) {
-            return Err(Refusal::TemplateInconsistent);
+            return Err(ErrorCode::TemplateInconsistent);
         }
         let is_created = matches!(origin, Origin::Created);
         match row.given {
-            Given::Never => return Err(Refusal::AttributeReadOnly),
-            Given::Created if !is_created => return Err(Refusal::TemplateInconsistent),
+            Given::Never => return Err(ErrorCode::AttributeReadOnly),
+            Given::Created if !is_created => return Err(ErrorCode::TemplateInconsistent),
             Given::Always | Given::Created | Given::Made => {}
         }
         // §4.8: only a security officer trusts a key.
         if number == cka::TRUSTED && value == [1] {
-            return Err(Refusal::AttributeReadOnly);
+            return Err(ErrorCode::AttributeReadOnly);
         }
     }
     Ok(())
@@ -181,11 +181,14 @@ fn remember_origin(set: &mut AttributeSet, class: u64, origin: Origin<'_>) {
 /// The attributes of `object` with those of `template`.
 ///
 /// # Errors
-/// [`Refusal::AttributeReadOnly`] where one may not change so, and others as the standard has them.
-pub(crate) fn changed(object: &Object, template: Attributes<'_>) -> Result<AttributeSet, Refusal> {
+/// [`ErrorCode::AttributeReadOnly`] where one may not change so, and others as the standard has them.
+pub(crate) fn changed(
+    object: &Object,
+    template: Attributes<'_>,
+) -> Result<AttributeSet, ErrorCode> {
     with_changes(
         object,
-        AttributeSet::of(object.attributes()),
+        AttributeSet::from_attributes(object.attributes()),
         template,
         |_, _, _| false,
     )
@@ -206,11 +209,11 @@ pub(crate) fn only_names_mechanisms(key: &Object, template: Attributes<'_>) -> b
 ///
 /// # Errors
 /// As of [`changed`].
-pub(crate) fn copied(object: &Object, template: Attributes<'_>) -> Result<AttributeSet, Refusal> {
+pub(crate) fn copied(object: &Object, template: Attributes<'_>) -> Result<AttributeSet, ErrorCode> {
     if !object.flag(cka::COPYABLE) {
-        return Err(Refusal::ActionProhibited);
+        return Err(ErrorCode::ActionProhibited);
     }
-    let mut set = AttributeSet::of(object.attributes());
+    let mut set = AttributeSet::from_attributes(object.attributes());
     locks::drop_trust(&mut set);
     with_changes(object, set, template, may_move)
 }
@@ -220,14 +223,14 @@ fn with_changes(
     mut set: AttributeSet,
     template: Attributes<'_>,
     may_move: fn(u32, &[u8], &AttributeSet) -> bool,
-) -> Result<AttributeSet, Refusal> {
+) -> Result<AttributeSet, ErrorCode> {
     for (number, value) in template.iter() {
-        let row = find(number).ok_or(Refusal::AttributeTypeInvalid)?;
+        let row = find(number).ok_or(ErrorCode::AttributeTypeInvalid)?;
         if !row.belongs_to(object.class(), object.key_type()) {
-            return Err(Refusal::AttributeTypeInvalid);
+            return Err(ErrorCode::AttributeTypeInvalid);
         }
         if is_secret(number, object.class()) {
-            return Err(Refusal::AttributeReadOnly);
+            return Err(ErrorCode::AttributeReadOnly);
         }
         let present = set.get(number);
         if present == Some(value) || present.is_none() && is_unset(number, value) {
@@ -247,7 +250,7 @@ fn with_changes(
             }
         };
         if !may {
-            return Err(Refusal::AttributeReadOnly);
+            return Err(ErrorCode::AttributeReadOnly);
         }
         if matches!((number, value), (cka::WRAP | cka::UNWRAP, [0])) && is_hidden(object.class()) {
             set.set_flag(cka::FORMER_WRAPPING_KEY, true);

@@ -22,7 +22,7 @@ fn make(tokens: &Tokens, subject: &Subject<'_>, seconds: u64) -> [u8; TOKEN_LENG
     tokens.make(subject, &SystemRandom, times, seconds).unwrap()
 }
 
-fn approve(tokens: &Tokens, data: &[u8], users: &[u32], seconds: u64) -> Result<(), Refusal> {
+fn approve(tokens: &Tokens, data: &[u8], users: &[u32], seconds: u64) -> Result<(), ErrorCode> {
     let good_for = Seconds {
         approved: 300,
         ..Seconds::default()
@@ -30,7 +30,7 @@ fn approve(tokens: &Tokens, data: &[u8], users: &[u32], seconds: u64) -> Result<
     tokens.approve(data, at(seconds), good_for, |_| Ok(users.to_vec()))
 }
 
-fn take(tokens: &Tokens, needed: u8, seconds: u64) -> Result<Token, Refusal> {
+fn take(tokens: &Tokens, needed: u8, seconds: u64) -> Result<Token, ErrorCode> {
     tokens.take((Service::User, 0), needed, at(seconds), |_| true)
 }
 
@@ -47,21 +47,21 @@ fn tokens_have_the_format_of_aws_cloudhsm() {
 #[test]
 fn enough_people_approve_one_thing_once() {
     let tokens = Tokens::default();
-    assert_eq!(take(&tokens, 2, 0).err(), Some(Refusal::QuorumRequired));
+    assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumRequired));
     let data = make(&tokens, &SUBJECT, 0);
-    assert_eq!(take(&tokens, 2, 0).err(), Some(Refusal::QuorumRequired));
+    assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumRequired));
     approve(&tokens, &data, &[7, 7], 0).unwrap();
-    assert_eq!(take(&tokens, 2, 0).err(), Some(Refusal::QuorumTooFew));
+    assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumNotMet));
     approve(&tokens, &data, &[8], 0).unwrap();
     let of_others = tokens.take((Service::Quorum, 0), 2, at(0), |_| true);
-    assert_eq!(of_others.err(), Some(Refusal::QuorumRequired));
+    assert_eq!(of_others.err(), Some(ErrorCode::QuorumRequired));
     let but_one_is_gone = tokens.take((Service::User, 0), 2, at(0), |user| user == 7);
-    assert_eq!(but_one_is_gone.err(), Some(Refusal::QuorumTooFew));
+    assert_eq!(but_one_is_gone.err(), Some(ErrorCode::QuorumNotMet));
     let taken = take(&tokens, 2, 0).unwrap();
-    assert_eq!(take(&tokens, 2, 0).err(), Some(Refusal::QuorumRequired));
+    assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumRequired));
     assert_eq!(
         approve(&tokens, &data, &[9], 0),
-        Err(Refusal::ApprovalInvalid)
+        Err(ErrorCode::ApprovalInvalid)
     );
     // Only if nothing came of it.
     let spent = Spent::default();
@@ -77,7 +77,7 @@ fn tokens_are_good_for_some_time_and_for_another_once_somebody_approved() {
     let late = make(&tokens, &SUBJECT, 0);
     assert_eq!(
         approve(&tokens, &late, &[7, 8], 600),
-        Err(Refusal::ApprovalInvalid)
+        Err(ErrorCode::ApprovalInvalid)
     );
     let data = make(&tokens, &SUBJECT, 1000);
     approve(&tokens, &data, &[7], 1599).unwrap();
@@ -92,7 +92,7 @@ fn a_newer_token_takes_the_place_of_an_older_one_unless_it_is_about_a_key() {
     make(&tokens, &SUBJECT, 0);
     assert_eq!(
         approve(&tokens, &older, &[7], 0),
-        Err(Refusal::ApprovalInvalid)
+        Err(ErrorCode::ApprovalInvalid)
     );
     let about_key = Subject {
         service: Service::KeyUsage,

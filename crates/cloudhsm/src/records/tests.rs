@@ -92,7 +92,7 @@ fn objects_are_found_by_what_they_look_like() {
         let mut template = AttributeSet::default();
         template.set(cka::LABEL, label);
         let template = template.encode();
-        let found = records.matching(Attributes::known(&template), after);
+        let found = records.matching(Attributes::from_encoded(&template), after);
         found.map(|object| object.handle).collect()
     };
     assert_eq!(find(&records, b"one", 0), [1, 2, 3, 4, 5]);

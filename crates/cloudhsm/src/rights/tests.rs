@@ -48,19 +48,19 @@ impl Somebody {
 }
 
 impl Asker for Somebody {
-    fn use_reauthentication(&self, _: u64) -> Result<(), Refusal> {
-        Err(Refusal::UserNotLoggedIn)
+    fn use_reauthentication(&self, _: u64) -> Result<(), ErrorCode> {
+        Err(ErrorCode::UserNotLoggedIn)
     }
 
     fn caller(&self) -> Caller {
         self.caller
     }
 
-    fn use_approval(&self, service: Service, _: u64, needed: u8) -> Result<(), Refusal> {
+    fn use_approval(&self, service: Service, _: u64, needed: u8) -> Result<(), ErrorCode> {
         self.asked.borrow_mut().push((service, needed));
         match self.is_approved {
             true => Ok(()),
-            false => Err(Refusal::QuorumRequired),
+            false => Err(ErrorCode::QuorumRequired),
         }
     }
 }
@@ -83,7 +83,7 @@ fn user(id: u32, role: Role) -> Caller {
     Caller::User { id, role }
 }
 
-fn refused(caller: Caller, act: Act, object: &Object) -> Option<Refusal> {
+fn refused(caller: Caller, act: Act, object: &Object) -> Option<ErrorCode> {
     decide(&Somebody::new(caller), act, Some(object)).err()
 }
 
@@ -119,14 +119,14 @@ fn private_keys_are_their_owners_alone() {
 fn an_application_ends_what_its_sessions_made_when_it_has_logged_out() {
     let mut object = key(class::PUBLIC_KEY, |_| {});
     for (handle, answer) in [
-        (1, Some(Refusal::UserNotLoggedIn)),
+        (1, Some(ErrorCode::UserNotLoggedIn)),
         (crate::objects::handle([1; 8], false), None),
     ] {
         object.handle = handle;
         assert_eq!(refused(Caller::Nobody, Act::Destroy, &object), answer);
     }
     let changed = refused(Caller::Nobody, Act::Change, &object);
-    assert_eq!(changed, Some(Refusal::UserNotLoggedIn));
+    assert_eq!(changed, Some(ErrorCode::UserNotLoggedIn));
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_key_does_what_its_attributes_allow() {
     }
     let sensitive = key(class::SECRET_KEY, |set| set.set_flag(cka::SENSITIVE, true));
     let answer = refused(owner, Act::Reveal, &sensitive);
-    assert_eq!(answer, Some(Refusal::AttributeSensitive));
+    assert_eq!(answer, Some(ErrorCode::AttributeSensitive));
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn public_keys_are_seen_by_all_and_change_for_their_owner() {
         let is_open = matches!(act, Act::See | Act::Wrap | Act::Encapsulate);
         assert_eq!(refused(other, act, &object).is_none(), is_open, "{act:?}");
         let answer = refused(Caller::Nobody, act, &object);
-        let expected = (!is_open).then_some(Refusal::UserNotLoggedIn);
+        let expected = (!is_open).then_some(ErrorCode::UserNotLoggedIn);
         assert_eq!(answer, expected, "{act:?}");
     }
 }
@@ -209,7 +209,11 @@ fn a_key_can_ask_for_approvals() {
         };
         let mut asker = Somebody::new(owner);
         let answer = decide(&asker, act, Some(&object)).err();
-        assert_eq!(answer, expected.map(|_| Refusal::QuorumRequired), "{act:?}");
+        assert_eq!(
+            answer,
+            expected.map(|_| ErrorCode::QuorumRequired),
+            "{act:?}"
+        );
         let asked = asker.asked.borrow().first().copied();
         assert_eq!(asked, expected, "{act:?}");
         asker.is_approved = true;
@@ -223,7 +227,7 @@ fn certificates_are_no_keys() {
     let owner = user(OWNER, Role::CryptoUser);
     assert_eq!(refused(owner, Act::Change, &object), None);
     let answer = refused(owner, Act::Sign, &object);
-    assert_eq!(answer, Some(Refusal::KeyHandleInvalid));
+    assert_eq!(answer, Some(ErrorCode::KeyHandleInvalid));
 }
 
 #[test]
@@ -243,7 +247,7 @@ fn wrapping_keys_can_be_told_what_they_wrap() {
     aes_only.set_number(cka::KEY_TYPE, key_type::AES);
     let mut rsa_only = AttributeSet::default();
     rsa_only.set_number(cka::KEY_TYPE, key_type::RSA);
-    let refused = Err(Refusal::KeyNotWrappable);
+    let refused = Err(ErrorCode::KeyNotWrappable);
     assert_eq!(check_wrapping(&wrapping(false, None), &careful), refused);
     assert_eq!(check_wrapping(&wrapping(true, None), &careful), Ok(()));
     let by_template = |template| check_wrapping(&wrapping(true, Some(template)), &careful);
@@ -258,5 +262,5 @@ fn a_key_can_name_its_mechanisms() {
     });
     assert_eq!(check_mechanism(&object, 0x1087), Ok(()));
     let other = check_mechanism(&object, 0x1082);
-    assert_eq!(other, Err(Refusal::MechanismInvalid));
+    assert_eq!(other, Err(ErrorCode::MechanismInvalid));
 }

@@ -2,7 +2,7 @@
 
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PublicKey, Signature, public_numbers};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 /// The only size there is.
@@ -21,13 +21,13 @@ impl Factor {
     /// The key in `public`, whose owner signed `digest`.
     ///
     /// # Errors
-    /// [`Refusal::PublicKeyInvalid`] when it is no RSA key of 2,048 bits, and those of [`Factor::verify`].
+    /// [`ErrorCode::PublicKeyInvalid`] when it is no RSA key of 2,048 bits, and those of [`Factor::verify`].
     pub(crate) fn proven(
         public: &[u8],
         is_for_login: bool,
         digest: &[u8; 32],
         signature: &[u8],
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, ErrorCode> {
         let factor = Self {
             public: read(public)?.to_spki(),
             is_for_login,
@@ -39,20 +39,20 @@ impl Factor {
     /// Whether `signature` was made over `digest` with this key.
     ///
     /// # Errors
-    /// [`Refusal::SignatureInvalid`] when not.
-    pub(crate) fn verify(&self, digest: &[u8; 32], signature: &[u8]) -> Result<(), Refusal> {
+    /// [`ErrorCode::SignatureInvalid`] when not.
+    pub(crate) fn verify(&self, digest: &[u8; 32], signature: &[u8]) -> Result<(), ErrorCode> {
         let padding = Signature::Pkcs1(Some(Hash::Sha256));
         let verified = read(&self.public)?.verify(padding, digest, signature);
-        verified.map_err(|_| Refusal::SignatureInvalid)
+        verified.map_err(|_| ErrorCode::SignatureInvalid)
     }
 }
 
-fn read(spki: &[u8]) -> Result<PublicKey, Refusal> {
+fn read(spki: &[u8]) -> Result<PublicKey, ErrorCode> {
     let key = public_numbers(spki)
         .and_then(|(modulus, exponent)| PublicKey::from_numbers(modulus, exponent));
     match key {
         Ok(key) if key.bits() == BITS => Ok(key),
-        _ => Err(Refusal::PublicKeyInvalid),
+        _ => Err(ErrorCode::PublicKeyInvalid),
     }
 }
 

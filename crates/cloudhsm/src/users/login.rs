@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use super::{Password, User, Verifier};
 use crate::applications::{Application, Epoch, Login, check_login};
@@ -60,14 +60,14 @@ pub(crate) struct Attempts(Mutex<HashMap<u32, VecDeque<Attempt>>>);
 
 impl Attempts {
     /// Gives the attempt back if it may begin.
-    fn begin(&self, attempt: Attempt) -> Result<Option<Attempt>, Refusal> {
+    fn begin(&self, attempt: Attempt) -> Result<Option<Attempt>, ErrorCode> {
         let mut all = self.all();
         let Some(waiting) = all.get_mut(&attempt.user) else {
             all.insert(attempt.user, VecDeque::new());
             return Ok(Some(attempt));
         };
         if waiting.len() >= WAITING_MAX {
-            return Err(Refusal::TokenResourceExceeded);
+            return Err(ErrorCode::TokenResourceExceeded);
         }
         waiting.push_back(attempt);
         Ok(None)
@@ -99,8 +99,8 @@ impl Hsm {
         guest: &Arc<Guest>,
         id: u64,
         command: &api::Login<'_>,
-    ) -> Result<(), Refusal> {
-        let name = super::name(command.name).map_err(|_| Refusal::PinIncorrect)?;
+    ) -> Result<(), ErrorCode> {
+        let name = super::name(command.name).map_err(|_| ErrorCode::PinIncorrect)?;
         let application = Arc::clone(guest.application()?);
         let present = application.login();
         check_login(present.as_ref(), command.role, &name)?;
@@ -111,11 +111,11 @@ impl Hsm {
         };
         let Some(user) = user else {
             if open.changes.backlog() >= BACKLOG_MAX {
-                return Err(Refusal::TokenResourceExceeded);
+                return Err(ErrorCode::TokenResourceExceeded);
             }
             let guest = Arc::clone(guest);
-            let event = happened(LOGIN, name, Refusal::PinIncorrect.number());
-            let reply = move |_| guest.refuse(id, Refusal::PinIncorrect);
+            let event = happened(LOGIN, name, ErrorCode::PinIncorrect.number());
+            let reply = move |_| guest.refuse(id, ErrorCode::PinIncorrect);
             open.changes.ask(Change::audit(event, reply));
             return Ok(());
         };
@@ -133,8 +133,12 @@ impl Hsm {
     /// Begins an attempt, once the user's earlier ones ended.
     ///
     /// # Errors
-    /// [`Refusal::TokenResourceExceeded`] when too many wait.
-    pub(crate) fn attempt(self: &Arc<Self>, open: &Open, attempt: Attempt) -> Result<(), Refusal> {
+    /// [`ErrorCode::TokenResourceExceeded`] when too many wait.
+    pub(crate) fn attempt(
+        self: &Arc<Self>,
+        open: &Open,
+        attempt: Attempt,
+    ) -> Result<(), ErrorCode> {
         if let Some(attempt) = open.attempts.begin(attempt)? {
             self.count(attempt);
         }
@@ -149,11 +153,11 @@ impl Hsm {
         let records = open.records();
         let user = records.user(attempt.user);
         let counted = match user {
-            Some(user) if user.is_locked() => Err(Refusal::PinLocked),
+            Some(user) if user.is_locked() => Err(ErrorCode::PinLocked),
             Some(user) => Ok(Arc::new(
                 user.with_attempts(user.attempts.saturating_add(1)),
             )),
-            None => Err(Refusal::PinIncorrect),
+            None => Err(ErrorCode::PinIncorrect),
         };
         let counted =
             counted.map(|user| (Edit::put(&records, Record::User(Arc::clone(&user))), user));
@@ -165,7 +169,7 @@ impl Hsm {
                 let then = move |stored| match stored {
                     Ok(()) => hsm.enqueue_attempt(attempt, user),
                     Err(Undone::Overtaken) => hsm.count(attempt),
-                    Err(Undone::NotStored) => hsm.give_up(attempt, Refusal::DeviceError),
+                    Err(Undone::NotStored) => hsm.give_up(attempt, ErrorCode::DeviceError),
                 };
                 open.changes.ask(Change {
                     edits: vec![edit],
@@ -187,7 +191,7 @@ impl Hsm {
         match is_right {
             Ok(true) => self.accept(open, attempt, &counted),
             Ok(false) if counted.is_locked() => self.lock_out(open, attempt, counted),
-            Ok(false) => self.end_attempt(open, attempt, Refusal::PinIncorrect),
+            Ok(false) => self.end_attempt(open, attempt, ErrorCode::PinIncorrect),
             Err(refusal) => self.end_attempt(open, attempt, refusal),
         }
     }
@@ -218,7 +222,7 @@ impl Hsm {
             .filter(|present| present.generation() == generation);
         let Some(present) = present else {
             drop(records);
-            return self.end_attempt(open, attempt, Refusal::PinIncorrect);
+            return self.end_attempt(open, attempt, ErrorCode::PinIncorrect);
         };
         let forgiven = match &chosen {
             None => present.with_attempts(0),
@@ -230,7 +234,7 @@ impl Hsm {
         let name = present.name.clone();
         drop(records);
         let outcome = match must_sign {
-            true => Refusal::FactorRequired.number(),
+            true => ErrorCode::MfaRequired.number(),
             false => 0,
         };
         let hsm = Arc::clone(self);
@@ -239,7 +243,7 @@ impl Hsm {
             Ok(()) => hsm.admit(attempt, login, must_sign),
             // Another HSM counted an attempt. This one is not counted again: it would overtake the other's in turn.
             Err(Undone::Overtaken) => hsm.forgive(attempt, generation, chosen),
-            Err(Undone::NotStored) => hsm.give_up(attempt, Refusal::DeviceError),
+            Err(Undone::NotStored) => hsm.give_up(attempt, ErrorCode::DeviceError),
         };
         open.changes.ask(Change {
             edits: vec![edit],
@@ -272,7 +276,10 @@ impl Hsm {
                     false => application.log_in(login),
                 };
                 let state = logged_in.and_then(|()| self.describe(application));
-                guest.answer(*id, state.map(|state| api::LoggedIn { challenge, ..state }));
+                guest.answer(
+                    *id,
+                    state.map(|state| api::LoginStatus { challenge, ..state }),
+                );
             }
         }
         self.go_on_after(attempt.user);
@@ -289,33 +296,33 @@ impl Hsm {
     /// Ends a login whose password was right.
     ///
     /// # Errors
-    /// [`Refusal::OperationNotInitialized`] when none waits for a signature, [`Refusal::SignatureInvalid`] when this is not it.
+    /// [`ErrorCode::OperationNotInitialized`] when none waits for a signature, [`ErrorCode::SignatureInvalid`] when this is not it.
     pub(crate) fn prove_factor(
         self: &Arc<Self>,
         open: &Open,
         guest: &Arc<Guest>,
         id: u64,
-        command: &api::ProveFactor<'_>,
-    ) -> Result<(), Refusal> {
+        command: &api::VerifyMfa<'_>,
+    ) -> Result<(), ErrorCode> {
         let application = Arc::clone(guest.application()?);
         let waiting = application.take_awaited(self.clock.monotonic());
-        let (login, digest) = waiting.ok_or(Refusal::OperationNotInitialized)?;
+        let (login, digest) = waiting.ok_or(ErrorCode::OperationNotInitialized)?;
         let verified = {
             let records = open.records();
             let user = records
                 .user(login.id)
                 .filter(|user| user.generation() == login.generation);
             let factor = user.and_then(|user| user.factor.as_ref());
-            factor.map_or(Err(Refusal::SignatureInvalid), |factor| {
+            factor.map_or(Err(ErrorCode::SignatureInvalid), |factor| {
                 factor.verify(&digest, command.signature)
             })
         };
-        let number = verified.err().map_or(0, Refusal::number);
+        let number = verified.err().map_or(0, ErrorCode::number);
         let event = happened(LOGIN, login.name.to_string(), number);
         let (hsm, guest) = (Arc::clone(self), Arc::clone(guest));
         // Nobody is logged in before the audit log says so.
         let then = move |stored: Result<(), Undone>| {
-            let outcome = stored.map_err(Refusal::from).and(verified);
+            let outcome = stored.map_err(ErrorCode::from).and(verified);
             let outcome = outcome.and_then(|()| application.log_in(login));
             guest.answer(id, outcome.and_then(|()| hsm.describe(&application)));
         };
@@ -324,14 +331,14 @@ impl Hsm {
     }
 
     /// What an application is told of itself.
-    fn describe(&self, application: &Application) -> Result<api::LoggedIn, Refusal> {
-        let open = self.open.get().ok_or(Refusal::GeneralError)?;
+    fn describe(&self, application: &Application) -> Result<api::LoginStatus, ErrorCode> {
+        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
         let (tickets, now) = (&open.cluster.tickets, self.clock.now());
         Ok(application.describe(tickets, &*self.random, now))
     }
 
     /// Records that an attempt failed, then says so.
-    fn end_attempt(self: &Arc<Self>, open: &Open, attempt: Attempt, refusal: Refusal) {
+    fn end_attempt(self: &Arc<Self>, open: &Open, attempt: Attempt, refusal: ErrorCode) {
         let name = open
             .records()
             .user(attempt.user)
@@ -349,7 +356,7 @@ impl Hsm {
     /// Fails the attempt that was counted as the user's last. No other attempt zeroizes an HSM,
     /// even if the user is locked by the time that it fails.
     fn lock_out(self: &Arc<Self>, open: &Open, attempt: Attempt, counted: Arc<User>) {
-        let refusal = Refusal::PinIncorrect;
+        let refusal = ErrorCode::PinIncorrect;
         let event = happened(
             attempt.goal.operation(),
             counted.name.clone(),
@@ -367,7 +374,7 @@ impl Hsm {
         open.changes.ask(Change::audit(event, then));
     }
 
-    fn give_up(self: &Arc<Self>, attempt: Attempt, refusal: Refusal) {
+    fn give_up(self: &Arc<Self>, attempt: Attempt, refusal: ErrorCode) {
         attempt.guest.refuse(attempt.id, refusal);
         self.go_on_after(attempt.user);
     }

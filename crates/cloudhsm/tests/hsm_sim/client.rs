@@ -11,12 +11,12 @@ use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, Signa
 use strongroom_cloudhsm::{Guest, Hsm, Outlet};
 use strongroom_hsm::serve::connections::Standing;
 use strongroom_hsm_api::application::{Command, Greet, Greeting, VERSION};
+use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::{ReplyFrame, append_request};
-use strongroom_hsm_api::refusal::{Refusal, SUCCESS};
 use strongroom_hsm_api::wire::decode;
 
 /// The body of a reply, or the refusal.
-pub(crate) type Reply = Result<Vec<u8>, Refusal>;
+pub(crate) type Reply = Result<Vec<u8>, ErrorCode>;
 /// A client certificate and its private key.
 pub(crate) type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
 

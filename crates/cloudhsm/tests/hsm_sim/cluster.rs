@@ -8,9 +8,9 @@ use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::core::Setup;
 use strongroom_hsm::serve::Answers;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
+use strongroom_hsm_api::control::{self as api, Command};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::ReplyFrame;
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_api::tending::{self as api, Command};
 use strongroom_hsm_api::wire::{List, decode};
 
 use crate::bench::{HEAP, Memory, SECRET, applying, setup};
@@ -110,7 +110,7 @@ impl Cluster {
         &mut self,
         client: &Client,
         command: &C,
-    ) -> Result<C::Reply, Refusal> {
+    ) -> Result<C::Reply, ErrorCode> {
         let reply = self.request(client, &frame(command));
         reply.map(|body| decode(&body).unwrap())
     }
@@ -171,7 +171,7 @@ impl Cluster {
     }
 
     fn settle(&mut self, index: usize, changes: &api::Changes) {
-        if changes.follows != self.disk.sequence {
+        if changes.previous != self.disk.sequence {
             return;
         }
         let sequence = changes.sequence;
@@ -195,7 +195,7 @@ impl Cluster {
         for record in &changes.records.0 {
             self.disk.records.insert(record.id, record.value.clone());
         }
-        for id in &changes.ended.0 {
+        for id in &changes.deleted.0 {
             self.disk.records.remove(id).unwrap();
         }
         self.disk.head.clone_from(&changes.head);

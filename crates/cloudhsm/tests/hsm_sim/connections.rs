@@ -3,7 +3,7 @@
 use strongroom_hsm::serve::connections::Standing::{Active, Evictable, TimedOut};
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::bench::{PASSWORD, Template};
 use crate::client::{Client, frame};
@@ -41,17 +41,17 @@ fn slow_commands_without_a_login_are_refused_before_any_work() {
         .number(cka::CLASS, class::PRIVATE_KEY)
         .number(cka::KEY_TYPE, key_type::RSA)
         .encode();
-    let template = Attributes::known(&key);
+    let template = Attributes::from_encoded(&key);
     for (request, refusal) in [
         (
             frame(&api::CreateObject { template }),
-            Refusal::UserNotLoggedIn,
+            ErrorCode::UserNotLoggedIn,
         ),
-        (create_user("dave"), Refusal::UserNotLoggedIn),
-        (reset_password("alice"), Refusal::UserNotLoggedIn),
+        (create_user("dave"), ErrorCode::UserNotLoggedIn),
+        (reset_password("alice"), ErrorCode::UserNotLoggedIn),
         (
             frame(&api::Activate { password: PASSWORD }),
-            Refusal::UserAlreadyLoggedIn,
+            ErrorCode::UserAlreadyLoggedIn,
         ),
     ] {
         client.send(&request);
@@ -65,7 +65,7 @@ fn fill_queue(client: &Client, request: &[u8]) {
         client.send(request);
         client.receive()
     });
-    assert_eq!(refused, Some(Err(Refusal::TokenResourceExceeded)));
+    assert_eq!(refused, Some(Err(ErrorCode::TokenResourceExceeded)));
 }
 
 #[test]

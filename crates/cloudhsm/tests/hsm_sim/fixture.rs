@@ -78,7 +78,7 @@ impl Cluster {
     }
 
     pub(crate) fn objects(&mut self, client: &Client) -> Vec<api::Object> {
-        let template = Attributes::none();
+        let template = Attributes::empty();
         let found = self
             .call(client, &api::FindObjects { template, after: 0 })
             .unwrap();
@@ -118,7 +118,8 @@ impl Cluster {
         let key = KeyPair::generate().unwrap();
         let issued = CertificateParams::default().self_signed(&key).unwrap();
         let certificate = issued.der();
-        self.call(admin, &api::AddAnchor { certificate }).unwrap();
+        self.call(admin, &api::AddTrustAnchor { certificate })
+            .unwrap();
         let identity: Identity = (certificate.clone(), key.serialize_der().try_into().unwrap());
         let client = Client::open(self.hsm(self.random.below(HSMS)), Some(identity));
         self.log_in_on(client.greet(&[]), "admin")
@@ -140,7 +141,7 @@ pub(crate) fn role(name: &str) -> Role {
 
 /// The ticket in the reply to Login or Logout.
 pub(crate) fn ticket(body: &[u8]) -> Vec<u8> {
-    decode::<api::LoggedIn>(body)
+    decode::<api::LoginStatus>(body)
         .unwrap()
         .ticket
         .expose()
@@ -175,13 +176,13 @@ pub(crate) fn reset_password(name: &str) -> Vec<u8> {
     frame(&api::ChangePassword {
         role: role(name),
         name: name.as_bytes(),
-        present: &[],
+        current: &[],
         password: PASSWORD,
     })
 }
 
 pub(crate) fn set_factor(name: &str, public: &[u8], signature: &[u8]) -> Vec<u8> {
-    frame(&api::SetFactor {
+    frame(&api::SetMfaKey {
         role: role(name),
         name: name.as_bytes(),
         public,
@@ -216,18 +217,18 @@ pub(crate) fn generate_key(template: Template) -> Vec<u8> {
     frame(&api::GenerateKey {
         mechanism: ckm::AES_KEY_GEN,
         parameter: Parameter::None,
-        template: Attributes::known(&template),
+        template: Attributes::from_encoded(&template),
     })
 }
 
 pub(crate) fn forbid_encryption(object: u64) -> Vec<u8> {
     let template = Template::new().flag(cka::ENCRYPT, false).encode();
-    let template = Attributes::known(&template);
+    let template = Attributes::from_encoded(&template);
     frame(&api::SetAttributes { object, template })
 }
 
-pub(crate) fn begin(key: u64) -> api::Begin<'static> {
-    api::Begin {
+pub(crate) fn begin(key: u64) -> api::InitOperation<'static> {
+    api::InitOperation {
         purpose: api::Purpose::Encrypt,
         mechanism: ckm::AES_ECB,
         parameter: Parameter::None,
@@ -237,5 +238,5 @@ pub(crate) fn begin(key: u64) -> api::Begin<'static> {
 
 pub(crate) fn update(operation: u32) -> Vec<u8> {
     let data = &[0; 16];
-    frame(&api::Continue { operation, data })
+    frame(&api::UpdateOperation { operation, data })
 }

@@ -2,7 +2,7 @@
 
 use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::bench::PASSWORD;
 use crate::client::frame;
@@ -36,12 +36,12 @@ fn one_admin_cannot_weaken_or_bypass_a_quorum() {
     ] {
         assert_eq!(
             cluster.request(&admin, &request),
-            Err(Refusal::QuorumRequired)
+            Err(ErrorCode::QuorumRequired)
         );
         cluster.approve(&admin, service, 0, &["admin"]);
         assert_eq!(
             cluster.request(&admin, &request),
-            Err(Refusal::QuorumTooFew)
+            Err(ErrorCode::QuorumNotMet)
         );
         let listed = cluster.call(&admin, &api::ListTokens {}).unwrap();
         assert_eq!(listed.tokens.0[0].needed, 2);
@@ -77,7 +77,7 @@ fn an_approval_ends_with_the_approvers_access_to_the_key() {
         .unwrap();
     assert_eq!(
         cluster.call(&alice, &begin(key)).err(),
-        Some(Refusal::QuorumTooFew)
+        Some(ErrorCode::QuorumNotMet)
     );
 }
 
@@ -87,7 +87,7 @@ fn a_key_keeps_enough_users_for_its_quorum() {
     let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
     let counted_twice = quorum_key(b"bob,bob").number(cka::USE_QUORUM, 3);
     let refused = cluster.request(&alice, &generate_key(counted_twice));
-    assert_eq!(refused, Err(Refusal::AttributeValueInvalid));
+    assert_eq!(refused, Err(ErrorCode::AttributeValueInvalid));
 
     let key = cluster.generate_key(&alice, quorum_key(b"bob,carol"));
     cluster.request(&admin, &delete_user("carol")).unwrap();
@@ -96,7 +96,7 @@ fn a_key_keeps_enough_users_for_its_quorum() {
     for (client, request) in [(&alice, unshare), (&admin, delete_user("bob"))] {
         assert_eq!(
             cluster.request(client, &request),
-            Err(Refusal::ApproversTooFew)
+            Err(ErrorCode::TooFewApprovers)
         );
     }
 }
@@ -110,9 +110,15 @@ fn a_deleted_sharer_does_not_block_replication() {
         let admin = cluster.log_in("admin");
         cluster.request(&admin, &delete_user("bob")).unwrap();
     }
-    let sealed = &source.call(&alice, &api::GiveKey { key }).unwrap().sealed;
+    let sealed = &source
+        .call(&alice, &api::ExportKeyReplica { key })
+        .unwrap()
+        .sealed;
     let alice = clone.log_in("alice");
-    assert_eq!(clone.call(&alice, &api::TakeKey { sealed }).err(), None);
+    assert_eq!(
+        clone.call(&alice, &api::ImportKeyReplica { sealed }).err(),
+        None
+    );
 }
 
 #[test]
@@ -122,18 +128,18 @@ fn mtls_applies_to_connections_that_are_already_open() {
     let (first, second) = (cluster.add_anchor(&plain), cluster.add_anchor(&plain));
     let served = |cluster: &mut Cluster| {
         [&plain, &first, &second].map(|client| {
-            client.send(&frame(&api::ListAnchors {}));
+            client.send(&frame(&api::ListTrustAnchors {}));
             cluster.wait(client).is_some()
         })
     };
     cluster
-        .call(&second, &api::RequireCertificates { is_required: true })
+        .call(&second, &api::SetMtlsEnforcement { is_required: true })
         .unwrap();
     assert_eq!(served(&mut cluster), [false, true, true]);
-    let own = cluster.call(&first, &api::RemoveAnchor { number: 1 });
-    assert_eq!(own, Err(Refusal::ActionProhibited));
+    let own = cluster.call(&first, &api::RemoveTrustAnchor { number: 1 });
+    assert_eq!(own, Err(ErrorCode::ActionProhibited));
     cluster
-        .call(&second, &api::RemoveAnchor { number: 1 })
+        .call(&second, &api::RemoveTrustAnchor { number: 1 })
         .unwrap();
     assert_eq!(served(&mut cluster), [false, false, true]);
 }
@@ -167,10 +173,10 @@ fn mtls_without_an_anchor_admits_only_its_repair() {
     for (client, request) in &requests {
         assert_eq!(
             cluster.request(client, request),
-            Err(Refusal::ActionProhibited)
+            Err(ErrorCode::ActionProhibited)
         );
     }
-    let lift = api::RequireCertificates { is_required: false };
+    let lift = api::SetMtlsEnforcement { is_required: false };
     cluster.call(&admin, &lift).unwrap();
     for (client, request) in &requests {
         assert!(cluster.request(client, request).is_ok());

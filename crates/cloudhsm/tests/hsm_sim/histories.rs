@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::decode;
 
 use crate::bench::{PASSWORD, Template};
@@ -170,7 +170,7 @@ impl History {
             ),
             Action::Copy { key, new } => frame(&api::CopyObject {
                 object: handle(key),
-                template: Attributes::known(&labelled(new).encode()),
+                template: Attributes::from_encoded(&labelled(new).encode()),
             }),
             Action::Destroy(key) => frame(&api::DestroyObject {
                 object: handle(key),
@@ -195,14 +195,14 @@ impl History {
                 self.clients[client].ticket = fixture::ticket(body);
             }
             (Action::Begin { new, .. }, Some(Ok(body))) => {
-                let begun: api::Begun = decode(body).unwrap();
+                let begun: api::OperationStarted = decode(body).unwrap();
                 self.operations.insert((client, new), begun.operation);
             }
             _ => {}
         }
         let outcome = match reply {
             Some(Ok(_)) => Outcome::Done,
-            Some(Err(Refusal::DeviceError)) => Outcome::NotStored,
+            Some(Err(ErrorCode::DeviceError)) => Outcome::NotStored,
             Some(Err(_)) => Outcome::Refused,
             None => Outcome::Unknown,
         };
@@ -242,7 +242,7 @@ impl History {
             assert_eq!(state.users.insert(known(&user.name).unwrap(), failed), None);
         }
         for object in cluster.objects(observer) {
-            let attributes = Attributes::known(&object.attributes);
+            let attributes = Attributes::from_encoded(&object.attributes);
             let label = String::from_utf8_lossy(attributes.get(cka::LABEL).unwrap());
             let label = label.parse().unwrap();
             let access = cluster

@@ -2,8 +2,8 @@
 
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use crate::bench::{PASSWORD, Template};
 use crate::client::frame;
@@ -17,7 +17,7 @@ fn an_operation_id_is_not_reused_after_a_logout_or_restart() {
         let mut cluster = Cluster::with_users(seed);
         let alice = cluster.log_in_on(cluster.connect_to(0, &[]), "alice");
         let begin = begin(cluster.generate_key(&alice, token_key()));
-        let ended = Err(Refusal::OperationNotInitialized);
+        let ended = Err(ErrorCode::OperationNotInitialized);
         let first = cluster.call(&alice, &begin).unwrap().operation;
         cluster.call(&alice, &api::Logout {}).unwrap();
         let alice = cluster.log_in_on(alice, "alice");
@@ -46,17 +46,17 @@ fn an_operation_ends_with_its_key_permission_or_login() {
             name: b"bob",
         });
         let cases = [
-            (&alice, destroy, Refusal::KeyHandleInvalid),
-            (&alice, unshare, Refusal::KeyHandleInvalid),
+            (&alice, destroy, ErrorCode::KeyHandleInvalid),
+            (&alice, unshare, ErrorCode::KeyHandleInvalid),
             (
                 &alice,
                 forbid_encryption(keys[2]),
-                Refusal::KeyFunctionNotPermitted,
+                ErrorCode::KeyFunctionNotPermitted,
             ),
             (
                 &admin,
                 reset_password("bob"),
-                Refusal::OperationNotInitialized,
+                ErrorCode::OperationNotInitialized,
             ),
         ];
         for (key, (revoker, revocation, refusal)) in keys.into_iter().zip(cases) {
@@ -64,10 +64,10 @@ fn an_operation_ends_with_its_key_permission_or_login() {
                 [(); 2].map(|()| cluster.call(&bob, &begin(key)).unwrap().operation);
             cluster.request(&bob, &update(updated)).unwrap();
             cluster.request(revoker, &revocation).unwrap();
-            for expected in [refusal, Refusal::OperationNotInitialized] {
+            for expected in [refusal, ErrorCode::OperationNotInitialized] {
                 assert_eq!(cluster.request(&bob, &update(updated)), Err(expected));
             }
-            let finish = api::Finish {
+            let finish = api::FinishOperation {
                 operation,
                 signature: &[],
             };
@@ -95,13 +95,13 @@ fn a_key_pair_that_is_not_stored_leaves_no_session_half() {
     let generate = frame(&api::GenerateKeyPair {
         mechanism: ckm::EC_KEY_PAIR_GEN,
         parameter: Parameter::None,
-        public: Attributes::known(&Template::new().bytes(cka::EC_PARAMS, p256).encode()),
-        private: Attributes::known(&token_key().encode()),
+        public: Attributes::from_encoded(&Template::new().bytes(cka::EC_PARAMS, p256).encode()),
+        private: Attributes::from_encoded(&token_key().encode()),
     });
     cluster.fault = Some(Fault::DiskFull);
     assert_eq!(
         cluster.request(&alice, &generate),
-        Err(Refusal::DeviceError)
+        Err(ErrorCode::DeviceError)
     );
     assert!(cluster.objects(&alice).is_empty());
 }
@@ -126,10 +126,10 @@ fn context_specific_logins_count_wrong_passwords() {
         let outcome = cluster.call(&alice, &api::Reauthenticate { key, password });
         (outcome, cluster.token_state(&alice, "alice").user_attempts)
     };
-    assert_eq!(attempt(WRONG), (Err(Refusal::PinIncorrect), 1));
+    assert_eq!(attempt(WRONG), (Err(ErrorCode::PinIncorrect), 1));
     assert_eq!(attempt(PASSWORD), (Ok(()), 0));
     for failed in 1..=5 {
-        assert_eq!(attempt(WRONG), (Err(Refusal::PinIncorrect), failed));
+        assert_eq!(attempt(WRONG), (Err(ErrorCode::PinIncorrect), failed));
     }
-    assert_eq!(attempt(PASSWORD), (Err(Refusal::PinLocked), 5));
+    assert_eq!(attempt(PASSWORD), (Err(ErrorCode::PinLocked), 5));
 }

@@ -2,7 +2,7 @@
 
 use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::attribute::Attributes;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 use crate::bench::PASSWORD;
 use crate::client::{Client, frame};
@@ -107,10 +107,10 @@ fn mtls_is_not_enforced_while_the_last_anchor_is_removed() {
         let plain = cluster.log_in("admin2");
         let certified = cluster.add_anchor(&plain);
         let requests = [
-            (&plain, frame(&api::RemoveAnchor { number: 1 })),
+            (&plain, frame(&api::RemoveTrustAnchor { number: 1 })),
             (
                 &certified,
-                frame(&api::RequireCertificates { is_required: true }),
+                frame(&api::SetMtlsEnforcement { is_required: true }),
             ),
         ];
         assert_eq!(successes(&mut cluster, &requests), 1);
@@ -142,20 +142,20 @@ fn a_pending_change_fails_once_its_key_or_login_is_gone() {
     let admin = cluster.log_in_on(cluster.connect_to(1, &[]), "admin");
     let (object, template) = (
         cluster.generate_key(&alice, token_key()),
-        Attributes::none(),
+        Attributes::empty(),
     );
     alice.send(&frame(&api::CopyObject { object, template }));
     elsewhere.send(&frame(&api::DestroyObject { object }));
     cluster.commit(1);
     assert_eq!(
         cluster.wait(&alice),
-        Some(Err(Refusal::ObjectHandleInvalid))
+        Some(Err(ErrorCode::ObjectHandleInvalid))
     );
 
     alice.send(&generate_key(token_key()));
     admin.send(&delete_user("alice"));
     cluster.commit(1);
-    assert_eq!(cluster.wait(&alice), Some(Err(Refusal::UserNotLoggedIn)));
+    assert_eq!(cluster.wait(&alice), Some(Err(ErrorCode::UserNotLoggedIn)));
 }
 
 fn cluster_that_zeroizes(seed: u64) -> Cluster {
@@ -179,7 +179,7 @@ fn concurrent_wrong_passwords_zeroize_exactly_one_hsm() {
         let replies = cluster.race(&guesses);
         let compared = replies
             .iter()
-            .filter(|reply| **reply == Some(Err(Refusal::PinIncorrect)));
+            .filter(|reply| **reply == Some(Err(ErrorCode::PinIncorrect)));
         assert_eq!((compared.count(), cluster.disk.zeroized.len()), (5, 1));
     });
 }
@@ -198,7 +198,10 @@ fn four_wrong_passwords_beside_a_right_one_zeroize_nothing() {
             clients[hsm].send(&login("admin", password));
             cluster.commit(hsm);
         }
-        assert_eq!(cluster.wait(&clients[0]), Some(Err(Refusal::PinIncorrect)));
+        assert_eq!(
+            cluster.wait(&clients[0]),
+            Some(Err(ErrorCode::PinIncorrect))
+        );
         assert!(matches!(cluster.wait(&clients[1]), Some(Ok(_))));
         assert!(cluster.disk.zeroized.is_empty());
     });

@@ -5,14 +5,14 @@ use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PrivateKey, Signature};
 use strongroom_hsm_api::application::{
     Approval, ApproveToken, ChangePassword, CopyObject, CreateUser, DeleteTokens, DeleteUser,
-    GetAccess, ListTokens, ListUsers, Login, NewChallenge, NewToken, ProveFactor, Role, Service,
-    SetFactor, SetQuorumValue, Sign,
+    GetAccess, ListTokens, ListUsers, Login, NewChallenge, NewToken, Role, Service, SetMfaKey,
+    SetQuorumValue, Sign, VerifyMfa,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::wire::List;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, PASSWORD, Template, refused};
 
@@ -35,7 +35,7 @@ impl Signer {
                 sha256(&[&hsm.call(&NewToken { service, key }).unwrap().data])
             }
         };
-        let registered = hsm.call(&SetFactor {
+        let registered = hsm.call(&SetMfaKey {
             role,
             name: name.as_bytes(),
             public: &signer.key.public_spki(),
@@ -52,7 +52,7 @@ impl Signer {
     }
 }
 
-fn approve(hsm: &Hsm, data: &[u8], by: &[&Signer]) -> Result<(), Failure> {
+fn approve(hsm: &Hsm, data: &[u8], by: &[&Signer]) -> Result<(), ClientError> {
     let digest = sha256(&[data]);
     let signatures: Vec<_> = by.iter().map(|signer| signer.sign(&digest)).collect();
     let approvals = by
@@ -77,7 +77,7 @@ fn admin(bench: &Bench, name: &str) -> Hsm {
     hsm
 }
 
-fn create(hsm: &Hsm, role: Role, name: &[u8]) -> Result<(), Failure> {
+fn create(hsm: &Hsm, role: Role, name: &[u8]) -> Result<(), ClientError> {
     hsm.call(&CreateUser {
         role,
         name,
@@ -90,7 +90,7 @@ fn two_of_three_admins_approve_each_change_of_users() {
     let bench = Bench::with_users();
     let first = admin(&bench, "admin");
     let set = |service, value| first.call(&SetQuorumValue { service, value });
-    assert_eq!(set(Service::Quorum, 2), refused(Refusal::ApproversTooFew));
+    assert_eq!(set(Service::Quorum, 2), refused(ErrorCode::TooFewApprovers));
     let one = Signer::register(&first, Role::Admin, "admin", false);
     let mut others = Vec::new();
     for name in ["second", "third"] {
@@ -103,9 +103,9 @@ fn two_of_three_admins_approve_each_change_of_users() {
         ));
     }
     // Fewer people must not be able to lower the number.
-    assert_eq!(set(Service::User, 2), refused(Refusal::ActionProhibited));
+    assert_eq!(set(Service::User, 2), refused(ErrorCode::ActionProhibited));
     assert_eq!(set(Service::Quorum, 2), Ok(()));
-    assert_eq!(set(Service::User, 2), refused(Refusal::QuorumRequired));
+    assert_eq!(set(Service::User, 2), refused(ErrorCode::QuorumRequired));
     approve(
         &first,
         &token(&first, Service::Quorum, 0),
@@ -115,35 +115,35 @@ fn two_of_three_admins_approve_each_change_of_users() {
     assert_eq!(set(Service::User, 2), Ok(()));
 
     let carol = || create(&first, Role::CryptoUser, b"carol");
-    assert_eq!(carol(), refused(Refusal::QuorumRequired));
+    assert_eq!(carol(), refused(ErrorCode::QuorumRequired));
     let about_users = token(&first, Service::User, 0);
     approve(&first, &about_users, &[&others[1]]).unwrap();
-    assert_eq!(carol(), refused(Refusal::QuorumTooFew));
+    assert_eq!(carol(), refused(ErrorCode::QuorumNotMet));
     approve(&first, &about_users, &[&others[0]]).unwrap();
     // What is refused for another reason costs no approval.
     assert_eq!(
         create(&first, Role::CryptoUser, b"alice"),
-        refused(Refusal::ActionProhibited)
+        refused(ErrorCode::ActionProhibited)
     );
     assert_eq!(carol(), Ok(()));
     assert_eq!(
         create(&first, Role::CryptoUser, b"dave"),
-        refused(Refusal::QuorumRequired)
+        refused(ErrorCode::QuorumRequired)
     );
     let again = approve(&first, &about_users, &[&one, &others[0]]);
-    assert_eq!(again, refused(Refusal::ApprovalInvalid), "used up");
+    assert_eq!(again, refused(ErrorCode::ApprovalInvalid), "used up");
 
     // Another admin's approvals are no use to this one.
     let second = admin(&bench, "second");
     let of_second = token(&second, Service::User, 0);
     assert_eq!(
         approve(&first, &of_second, &[&one, &others[0]]),
-        refused(Refusal::ApprovalInvalid)
+        refused(ErrorCode::ApprovalInvalid)
     );
     approve(&second, &of_second, &[&one, &others[0]]).unwrap();
     assert_eq!(
         create(&first, Role::CryptoUser, b"dave"),
-        refused(Refusal::QuorumRequired)
+        refused(ErrorCode::QuorumRequired)
     );
     let waiting = first.call(&ListTokens {}).unwrap().tokens.0;
     let shown = waiting.iter().map(|token| (&*token.user, token.approvals));
@@ -151,7 +151,7 @@ fn two_of_three_admins_approve_each_change_of_users() {
     first.call(&DeleteTokens { all: true }).unwrap();
     assert_eq!(
         create(&second, Role::CryptoUser, b"dave"),
-        refused(Refusal::QuorumRequired)
+        refused(ErrorCode::QuorumRequired)
     );
 
     // Enough must remain who can approve.
@@ -172,7 +172,7 @@ fn two_of_three_admins_approve_each_change_of_users() {
     let (role, name) = (Role::Admin, b"second".as_slice());
     assert_eq!(
         first.call(&DeleteUser { role, name }),
-        refused(Refusal::ApproversTooFew)
+        refused(ErrorCode::TooFewApprovers)
     );
 }
 
@@ -190,7 +190,7 @@ fn only_those_who_may_approve_do() {
     let about_users = token(&first, Service::User, 0);
     assert_eq!(
         approve(&first, &about_users, &[&one, &alice]),
-        refused(Refusal::ApprovalInvalid),
+        refused(ErrorCode::ApprovalInvalid),
         "a crypto user has no say in this"
     );
     let forger = Signer {
@@ -200,13 +200,13 @@ fn only_those_who_may_approve_do() {
     };
     assert_eq!(
         approve(&first, &about_users, &[&forger]),
-        refused(Refusal::ApprovalInvalid)
+        refused(ErrorCode::ApprovalInvalid)
     );
     let of_alice = bench.application("alice").call(&NewToken {
         service: Service::User,
         key: 0,
     });
-    assert_eq!(of_alice.map(drop), refused(Refusal::UserTypeInvalid));
+    assert_eq!(of_alice.map(drop), refused(ErrorCode::UserTypeInvalid));
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn a_key_of_two_people_signs_when_both_agree() {
     let key = alice.call(&strongroom_hsm_api::application::GenerateKey {
         mechanism: ckm::GENERIC_SECRET_KEY_GEN,
         parameter: Parameter::None,
-        template: Attributes::known(&template),
+        template: Attributes::from_encoded(&template),
     });
     let key = key.unwrap().handle;
     let sign = |hsm: &Hsm| {
@@ -240,20 +240,20 @@ fn a_key_of_two_people_signs_when_both_agree() {
         });
         signed.map(|signed| signed.data.expose().len())
     };
-    assert_eq!(sign(&bob), refused(Refusal::QuorumRequired));
+    assert_eq!(sign(&bob), refused(ErrorCode::QuorumRequired));
     let about_key = token(&bob, Service::KeyUsage, key);
     approve(&bob, &about_key, &[&signers[0], &signers[1]]).unwrap();
-    assert_eq!(sign(&alice), refused(Refusal::QuorumRequired));
+    assert_eq!(sign(&alice), refused(ErrorCode::QuorumRequired));
     assert_eq!(sign(&bob), Ok(32));
-    assert_eq!(sign(&bob), refused(Refusal::QuorumRequired));
+    assert_eq!(sign(&bob), refused(ErrorCode::QuorumRequired));
 
     // A copy is made when both agree, and asks for both again.
     let copy = || {
-        let template = Attributes::none();
+        let template = Attributes::empty();
         let object = key;
         alice.call(&CopyObject { object, template })
     };
-    assert_eq!(copy().map(drop), refused(Refusal::QuorumRequired));
+    assert_eq!(copy().map(drop), refused(ErrorCode::QuorumRequired));
     let about_copy = token(&alice, Service::KeyManagement, key);
     approve(&alice, &about_copy, &[&signers[0], &signers[1]]).unwrap();
     let copied = copy().unwrap().handle;
@@ -268,7 +268,7 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
     let alice = Signer::register(&bench.application("alice"), Role::CryptoUser, "alice", true);
     let hsm = bench.stranger();
     let by_password = hsm.log_in(Role::CryptoUser, "alice", PASSWORD);
-    assert_eq!(by_password, refused(Refusal::FactorRequired));
+    assert_eq!(by_password, refused(ErrorCode::MfaRequired));
     let log_in = || {
         let logged_in = hsm.call(&Login {
             role: Role::CryptoUser,
@@ -280,18 +280,18 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
         logged_in.challenge.try_into().unwrap()
     };
     let prove = |signature: &[u8]| {
-        let proven = hsm.call(&ProveFactor { signature });
+        let proven = hsm.call(&VerifyMfa { signature });
         proven.map(|state| (state.role.0, state.name))
     };
     let digest: [u8; 32] = log_in();
     assert_eq!(
         prove(&alice.sign(&[0; 32])),
-        refused(Refusal::SignatureInvalid)
+        refused(ErrorCode::SignatureInvalid)
     );
     let signed = alice.sign(&digest);
     assert_eq!(
         prove(&signed),
-        refused(Refusal::OperationNotInitialized),
+        refused(ErrorCode::OperationNotInitialized),
         "one try for each challenge"
     );
     let signed = alice.sign(&log_in());
@@ -311,13 +311,13 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
         .call(&ChangePassword {
             role,
             name,
-            present: b"",
+            current: b"",
             password: PASSWORD,
         })
         .unwrap();
     let by_password = || bench.stranger().log_in(role, "alice", PASSWORD);
-    assert_eq!(by_password(), refused(Refusal::FactorRequired));
-    let without = SetFactor {
+    assert_eq!(by_password(), refused(ErrorCode::MfaRequired));
+    let without = SetMfaKey {
         role,
         name,
         public: &[],
@@ -326,7 +326,7 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
     };
     assert_eq!(
         bench.application("bob").call(&without),
-        refused(Refusal::UserTypeInvalid)
+        refused(ErrorCode::UserTypeInvalid)
     );
     assert_eq!(first.call(&without), Ok(()));
     assert_eq!(by_password(), Ok(()));

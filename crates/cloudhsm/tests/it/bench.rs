@@ -14,7 +14,7 @@ use rustix::net::{
     listen, recv, send, socket_with, socketpair,
 };
 use strongroom_base::env::{SystemClock, SystemRandom};
-use strongroom_cloudhsm::process::Partition;
+use strongroom_cloudhsm::process::HsmProcess;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_crypto::kdf::Argon2Block;
@@ -24,12 +24,12 @@ use strongroom_hsm::process::Role as _;
 use strongroom_hsm_api::application::{self, Role};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
 use strongroom_hsm_api::command::{self as kms, Command, PURPOSE_UNSEAL};
+use strongroom_hsm_api::control as api;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, ReplyFrame, RequestFrame, append_request};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_api::status::SealKind;
-use strongroom_hsm_api::tending as api;
 use strongroom_hsm_api::wire::{List, decode, encode};
-use strongroom_hsm_client::{Cluster, Failure, Hsm, Identity, Place, Proof};
+use strongroom_hsm_client::{ClientError, Cluster, Endpoint, Hsm, Identity, Trust};
 
 pub(crate) const SECRET: [u8; 32] = [9; 32];
 pub(crate) const PASSWORD: &[u8] = b"correct horse";
@@ -119,8 +119,8 @@ fn start_beside(kept: Arc<Mutex<Disk>>, members: Members) -> Result<Bench, u16> 
     listen(&listener, 64).unwrap();
     // As in a process: nobody closes them before it ends.
     let sockets: &'static [OwnedFd; 3] = Box::leak(Box::new([asked, changed, listener]));
-    let sockets = Partition::prepare(sockets.iter().map(AsFd::as_fd).collect()).unwrap();
-    let hsm: &'static Partition = Box::leak(Box::new(Partition::begin(
+    let sockets = HsmProcess::prepare(sockets.iter().map(AsFd::as_fd).collect()).unwrap();
+    let hsm: &'static HsmProcess = Box::leak(Box::new(HsmProcess::begin(
         sockets,
         setup(Box::new(Memory)),
         &HEAP,
@@ -187,7 +187,7 @@ fn keep_changes(
             continue;
         }
         let mut disk = disk.lock().unwrap();
-        if changes.follows != disk.sequence {
+        if changes.previous != disk.sequence {
             // Another HSM was faster: this one has its changes, and gives its own again.
             continue;
         }
@@ -203,7 +203,7 @@ fn keep_changes(
         for record in changes.records.0 {
             disk.records.insert(record.id, record.value);
         }
-        for id in &changes.ended.0 {
+        for id in &changes.deleted.0 {
             assert!(disk.records.remove(id).is_some());
         }
         disk.head = changes.head;
@@ -226,7 +226,7 @@ pub(crate) fn applying(changes: &api::Changes) -> api::Apply<'_> {
     api::Apply {
         sequence: changes.sequence,
         records: List(records.collect()),
-        ended: List(changes.ended.0.clone()),
+        deleted: List(changes.deleted.0.clone()),
         head: &changes.head,
     }
 }
@@ -310,20 +310,20 @@ impl Bench {
 
     /// One that knows another HSM.
     pub(crate) fn stranger_who_expects(&self, key: [u8; 32]) -> Hsm {
-        connect_to(vec![Place::Socket(self.socket())], key)
+        connect_to(vec![Endpoint::Socket(self.socket())], key)
     }
 
-    /// One that looks for the HSM at these places.
-    pub(crate) fn stranger_at(&self, places: Vec<Place>) -> Hsm {
-        connect_to(places, self.key)
+    /// One that looks for the HSM at these endpoints.
+    pub(crate) fn stranger_at(&self, endpoints: Vec<Endpoint>) -> Hsm {
+        connect_to(endpoints, self.key)
     }
 
     /// One that shows a certificate where it is asked.
     pub(crate) fn stranger_with(&self, identity: Identity) -> Hsm {
-        let places = vec![Place::Socket(self.socket())];
-        Hsm::of(&Cluster {
+        let endpoints = vec![Endpoint::Socket(self.socket())];
+        Hsm::new(&Cluster {
             identity: Some(identity),
-            ..cluster(places, self.key)
+            ..cluster(endpoints, self.key)
         })
         .unwrap()
     }
@@ -360,18 +360,18 @@ impl Bench {
     }
 }
 
-fn connect_to(places: Vec<Place>, key: [u8; 32]) -> Hsm {
-    Hsm::of(&cluster(places, key)).unwrap()
+fn connect_to(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Hsm {
+    Hsm::new(&cluster(endpoints, key)).unwrap()
 }
 
-fn cluster(places: Vec<Place>, key: [u8; 32]) -> Cluster {
+fn cluster(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Cluster {
     Cluster {
         name: "test".to_owned(),
         id: None,
-        places,
-        proof: Proof::Key(key),
+        endpoints,
+        trust: Trust::PinnedKey(key),
         identity: None,
-        needs_two: false,
+        availability_check: false,
     }
 }
 
@@ -409,19 +409,19 @@ pub(crate) fn make_aes(hsm: &Hsm, template: Template) -> application::Object {
     hsm.call(&application::GenerateKey {
         mechanism: strongroom_hsm_api::mechanism::AES_KEY_GEN,
         parameter: strongroom_hsm_api::mechanism::Parameter::None,
-        template: Attributes::known(&template),
+        template: Attributes::from_encoded(&template),
     })
     .unwrap()
 }
 
-pub(crate) fn refused<T>(refusal: Refusal) -> Result<T, Failure> {
-    Err(Failure::Refused(refusal))
+pub(crate) fn refused<T>(refusal: ErrorCode) -> Result<T, ClientError> {
+    Err(ClientError::Refused(refusal))
 }
 
 /// The error of a call, or a failure of the test.
-pub(crate) fn refusal<T>(outcome: Result<T, Failure>) -> Refusal {
+pub(crate) fn refusal<T>(outcome: Result<T, ClientError>) -> ErrorCode {
     match outcome.err() {
-        Some(Failure::Refused(refusal)) => refusal,
+        Some(ClientError::Refused(refusal)) => refusal,
         other => unreachable!("not refused, but {other:?}"),
     }
 }

@@ -4,10 +4,10 @@ use std::path::Path;
 use std::process::Command;
 
 use strongroom_hsm_api::application::{
-    AddAnchor, ListAnchors, RemoveAnchor, RequireCertificates, Role,
+    AddTrustAnchor, ListTrustAnchors, RemoveTrustAnchor, Role, SetMtlsEnforcement,
 };
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm, Identity};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Hsm, Identity};
 
 use crate::bench::{Bench, PASSWORD, refused};
 
@@ -38,7 +38,7 @@ fn authority(folder: &Path, name: &str) -> (Vec<u8>, Identity) {
     (certificate, identity.unwrap())
 }
 
-fn log_in(hsm: &Hsm) -> Result<(), Failure> {
+fn log_in(hsm: &Hsm) -> Result<(), ClientError> {
     hsm.log_in(Role::Admin, "admin", PASSWORD)
 }
 
@@ -53,40 +53,43 @@ fn without_a_certificate_nobody_connects_where_one_is_required() {
     let certificate = ours.as_slice();
     let alice = bench.application("alice");
     assert_eq!(
-        alice.call(&AddAnchor { certificate }).map(drop),
-        refused(Refusal::UserTypeInvalid)
+        alice.call(&AddTrustAnchor { certificate }).map(drop),
+        refused(ErrorCode::UserTypeInvalid)
     );
-    assert_eq!(plain.call(&AddAnchor { certificate }).unwrap().number, 1);
+    assert_eq!(
+        plain.call(&AddTrustAnchor { certificate }).unwrap().number,
+        1
+    );
 
     // Who has none could not change it back, and would be locked out.
-    let require = |hsm: &Hsm, is_required| hsm.call(&RequireCertificates { is_required });
-    assert_eq!(require(&plain, true), refused(Refusal::ActionProhibited));
+    let require = |hsm: &Hsm, is_required| hsm.call(&SetMtlsEnforcement { is_required });
+    assert_eq!(require(&plain, true), refused(ErrorCode::ActionProhibited));
     let proven = bench.stranger_with(known.clone());
     log_in(&proven).unwrap();
     assert_eq!(require(&proven, true), Ok(()));
     assert_eq!(
-        plain.call(&ListAnchors {}).err(),
-        Some(Failure::Unreachable)
+        plain.call(&ListTrustAnchors {}).err(),
+        Some(ClientError::Unreachable)
     );
-    let listed = proven.call(&ListAnchors {}).unwrap();
+    let listed = proven.call(&ListTrustAnchors {}).unwrap();
     assert!(listed.is_required && listed.anchors.0[0].certificate == ours);
 
-    assert_eq!(log_in(&bench.stranger()), Err(Failure::Unreachable));
+    assert_eq!(log_in(&bench.stranger()), Err(ClientError::Unreachable));
     assert_eq!(
         log_in(&bench.stranger_with(unknown.clone())),
-        Err(Failure::Unreachable)
+        Err(ClientError::Unreachable)
     );
     assert_eq!(log_in(&bench.stranger_with(known.clone())), Ok(()));
 
     let number = 1;
     assert_eq!(
-        proven.call(&RemoveAnchor { number }),
-        refused(Refusal::ActionProhibited)
+        proven.call(&RemoveTrustAnchor { number }),
+        refused(ErrorCode::ActionProhibited)
     );
     assert_eq!(require(&proven, false), Ok(()));
-    assert_eq!(proven.call(&RemoveAnchor { number }), Ok(()));
+    assert_eq!(proven.call(&RemoveTrustAnchor { number }), Ok(()));
     // The connection's certificate is from an anchor that no longer exists.
-    assert_eq!(require(&proven, true), refused(Refusal::ActionProhibited));
+    assert_eq!(require(&proven, true), refused(ErrorCode::ActionProhibited));
     // Nobody asks for certificates any more: one that says nothing does no harm.
     assert_eq!(log_in(&bench.stranger_with(unknown)), Ok(()));
 }

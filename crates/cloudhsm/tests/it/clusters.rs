@@ -7,10 +7,10 @@ use strongroom_hsm_api::application::{
     ATTEMPTS_MAX, CreateUser, FindObjects, LockoutPolicy, Role, SetLockoutPolicy, Zeroize,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_api::tending::{Apply, GetUsage};
+use strongroom_hsm_api::control::{Apply, GetUsage};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, PASSWORD, Template, make_aes, refusal};
 
@@ -20,7 +20,7 @@ const KEYS: usize = 40;
 const LOGINS: usize = 20;
 
 fn count(hsm: &Hsm) -> usize {
-    let template = Attributes::none();
+    let template = Attributes::empty();
     let found = hsm.call(&FindObjects { template, after: 0 });
     found.unwrap().objects.0.len()
 }
@@ -90,11 +90,11 @@ fn wrong_passwords_are_counted_together() {
     for bench in [&first, &second, &first, &second, &first] {
         let wrong = bench.stranger();
         let tried = wrong.log_in(Role::CryptoUser, "alice", b"wrong password");
-        assert_eq!(refusal(tried), Refusal::PinIncorrect);
+        assert_eq!(refusal(tried), ErrorCode::PinIncorrect);
     }
     for bench in [&first, &second] {
         let right = bench.stranger().log_in(Role::CryptoUser, "alice", PASSWORD);
-        assert_eq!(refusal(right), Refusal::PinLocked);
+        assert_eq!(refusal(right), ErrorCode::PinLocked);
     }
 }
 
@@ -143,13 +143,13 @@ fn one_hsm_wipes_itself_for_wrong_passwords_of_an_admin_and_the_others_go_on() {
         let wrong = first
             .stranger()
             .log_in(Role::Admin, "admin", b"wrong password");
-        assert_eq!(refusal(wrong), Refusal::PinIncorrect);
+        assert_eq!(refusal(wrong), ErrorCode::PinIncorrect);
     }
-    assert_eq!(admin.greet().err(), Some(Failure::Unreachable));
+    assert_eq!(admin.greet().err(), Some(ClientError::Unreachable));
     let alice = second.application("alice");
     assert_eq!(count(&alice), 1);
     let locked = second.stranger().log_in(Role::Admin, "admin", PASSWORD);
-    assert_eq!(refusal(locked), Refusal::PinLocked);
+    assert_eq!(refusal(locked), ErrorCode::PinLocked);
     let events = second.disk.lock().unwrap().events.clone();
     assert!(events.contains(&("CN_ZEROIZE".into(), 0)));
     // Crypto users never have that power.
@@ -157,7 +157,7 @@ fn one_hsm_wipes_itself_for_wrong_passwords_of_an_admin_and_the_others_go_on() {
         let wrong = second
             .stranger()
             .log_in(Role::CryptoUser, "bob", b"wrong password");
-        assert_eq!(refusal(wrong), Refusal::PinIncorrect);
+        assert_eq!(refusal(wrong), ErrorCode::PinIncorrect);
     }
     assert_eq!(count(&alice), 1);
 }
@@ -166,10 +166,10 @@ fn one_hsm_wipes_itself_for_wrong_passwords_of_an_admin_and_the_others_go_on() {
 fn an_admin_ends_an_hsm_for_good() {
     let bench = Bench::with_users();
     let (alice, admin) = (bench.application("alice"), bench.stranger());
-    assert_eq!(refusal(alice.call(&Zeroize {})), Refusal::UserTypeInvalid);
+    assert_eq!(refusal(alice.call(&Zeroize {})), ErrorCode::UserTypeInvalid);
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     assert_eq!(admin.call(&Zeroize {}), Ok(()));
-    assert_eq!(alice.greet().err(), Some(Failure::Unreachable));
+    assert_eq!(alice.greet().err(), Some(ClientError::Unreachable));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn changes_that_do_not_follow_are_refused() {
         let apply = Apply {
             sequence,
             records: List(Vec::new()),
-            ended: List(Vec::new()),
+            deleted: List(Vec::new()),
             head: &head,
         };
         assert_eq!(bench.ask(&apply), Err(Code::AnchorRefused.number()));

@@ -1,12 +1,12 @@
 //! The HSM itself enforces the guards of docs/design/key-protection.md, whatever a client checks.
 
 use strongroom_hsm_api::application::{
-    Begin, Continue, DestroyObject, Encrypt, GenerateKeyPair, GiveKey, Purpose, Reauthenticate,
-    Role, SetAttributes, SetTrusted, Sign, TakeKey, WrapKey,
+    DestroyObject, Encrypt, ExportKeyReplica, GenerateKeyPair, ImportKeyReplica, InitOperation,
+    Purpose, Reauthenticate, Role, SetAttributes, SetTrusted, Sign, UpdateOperation, WrapKey,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use crate::bench::{Bench, PASSWORD, Template, make_aes, refusal};
 
@@ -60,7 +60,7 @@ fn no_mechanism_gives_the_key_stream_to_a_user_who_cannot_decrypt() {
                 key,
                 data: &[0; 32],
             });
-            let begins = bob.call(&Begin {
+            let begins = bob.call(&InitOperation {
                 purpose: Purpose::Encrypt,
                 mechanism,
                 parameter: parameter.clone(),
@@ -82,13 +82,13 @@ fn an_active_operation_loses_the_block_cipher_with_the_right_to_decrypt() {
     let bench = Bench::with_users();
     let (alice, bob) = (bench.application("alice"), bench.application("bob"));
     let key = make_aes(&alice, shared()).handle;
-    let begun = bob.call(&Begin {
+    let begun = bob.call(&InitOperation {
         purpose: Purpose::Encrypt,
         mechanism: ckm::AES_ECB,
         parameter: Parameter::None,
         key,
     });
-    let next = Continue {
+    let next = UpdateOperation {
         operation: begun.unwrap().operation,
         data: &[0; 16],
     };
@@ -97,10 +97,10 @@ fn an_active_operation_loses_the_block_cipher_with_the_right_to_decrypt() {
     alice
         .call(&SetAttributes {
             object: key,
-            template: Attributes::known(&template),
+            template: Attributes::from_encoded(&template),
         })
         .unwrap();
-    assert_eq!(refusal(bob.call(&next)), Refusal::MechanismInvalid);
+    assert_eq!(refusal(bob.call(&next)), ErrorCode::MechanismInvalid);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_key_is_used_only_with_mechanisms_of_its_type() {
         key,
         data: b"data",
     });
-    assert_eq!(refusal(signed), Refusal::KeyTypeInconsistent);
+    assert_eq!(refusal(signed), ErrorCode::KeyTypeInconsistent);
 }
 
 #[test]
@@ -130,8 +130,8 @@ fn always_authenticate_needs_the_password_for_each_signature() {
     let pair = alice.call(&GenerateKeyPair {
         mechanism: ckm::EC_EDWARDS_KEY_PAIR_GEN,
         parameter: Parameter::None,
-        public: Attributes::known(&public),
-        private: Attributes::known(&private),
+        public: Attributes::from_encoded(&public),
+        private: Attributes::from_encoded(&private),
     });
     let key = pair.unwrap().private.handle;
     let sign = Sign {
@@ -140,7 +140,7 @@ fn always_authenticate_needs_the_password_for_each_signature() {
         key,
         data: b"data",
     };
-    assert_eq!(refusal(alice.call(&sign)), Refusal::UserNotLoggedIn);
+    assert_eq!(refusal(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
     alice
         .call(&Reauthenticate {
             key,
@@ -148,7 +148,7 @@ fn always_authenticate_needs_the_password_for_each_signature() {
         })
         .unwrap();
     assert!(alice.call(&sign).is_ok());
-    assert_eq!(refusal(alice.call(&sign)), Refusal::UserNotLoggedIn);
+    assert_eq!(refusal(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
 }
 
 #[test]
@@ -159,9 +159,12 @@ fn a_replica_does_not_restore_trust_that_an_admin_withdrew() {
     let key = make_aes(&alice, shared()).handle;
     let trust = |is_trusted| admin.call(&SetTrusted { key, is_trusted }).unwrap();
     trust(true);
-    let sealed = &alice.call(&GiveKey { key }).unwrap().sealed;
+    let sealed = &alice.call(&ExportKeyReplica { key }).unwrap().sealed;
     trust(false);
     alice.call(&DestroyObject { object: key }).unwrap();
-    let replica = alice.call(&TakeKey { sealed }).unwrap().attributes;
-    assert_eq!(Attributes::known(&replica).flag(cka::TRUSTED), Some(false));
+    let replica = alice.call(&ImportKeyReplica { sealed }).unwrap().attributes;
+    assert_eq!(
+        Attributes::from_encoded(&replica).flag(cka::TRUSTED),
+        Some(false)
+    );
 }

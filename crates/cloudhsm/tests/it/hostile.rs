@@ -7,7 +7,7 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::table::Command;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, Template, make_aes};
 
@@ -45,7 +45,7 @@ fn mangle<const NUMBER: u8>(hsm: &Hsm, body: &[u8]) {
     let send = |body: Vec<u8>| {
         let outcome = hsm.call(&Raw::<NUMBER>(body));
         assert!(
-            matches!(outcome, Ok(_) | Err(Failure::Refused(_))),
+            matches!(outcome, Ok(_) | Err(ClientError::Refused(_))),
             "{NUMBER}"
         );
     };
@@ -79,11 +79,11 @@ fn malformed_commands_cause_no_panic() {
         .number(cka::KEY_TYPE, key_type::AES)
         .bytes(cka::VALUE, &[7; 16])
         .encode();
-    let template = Attributes::known(&template);
+    let template = Attributes::from_encoded(&template);
     let parameter = Parameter::None;
     mangle::<{ api::CreateObject::NUMBER }>(&hsm, &encode(&api::CreateObject { template }));
     mangle::<{ api::FindObjects::NUMBER }>(&hsm, &encode(&api::FindObjects { template, after: 0 }));
-    let copied = Attributes::known(&[]);
+    let copied = Attributes::from_encoded(&[]);
     mangle::<{ api::CopyObject::NUMBER }>(
         &hsm,
         &encode(&api::CopyObject {

@@ -2,13 +2,13 @@
 
 use strongroom_crypto::signature::Curve;
 use strongroom_hsm_api::application::{
-    Begin, Continue, DecapsulateKey, Decrypt, DeriveKey, EncapsulateKey, Encrypt, Finish,
-    GenerateKeyPair, KeyPair, Purpose, RevealKey, Sign, UnwrapKey, Verify, WrapKey,
+    DecapsulateKey, Decrypt, DeriveKey, EncapsulateKey, Encrypt, FinishOperation, GenerateKeyPair,
+    InitOperation, KeyPair, Purpose, RevealKey, Sign, UnwrapKey, UpdateOperation, Verify, WrapKey,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Hash, Oaep, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, Template, make_aes, refusal, refused};
 
@@ -17,8 +17,8 @@ fn make_pair(hsm: &Hsm, mechanism: u32, public: Template) -> KeyPair {
     hsm.call(&GenerateKeyPair {
         mechanism,
         parameter: Parameter::None,
-        public: Attributes::known(&public.encode()),
-        private: Attributes::known(&private.encode()),
+        public: Attributes::from_encoded(&public.encode()),
+        private: Attributes::from_encoded(&private.encode()),
     })
     .unwrap()
 }
@@ -52,7 +52,7 @@ fn pairs_of_every_type_sign() {
             &[1; 32],
         );
         assert_eq!(signature.len(), 2 * curve.bytes());
-        let public = Attributes::known(&pair.public.attributes);
+        let public = Attributes::from_encoded(&pair.public.attributes);
         let point = public.get(cka::EC_POINT).unwrap();
         let point = strongroom_crypto::der::read_one(4, point).unwrap();
         let verified = strongroom_crypto::ec::verify_fixed(curve, point, &[1; 32], &signature);
@@ -115,11 +115,17 @@ fn mechanisms_go_with_their_keys_alone() {
         };
         refusal(alice.call(&command))
     };
-    assert_eq!(sign(ckm::ECDSA, key, 32), Refusal::KeyTypeInconsistent);
-    assert_eq!(sign(ckm::AES_CMAC, pair, 32), Refusal::KeyTypeInconsistent);
-    assert_eq!(sign(ckm::AES_ECB, key, 32), Refusal::MechanismInvalid);
-    assert_eq!(sign(0x9999, key, 32), Refusal::MechanismInvalid);
-    assert_eq!(sign(ckm::ECDSA_SHA256, pair, 20), Refusal::DataLengthRange);
+    assert_eq!(sign(ckm::ECDSA, key, 32), ErrorCode::KeyTypeInconsistent);
+    assert_eq!(
+        sign(ckm::AES_CMAC, pair, 32),
+        ErrorCode::KeyTypeInconsistent
+    );
+    assert_eq!(sign(ckm::AES_ECB, key, 32), ErrorCode::MechanismInvalid);
+    assert_eq!(sign(0x9999, key, 32), ErrorCode::MechanismInvalid);
+    assert_eq!(
+        sign(ckm::ECDSA_SHA256, pair, 20),
+        ErrorCode::DataLengthRange
+    );
     let limited = make_aes(&alice, Template::new().flag(cka::ENCRYPT, false)).handle;
     let encrypt = Encrypt {
         mechanism: ckm::AES_ECB,
@@ -128,7 +134,7 @@ fn mechanisms_go_with_their_keys_alone() {
         data: &[0; 16],
     };
     let answer = refusal(alice.call(&encrypt));
-    assert_eq!(answer, Refusal::KeyFunctionNotPermitted);
+    assert_eq!(answer, ErrorCode::KeyFunctionNotPermitted);
 }
 
 #[test]
@@ -171,7 +177,7 @@ fn aes_decrypts_what_it_encrypted_in_one_part_and_in_many() {
         assert_eq!(decrypted.expose(), &data);
 
         let operation = alice
-            .call(&Begin {
+            .call(&InitOperation {
                 purpose: Purpose::Encrypt,
                 mechanism,
                 parameter: parameter.clone(),
@@ -181,11 +187,11 @@ fn aes_decrypts_what_it_encrypted_in_one_part_and_in_many() {
             .operation;
         let mut parts = Vec::new();
         for data in data.chunks(1024) {
-            let part = alice.call(&Continue { operation, data }).unwrap();
+            let part = alice.call(&UpdateOperation { operation, data }).unwrap();
             parts.extend(part.data.expose());
         }
         let signature = &[];
-        let last = alice.call(&Finish {
+        let last = alice.call(&FinishOperation {
             operation,
             signature,
         });
@@ -193,7 +199,7 @@ fn aes_decrypts_what_it_encrypted_in_one_part_and_in_many() {
         assert_eq!(&parts, encrypted.expose());
         if tag > 0 {
             parts[0] ^= 1;
-            assert_eq!(refusal(decrypt(&parts)), Refusal::EncryptedDataInvalid);
+            assert_eq!(refusal(decrypt(&parts)), ErrorCode::EncryptedDataInvalid);
         }
     }
 }
@@ -217,18 +223,18 @@ fn a_counter_never_starts_again() {
         })
     };
     assert!(encrypt(&[0; 32]).is_ok());
-    assert_eq!(refusal(encrypt(&[0; 33])), Refusal::DataLengthRange);
-    let begin = Begin {
+    assert_eq!(refusal(encrypt(&[0; 33])), ErrorCode::DataLengthRange);
+    let begin = InitOperation {
         purpose,
         mechanism,
         parameter: parameter(),
         key,
     };
     let operation = alice.call(&begin).unwrap().operation;
-    let go_on = |data: &[u8]| alice.call(&Continue { operation, data });
+    let go_on = |data: &[u8]| alice.call(&UpdateOperation { operation, data });
     assert!(go_on(&[0; 16]).is_ok());
     assert!(go_on(&[0; 16]).is_ok());
-    assert_eq!(refusal(go_on(&[0; 1])), Refusal::DataLengthRange);
+    assert_eq!(refusal(go_on(&[0; 1])), ErrorCode::DataLengthRange);
 }
 
 #[test]
@@ -248,8 +254,8 @@ fn macs_verify_in_one_part_and_in_many() {
         })
     };
     assert_eq!(verify(&mac), Ok(()));
-    assert_eq!(verify(&[0; 16]), refused(Refusal::SignatureInvalid));
-    let begin = Begin {
+    assert_eq!(verify(&[0; 16]), refused(ErrorCode::SignatureInvalid));
+    let begin = InitOperation {
         purpose: Purpose::Verify,
         mechanism,
         parameter: Parameter::None,
@@ -257,15 +263,15 @@ fn macs_verify_in_one_part_and_in_many() {
     };
     let operation = alice.call(&begin).unwrap().operation;
     for data in [b"he".as_slice(), b"llo"] {
-        alice.call(&Continue { operation, data }).unwrap();
+        alice.call(&UpdateOperation { operation, data }).unwrap();
     }
-    let finish = Finish {
+    let finish = FinishOperation {
         operation,
         signature: &mac,
     };
     assert!(alice.call(&finish).is_ok());
     let again = refusal(alice.call(&finish));
-    assert_eq!(again, Refusal::OperationNotInitialized);
+    assert_eq!(again, ErrorCode::OperationNotInitialized);
 }
 
 /// What a wrapped key is when it came back.
@@ -275,7 +281,7 @@ fn unwrap(
     unwrapping: u64,
     wrapped: &[u8],
     sort: (u64, u64),
-) -> Result<u64, Failure> {
+) -> Result<u64, ClientError> {
     let template = Template::new()
         .number(cka::CLASS, sort.0)
         .number(cka::KEY_TYPE, sort.1)
@@ -285,7 +291,7 @@ fn unwrap(
         parameter,
         unwrapping,
         wrapped,
-        template: Attributes::known(&template.encode()),
+        template: Attributes::from_encoded(&template.encode()),
     });
     unwrapped.map(|object| object.handle)
 }
@@ -362,7 +368,7 @@ fn keys_leave_wrapped_and_come_back() {
         *other.last_mut().unwrap() ^= 1;
         let how = (mechanism, parameter);
         let answer = unwrap(&alice, how, unwrapping, &other, sort);
-        assert_eq!(refusal(answer), Refusal::WrappedKeyInvalid);
+        assert_eq!(refusal(answer), ErrorCode::WrappedKeyInvalid);
     }
     let closed = make_aes(&alice, Template::new().flag(cka::EXTRACTABLE, false)).handle;
     let wrap = WrapKey {
@@ -371,7 +377,7 @@ fn keys_leave_wrapped_and_come_back() {
         wrapping: kek,
         key: closed,
     };
-    assert_eq!(refusal(alice.call(&wrap)), Refusal::KeyUnextractable);
+    assert_eq!(refusal(alice.call(&wrap)), ErrorCode::KeyUnextractable);
 }
 
 #[test]
@@ -380,12 +386,12 @@ fn two_sides_agree_on_keys() {
     let alice = bench.application("alice");
     let reveal = |key| {
         let revealed = alice.call(&RevealKey { key }).unwrap().attributes;
-        let value = Attributes::known(revealed.expose()).get(cka::VALUE);
+        let value = Attributes::from_encoded(revealed.expose()).get(cka::VALUE);
         value.unwrap().to_vec()
     };
     let (one, two) = (ec_pair(&alice, Curve::P384), ec_pair(&alice, Curve::P384));
     let derive = |base: &KeyPair, peer: &KeyPair, kdf, length| {
-        let peer = Attributes::known(&peer.public.attributes);
+        let peer = Attributes::from_encoded(&peer.public.attributes);
         let template = Template::new().number(cka::VALUE_LEN, length).encode();
         let derived = alice.call(&DeriveKey {
             mechanism: ckm::ECDH1_DERIVE,
@@ -395,7 +401,7 @@ fn two_sides_agree_on_keys() {
                 public: peer.get(cka::EC_POINT).unwrap(),
             },
             base: base.private.handle,
-            template: Attributes::known(&template),
+            template: Attributes::from_encoded(&template),
         });
         reveal(derived.unwrap().handle)
     };
@@ -408,7 +414,7 @@ fn two_sides_agree_on_keys() {
     for set in 1..=3 {
         let template = Template::new().number(cka::PARAMETER_SET, set);
         let pair = make_pair(&alice, ckm::ML_KEM_KEY_PAIR_GEN, template);
-        let template = Attributes::none();
+        let template = Attributes::empty();
         let made = alice.call(&EncapsulateKey {
             mechanism: ckm::ML_KEM,
             public: pair.public.handle,

@@ -5,15 +5,15 @@ use strongroom_hsm_api::application::{
     SetAttributes,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_client::Hsm;
 
 use crate::bench::{Bench, Template, make_aes, refusal};
 
 fn find(hsm: &Hsm, template: &Template) -> Vec<u64> {
     let template = template.encode();
-    let template = Attributes::known(&template);
+    let template = Attributes::from_encoded(&template);
     let mut found = Vec::new();
     loop {
         let after = found.last().copied().unwrap_or(0);
@@ -25,9 +25,9 @@ fn find(hsm: &Hsm, template: &Template) -> Vec<u64> {
     }
 }
 
-fn create(hsm: &Hsm, template: &Template) -> Result<Object, strongroom_hsm_client::Failure> {
+fn create(hsm: &Hsm, template: &Template) -> Result<Object, strongroom_hsm_client::ClientError> {
     hsm.call(&CreateObject {
-        template: Attributes::known(&template.encode()),
+        template: Attributes::from_encoded(&template.encode()),
     })
 }
 
@@ -62,14 +62,14 @@ fn users_see_their_own_keys_and_what_is_public() {
         key: object,
         data: &[0; 16],
     };
-    assert_eq!(refusal(bob.call(&encrypt)), Refusal::KeyHandleInvalid);
+    assert_eq!(refusal(bob.call(&encrypt)), ErrorCode::KeyHandleInvalid);
     let seen = refusal(bob.call(&GetObject { object }));
-    assert_eq!(seen, Refusal::ObjectHandleInvalid);
+    assert_eq!(seen, ErrorCode::ObjectHandleInvalid);
     let ended = refusal(bob.call(&DestroyObject { object }));
-    assert_eq!(ended, Refusal::ObjectHandleInvalid);
+    assert_eq!(ended, ErrorCode::ObjectHandleInvalid);
     assert!(alice.call(&encrypt).is_ok());
     assert_eq!(alice.call(&DestroyObject { object }), Ok(()));
-    assert_eq!(refusal(alice.call(&encrypt)), Refusal::KeyHandleInvalid);
+    assert_eq!(refusal(alice.call(&encrypt)), ErrorCode::KeyHandleInvalid);
 }
 
 #[test]
@@ -106,13 +106,13 @@ fn attributes_change_in_their_direction_alone() {
     let set = |template: Template| {
         let changed = alice.call(&SetAttributes {
             object: key.handle,
-            template: Attributes::known(&template.encode()),
+            template: Attributes::from_encoded(&template.encode()),
         });
         changed.map(|object| object.attributes)
     };
     let renamed = set(Template::new().bytes(cka::LABEL, b"new")).unwrap();
     assert_eq!(
-        Attributes::known(&renamed).get(cka::LABEL),
+        Attributes::from_encoded(&renamed).get(cka::LABEL),
         Some(&b"new"[..])
     );
     assert_eq!(
@@ -123,27 +123,27 @@ fn attributes_change_in_their_direction_alone() {
     for (template, expected) in [
         (
             Template::new().flag(cka::EXTRACTABLE, true),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             Template::new().flag(cka::SENSITIVE, false),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             Template::new().flag(cka::TRUSTED, true),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             Template::new().bytes(cka::VALUE, &[0; 32]),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             Template::new().bytes(cka::MODULUS, b"1"),
-            Refusal::AttributeTypeInvalid,
+            ErrorCode::AttributeTypeInvalid,
         ),
         (
             Template::new().bytes(0x7fff_0000, b"1"),
-            Refusal::AttributeTypeInvalid,
+            ErrorCode::AttributeTypeInvalid,
         ),
     ] {
         assert_eq!(refusal(set(template)), expected);
@@ -155,42 +155,42 @@ fn templates_get_the_answer_that_the_standard_has() {
     let bench = Bench::with_users();
     let alice = bench.application("alice");
     for (template, expected) in [
-        (Template::new(), Refusal::TemplateIncomplete),
+        (Template::new(), ErrorCode::TemplateIncomplete),
         (
             Template::new().number(cka::CLASS, class::SECRET_KEY),
-            Refusal::TemplateIncomplete,
+            ErrorCode::TemplateIncomplete,
         ),
         (
             Template::new().number(cka::CLASS, 99),
-            Refusal::AttributeValueInvalid,
+            ErrorCode::AttributeValueInvalid,
         ),
-        (secret(&[0; 17]), Refusal::AttributeValueInvalid),
+        (secret(&[0; 17]), ErrorCode::AttributeValueInvalid),
         (
             secret(&[0; 16]).bytes(cka::MODULUS, b"1"),
-            Refusal::TemplateInconsistent,
+            ErrorCode::TemplateInconsistent,
         ),
         (
             secret(&[0; 16]).number(cka::VALUE_LEN, 32),
-            Refusal::TemplateInconsistent,
+            ErrorCode::TemplateInconsistent,
         ),
         (
             secret(&[0; 16]).flag(cka::LOCAL, true),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             secret(&[0; 16]).flag(cka::TRUSTED, true),
-            Refusal::AttributeReadOnly,
+            ErrorCode::AttributeReadOnly,
         ),
         (
             secret(&[0; 16]).bytes(0x7fff_0000, b"1"),
-            Refusal::AttributeTypeInvalid,
+            ErrorCode::AttributeTypeInvalid,
         ),
     ] {
         assert_eq!(refusal(create(&alice, &template)), expected);
     }
     let stranger = bench.stranger();
     let answer = refusal(create(&stranger, &secret(&[0; 16])));
-    assert_eq!(answer, Refusal::UserNotLoggedIn);
+    assert_eq!(answer, ErrorCode::UserNotLoggedIn);
 }
 
 #[test]
@@ -198,13 +198,13 @@ fn key_material_is_shown_only_where_attributes_allow_it() {
     let bench = Bench::with_users();
     let alice = bench.application("alice");
     let open = create(&alice, &secret(&[7; 16])).unwrap();
-    let attributes = Attributes::known(&open.attributes);
+    let attributes = Attributes::from_encoded(&open.attributes);
     assert_eq!(attributes.get(cka::VALUE), None, "never among others");
     // `openssl enc -aes-128-ecb` of a block of zeros.
     assert_eq!(attributes.get(cka::CHECK_VALUE).map(<[u8]>::len), Some(3));
     let reveal = |key| alice.call(&RevealKey { key });
     let revealed = reveal(open.handle).unwrap();
-    let value = Attributes::known(revealed.attributes.expose()).get(cka::VALUE);
+    let value = Attributes::from_encoded(revealed.attributes.expose()).get(cka::VALUE);
     assert_eq!(value, Some(&[7; 16][..]));
     for closed in [
         secret(&[7; 16]).flag(cka::SENSITIVE, true),
@@ -212,7 +212,7 @@ fn key_material_is_shown_only_where_attributes_allow_it() {
         secret(&[7; 16]).flag(cka::TOKEN, true),
     ] {
         let key = create(&alice, &closed).unwrap().handle;
-        assert_eq!(refusal(reveal(key)), Refusal::AttributeSensitive);
+        assert_eq!(refusal(reveal(key)), ErrorCode::AttributeSensitive);
     }
     let found = find(&alice, &Template::new().bytes(cka::VALUE, &[7; 16]));
     assert!(found.is_empty(), "nobody guesses by looking");
@@ -226,7 +226,7 @@ fn copies_keep_their_key_and_may_last() {
     let copy = |template: Template| {
         alice.call(&CopyObject {
             object: original,
-            template: Attributes::known(&template.encode()),
+            template: Attributes::from_encoded(&template.encode()),
         })
     };
     let lasting = copy(Template::new().flag(cka::TOKEN, true)).unwrap().handle;
@@ -243,5 +243,5 @@ fn copies_keep_their_key_and_may_last() {
     let (one, two) = (encrypt(original).unwrap(), encrypt(lasting).unwrap());
     assert!(one.data.matches(two.data.expose()));
     let seen = copy(Template::new().flag(cka::PRIVATE, false));
-    assert_eq!(refusal(seen), Refusal::AttributeReadOnly);
+    assert_eq!(refusal(seen), ErrorCode::AttributeReadOnly);
 }

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::application::{DestroyObject, Encrypt, FindObjects};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 use strongroom_hsm_client::Hsm;
 
 use crate::bench::{Bench, Template, make_aes, refusal, start};
@@ -22,7 +22,7 @@ fn encrypt(hsm: &Hsm, key: u64) -> Vec<u8> {
 }
 
 fn count(hsm: &Hsm) -> usize {
-    let template = Attributes::none();
+    let template = Attributes::empty();
     let found = hsm.call(&FindObjects { template, after: 0 });
     found.unwrap().objects.0.len()
 }
@@ -45,7 +45,7 @@ fn nothing_happened_that_could_not_be_stored() {
     let object = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     bench.is_writable.store(false, Ordering::Relaxed);
     let ended = alice.call(&DestroyObject { object });
-    assert_eq!(refusal(ended), Refusal::DeviceError);
+    assert_eq!(refusal(ended), ErrorCode::DeviceError);
     assert_eq!(count(&alice), 1);
     bench.is_writable.store(true, Ordering::Relaxed);
     assert_eq!(alice.call(&DestroyObject { object }), Ok(()));

@@ -12,13 +12,13 @@ use rustix::net::{
 use strongroom_hsm_api::application::{Encrypt, Role};
 use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_client::{Failure, Hsm, Place};
+use strongroom_hsm_client::{ClientError, Endpoint, Hsm};
 
 use crate::bench::{Bench, PASSWORD, Template, make_aes};
 
 /// A way to an HSM.
 struct Way {
-    place: Place,
+    place: Endpoint,
     listener: Arc<OwnedFd>,
     /// Both ends of every connection.
     ends: Arc<Mutex<Vec<Arc<OwnedFd>>>>,
@@ -39,20 +39,20 @@ fn listener_at(path: &Path) -> OwnedFd {
 impl Way {
     fn beside(bench: &Bench, name: &str) -> Self {
         let path = bench.socket().with_file_name(name);
-        Self::to(bench, Place::Socket(path.clone()), listener_at(&path))
+        Self::to(bench, Endpoint::Socket(path.clone()), listener_at(&path))
     }
 
     fn from_elsewhere(bench: &Bench) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let place = Place::Address {
+        let place = Endpoint::Address {
             address,
             cluster: None,
         };
         Self::to(bench, place, listener.into())
     }
 
-    fn to(bench: &Bench, place: Place, listener: OwnedFd) -> Self {
+    fn to(bench: &Bench, place: Endpoint, listener: OwnedFd) -> Self {
         let (listener, ends) = (Arc::new(listener), Arc::default());
         let way = Self {
             place,
@@ -104,7 +104,7 @@ fn copy(from: &OwnedFd, to: &OwnedFd) {
     let _closed = shutdown(to, Shutdown::Both);
 }
 
-fn encrypt(hsm: &Hsm, key: u64, data: &[u8]) -> Result<usize, Failure> {
+fn encrypt(hsm: &Hsm, key: u64, data: &[u8]) -> Result<usize, ClientError> {
     let command = Encrypt {
         mechanism: ckm::AES_ECB,
         parameter: Parameter::None,
@@ -140,7 +140,10 @@ fn an_application_goes_on_at_the_next_hsm_without_the_password() {
     std::fs::remove_file(bench.socket().with_file_name("a.sock")).unwrap();
     std::fs::remove_file(bench.socket().with_file_name("b.sock")).unwrap();
     other.close();
-    assert_eq!(encrypt(&alice, key, &[0; 16]), Err(Failure::Unreachable));
+    assert_eq!(
+        encrypt(&alice, key, &[0; 16]),
+        Err(ClientError::Unreachable)
+    );
 }
 
 #[test]
@@ -170,9 +173,9 @@ fn an_hsm_that_does_not_answer_is_passed_over() {
     let silent = bench.socket().with_file_name("silent.sock");
     let _listener = listener_at(&silent);
     let application = bench.stranger_at(vec![
-        Place::Socket(silent),
-        Place::Socket(bench.socket().with_file_name("nothing.sock")),
-        Place::Socket(bench.socket()),
+        Endpoint::Socket(silent),
+        Endpoint::Socket(bench.socket().with_file_name("nothing.sock")),
+        Endpoint::Socket(bench.socket()),
     ]);
     let logged_in = application.log_in(Role::CryptoUser, "alice", PASSWORD);
     assert_eq!(logged_in, Ok(()));

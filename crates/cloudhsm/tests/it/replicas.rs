@@ -1,11 +1,12 @@
 //! Keys and users that go to another cluster of the same backup.
 
 use strongroom_hsm_api::application::{
-    ChangePassword, CreateUser, GetAccess, GiveKey, GiveUser, Role, ShareKey, TakeKey, TakeUser,
+    ChangePassword, CreateUser, ExportKeyReplica, ExportUserReplica, GetAccess, ImportKeyReplica,
+    ImportUserReplica, Role, ShareKey,
 };
 use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, PASSWORD, Template, make_aes, refused, start};
 
@@ -16,11 +17,11 @@ fn admin(bench: &Bench) -> Hsm {
 }
 
 fn give(hsm: &Hsm, key: u64) -> Vec<u8> {
-    hsm.call(&GiveKey { key }).unwrap().sealed
+    hsm.call(&ExportKeyReplica { key }).unwrap().sealed
 }
 
-fn take(hsm: &Hsm, sealed: &[u8]) -> Result<u64, Failure> {
-    hsm.call(&TakeKey { sealed }).map(|key| key.handle)
+fn take(hsm: &Hsm, sealed: &[u8]) -> Result<u64, ClientError> {
+    hsm.call(&ImportKeyReplica { sealed }).map(|key| key.handle)
 }
 
 #[test]
@@ -31,14 +32,17 @@ fn a_key_is_its_owners_in_the_other_cluster_too() {
     let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     alice.call(&ShareKey { key, name: b"bob" }).unwrap();
     assert_eq!(
-        bob.call(&GiveKey { key }).map(drop),
-        refused(Refusal::ActionProhibited)
+        bob.call(&ExportKeyReplica { key }).map(drop),
+        refused(ErrorCode::ActionProhibited)
     );
     let sealed = give(&alice, key);
     let (there, stranger) = (clone.application("alice"), clone.application("bob"));
-    assert_eq!(take(&stranger, &sealed), refused(Refusal::KeyHandleInvalid));
+    assert_eq!(
+        take(&stranger, &sealed),
+        refused(ErrorCode::KeyHandleInvalid)
+    );
     assert_eq!(take(&there, &sealed), Ok(key));
-    assert_eq!(take(&there, &sealed), refused(Refusal::ActionProhibited));
+    assert_eq!(take(&there, &sealed), refused(ErrorCode::ActionProhibited));
     assert_eq!(
         there.call(&GetAccess { key }).unwrap().shared_with.0,
         ["bob"]
@@ -48,11 +52,11 @@ fn a_key_is_its_owners_in_the_other_cluster_too() {
     let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     let mut changed = give(&alice, key);
     changed[40] ^= 1;
-    assert_eq!(take(&there, &changed), refused(Refusal::DataInvalid));
+    assert_eq!(take(&there, &changed), refused(ErrorCode::DataInvalid));
     let other = Bench::with_users().application("alice");
     assert_eq!(
         take(&other, &give(&alice, key)),
-        refused(Refusal::DataInvalid)
+        refused(ErrorCode::DataInvalid)
     );
     // Admins move keys that they cannot use.
     assert_eq!(take(&admin(&clone), &give(&admin(&bench), key)), Ok(key));
@@ -88,18 +92,18 @@ fn a_user_of_the_same_name_is_somebody_else() {
     for key in [of_carol, of_dora] {
         assert_eq!(
             take(&there, &give(&here, key)),
-            refused(Refusal::ArgumentsBad)
+            refused(ErrorCode::ArgumentsBad)
         );
     }
     let user = |name| {
         let role = Role::CryptoUser;
-        let sealed = here.call(&GiveUser { role, name }).unwrap().sealed;
+        let sealed = here.call(&ExportUserReplica { role, name }).unwrap().sealed;
         there
-            .call(&TakeUser { sealed: &sealed })
+            .call(&ImportUserReplica { sealed: &sealed })
             .map(|user| user.name)
     };
     assert_eq!(user(b"carol"), Ok("carol".to_owned()));
-    assert_eq!(user(b"dora"), refused(Refusal::ActionProhibited));
+    assert_eq!(user(b"dora"), refused(ErrorCode::ActionProhibited));
     assert_eq!(take(&there, &give(&here, of_carol)), Ok(of_carol));
     // With the password that she has.
     clone.application("carol");
@@ -113,14 +117,14 @@ fn a_login_counts_in_another_cluster_only_with_the_same_password() {
         let changed = admin(bench).call(&ChangePassword {
             role: Role::CryptoUser,
             name: b"alice",
-            present: b"",
+            current: b"",
             password,
         });
         changed.unwrap();
     }
     let alice = bench.stranger_at(vec![
-        strongroom_hsm_client::Place::Socket(bench.socket()),
-        strongroom_hsm_client::Place::Socket(clone.socket()),
+        strongroom_hsm_client::Endpoint::Socket(bench.socket()),
+        strongroom_hsm_client::Endpoint::Socket(clone.socket()),
     ]);
     alice
         .log_in(Role::CryptoUser, "alice", b"password of one")

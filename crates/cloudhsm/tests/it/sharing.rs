@@ -5,14 +5,14 @@ use strongroom_hsm_api::application::{
     WrapKey,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, PASSWORD, Template, make_aes, refused, start};
 
 fn sees(hsm: &Hsm) -> usize {
-    let template = Attributes::none();
+    let template = Attributes::empty();
     let found = hsm.call(&FindObjects { template, after: 0 });
     found.unwrap().objects.0.len()
 }
@@ -24,14 +24,14 @@ fn a_shared_key_is_used_until_its_owner_ends_that() {
     let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     assert_eq!(sees(&bob), 0);
     let share = |hsm: &Hsm, name| hsm.call(&ShareKey { key, name });
-    assert_eq!(share(&alice, b"nobody"), refused(Refusal::ArgumentsBad));
-    assert_eq!(share(&alice, b"alice"), refused(Refusal::ArgumentsBad));
-    assert_eq!(share(&bob, b"bob"), refused(Refusal::KeyHandleInvalid));
+    assert_eq!(share(&alice, b"nobody"), refused(ErrorCode::ArgumentsBad));
+    assert_eq!(share(&alice, b"alice"), refused(ErrorCode::ArgumentsBad));
+    assert_eq!(share(&bob, b"bob"), refused(ErrorCode::KeyHandleInvalid));
     assert_eq!(share(&alice, b"bob"), Ok(()));
     assert_eq!(sees(&bob), 1);
     assert_eq!(
         bob.call(&DestroyObject { object: key }),
-        refused(Refusal::ActionProhibited)
+        refused(ErrorCode::ActionProhibited)
     );
     let access = bob.call(&GetAccess { key }).unwrap();
     assert_eq!(
@@ -57,7 +57,7 @@ fn admins_trust_keys_that_they_cannot_use() {
         .flag(cka::EXTRACTABLE, true)
         .flag(cka::WRAP_WITH_TRUSTED, true);
     let careful = make_aes(&alice, careful).handle;
-    let wrap = || -> Result<usize, Failure> {
+    let wrap = || -> Result<usize, ClientError> {
         let wrapped = alice.call(&WrapKey {
             mechanism: ckm::AES_KEY_WRAP_KWP,
             parameter: Parameter::None,
@@ -66,14 +66,14 @@ fn admins_trust_keys_that_they_cannot_use() {
         });
         Ok(wrapped?.data.expose().len())
     };
-    assert_eq!(wrap(), refused(Refusal::KeyNotWrappable));
+    assert_eq!(wrap(), refused(ErrorCode::KeyNotWrappable));
     let trust = |hsm: &Hsm| {
         hsm.call(&SetTrusted {
             key: wrapping,
             is_trusted: true,
         })
     };
-    assert_eq!(trust(&alice), refused(Refusal::UserTypeInvalid));
+    assert_eq!(trust(&alice), refused(ErrorCode::UserTypeInvalid));
     let admin = bench.stranger();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     assert_eq!(sees(&admin), 0);
@@ -99,11 +99,11 @@ fn a_quorum_that_nobody_could_reach_is_refused() {
         let made = alice.call(&strongroom_hsm_api::application::GenerateKey {
             mechanism: ckm::AES_KEY_GEN,
             parameter: Parameter::None,
-            template: Attributes::known(&template),
+            template: Attributes::from_encoded(&template),
         });
         made.map(|key| key.handle)
     };
-    let invalid = refused(Refusal::AttributeValueInvalid);
+    let invalid = refused(ErrorCode::AttributeValueInvalid);
     assert_eq!(make(b"", 2, 2), invalid, "alice alone");
     assert_eq!(make(b"bob", 2, 0), invalid, "both or none");
     assert_eq!(make(b"bob", 3, 2), invalid, "two people");
@@ -111,6 +111,6 @@ fn a_quorum_that_nobody_could_reach_is_refused() {
     let key = make(b"bob", 2, 2).unwrap();
     // Else nobody could change it any more; but first somebody must approve.
     let unshare = alice.call(&UnshareKey { key, name: b"bob" });
-    assert_eq!(unshare, refused(Refusal::QuorumRequired));
+    assert_eq!(unshare, refused(ErrorCode::QuorumRequired));
     assert!(make(b"", 0, 0).is_ok());
 }

@@ -7,12 +7,12 @@ use strongroom_hsm_api::application::{
     ListUsers, Role,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use crate::bench::{Bench, Disk, PASSWORD, Template, make_aes, refusal, refused, start};
 
-fn log_in(hsm: &Hsm, name: &str, password: &[u8]) -> Result<(), Failure> {
+fn log_in(hsm: &Hsm, name: &str, password: &[u8]) -> Result<(), ClientError> {
     hsm.log_in(Role::CryptoUser, name, password)
 }
 
@@ -22,10 +22,10 @@ fn anyone_activates_a_cluster_but_once() {
     let hsm = bench.stranger();
     assert!(!hsm.greet().unwrap().is_activated);
     let activate = |password| hsm.call(&Activate { password });
-    assert_eq!(activate(b"short"), refused(Refusal::PinLengthRange));
+    assert_eq!(activate(b"short"), refused(ErrorCode::PinLengthRange));
     assert_eq!(activate(PASSWORD), Ok(()));
     assert!(hsm.greet().unwrap().is_activated);
-    assert_eq!(activate(PASSWORD), refused(Refusal::UserAlreadyLoggedIn));
+    assert_eq!(activate(PASSWORD), refused(ErrorCode::UserAlreadyLoggedIn));
 }
 
 #[test]
@@ -35,10 +35,13 @@ fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
     for _ in 0..5 {
         assert_eq!(
             log_in(&hsm, "alice", b"wrong"),
-            refused(Refusal::PinIncorrect)
+            refused(ErrorCode::PinIncorrect)
         );
     }
-    assert_eq!(log_in(&hsm, "alice", PASSWORD), refused(Refusal::PinLocked));
+    assert_eq!(
+        log_in(&hsm, "alice", PASSWORD),
+        refused(ErrorCode::PinLocked)
+    );
     assert_eq!(
         log_in(&hsm, "bob", PASSWORD),
         Ok(()),
@@ -48,20 +51,20 @@ fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
     let disk = bench.disk.lock().unwrap().clone();
     let again = start(disk).unwrap();
     let answer = log_in(&again.stranger(), "alice", PASSWORD);
-    assert_eq!(answer, refused(Refusal::PinLocked));
+    assert_eq!(answer, refused(ErrorCode::PinLocked));
 
     let admin = bench.stranger();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     let change = ChangePassword {
         role: Role::CryptoUser,
         name: b"alice",
-        present: b"",
+        current: b"",
         password: b"another one",
     };
     assert_eq!(admin.call(&change), Ok(()));
     assert_eq!(log_in(&bench.stranger(), "alice", b"another one"), Ok(()));
     let events = bench.disk.lock().unwrap().events.clone();
-    let wrong = (String::from("CN_LOGIN"), Refusal::PinIncorrect.number());
+    let wrong = (String::from("CN_LOGIN"), ErrorCode::PinIncorrect.number());
     assert_eq!(events.iter().filter(|event| **event == wrong).count(), 5);
 }
 
@@ -73,7 +76,7 @@ fn a_right_password_forgives_wrong_ones() {
         for _ in 0..4 {
             assert_eq!(
                 log_in(&hsm, "alice", b"wrong"),
-                refused(Refusal::PinIncorrect)
+                refused(ErrorCode::PinIncorrect)
             );
         }
         assert_eq!(
@@ -131,7 +134,7 @@ fn no_password_is_compared_while_attempts_cannot_be_stored() {
     bench.is_writable.store(false, Ordering::Relaxed);
     for password in [PASSWORD, b"wrong"] {
         let answer = log_in(&bench.stranger(), "alice", password);
-        assert_eq!(answer, refused(Refusal::DeviceError));
+        assert_eq!(answer, refused(ErrorCode::DeviceError));
     }
     bench.is_writable.store(true, Ordering::Relaxed);
     assert_eq!(log_in(&bench.stranger(), "alice", PASSWORD), Ok(()));
@@ -143,18 +146,21 @@ fn a_new_password_ends_what_the_old_one_opened() {
     let (one, two) = (bench.application("alice"), bench.application("alice"));
     make_aes(&one, Template::new().flag(cka::TOKEN, true));
     let count = |hsm: &Hsm| {
-        let template = Attributes::none();
+        let template = Attributes::empty();
         let found = hsm.call(&FindObjects { template, after: 0 });
         found.unwrap().objects.0.len()
     };
     assert_eq!((count(&one), count(&two)), (1, 1));
-    let change = |present| ChangePassword {
+    let change = |current| ChangePassword {
         role: Role::CryptoUser,
         name: b"alice",
-        present,
+        current,
         password: b"another one",
     };
-    assert_eq!(one.call(&change(b"wrong")), refused(Refusal::PinIncorrect));
+    assert_eq!(
+        one.call(&change(b"wrong")),
+        refused(ErrorCode::PinIncorrect)
+    );
     assert_eq!(one.call(&change(PASSWORD)), Ok(()));
     assert_eq!((count(&one), count(&two)), (0, 0));
 }
@@ -163,18 +169,18 @@ fn a_new_password_ends_what_the_old_one_opened() {
 fn who_guesses_the_present_password_is_locked_out() {
     let bench = Bench::with_users();
     let alice = bench.application("alice");
-    let guess = |present| {
+    let guess = |current| {
         alice.call(&ChangePassword {
             role: Role::CryptoUser,
             name: b"alice",
-            present,
+            current,
             password: b"another one",
         })
     };
     for _ in 0..ATTEMPTS_MAX {
-        assert_eq!(guess(b"wrong"), refused(Refusal::PinIncorrect));
+        assert_eq!(guess(b"wrong"), refused(ErrorCode::PinIncorrect));
     }
-    assert_eq!(guess(PASSWORD), refused(Refusal::PinLocked));
+    assert_eq!(guess(PASSWORD), refused(ErrorCode::PinLocked));
 }
 
 #[test]
@@ -196,7 +202,7 @@ fn a_new_user_inherits_nothing_from_a_deleted_one() {
     let carol = bench.application("carol");
     let key = make_aes(&carol, Template::new().flag(cka::TOKEN, true)).handle;
     let seen = bob.call(&GetObject { object: key });
-    assert_eq!(refusal(seen), Refusal::ObjectHandleInvalid);
+    assert_eq!(refusal(seen), ErrorCode::ObjectHandleInvalid);
 }
 
 #[test]
@@ -210,21 +216,21 @@ fn admins_make_users_and_use_no_keys() {
     };
     assert_eq!(
         alice.call(&create(b"carol")),
-        refused(Refusal::UserTypeInvalid)
+        refused(ErrorCode::UserTypeInvalid)
     );
     assert_eq!(
         admin.call(&create(b"carol")),
-        refused(Refusal::UserNotLoggedIn)
+        refused(ErrorCode::UserNotLoggedIn)
     );
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     assert_eq!(admin.call(&create(b"carol")), Ok(()));
     assert_eq!(
         admin.call(&create(b"CAROL")),
-        refused(Refusal::ActionProhibited)
+        refused(ErrorCode::ActionProhibited)
     );
     assert_eq!(
         admin.call(&create(b"no name")),
-        refused(Refusal::ArgumentsBad)
+        refused(ErrorCode::ArgumentsBad)
     );
     let users = bench
         .stranger()
@@ -240,11 +246,11 @@ fn admins_make_users_and_use_no_keys() {
         name,
     };
     let owner_of_a_key = admin.call(&delete(b"alice"));
-    assert_eq!(owner_of_a_key, refused(Refusal::ActionProhibited));
+    assert_eq!(owner_of_a_key, refused(ErrorCode::ActionProhibited));
     assert_eq!(admin.call(&delete(b"carol")), Ok(()));
     assert_eq!(
         admin.call(&delete(b"carol")),
-        refused(Refusal::ArgumentsBad)
+        refused(ErrorCode::ArgumentsBad)
     );
 }
 
@@ -252,11 +258,14 @@ fn admins_make_users_and_use_no_keys() {
 fn no_password_goes_to_another_hsm() {
     let bench = Bench::with_users();
     let hsm = bench.stranger_who_expects([1; 32]);
-    assert_eq!(log_in(&hsm, "alice", PASSWORD), Err(Failure::Unreachable));
+    assert_eq!(
+        log_in(&hsm, "alice", PASSWORD),
+        Err(ClientError::Unreachable)
+    );
     let events = bench.disk.lock().unwrap().events.len();
     assert_eq!(events, 4, "three users were made, and the admin logged in");
     assert_eq!(
         refusal(log_in(&bench.stranger(), "nobody", PASSWORD)),
-        Refusal::PinIncorrect
+        ErrorCode::PinIncorrect
     );
 }

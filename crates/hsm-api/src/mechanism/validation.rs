@@ -3,7 +3,7 @@
 
 use super::{Family, Mechanism, Parameter};
 use crate::attribute::key_type;
-use crate::refusal::Refusal;
+use crate::error::ErrorCode;
 
 const AES_BLOCK_BYTES: usize = 16;
 const GCM_IV_BYTES_MAX: usize = 256;
@@ -14,8 +14,8 @@ impl Mechanism {
     /// Checks that the mechanism encrypts, decrypts, signs or verifies with keys of this type.
     ///
     /// # Errors
-    /// [`Refusal::KeyTypeInconsistent`] if it does not.
-    pub fn check_key_type(&self, found: u64) -> Result<(), Refusal> {
+    /// [`ErrorCode::KeyTypeInconsistent`] if it does not.
+    pub fn check_key_type(&self, found: u64) -> Result<(), ErrorCode> {
         let fits = match self.family {
             Family::RsaPkcs | Family::RsaRaw | Family::RsaPss | Family::RsaOaep => {
                 found == key_type::RSA
@@ -34,14 +34,14 @@ impl Mechanism {
             Family::Hmac => key_type::is_plain_secret(found),
             _ => false,
         };
-        fits.then_some(()).ok_or(Refusal::KeyTypeInconsistent)
+        fits.then_some(()).ok_or(ErrorCode::KeyTypeInconsistent)
     }
 
     /// Checks that the values in `parameter` are in range.
     ///
     /// # Errors
-    /// [`Refusal::MechanismParamInvalid`] if one is not.
-    pub fn check_parameter(&self, parameter: &Parameter<'_>) -> Result<(), Refusal> {
+    /// [`ErrorCode::MechanismParamInvalid`] if one is not.
+    pub fn check_parameter(&self, parameter: &Parameter<'_>) -> Result<(), ErrorCode> {
         // SP 800-38D §5.2.1.2.
         let is_tag = |bits: u8| matches!(bits, 32 | 64 | 96 | 104 | 112 | 120 | 128);
         let is_valid = match *parameter {
@@ -57,6 +57,8 @@ impl Mechanism {
             }
             _ => true,
         };
-        is_valid.then_some(()).ok_or(Refusal::MechanismParamInvalid)
+        is_valid
+            .then_some(())
+            .ok_or(ErrorCode::MechanismParamInvalid)
     }
 }

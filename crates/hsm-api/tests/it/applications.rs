@@ -1,16 +1,16 @@
 //! What applications and HSMs say to each other.
 
 use proptest::prelude::*;
-use strongroom_hsm_api::application::{self as api, Command, is_repeatable};
+use strongroom_hsm_api::application::{self as api, Command, is_retryable};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
+use strongroom_hsm_api::control;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Hash, KdfInput, Oaep, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_api::tending;
 use strongroom_hsm_api::wire::{List, Malformed, decode, encode};
 
 #[test]
 fn tables_have_no_number_twice_and_mechanisms_are_in_order() {
-    for table in [api::TABLE, tending::TABLE] {
+    for table in [api::TABLE, control::TABLE] {
         let mut numbers: Vec<u8> = table.iter().map(|(number, _)| *number).collect();
         numbers.dedup();
         assert_eq!(numbers.len(), table.len());
@@ -22,13 +22,13 @@ fn tables_have_no_number_twice_and_mechanisms_are_in_order() {
 
 #[test]
 fn only_commands_that_leave_nothing_behind_are_repeated() {
-    assert!(is_repeatable(api::Sign::NUMBER));
+    assert!(is_retryable(api::Sign::NUMBER));
     for number in [
         api::Login::NUMBER,
         api::GenerateKey::NUMBER,
-        api::Continue::NUMBER,
+        api::UpdateOperation::NUMBER,
     ] {
-        assert!(!is_repeatable(number));
+        assert!(!is_retryable(number));
     }
 }
 
@@ -36,10 +36,10 @@ fn only_commands_that_leave_nothing_behind_are_repeated() {
 fn refusals_are_the_numbers_of_the_standard() {
     // PKCS#11 3.1, pkcs11t.h.
     for (refusal, number) in [
-        (Refusal::PinIncorrect, 0xa0),
-        (Refusal::KeyHandleInvalid, 0x60),
-        (Refusal::UserNotLoggedIn, 0x101),
-        (Refusal::MechanismParamInvalid, 0x71),
+        (ErrorCode::PinIncorrect, 0xa0),
+        (ErrorCode::KeyHandleInvalid, 0x60),
+        (ErrorCode::UserNotLoggedIn, 0x101),
+        (ErrorCode::MechanismParamInvalid, 0x71),
     ] {
         assert_eq!(refusal.number(), number);
     }
@@ -151,13 +151,13 @@ proptest! {
     #[test]
     fn no_input_makes_anything_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         if let Ok(attributes) = Attributes::read(&bytes) {
-            prop_assert_eq!(AttributeSet::of(attributes).encode(), bytes.clone());
+            prop_assert_eq!(AttributeSet::from_attributes(attributes).encode(), bytes.clone());
         }
-        let known = Attributes::known(&bytes);
+        let known = Attributes::from_encoded(&bytes);
         let _ = (known.iter().count(), known.number(cka::CLASS), known.flag(cka::TOKEN));
         let _ = decode::<Parameter<'_>>(&bytes);
         let _ = decode::<api::GenerateKeyPair<'_>>(&bytes);
         let _ = decode::<api::Greet<'_>>(&bytes);
-        let _ = decode::<tending::LoadRecords<'_>>(&bytes);
+        let _ = decode::<control::LoadRecords<'_>>(&bytes);
     }
 }

@@ -69,10 +69,10 @@ fn certificates_of_openssl_prove_their_key_alone() {
         // Another key, another authority, and one changed byte.
         assert!(!proves(&cluster, &ca, &ca));
         assert!(!proves(&cluster, key.as_ref(), &cluster));
-        for place in [20, cluster.len() / 2, cluster.len() - 1] {
+        for endpoint in [20, cluster.len() / 2, cluster.len() - 1] {
             let mut changed = cluster.clone();
-            changed[place] ^= 1;
-            assert!(!proves(&changed, key.as_ref(), &ca), "byte {place}");
+            changed[endpoint] ^= 1;
+            assert!(!proves(&changed, key.as_ref(), &ca), "byte {endpoint}");
         }
     }
 }

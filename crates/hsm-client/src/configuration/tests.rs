@@ -1,18 +1,18 @@
 use std::path::Path;
 
-use super::{Configuration, ConfigurationError, Place, Proof};
+use super::{Configuration, ConfigurationError, Endpoint, Trust};
 
 fn read(text: &str) -> Result<Configuration, ConfigurationError> {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pkcs11.toml");
     std::fs::write(&path, text).unwrap();
     let mut read = Configuration::read(&path)?;
-    for place in read
+    for endpoint in read
         .clusters
         .iter_mut()
-        .flat_map(|cluster| &mut cluster.places)
+        .flat_map(|cluster| &mut cluster.endpoints)
     {
-        let Place::Socket(socket) = place else {
+        let Endpoint::Socket(socket) = endpoint else {
             continue;
         };
         if let Ok(beside) = socket.strip_prefix(folder.path()) {
@@ -30,14 +30,14 @@ fn sockets_lie_beside_the_file_unless_it_says_where() {
          [[cluster]]\nname = \"two\"\nid = \"cluster-2\"\nsockets = [\"/run/b.sock\", \"c.sock\"]\naddress = \"hsm:2223\"\nkey = \"{key}\"\n"
     );
     let clusters = read(&text).unwrap().clusters;
-    let socket = |path: &str| Place::Socket(path.into());
-    assert_eq!(clusters[0].places, [socket("BESIDE/a.sock")]);
+    let socket = |path: &str| Endpoint::Socket(path.into());
+    assert_eq!(clusters[0].endpoints, [socket("BESIDE/a.sock")]);
     assert_eq!(
-        clusters[1].places,
+        clusters[1].endpoints,
         [
             socket("/run/b.sock"),
             socket("BESIDE/c.sock"),
-            Place::Address {
+            Endpoint::Address {
                 address: "hsm:2223".to_owned(),
                 cluster: Some("cluster-2".to_owned()),
             },
@@ -45,8 +45,8 @@ fn sockets_lie_beside_the_file_unless_it_says_where() {
     );
     assert_eq!(clusters[1].id.as_deref(), Some("cluster-2"));
     assert_eq!(
-        (clusters[0].name.as_str(), &clusters[1].proof),
-        ("one", &Proof::Key([7; 32]))
+        (clusters[0].name.as_str(), &clusters[1].trust),
+        ("one", &Trust::PinnedKey([7; 32]))
     );
 }
 
@@ -55,7 +55,7 @@ fn without_a_key_it_must_be_the_same_user() {
     let clusters = read("[[cluster]]\nname = \"a\"\nsocket = \"b\"")
         .unwrap()
         .clusters;
-    assert_eq!(clusters[0].proof, Proof::SameUser);
+    assert_eq!(clusters[0].trust, Trust::SameUser);
 }
 
 #[test]

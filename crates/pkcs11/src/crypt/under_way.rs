@@ -51,7 +51,7 @@ impl Operation for Crypt {
     fn cancel(self, slot: &Slot) {
         if let Some(operation) = self.operation {
             // It ends with the application at the latest.
-            let _cancelled = slot.call(&api::Cancel { operation });
+            let _cancelled = slot.call(&api::CancelOperation { operation });
         }
     }
 }
@@ -110,7 +110,7 @@ impl Crypt {
         }
         self.mechanism = self.mechanism.with_iv(None)?;
         let operation = self.operation(slot)?;
-        let first = slot.call(&api::Continue {
+        let first = slot.call(&api::UpdateOperation {
             operation,
             data: &[],
         })?;
@@ -341,7 +341,7 @@ impl Crypt {
         let mut result = Secret::from(Vec::with_capacity(data.len()));
         for data in data.chunks(PIECE_BYTES) {
             let operation = self.operation(slot)?;
-            let made = slot.call(&api::Continue { operation, data })?;
+            let made = slot.call(&api::UpdateOperation { operation, data })?;
             result.expose_mut().extend_from_slice(made.data.expose());
         }
         Ok(result)
@@ -351,7 +351,7 @@ impl Crypt {
         if let Some(operation) = self.operation {
             return Ok(operation);
         }
-        let begun = slot.call(&api::Begin {
+        let begun = slot.call(&api::InitOperation {
             purpose: match self.direction {
                 Direction::Encrypt => Purpose::Encrypt,
                 Direction::Decrypt => Purpose::Decrypt,
@@ -367,7 +367,7 @@ impl Crypt {
     fn end(&mut self, slot: &Slot, signature: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         let operation = self.operation(slot)?;
         self.operation = None;
-        let ended = slot.call(&api::Finish {
+        let ended = slot.call(&api::FinishOperation {
             operation,
             signature,
         })?;

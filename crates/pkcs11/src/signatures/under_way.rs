@@ -45,7 +45,7 @@ impl Operation for Signing {
     fn cancel(self, slot: &Slot) {
         if let Data::Sent(operation) = self.data {
             // It ends with the application at the latest.
-            let _cancelled = slot.call(&api::Cancel { operation });
+            let _cancelled = slot.call(&api::CancelOperation { operation });
         }
     }
 }
@@ -153,7 +153,7 @@ impl Signing {
         }
         let operation = self.operation(slot)?;
         for data in data.chunks(DATA_LENGTH_MAX) {
-            slot.call(&api::Continue { operation, data })?;
+            slot.call(&api::UpdateOperation { operation, data })?;
         }
         Ok(())
     }
@@ -165,7 +165,7 @@ impl Signing {
             Data::Whole(whole) => whole,
             Data::Digest(_) => return Err(Rv(CKR_OPERATION_NOT_INITIALIZED)),
         };
-        let begun = slot.call(&api::Begin {
+        let begun = slot.call(&api::InitOperation {
             purpose: match self.task {
                 Task::Sign => Purpose::Sign,
                 Task::Verify => Purpose::Verify,
@@ -176,7 +176,7 @@ impl Signing {
         })?;
         let operation = begun.operation;
         let data = whole.expose();
-        let sent = slot.call(&api::Continue { operation, data });
+        let sent = slot.call(&api::UpdateOperation { operation, data });
         self.data = Data::Sent(operation);
         sent.map(|_| operation)
     }
@@ -199,7 +199,7 @@ impl Signing {
                 key: self.key.use_once()?,
                 data: input.expose(),
             })?,
-            Err(operation) => slot.call(&api::Finish {
+            Err(operation) => slot.call(&api::FinishOperation {
                 operation,
                 signature: &[],
             })?,
@@ -224,7 +224,7 @@ impl Signing {
                 signature,
             }),
             Err(operation) => slot
-                .call(&api::Finish {
+                .call(&api::FinishOperation {
                     operation,
                     signature,
                 })

@@ -8,8 +8,8 @@ use cryptoki_sys::{
     CKF_USER_PIN_COUNT_LOW, CKF_USER_PIN_FINAL_TRY, CKF_USER_PIN_LOCKED,
 };
 use strongroom_hsm_api::application::{ATTEMPTS_MAX, GetTokenState, Role, TokenState};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::Failure;
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::ClientError;
 
 use super::Slot;
 use crate::failure::Outcome;
@@ -68,7 +68,7 @@ impl Slot {
             admin: before.name(Role::Admin).as_bytes(),
         });
         let state = match state {
-            Err(Failure::Refused(Refusal::FunctionNotSupported)) => return Ok(None),
+            Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => return Ok(None),
             state => state?,
         };
         if before.role.is_some() && state.role.0.is_empty() {
@@ -84,7 +84,7 @@ impl Slot {
     /// Logs out. The login ends even if no HSM answers, because its ticket is discarded.
     pub(crate) fn log_out(&self) -> Outcome<()> {
         let mut login = hold(&self.login);
-        login.role.ok_or(Refusal::UserNotLoggedIn)?;
+        login.role.ok_or(ErrorCode::UserNotLoggedIn)?;
         let logged_out = self.hsm.log_out();
         self.end_login(&mut login);
         Ok(logged_out?)

@@ -4,7 +4,7 @@ use strongroom_audit::{Identity, Outcome, Record, Resource, Value};
 use strongroom_base::id::{AccountId, Region, uuid};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_hsm_api::anchor::Position;
-use strongroom_hsm_api::tending::Event;
+use strongroom_hsm_api::control::Event;
 
 use crate::failure::{Failure, Unreadable};
 use crate::key_process::anchor::Mismatch;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use strongroom_hsm_api::tending::Changes as HsmChanges;
+use strongroom_hsm_api::control::Changes as HsmChanges;
 use strongroom_store::{Expect, StoreError};
 
 use crate::audit::server_events::{self, encoded};
@@ -57,7 +57,7 @@ impl Kept {
             };
             commit = commit.put_hsm_record(id, known, &record);
         }
-        for number in &changes.ended.0 {
+        for number in &changes.deleted.0 {
             let version = self.records.get(number).copied().unwrap_or_default();
             commit = commit.delete_hsm_record(id, *number, version);
         }
@@ -77,7 +77,7 @@ impl Kept {
             self.records
                 .insert(record.id, known.next_version().unwrap_or_default());
         }
-        for number in &changes.ended.0 {
+        for number in &changes.deleted.0 {
             self.records.remove(number);
         }
     }

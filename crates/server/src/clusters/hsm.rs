@@ -10,8 +10,8 @@ use std::time::Duration;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use strongroom_base::Secret;
 use strongroom_hsm_api::command::GetStatus;
-use strongroom_hsm_api::tending::{
-    ClusterSeal, GetUsage, MakeFirstUsers, OpenCluster, TakeChanges, Usage,
+use strongroom_hsm_api::control::{
+    ClusterSeal, CreateInitialUsers, GetUsage, OpenCluster, TakeChanges, Usage,
 };
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;
@@ -211,7 +211,7 @@ impl Hosted {
                 })
                 .await?;
             let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
-            premises.keep_root(&opened.papers.root)?;
+            premises.keep_root(&opened.certificates.root)?;
             let mut hsms = found.hsms.iter();
             let has_run = hsms.any(|hsm| hsm.id == self.id && hsm.stage == HsmStage::There);
             if identity.is_some() && has_run {
@@ -235,7 +235,7 @@ impl Hosted {
             return Ok(());
         }
         let password = pin.expose().as_bytes();
-        let made = asking.call(&MakeFirstUsers { password }).await?;
+        let made = asking.call(&CreateInitialUsers { password }).await?;
         let commit = Kept::default().commit(&kms, (&found.record, &self.id), &made)?;
         Ok(kms.records.commit(commit).await?)
     }
@@ -291,9 +291,9 @@ fn new_identity(opened: ClusterSeal) -> HsmIdentityRecord {
     HsmIdentityRecord {
         seal: opened.seal,
         public: opened.public,
-        request: opened.papers.request,
-        hsm: opened.papers.hsm,
-        hardware: opened.papers.hardware,
+        request: opened.certificates.request,
+        hsm: opened.certificates.hsm,
+        hardware: opened.certificates.hardware,
         certificate: Vec::new(),
         authority: Vec::new(),
     }

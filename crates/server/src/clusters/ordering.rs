@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use strongroom_hsm_api::tending::{
+use strongroom_hsm_api::control::{
     Abandon, Apply, Changes as HsmChanges, Confirm, LoadRecords, RECORDS_LENGTH_MAX, Serve,
     StoredRecord,
 };
@@ -157,7 +157,7 @@ impl Ordering {
         if !state.members.contains_key(hsm) {
             return Err(HsmError::Late);
         }
-        if changes.follows != state.kept.sequence {
+        if changes.previous != state.kept.sequence {
             // It was overtaken, and gives what is left of them with the next.
             return Ok(Settled::GoesOn);
         }
@@ -257,7 +257,7 @@ fn applying(changes: &HsmChanges) -> Apply<'_> {
     Apply {
         sequence: changes.sequence,
         records: List(records.collect()),
-        ended: List(changes.ended.0.clone()),
+        deleted: List(changes.deleted.0.clone()),
         head: &changes.head,
     }
 }

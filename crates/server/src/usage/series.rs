@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_hsm_api::tending::Usage;
+use strongroom_hsm_api::control::Usage;
 use strongroom_store::Cursor;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
-use strongroom_hsm_client::Failure;
+use strongroom_hsm_client::ClientError;
 
 use super::answer::Refused;
 use super::credentials::Role;
@@ -35,7 +35,7 @@ pub(super) fn submit(connected: &Connected, path: Option<&Path>) -> Result<(), R
         };
         match connected.hsm.call(&command) {
             Ok(()) => {}
-            Err(Failure::Refused(Refusal::ApprovalInvalid)) => {
+            Err(ClientError::Refused(ErrorCode::ApprovalInvalid)) => {
                 let key = check_token(connected, &data)?;
                 return Err(invalid(&signer_fault(connected, key, approval)?));
             }
@@ -48,13 +48,13 @@ pub(super) fn submit(connected: &Connected, path: Option<&Path>) -> Result<(), R
 fn invalid(cause: &str) -> Refused {
     Refused::new(format!(
         "{}: {cause}",
-        Refused::from(Refusal::ApprovalInvalid)
+        Refused::from(ErrorCode::ApprovalInvalid)
     ))
 }
 
 /// Refuses a token that the HSM does not have. Otherwise returns the handle of its key, or 0.
 fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
-    let user = connected.user.as_ref().ok_or(Refusal::UserNotLoggedIn)?;
+    let user = connected.user.as_ref().ok_or(ErrorCode::UserNotLoggedIn)?;
     let mut generated = user.tokens.iter();
     let token = generated.find(|token| token.data == data).ok_or_else(|| {
         invalid(
@@ -71,7 +71,7 @@ fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
     {
         // Scripts compare the answer with AWS's text, so this cause goes to standard error.
         output::note("The token was already used, or has expired: generate a new one");
-        return Err(Refusal::ApprovalInvalid.into());
+        return Err(ErrorCode::ApprovalInvalid.into());
     }
     Ok(token.key)
 }

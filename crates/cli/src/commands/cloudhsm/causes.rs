@@ -2,10 +2,10 @@
 //! things for different commands; `refusals.rs` has the text for all other cases.
 
 use strongroom_hsm_api::application::{self as api, Command};
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 
 /// Returns the cause and remedy of `refusal` if they are specific to the command `C`.
-pub(super) fn of<'a, C: Command<'a>>(refusal: Refusal) -> Option<&'static str> {
+pub(super) fn of<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     of_users::<C>(refusal)
         .or_else(|| of_cluster::<C>(refusal))
         .or_else(|| of_keys::<C>(refusal))
@@ -14,7 +14,7 @@ pub(super) fn of<'a, C: Command<'a>>(refusal: Refusal) -> Option<&'static str> {
 /// Returns the service of the quorum token that approves the command `C`.
 pub(super) fn approving_service<'a, C: Command<'a>>(role: api::Role) -> &'static str {
     match (role, C::NUMBER) {
-        (api::Role::CryptoUser, api::Sign::NUMBER | api::Begin::NUMBER) => "key-usage",
+        (api::Role::CryptoUser, api::Sign::NUMBER | api::InitOperation::NUMBER) => "key-usage",
         (api::Role::CryptoUser, _) => "key-management",
         (
             _,
@@ -24,149 +24,157 @@ pub(super) fn approving_service<'a, C: Command<'a>>(role: api::Role) -> &'static
         ) => "quorum",
         (
             _,
-            api::AddAnchor::NUMBER
-            | api::RemoveAnchor::NUMBER
-            | api::RequireCertificates::NUMBER
+            api::AddTrustAnchor::NUMBER
+            | api::RemoveTrustAnchor::NUMBER
+            | api::SetMtlsEnforcement::NUMBER
             | api::Zeroize::NUMBER,
         ) => "cluster",
         _ => "user",
     }
 }
 
-fn of_users<'a, C: Command<'a>>(refusal: Refusal) -> Option<&'static str> {
+fn of_users<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     Some(match (C::NUMBER, refusal) {
-        (api::Activate::NUMBER, Refusal::UserAlreadyLoggedIn | Refusal::ActionProhibited) => {
+        (api::Activate::NUMBER, ErrorCode::UserAlreadyLoggedIn | ErrorCode::ActionProhibited) => {
             "The cluster is already activated: use user change-password to change a password"
         }
-        (api::CreateUser::NUMBER, Refusal::ActionProhibited) => {
+        (api::CreateUser::NUMBER, ErrorCode::ActionProhibited) => {
             "A user with this name and role already exists"
         }
-        (api::CreateUser::NUMBER, Refusal::ArgumentsBad) => {
+        (api::CreateUser::NUMBER, ErrorCode::ArgumentsBad) => {
             "A username has 1 to 31 letters, digits, underscores or hyphens"
         }
-        (api::CreateUser::NUMBER | api::TakeUser::NUMBER, Refusal::DeviceMemory) => {
+        (api::CreateUser::NUMBER | api::ImportUserReplica::NUMBER, ErrorCode::DeviceMemory) => {
             "The cluster has 1,024 users, or the HSM is out of memory: delete users or keys"
         }
-        (api::DeleteUser::NUMBER, Refusal::ActionProhibited) => {
+        (api::DeleteUser::NUMBER, ErrorCode::ActionProhibited) => {
             "The user still owns keys or other objects: delete them first"
         }
         (
             api::DeleteUser::NUMBER
             | api::ChangePassword::NUMBER
-            | api::SetFactor::NUMBER
-            | api::GiveUser::NUMBER,
-            Refusal::ArgumentsBad,
+            | api::SetMfaKey::NUMBER
+            | api::ExportUserReplica::NUMBER,
+            ErrorCode::ArgumentsBad,
         ) => "There is no such user with this role: see user list",
-        (api::DeleteUser::NUMBER, Refusal::ApproversTooFew) => {
+        (api::DeleteUser::NUMBER, ErrorCode::TooFewApprovers) => {
             "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum; for a crypto user, have its shared keys shared with another user first"
         }
-        (api::SetFactor::NUMBER, Refusal::ApproversTooFew) => {
+        (api::SetMfaKey::NUMBER, ErrorCode::TooFewApprovers) => {
             "Too few admins would be left for the quorum: register another admin's key, or lower the quorum"
         }
-        (api::SetFactor::NUMBER, Refusal::PublicKeyInvalid) => {
+        (api::SetMfaKey::NUMBER, ErrorCode::PublicKeyInvalid) => {
             "The public key must be an RSA key of 2048 bits"
         }
-        (api::SetFactor::NUMBER, Refusal::ApprovalInvalid) => {
+        (api::SetMfaKey::NUMBER, ErrorCode::ApprovalInvalid) => {
             "The registration token has expired or belongs to another login: generate and register it in one interactive session"
         }
-        (api::SetFactor::NUMBER, Refusal::SignatureInvalid) => {
+        (api::SetMfaKey::NUMBER, ErrorCode::SignatureInvalid) => {
             "Signature verification failed: sign the decoded value of `unsigned` in the latest token with the matching private key, using openssl pkeyutl -sign -pkeyopt digest:sha256"
         }
-        (api::TakeUser::NUMBER, Refusal::ActionProhibited) => {
+        (api::ImportUserReplica::NUMBER, ErrorCode::ActionProhibited) => {
             "The destination cluster has this user already"
         }
         _ => return None,
     })
 }
 
-fn of_cluster<'a, C: Command<'a>>(refusal: Refusal) -> Option<&'static str> {
+fn of_cluster<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     Some(match (C::NUMBER, refusal) {
-        (api::SetQuorumValue::NUMBER, Refusal::ActionProhibited) => {
+        (api::SetQuorumValue::NUMBER, ErrorCode::ActionProhibited) => {
             "The value of quorum must be at least that of user"
         }
-        (api::SetQuorumValue::NUMBER, Refusal::ArgumentsBad) => {
+        (api::SetQuorumValue::NUMBER, ErrorCode::ArgumentsBad) => {
             "A quorum value is at most 8, and is set for the service user, quorum or cluster"
         }
-        (api::NewToken::NUMBER, Refusal::ActionProhibited) => {
+        (api::NewToken::NUMBER, ErrorCode::ActionProhibited) => {
             "This key has no quorum value, so it needs no token"
         }
-        (api::NewToken::NUMBER, Refusal::TokenResourceExceeded) => {
+        (api::NewToken::NUMBER, ErrorCode::TokenResourceExceeded) => {
             "You have too many unused tokens: use quorum token-sign delete"
         }
-        (api::AddAnchor::NUMBER, Refusal::DeviceMemory) => {
+        (api::AddTrustAnchor::NUMBER, ErrorCode::DeviceMemory) => {
             "A cluster has at most 2 trust anchors, of at most 6,980 bytes"
         }
-        (api::AddAnchor::NUMBER, Refusal::PublicKeyInvalid) => {
+        (api::AddTrustAnchor::NUMBER, ErrorCode::PublicKeyInvalid) => {
             "The key of a trust anchor is RSA with 2048, 3072 or 4096 bits, or on P-256, P-384 or P-521"
         }
-        (api::AddAnchor::NUMBER, Refusal::ArgumentsBad | Refusal::DataInvalid) => {
+        (api::AddTrustAnchor::NUMBER, ErrorCode::ArgumentsBad | ErrorCode::DataInvalid) => {
             "The trust anchor is not a valid X.509 certificate"
         }
-        (api::AddAnchor::NUMBER, Refusal::ActionProhibited) => {
+        (api::AddTrustAnchor::NUMBER, ErrorCode::ActionProhibited) => {
             "The cluster has this trust anchor already"
         }
-        (api::RemoveAnchor::NUMBER, Refusal::ArgumentsBad) => "There is no such trust anchor",
-        (api::RemoveAnchor::NUMBER, Refusal::ActionProhibited) => {
+        (api::RemoveTrustAnchor::NUMBER, ErrorCode::ArgumentsBad) => {
+            "There is no such trust anchor"
+        }
+        (api::RemoveTrustAnchor::NUMBER, ErrorCode::ActionProhibited) => {
             "You could not connect without this trust anchor: connect with a certificate from another one, or first use set-enforcement --level none"
         }
-        (api::RequireCertificates::NUMBER, Refusal::ActionProhibited) => {
+        (api::SetMtlsEnforcement::NUMBER, ErrorCode::ActionProhibited) => {
             "Only the user admin may do this, over a connection with a client certificate that a registered trust anchor signed: see register-trust-anchor and configure add-cluster"
         }
-        (api::TakeKey::NUMBER | api::TakeUser::NUMBER, Refusal::DataInvalid) => {
-            "The clusters are not clones: one must be made of a backup of the other"
-        }
+        (
+            api::ImportKeyReplica::NUMBER | api::ImportUserReplica::NUMBER,
+            ErrorCode::DataInvalid,
+        ) => "The clusters are not clones: one must be made of a backup of the other",
         _ => return None,
     })
 }
 
-fn of_keys<'a, C: Command<'a>>(refusal: Refusal) -> Option<&'static str> {
+fn of_keys<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     Some(match (C::NUMBER, refusal) {
-        (api::GenerateKey::NUMBER, Refusal::AttributeValueInvalid | Refusal::KeySizeRange) => {
+        (api::GenerateKey::NUMBER, ErrorCode::AttributeValueInvalid | ErrorCode::KeySizeRange) => {
             "Invalid key length or attribute value: AES keys have 16, 24 or 32 bytes, generic secrets 1 to 800"
         }
-        (api::GenerateKeyPair::NUMBER, Refusal::AttributeValueInvalid | Refusal::KeySizeRange) => {
+        (
+            api::GenerateKeyPair::NUMBER,
+            ErrorCode::AttributeValueInvalid | ErrorCode::KeySizeRange,
+        ) => {
             "Invalid modulus size or attribute value: RSA keys have 2048 to 4096 bits, in steps of 256"
         }
-        (api::DestroyObject::NUMBER, Refusal::ActionProhibited) => "The key has destroyable=false",
-        (api::SetAttributes::NUMBER, Refusal::ActionProhibited) => "The key has modifiable=false",
-        (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, Refusal::ActionProhibited) => {
+        (api::DestroyObject::NUMBER, ErrorCode::ActionProhibited) => {
+            "The key has destroyable=false"
+        }
+        (api::SetAttributes::NUMBER, ErrorCode::ActionProhibited) => "The key has modifiable=false",
+        (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ActionProhibited) => {
             "Session keys and public keys cannot be shared"
         }
-        (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, Refusal::ArgumentsBad) => {
+        (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ArgumentsBad) => {
             "This user owns the key: name another crypto user"
         }
-        (api::ShareKey::NUMBER, Refusal::DeviceMemory) => "A key is shared with at most 64 users",
-        (api::UnshareKey::NUMBER, Refusal::ApproversTooFew) => {
+        (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => "A key is shared with at most 64 users",
+        (api::UnshareKey::NUMBER, ErrorCode::TooFewApprovers) => {
             "Too few users would be left for the key's quorum: share it with another user first"
         }
-        (api::Sign::NUMBER, Refusal::KeyFunctionNotPermitted) => {
+        (api::Sign::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "Signing needs a private key with sign=true"
         }
-        (api::WrapKey::NUMBER, Refusal::KeyFunctionNotPermitted) => {
+        (api::WrapKey::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "The wrapping key needs wrap=true"
         }
-        (api::UnwrapKey::NUMBER, Refusal::KeyFunctionNotPermitted) => {
+        (api::UnwrapKey::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "The unwrapping key needs unwrap=true"
         }
-        (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, Refusal::MechanismInvalid) => {
+        (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, ErrorCode::MechanismInvalid) => {
             "The key does not allow this mechanism: with an unwrap template, rsa-pkcs must be among its allowed mechanisms"
         }
-        (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, Refusal::MechanismParamInvalid) => {
+        (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, ErrorCode::MechanismParamInvalid) => {
             "Invalid IV, hash function or tag length: a key with an unwrap template needs a tag of at least 96 bits"
         }
-        (api::SetAttributes::NUMBER, Refusal::AttributeReadOnly) => {
+        (api::SetAttributes::NUMBER, ErrorCode::AttributeReadOnly) => {
             "The attribute cannot be set to this value by the user: it is fixed, or the change would weaken the protection of this key or of keys that it wraps"
         }
-        (api::Begin::NUMBER, Refusal::KeyFunctionNotPermitted) => {
+        (api::InitOperation::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "The key needs encrypt=true to encrypt, and decrypt=true to decrypt"
         }
-        (api::GiveKey::NUMBER, Refusal::ActionProhibited) => {
+        (api::ExportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
             "Session keys cannot be replicated, and keys with a quorum only by their owner"
         }
-        (api::TakeKey::NUMBER, Refusal::ActionProhibited) => {
+        (api::ImportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
             "The destination cluster has this key already"
         }
-        (api::TakeKey::NUMBER, Refusal::ArgumentsBad) => {
+        (api::ImportKeyReplica::NUMBER, ErrorCode::ArgumentsBad) => {
             "The owner of the key and all whom it is shared with must be in the destination cluster: see user replicate"
         }
         _ => return None,

@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
-use strongroom_hsm_client::Place;
+use strongroom_hsm_client::Endpoint;
 
 use super::answer::{Answer, Outcome};
 use super::credentials::{self, Password};
@@ -159,10 +159,10 @@ fn hsm_info(session: &mut Session) -> Outcome {
 }
 
 /// What tells an HSM from others: the id that the service gave it, which its socket has, or else that of the cluster.
-fn serial_number(place: &Place, greeting: &api::Greeting) -> String {
+fn serial_number(place: &Endpoint, greeting: &api::Greeting) -> String {
     let id = match place {
-        Place::Socket(path) => path.file_stem().and_then(|name| name.to_str()),
-        Place::Address { .. } => None,
+        Endpoint::Socket(path) => path.file_stem().and_then(|name| name.to_str()),
+        Endpoint::Address { .. } => None,
     };
     let id = id.filter(|id| id.starts_with("hsm-"));
     id.unwrap_or(&greeting.serial).to_owned()

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf, absolute};
 
 use serde::Deserialize;
 use strongroom_base::saved;
-use strongroom_hsm_client::{Cluster, Configuration, Place};
+use strongroom_hsm_client::{Cluster, Configuration, Endpoint};
 
 use super::answer::{Answer, Outcome, Refused};
 use super::files;
@@ -68,7 +68,7 @@ struct New {
 
 impl Arguments {
     pub(super) fn run(&self) -> Outcome {
-        let usual = Configuration::usual_path();
+        let usual = Configuration::default_path();
         let path = self.config.as_deref().unwrap_or(&usual);
         let text =
             match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
@@ -219,7 +219,7 @@ fn socket_path(folder: &Path, typed: &str) -> String {
 }
 
 fn with_port(address: &str) -> Result<String, Refused> {
-    Place::parse_address(address)
+    Endpoint::parse_address(address)
         .map_err(|expected| Refused::new(format!("Invalid address: expected {expected}")))
 }
 

@@ -131,7 +131,7 @@ impl ChangeQuorum {
         }) = self;
         let connected = session.logged_in()?;
         let own = connected.user.as_ref();
-        let own = own.ok_or(strongroom_hsm_api::refusal::Refusal::UserNotLoggedIn)?;
+        let own = own.ok_or(strongroom_hsm_api::error::ErrorCode::UserNotLoggedIn)?;
         let who = Who {
             username: own.name.clone(),
             role: own.role,
@@ -160,7 +160,7 @@ fn set(
     is_for_login: bool,
     signature: &[u8],
 ) -> Result<(), Refused> {
-    connected.call(&api::SetFactor {
+    connected.call(&api::SetMfaKey {
         role: who.role.into(),
         name: who.username.as_bytes(),
         public,

@@ -4,8 +4,8 @@ use std::str::FromStr;
 
 use strongroom_hsm_api::application::{FindObjects, GetObject, Object};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Failure, Hsm};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Hsm};
 
 use super::answer::Refused;
 use super::attributes::{NAMES, read_number, show};
@@ -55,7 +55,7 @@ pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, R
         [object] => get(hsm, *object)?.into_iter().collect(),
         _ => Vec::new(),
     };
-    keys.retain(|key| fulfils(Attributes::known(&key.attributes), conditions));
+    keys.retain(|key| fulfils(Attributes::from_encoded(&key.attributes), conditions));
     Ok(keys)
 }
 
@@ -74,7 +74,7 @@ pub(super) fn find_one(hsm: &Hsm, conditions: &[Condition]) -> Result<Object, Re
 fn get(hsm: &Hsm, object: u64) -> Result<Option<Object>, Refused> {
     match hsm.call(&GetObject { object }) {
         Ok(object) => Ok(Some(object)),
-        Err(Failure::Refused(Refusal::ObjectHandleInvalid)) => Ok(None),
+        Err(ClientError::Refused(ErrorCode::ObjectHandleInvalid)) => Ok(None),
         Err(failure) => Err(failure.into()),
     }
 }
@@ -84,7 +84,7 @@ fn search(hsm: &Hsm, template: &AttributeSet) -> Result<Vec<Object>, Refused> {
     let mut found: Vec<Object> = Vec::new();
     loop {
         let after = found.last().map_or(0, |object| object.handle);
-        let template = Attributes::known(&template);
+        let template = Attributes::from_encoded(&template);
         let answer = hsm.call(&FindObjects { template, after })?;
         let is_last = !answer.has_more || answer.objects.0.is_empty();
         found.extend(answer.objects.0);

@@ -140,7 +140,7 @@ impl Key {
         Ok(Self {
             key_reference: reference(key.handle),
             key_info: Some(key_info(connected, key)?),
-            attributes: attributes::show(Attributes::known(&key.attributes)),
+            attributes: attributes::show(Attributes::from_encoded(&key.attributes)),
         })
     }
 
@@ -149,7 +149,7 @@ impl Key {
         if !connected.is_admin() {
             return Self::whole(connected, key);
         }
-        let trusted = Attributes::known(&key.attributes).flag(cka::TRUSTED);
+        let trusted = Attributes::from_encoded(&key.attributes).flag(cka::TRUSTED);
         Ok(Self::of_others(&api::Key {
             handle: key.handle,
             is_trusted: trusted == Some(true),
@@ -170,7 +170,7 @@ impl Key {
         Self {
             key_reference: reference(key.handle),
             key_info: None,
-            attributes: attributes::show(Attributes::known(&key.attributes)).label(),
+            attributes: attributes::show(Attributes::from_encoded(&key.attributes)).label(),
         }
     }
 }

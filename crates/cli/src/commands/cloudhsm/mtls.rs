@@ -90,7 +90,7 @@ impl Command {
                 };
                 let connected = session.logged_in()?;
                 approval.hand_over(connected)?;
-                let added = connected.call(&api::AddAnchor { certificate })?;
+                let added = connected.call(&api::AddTrustAnchor { certificate })?;
                 Answer::of(&Registered {
                     trust_anchor: added.into(),
                 })
@@ -104,17 +104,17 @@ impl Command {
                 let number = number.ok_or_else(|| Refused::new("There is no such trust anchor"))?;
                 let connected = session.logged_in()?;
                 approval.hand_over(connected)?;
-                connected.call(&api::RemoveAnchor { number })?;
+                connected.call(&api::RemoveTrustAnchor { number })?;
                 Answer::message("Trust anchor deregistered successfully")
             }
             Self::ListTrustAnchors => {
-                let listed = session.cluster()?.call(&api::ListAnchors {})?;
+                let listed = session.cluster()?.call(&api::ListTrustAnchors {})?;
                 Answer::of(&Listed {
                     trust_anchors: listed.anchors.0.into_iter().map(Anchor::from).collect(),
                 })
             }
             Self::GetEnforcement => {
-                let listed = session.cluster()?.call(&api::ListAnchors {})?;
+                let listed = session.cluster()?.call(&api::ListTrustAnchors {})?;
                 Answer::of(&Enforcement {
                     mtls_enforcement_level: match listed.is_required {
                         true => "cluster",
@@ -126,7 +126,7 @@ impl Command {
                 let connected = session.logged_in()?;
                 approval.hand_over(connected)?;
                 let is_required = *level == Level::Cluster;
-                connected.call(&api::RequireCertificates { is_required })?;
+                connected.call(&api::SetMtlsEnforcement { is_required })?;
                 Answer::message(match level {
                     Level::None => "Mtls enforcement level set to None successfully",
                     Level::Cluster => "Mtls enforcement level set to Cluster successfully",
@@ -136,8 +136,8 @@ impl Command {
     }
 }
 
-impl From<api::Anchor> for Anchor {
-    fn from(anchor: api::Anchor) -> Self {
+impl From<api::TrustAnchor> for Anchor {
+    fn from(anchor: api::TrustAnchor) -> Self {
         Self {
             certificate_reference: format!("0x{:02x}", anchor.number),
             certificate: files::pem("CERTIFICATE", &anchor.certificate),

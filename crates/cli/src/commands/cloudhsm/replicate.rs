@@ -69,9 +69,9 @@ impl OfKey {
         let source = self.clusters.source(session)?;
         let key = self.filter.one(source)?;
         self.approval.hand_over(source)?;
-        let replica = source.call_as_owner(key, &api::GiveKey { key })?;
+        let replica = source.call_as_owner(key, &api::ExportKeyReplica { key })?;
         let destination = self.clusters.destination(session)?;
-        let taken = destination.call(&api::TakeKey {
+        let taken = destination.call(&api::ImportKeyReplica {
             sealed: &replica.sealed,
         })?;
         Answer::of(&ReplicatedKey {
@@ -84,13 +84,13 @@ impl OfKey {
 impl OfUser {
     pub(super) fn run(&self, session: &mut Session) -> Outcome {
         let source = self.clusters.source(session)?;
-        let replica = source.call(&api::GiveUser {
+        let replica = source.call(&api::ExportUserReplica {
             role: self.who.role.into(),
             name: self.who.username.as_bytes(),
         })?;
         let destination = self.clusters.destination(session)?;
         self.approval.hand_over(destination)?;
-        let taken = destination.call(&api::TakeUser {
+        let taken = destination.call(&api::ImportUserReplica {
             sealed: &replica.sealed,
         })?;
         Answer::of(&ReplicatedUser {

@@ -5,10 +5,10 @@ use std::io::{self, IsTerminal};
 
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::{
-    Command, GetAccess, Greeting, ListAnchors, ListTokens, Service,
+    Command, GetAccess, Greeting, ListTokens, ListTrustAnchors, Service,
 };
-use strongroom_hsm_api::refusal::Refusal;
-use strongroom_hsm_client::{Cluster, Configuration, Failure, Hsm, VARIABLE};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::{ClientError, Cluster, Configuration, Hsm, PATH_VARIABLE};
 
 use super::answer::Refused;
 use super::causes;
@@ -63,9 +63,9 @@ pub(super) struct GeneratedToken {
 impl Session {
     /// Reads the configuration. `usual` is the cluster of commands that name none.
     pub(super) fn open(usual: Option<String>) -> Result<Self, Refused> {
-        let configuration = Configuration::read(&Configuration::usual_path()).map_err(|error| {
+        let configuration = Configuration::read(&Configuration::default_path()).map_err(|error| {
             Refused::new(format!(
-                "The configuration cannot be used: {error}. {VARIABLE} names the file; configure add-cluster and `strongroom dev` write one"
+                "The configuration cannot be used: {error}. {PATH_VARIABLE} names the file; configure add-cluster and `strongroom dev` write one"
             ))
         })?;
         let places = configuration.clusters.into_iter().map(|cluster| Place {
@@ -113,7 +113,7 @@ impl Session {
         match &mut place.connected {
             Some(connected) => Ok(connected),
             empty => {
-                let hsm = Hsm::of(&place.cluster)?;
+                let hsm = Hsm::new(&place.cluster)?;
                 let greeting = hsm
                     .greet()
                     .map_err(|failure| with_connect_error(&hsm, failure))?;
@@ -136,7 +136,7 @@ impl Session {
         }
         match connected.user {
             Some(_) => Ok(connected),
-            None => Err(Refusal::UserNotLoggedIn.into()),
+            None => Err(ErrorCode::UserNotLoggedIn.into()),
         }
     }
 
@@ -144,7 +144,7 @@ impl Session {
     pub(super) fn crypto_user(&mut self) -> Result<&mut Connected, Refused> {
         let connected = self.logged_in()?;
         match connected.is_admin() {
-            true => Err(connected.refused(Refusal::UserTypeInvalid.into())),
+            true => Err(connected.refused(ErrorCode::UserTypeInvalid.into())),
             false => Ok(connected),
         }
     }
@@ -205,12 +205,12 @@ impl Place {
 
 /// For logins that have nobody who could sign.
 pub(super) fn must_sign(_: &[u8]) -> Result<Vec<u8>, Refused> {
-    Err(Refusal::FactorRequired.into())
+    Err(ErrorCode::MfaRequired.into())
 }
 
-fn with_connect_error(hsm: &Hsm, failure: Failure) -> Refused {
+fn with_connect_error(hsm: &Hsm, failure: ClientError) -> Refused {
     match (failure, hsm.connect_error()) {
-        (Failure::Unreachable, Some(cause)) => {
+        (ClientError::Unreachable, Some(cause)) => {
             Refused::new(format!("{}: {cause}", Refused::from(failure)))
         }
         _ => failure.into(),
@@ -232,7 +232,7 @@ impl Connected {
         command: &C,
     ) -> Result<C::Reply, Refused> {
         self.hsm.call(command).map_err(|failure| {
-            if matches!(failure, Failure::Refused(_))
+            if matches!(failure, ClientError::Refused(_))
                 && !self.is_admin()
                 && let Ok(access) = self.hsm.call(&GetAccess { key })
                 && !self.is(Role::CryptoUser, &access.owner)
@@ -246,9 +246,9 @@ impl Connected {
         })
     }
 
-    fn explain<'a, C: Command<'a>>(&self, failure: Failure) -> Refused {
+    fn explain<'a, C: Command<'a>>(&self, failure: ClientError) -> Refused {
         // Scripts compare the answer with AWS's text, so the remedy goes to standard error.
-        if failure == Failure::Refused(Refusal::QuorumRequired)
+        if failure == ClientError::Refused(ErrorCode::QuorumRequired)
             && let Some(user) = &self.user
             && (!user.tokens.is_empty() || io::stderr().is_terminal())
         {
@@ -258,7 +258,7 @@ impl Connected {
             ));
         }
         let cause = match failure {
-            Failure::Refused(refusal) if !self.lacks_trust_anchor(refusal) => {
+            ClientError::Refused(refusal) if !self.lacks_trust_anchor(refusal) => {
                 causes::of::<C>(refusal)
             }
             _ => None,
@@ -267,24 +267,26 @@ impl Connected {
     }
 
     /// Explains a failure whose cause does not depend on the command.
-    pub(super) fn refused(&self, failure: Failure) -> Refused {
-        let Failure::Refused(refusal) = failure else {
+    pub(super) fn refused(&self, failure: ClientError) -> Refused {
+        let ClientError::Refused(refusal) = failure else {
             return with_connect_error(&self.hsm, failure);
         };
         Refused::new(match (refusal, self.user.as_ref().map(|user| user.role)) {
-            (Refusal::QuorumRequired, Some(Role::CryptoUser)) => "Quorum Failed",
-            (Refusal::QuorumTooFew, _) => return self.too_few().unwrap_or_else(|| refusal.into()),
-            (Refusal::UserTypeInvalid, Some(Role::Admin)) => {
+            (ErrorCode::QuorumRequired, Some(Role::CryptoUser)) => "Quorum Failed",
+            (ErrorCode::QuorumNotMet, _) => {
+                return self.too_few().unwrap_or_else(|| refusal.into());
+            }
+            (ErrorCode::UserTypeInvalid, Some(Role::Admin)) => {
                 "Users of this role may not do this: log in as a crypto user"
             }
-            (Refusal::UserTypeInvalid, _) => {
+            (ErrorCode::UserTypeInvalid, _) => {
                 "Users of this role may not do this: log in as an admin"
             }
-            (Refusal::UserNotLoggedIn, Some(_)) => {
+            (ErrorCode::UserNotLoggedIn, Some(_)) => {
                 "Your login has expired, or your user was changed or deleted: log in again"
             }
-            (Refusal::PinIncorrect, _) if self.awaits_activation() => {
-                return Refusal::UserPinNotInitialized.into();
+            (ErrorCode::PinIncorrect, _) if self.awaits_activation() => {
+                return ErrorCode::UserPinNotInitialized.into();
             }
             _ if self.lacks_trust_anchor(refusal) => {
                 "The cluster enforces mTLS without a trust anchor: use cluster mtls register-trust-anchor, or set-enforcement --level none"
@@ -297,9 +299,9 @@ impl Connected {
         !self.greeting.is_activated && self.hsm.greet().is_ok_and(|now| !now.is_activated)
     }
 
-    fn lacks_trust_anchor(&self, refusal: Refusal) -> bool {
-        refusal == Refusal::ActionProhibited
-            && (self.hsm.call(&ListAnchors {}))
+    fn lacks_trust_anchor(&self, refusal: ErrorCode) -> bool {
+        refusal == ErrorCode::ActionProhibited
+            && (self.hsm.call(&ListTrustAnchors {}))
                 .is_ok_and(|mtls| mtls.is_required && mtls.anchors.0.is_empty())
     }
 
@@ -341,7 +343,7 @@ impl Connected {
         let shown = password.expose().as_bytes();
         let begun = self.hsm.begin_login((*role).into(), name, shown);
         if let Some(digest) = begun.map_err(|failure| self.refused(failure))? {
-            self.hsm.end_login(&sign(&digest)?)?;
+            self.hsm.finish_login(&sign(&digest)?)?;
         }
         Ok(self.user.insert(User {
             role: *role,

@@ -129,7 +129,7 @@ impl<'m> Message<'m> {
         key: u64,
         iv: &[u8],
     ) -> Result<Self, Refused> {
-        let begun = connected.call(&api::Begin {
+        let begun = connected.call(&api::InitOperation {
             purpose,
             mechanism: ckm::AES_GCM,
             parameter: Parameter::Gcm {
@@ -147,12 +147,14 @@ impl<'m> Message<'m> {
 
     fn go_on(&self, data: &[u8]) -> Result<Secret<Vec<u8>>, Refused> {
         let operation = self.operation;
-        let done = self.connected.call(&api::Continue { operation, data })?;
+        let done = self
+            .connected
+            .call(&api::UpdateOperation { operation, data })?;
         Ok(done.data)
     }
 
     fn finish(&self, tag: &[u8]) -> Result<Secret<Vec<u8>>, Refused> {
-        let done = self.connected.call(&api::Finish {
+        let done = self.connected.call(&api::FinishOperation {
             operation: self.operation,
             signature: tag,
         })?;

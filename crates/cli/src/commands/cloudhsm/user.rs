@@ -3,7 +3,7 @@
 use serde::Serialize;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::refusal::Refusal;
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::Hsm;
 
 use super::answer::{Answer, Outcome, Refused};
@@ -186,15 +186,15 @@ impl Who {
 pub(super) fn check_password(
     connected: &Connected,
     password: &Secret<String>,
-) -> Result<(), Refusal> {
+) -> Result<(), ErrorCode> {
     let shortest = match connected.greeting.is_for_development {
         true => api::PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
         false => api::PASSWORD_LENGTH_MIN,
     };
     let lengths = shortest..=api::PASSWORD_LENGTH_MAX;
     match password.expose() {
-        text if !lengths.contains(&text.len()) => Err(Refusal::PinLengthRange),
-        text if text.contains(char::is_control) => Err(Refusal::PinInvalid),
+        text if !lengths.contains(&text.len()) => Err(ErrorCode::PinLengthRange),
+        text if text.contains(char::is_control) => Err(ErrorCode::PinInvalid),
         _ => Ok(()),
     }
 }
@@ -208,7 +208,7 @@ pub(super) fn change_password(
     connected.call(&api::ChangePassword {
         role: who.role.into(),
         name: who.username.as_bytes(),
-        present: connected.present_password(who.role, &who.username),
+        current: connected.present_password(who.role, &who.username),
         password: password.expose().as_bytes(),
     })?;
     if connected.is(who.role, &who.username) {

@@ -17,7 +17,7 @@ fn an_unmodifiable_key_names_its_mechanisms_only_without_the_lock() {
     change.set_number(cka::ALLOWED_MECHANISMS, AES_CBC_PAD.into());
     let can_name = |key: &AttributeSet| {
         let key = Object::new(1, 1, key, Vec::new()).unwrap();
-        template::changed(&key, Attributes::known(&change.encode())).is_ok()
+        template::changed(&key, Attributes::from_encoded(&change.encode())).is_ok()
     };
     assert!(can_name(&key));
     lock_mechanisms_if_final(&mut key);

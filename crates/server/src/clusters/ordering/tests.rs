@@ -1,7 +1,7 @@
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_hsm_api::Code;
+use strongroom_hsm_api::control::Command;
 use strongroom_hsm_api::frame::{RequestFrame, append_reply};
-use strongroom_hsm_api::tending::Command;
 use strongroom_hsm_api::wire::decode;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
@@ -35,9 +35,9 @@ fn mock_hsm() -> (Client, UnboundedReceiver<u8>) {
 fn first_changes() -> HsmChanges {
     HsmChanges {
         sequence: 1,
-        follows: 0,
+        previous: 0,
         records: List(Vec::new()),
-        ended: List(Vec::new()),
+        deleted: List(Vec::new()),
         events: List(Vec::new()),
         head: vec![1],
         is_zeroized: false,

@@ -17,7 +17,7 @@ fn ec_key(class: u64) -> AttributeSet {
 fn key_pairs_are_as_long_as_in_the_guide_of_aws() {
     for (class, length) in [(class::PUBLIC_KEY, 57), (class::PRIVATE_KEY, 122)] {
         let key = ec_key(class).encode();
-        let shown = show(Attributes::known(&key));
+        let shown = show(Attributes::from_encoded(&key));
         for (name, expected) in [
             ("key-type", Value::Text("ec".to_owned())),
             ("curve", Value::Text("secp224r1".to_owned())),
@@ -38,7 +38,7 @@ fn key_pairs_are_as_long_as_in_the_guide_of_aws() {
 #[test]
 fn all_that_is_shown_can_be_looked_for() {
     let key = ec_key(class::PUBLIC_KEY).encode();
-    let shown = show(Attributes::known(&key));
+    let shown = show(Attributes::from_encoded(&key));
     assert!(shown.0.iter().all(|(name, _)| NAMES.contains(name)));
 }
 

@@ -1,6 +1,6 @@
 use std::path::PathBuf;
 
-use strongroom_hsm_client::{Configuration, Place, Proof};
+use strongroom_hsm_client::{Configuration, Endpoint, Trust};
 
 use super::{Action, Arguments, New, with_port};
 
@@ -38,10 +38,10 @@ fn clusters_come_and_go_and_all_else_stays() {
     std::fs::write(&path, &first).unwrap();
     run(&path, Action::AddCluster(new("two", "/run/two"))).unwrap();
     let clusters = Configuration::read(&path).unwrap().clusters;
-    let places: Vec<_> = clusters.iter().map(|cluster| &cluster.places).collect();
-    let socket = |path: &str| vec![Place::Socket(PathBuf::from(path))];
+    let places: Vec<_> = clusters.iter().map(|cluster| &cluster.endpoints).collect();
+    let socket = |path: &str| vec![Endpoint::Socket(PathBuf::from(path))];
     assert_eq!(places, [&socket("/run/one.sock"), &socket("/run/two")]);
-    assert_eq!(clusters[0].proof, Proof::SameUser);
+    assert_eq!(clusters[0].trust, Trust::SameUser);
     assert!(run(&path, Action::AddCluster(new("two", "/run/x"))).is_err());
     run(&path, remove("two")).unwrap();
     assert_eq!(

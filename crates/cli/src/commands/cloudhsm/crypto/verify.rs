@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use strongroom_crypto::signature::{self, Curve, Input, MlDsaLevel, Scheme};
 use strongroom_crypto::{Unauthentic, der, ec, hash, rsa};
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Hash, Parameter};
-use strongroom_hsm_api::refusal::Refusal;
 
 use super::{KeyFilter, Signing};
 use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
@@ -40,15 +40,15 @@ impl Verifier {
         let signature = files::given(given.signature.as_deref(), given.signature_path.as_deref())?;
         let connected = session.logged_in()?;
         let key = filter::find_one(&connected.hsm, &self.key.key_filter)?;
-        let key = Attributes::known(&key.attributes);
+        let key = Attributes::from_encoded(&key.attributes);
         if key.number(cka::CLASS) != Some(class::PUBLIC_KEY) {
             return Err(Refused::new("Signatures are verified with public keys"));
         }
         if key.flag(cka::VERIFY) != Some(true) {
-            return Err(Refusal::KeyFunctionNotPermitted.into());
+            return Err(ErrorCode::KeyFunctionNotPermitted.into());
         }
-        let verified = verify(key, signing, &signature).ok_or(Refusal::KeyTypeInconsistent)?;
-        verified.map_err(|Unauthentic| Refusal::SignatureInvalid)?;
+        let verified = verify(key, signing, &signature).ok_or(ErrorCode::KeyTypeInconsistent)?;
+        verified.map_err(|Unauthentic| ErrorCode::SignatureInvalid)?;
         Answer::message("Signature verified successfully")
     }
 }

@@ -38,7 +38,7 @@ fn a_key_needs_all_that_is_wanted() {
     let check = |text: &str, expected| {
         let conditions = text.split('|').map(|text| text.parse().unwrap());
         let conditions: Vec<Condition> = conditions.collect();
-        let found = fulfils(Attributes::known(&key), &conditions);
+        let found = fulfils(Attributes::from_encoded(&key), &conditions);
         assert_eq!(found, expected, "{text}");
     };
     check("attr.label=my key", true);
@@ -61,5 +61,5 @@ fn a_key_needs_all_that_is_wanted() {
 fn certificates_are_no_keys() {
     let mut object = AttributeSet::default();
     object.set_number(cka::CLASS, class::CERTIFICATE);
-    assert!(!fulfils(Attributes::known(&object.encode()), &[]));
+    assert!(!fulfils(Attributes::from_encoded(&object.encode()), &[]));
 }

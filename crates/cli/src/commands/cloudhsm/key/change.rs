@@ -79,13 +79,13 @@ impl SetAttribute {
         let connected = session.crypto_user()?;
         let key = filter::find_one(&connected.hsm, &self.filter.filter)?;
         self.approval.hand_over(connected)?;
-        let class = Attributes::known(&key.attributes).number(cka::CLASS);
+        let class = Attributes::from_encoded(&key.attributes).number(cka::CLASS);
         let change = template::change(class.unwrap_or_default(), &self.name, &self.value)?;
         connected.call_as_owner(
             key.handle,
             &api::SetAttributes {
                 object: key.handle,
-                template: Attributes::known(&change.encode()),
+                template: Attributes::from_encoded(&change.encode()),
             },
         )?;
         Answer::message("Attribute set successfully")
@@ -142,7 +142,7 @@ impl Import {
         })?;
         let connected = session.logged_in()?;
         let made = connected.call(&api::CreateObject {
-            template: Attributes::known(&template.encode()),
+            template: Attributes::from_encoded(&template.encode()),
         })?;
         Answer::of(&Imported {
             key: Key::whole(connected, &made)?,

@@ -53,7 +53,7 @@ impl Arguments {
         }
         let connected = session.logged_in()?;
         let key = filter::find_one(&connected.hsm, &self.filter.filter)?;
-        let key = Attributes::known(&key.attributes);
+        let key = Attributes::from_encoded(&key.attributes);
         let content = match (self.encoding, key.number(cka::CLASS)) {
             (Encoding::Pem, Some(class::PUBLIC_KEY)) => files::pem(
                 "PUBLIC KEY",

@@ -192,7 +192,7 @@ impl Secret {
         let made = connected.call(&api::GenerateKey {
             mechanism,
             parameter: Parameter::None,
-            template: Attributes::known(&template.encode()),
+            template: Attributes::from_encoded(&template.encode()),
         })?;
         Answer::of(&OneKey {
             key: Key::whole(connected, &made)?,
@@ -265,8 +265,8 @@ impl Both {
         let made = connected.call(&api::GenerateKeyPair {
             mechanism,
             parameter: Parameter::None,
-            public: Attributes::known(&public.encode()),
-            private: Attributes::known(&private.encode()),
+            public: Attributes::from_encoded(&public.encode()),
+            private: Attributes::from_encoded(&private.encode()),
         })?;
         Answer::of(&KeyPair {
             public_key: Key::whole(connected, &made.public)?,

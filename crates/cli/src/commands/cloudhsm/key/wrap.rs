@@ -413,7 +413,7 @@ impl UnwrapKeys {
             parameter: method.parameter.clone(),
             unwrapping,
             wrapped,
-            template: Attributes::known(&template.encode()),
+            template: Attributes::from_encoded(&template.encode()),
         })?;
         Answer::of(&OneKey {
             key: Key::whole(connected, &made)?,

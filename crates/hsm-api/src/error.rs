@@ -1,12 +1,12 @@
 //! What an HSM says to an application when it says no. The numbers are those of the return values of PKCS#11, so that
-//! nothing is translated on the way. Those from [`OWN`] are not in the standard.
+//! nothing is translated on the way. Those from [`VENDOR_DEFINED`] are not in the standard.
 
 /// The first number that the standard does not have.
-pub const OWN: u16 = 0x8000;
+pub const VENDOR_DEFINED: u16 = 0x8000;
 
 crate::numbers! {
     /// The status of a reply to an application (PKCS#11 3.1 §5.1).
-    Refusal: u16 {
+    ErrorCode: u16 {
         /// The HSM is not in a state to answer.
         GeneralError = 0x05,
         /// The HSM could not do it, and nothing was changed.
@@ -112,13 +112,13 @@ crate::numbers! {
         /// Others must approve this first.
         QuorumRequired = 0x8001,
         /// More of them must.
-        QuorumTooFew = 0x8002,
+        QuorumNotMet = 0x8002,
         /// There is no such token, or somebody who signed it is unknown, may not approve it, or signed something else.
         ApprovalInvalid = 0x8003,
         /// The password was right, and the user must sign, too.
-        FactorRequired = 0x8004,
+        MfaRequired = 0x8004,
         /// Too few people could approve anything afterwards.
-        ApproversTooFew = 0x8005,
+        TooFewApprovers = 0x8005,
     }
 }
 

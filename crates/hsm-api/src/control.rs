@@ -38,7 +38,7 @@ commands! {
     } -> ClusterSeal;
     /// Makes the first admin, `admin`, and the first crypto user, `user`, with one password. For development, and for a cluster
     /// that has no records: what comes back is to be stored, and then handed over as any other.
-    19 MakeFirstUsers<'a> {
+    19 CreateInitialUsers<'a> {
         /// The password of both.
         password: &'a [u8],
     } -> Changes;
@@ -62,7 +62,7 @@ commands! {
         /// Records that are new or replace others.
         records: List<StoredRecord<'a>>,
         /// Records that end.
-        ended: List<u64>,
+        deleted: List<u64>,
         /// The new head.
         head: &'a [u8],
     } -> ();
@@ -106,10 +106,10 @@ crate::message! {
         /// The public key of the cluster, a DER SubjectPublicKeyInfo: what applications know it by.
         public: Vec<u8>,
         /// What proves it to its owner.
-        papers: Papers,
+        certificates: ClusterCertificates,
     }
     /// What proves to its owner that an HSM of this domain made a cluster's key. All in DER.
-    Papers {
+    ClusterCertificates {
         /// The request for the cluster's certificate, PKCS #10.
         request: Vec<u8>,
         /// The certificate of the HSM, with the same key.
@@ -142,7 +142,7 @@ crate::message! {
         time: u64,
         /// What was done, by the name that AWS CloudHSM's log has for it.
         operation: String,
-        /// How it ended: the number of a [`Refusal`](crate::refusal::Refusal), or 0.
+        /// How it deleted: the number of a [`ErrorCode`](crate::error::ErrorCode), or 0.
         outcome: u16,
         /// Who did it; empty for nobody who is known.
         user: String,
@@ -156,11 +156,11 @@ crate::message! {
         /// Their number.
         sequence: u64,
         /// The number of the changes before, 0 if there are none.
-        follows: u64,
+        previous: u64,
         /// Records that are new or replace others.
         records: List<Record>,
         /// Records that end.
-        ended: List<u64>,
+        deleted: List<u64>,
         /// What the audit log shall have.
         events: List<Event>,
         /// The new head.
