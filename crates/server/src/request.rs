@@ -1,6 +1,8 @@
 //! One call from its authentication to its answer: it is admitted, decoded, authorized and run, its audit record is written, and
 //! then the answer may leave. What is read before, who calls and which operation, is in `protocol`.
 
+mod attempts;
+
 use std::hash::Hash;
 use std::pin::Pin;
 use std::time::Duration;
@@ -15,8 +17,8 @@ use strongroom_aws::{cbor, xml};
 use strongroom_base::UnixMillis;
 use tokio::time::Instant;
 
-use crate::access::authorize::{Authorized, Operation, Target, authorize};
-use crate::access::{managed_keys, strictness};
+use crate::access::authorize::{Authorized, Operation, authorize};
+use crate::access::strictness;
 use crate::audit::log::Durability;
 use crate::audit::recorded;
 use crate::call::Call;
@@ -30,11 +32,12 @@ use crate::threads::turns::{Turn, Turns};
 use crate::usage::last_use::Use;
 use crate::usage::series;
 
+pub(crate) use attempts::ATTEMPTS_MAX;
+use attempts::Attempts;
+
 /// When a caller is told of a key that may be missing or forbidden, counted from the request's arrival: longer
 /// than either takes to find out.
 const UNSEEN_REPLY_TIME: Duration = Duration::from_millis(2);
-/// How often an operation that conflicts with others is tried in all.
-pub(crate) const ATTEMPTS_MAX: usize = 16;
 
 /// A call under way, which ends with the body of its reply.
 pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Vec<u8>, Failure>> + Send + 'r>>;
@@ -156,7 +159,10 @@ fn in_xml<S: Shape>(call: &Call<'_>, output: &S) -> Vec<u8> {
     xml::reply(service, call.op.name, output, call.request_id).into()
 }
 
-/// Authorizes the call and does what is asked; again from the start when something changed meanwhile.
+/// Authorizes and runs the call, and starts again if the records changed in the meantime.
+///
+/// This is compiled once for each operation. Keep everything that does not need `O` in
+/// [`Attempts`].
 pub(crate) async fn run<O: Operation>(
     call: &Call<'_>,
     input: &O::Input,
@@ -164,72 +170,19 @@ pub(crate) async fn run<O: Operation>(
     O::check(input)?;
     O::prepare(call, input).await?;
     let targets = O::targets(input);
-    managed_keys::ensure(call, &targets).await?;
-    if let Some(hooks) = call.kms.hooks().filter(|hooks| hooks.has_faults()) {
-        // What the call is about is known once it is authorized. That is decided again below, for a fault may take its time.
-        decide::<O>(call, input, &targets).await?;
-        let subject = call.fault_subject();
-        let met = hooks.meet(&subject).await;
-        call.set_answer_lost(subject.is_answer_lost.into_inner());
-        met?;
-    }
-    let mut turn = None;
-    let mut cause = Cause::Contention;
-    for _ in 0..ATTEMPTS_MAX {
-        call.begin_attempt();
-        let seen = call.kms.records.changes();
-        // Everything is looked up and decided again: what the decision rested on may have changed.
-        let failure = match attempt::<O>(call, input, &targets).await {
-            Ok(output) => return Ok(output),
+    let check_access = || authorize::<O>(call, input, &targets).map(drop);
+    let mut attempts = Attempts::start(call, &targets, &check_access).await?;
+    loop {
+        // Each attempt is authorized again, because the policies may have changed too.
+        let failure = match authorize::<O>(call, input, &targets) {
+            Ok(request) => match O::run(request).await {
+                Ok(output) => return Ok(output),
+                Err(failure) => failure,
+            },
             Err(failure) => failure,
         };
-        // Records that belong together are read one after another. A change in between looks like damage; damage stays.
-        let is_torn = matches!(failure, Failure::Internal(Cause::Unreadable))
-            && call.kms.records.have_changed_since(seen).await;
-        match failure {
-            Failure::Conflict => cause = Cause::Contention,
-            Failure::Long => {
-                aside().await;
-                continue;
-            }
-            Failure::Stale(error) => {
-                cause = Cause::KeyProcess(error);
-                continue;
-            }
-            Failure::Internal(_) if is_torn => {
-                cause = Cause::Unreadable;
-                continue;
-            }
-            other => return Err(other),
-        }
-        // Those who conflicted go on one after another, so that each has only newcomers to fear.
-        if let (None, Some(key)) = (&turn, call.first_key_id()) {
-            turn = call.kms.key_turns.take(&key).await;
-        }
+        attempts.retry(failure).await?;
     }
-    Err(Failure::Internal(cause))
-}
-
-/// Decides whether the call is allowed, aside if that takes long.
-async fn decide<O: Operation>(
-    call: &Call<'_>,
-    input: &O::Input,
-    targets: &[Target<'_>],
-) -> Result<(), Failure> {
-    let decided = authorize::<O>(call, input, targets).map(drop);
-    if !matches!(decided, Err(Failure::Long)) {
-        return decided;
-    }
-    aside().await;
-    authorize::<O>(call, input, targets).map(drop)
-}
-
-async fn attempt<'r, O: Operation>(
-    call: &'r Call<'r>,
-    input: &'r O::Input,
-    targets: &[Target<'r>],
-) -> Result<O::Output, Failure> {
-    O::run(authorize::<O>(call, input, targets)?).await
 }
 
 /// Waits for the turn of a change of `thing`, and decides again: what the first decision rested on and found may be gone

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::KeyIdType;
-use strongroom_aws::shape::Shape;
+use strongroom_aws::shape::{Model, Shape};
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, UnixMillis};
@@ -30,7 +30,6 @@ use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, GrantRecord, Stored};
 use crate::storage::repository::{AliasName, Changes};
-use crate::threads::turns::Rest;
 
 pub(crate) use buckets::denied_in_bucket;
 pub(crate) use conditions::{Keys, RequestContext};
@@ -247,7 +246,26 @@ pub(crate) fn authorize<'r, O: Operation>(
     input: &'r O::Input,
     targets: &[Target<'r>],
 ) -> Result<Authorized<'r, O>, Failure> {
-    grants::require_tokens::<O::Input>(call)?;
+    let condition_keys = |index, keys: &mut Keys<'r>| O::condition_keys(input, index, keys);
+    let resources = authorize_targets(call, O::Input::MODEL, targets, &condition_keys)?;
+    Ok(Authorized {
+        call,
+        input,
+        resources,
+    })
+}
+
+/// Authorizes a call again, with the type of its operation erased.
+pub(crate) type AccessCheck<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
+
+/// The body of [`authorize`], which is not generic so that it is compiled once.
+fn authorize_targets<'r>(
+    call: &'r Call<'r>,
+    model: &Model,
+    targets: &[Target<'r>],
+    condition_keys: &dyn Fn(usize, &mut Keys<'r>),
+) -> Result<Vec<Resource>, Failure> {
+    grants::require_tokens(call, model)?;
     let requester = Requester::of_call(call)?;
     let mut resources = Vec::with_capacity(targets.len());
     for (index, target) in targets.iter().enumerate() {
@@ -255,7 +273,7 @@ pub(crate) fn authorize<'r, O: Operation>(
         let action = actions.get(index).or(actions.last());
         let fill = |keys: &mut Keys<'r>| {
             keys.maybe("kms:requestalias", target.alias());
-            O::condition_keys(input, index, keys);
+            condition_keys(index, keys);
             if let (true, Some(Resource::Key(primary))) = (target.is_replica(), resources.first()) {
                 keys.replica_of(primary);
             }
@@ -269,11 +287,7 @@ pub(crate) fn authorize<'r, O: Operation>(
         let resource = asking.target(target)?;
         resources.push(resource);
     }
-    Ok(Authorized {
-        call,
-        input,
-        resources,
-    })
+    Ok(resources)
 }
 
 /// One target of a call, being decided on.
@@ -688,30 +702,40 @@ impl<'r, O: Operation> Authorized<'r, O> {
     }
 
     /// As [`Authorized::commit`], the record being of `time`: for changes that decide by their time what is told.
-    // INVARIANT: a right that is taken away changes nothing any more once the call that took it has returned. What a key
-    // says of its callers changes with its version, on which the commit relies; what an account says is decided on again.
     pub(crate) async fn commit_at(
         &self,
         time: UnixMillis,
         changes: Changes,
     ) -> Result<(), Failure> {
-        let keys = self.resources.iter().filter_map(Resource::key);
-        let changes = keys.fold(changes, |changes, key| changes.relying_on_key(key));
-        let _rights = self.keep_rights().await?;
-        self.call.commit(time, changes).await
-    }
-
-    /// Keeps the rights of the caller as they are, and decides by them. Errors: as [`authorize`].
-    async fn keep_rights(&self) -> Result<Option<Rest<'r>>, Failure> {
         let (call, input) = (self.call, self.input);
-        if call.op.service.changes_rights {
-            // It has the turn to change them, and was decided on in it.
-            return Ok(None);
-        }
-        let rights = call.kms.iam_turns.rest(&call.caller.account).await;
-        authorize::<O>(call, input, &O::targets(input))?;
-        Ok(rights)
+        let check_access = || authorize::<O>(call, input, &O::targets(input)).map(drop);
+        commit_if_allowed(call, &self.resources, &check_access, time, changes).await
     }
+}
+
+/// Commits `changes` unless the caller has lost its permission. Errors: as [`authorize`].
+// INVARIANT: a revoked permission changes nothing once the revoking call has returned. A key's
+// policy changes with its version, on which the commit relies. The account's policies are locked
+// and evaluated again.
+async fn commit_if_allowed(
+    call: &Call<'_>,
+    resources: &[Resource],
+    check_access: AccessCheck<'_>,
+    time: UnixMillis,
+    changes: Changes,
+) -> Result<(), Failure> {
+    let keys = resources.iter().filter_map(Resource::key);
+    let changes = keys.fold(changes, |changes, key| changes.relying_on_key(key));
+    // A call that changes permissions holds the lock exclusively, and was authorized under it.
+    let _permissions = match call.op.service.changes_rights {
+        true => None,
+        false => {
+            let guard = call.kms.iam_turns.rest(&call.caller.account).await;
+            check_access()?;
+            Some(guard)
+        }
+    };
+    call.commit(time, changes).await
 }
 
 fn no_such_resource() -> Failure {

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::kms::GrantTokenList;
-use strongroom_aws::shape::{self, Kind, Shape};
+use strongroom_aws::shape::{self, Kind, Model};
 use strongroom_base::hex;
 
 use crate::call::Call;
@@ -51,8 +51,8 @@ pub(crate) fn parse_token(call: &Call<'_>, token: &str) -> Option<GrantReference
 
 /// Refuses a request with a grant token that no grant ever had, whatever its operation is: every shape with a
 /// member GrantTokens is asked. That of a grant that has ended is as good as none. Errors: InvalidGrantTokenException.
-pub(crate) fn require_tokens<I: Shape>(call: &Call<'_>) -> Result<(), Failure> {
-    if !has_tokens(&I::MODEL.kind) {
+pub(crate) fn require_tokens(call: &Call<'_>, model: &Model) -> Result<(), Failure> {
+    if !has_tokens(&model.kind) {
         return Ok(());
     }
     let Input::Json(input) = &call.input else {

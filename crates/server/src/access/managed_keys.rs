@@ -36,7 +36,8 @@ pub(crate) async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<()
         if call.kms.records.alias(&alias)?.is_some() {
             continue;
         }
-        match create(call.kms, name, &alias).await {
+        // Boxed, so that this rare path does not enlarge the future of every call.
+        match Box::pin(create(call.kms, name, &alias)).await {
             // Somebody else was first, and there is but one.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => return Err(other),
