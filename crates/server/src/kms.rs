@@ -25,7 +25,7 @@ use crate::metrics::Metrics;
 use crate::state::{AccountRule, State};
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
-use crate::threads::turns::Turns;
+use crate::threads::locks::LockTable;
 use crate::usage::last_use::LastUses;
 use crate::usage::quotas::Quotas;
 use crate::usage::series::Measurements;
@@ -80,18 +80,7 @@ pub struct Kms {
     pub(crate) audit: Arc<AuditLog>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) audit_keys: Arc<AuditKeys>,
-    /// Changes of one key's grants: each replaces the count of them.
-    pub(crate) grant_turns: Turns,
-    /// Changes of one key that conflicted before.
-    pub(crate) key_turns: Turns,
-    /// Changes of one account's users, groups, roles and policies.
-    pub(crate) iam_turns: Turns,
-    /// Changes of one account's trails.
-    pub(crate) trail_turns: Turns,
-    /// New buckets of one account.
-    pub(crate) bucket_turns: Turns,
-    /// Changes of clusters of HSMs and their backups.
-    pub(crate) cluster_turns: Turns,
+    pub(crate) locks: LockTable,
     /// The HSMs that run here.
     pub(crate) hsms: Arc<Hsms>,
     pub(crate) lookups: Lookups,
@@ -146,12 +135,7 @@ impl Kms {
             audit,
             outbox: Arc::default(),
             audit_keys: Arc::new(AuditKeys::new(state.key_process.clone())),
-            grant_turns: Turns::default(),
-            key_turns: Turns::default(),
-            iam_turns: Turns::default(),
-            trail_turns: Turns::default(),
-            bucket_turns: Turns::default(),
-            cluster_turns: Turns::default(),
+            locks: LockTable::default(),
             hsms: Arc::default(),
             lookups: Lookups::default(),
             last_uses: LastUses::default(),

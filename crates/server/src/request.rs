@@ -28,7 +28,7 @@ use crate::operation::{AuditClass, Input};
 use crate::storage::records::Strictness;
 use crate::storage::repository::Repository;
 use crate::threads::aside::aside;
-use crate::threads::turns::{Turn, Turns};
+use crate::threads::locks::{LockClass, WriteGuard};
 use crate::usage::last_use::Use;
 use crate::usage::series;
 
@@ -185,17 +185,17 @@ pub(crate) async fn run<O: Operation>(
     }
 }
 
-/// Waits for the turn of a change of `thing`, and decides again: what the first decision rested on and found may be gone
-/// by now. Whoever is given the turn looks up nothing before it. Holds as long as the guard does.
-pub(crate) async fn in_turn<'r, O: Operation>(
+/// Locks `resource` until the guard is dropped, and authorizes the request again: policies and
+/// resources may have changed during the wait. Read the records to be changed only afterwards.
+pub(crate) async fn lock_and_reauthorize<'r, O: Operation>(
     request: Authorized<'r, O>,
-    turns: &'r Turns,
-    thing: &(impl Hash + Sync),
-) -> Result<(Option<Turn<'r>>, Authorized<'r, O>), Failure> {
+    class: LockClass,
+    resource: &(impl Hash + Sync),
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
     let (call, input) = (request.call(), request.input());
-    let turn = turns.take(thing).await;
+    let guard = call.kms.locks.write(class, resource).await;
     call.begin_attempt();
-    Ok((turn, authorize::<O>(call, input, &O::targets(input))?))
+    Ok((guard, authorize::<O>(call, input, &O::targets(input))?))
 }
 
 /// Writes the audit record of a call, unless it was committed with a change. Errors: that of the call, or that its record could

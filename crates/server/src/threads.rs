@@ -1,8 +1,8 @@
 //! The threads that serve requests, and what they share.
 
 pub(crate) mod aside;
+pub(crate) mod locks;
 pub(crate) mod queue;
 pub(crate) mod sharded;
-pub(crate) mod turns;
 pub(crate) mod unbroken;
 pub mod workers;

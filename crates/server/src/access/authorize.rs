@@ -20,6 +20,7 @@ use strongroom_base::{Env, UnixMillis};
 use strongroom_hsm_api::ciphertext;
 
 use crate::access::grants;
+use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::Call;
 use crate::failure::{Failure, refuse, refuse_with};
@@ -730,7 +731,8 @@ async fn commit_if_allowed(
     let _permissions = match call.op.service.changes_rights {
         true => None,
         false => {
-            let guard = call.kms.iam_turns.rest(&call.caller.account).await;
+            let account = &call.caller.account;
+            let guard = call.kms.locks.read(PERMISSIONS_LOCK, account).await;
             check_access()?;
             Some(guard)
         }

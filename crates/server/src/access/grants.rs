@@ -19,8 +19,12 @@ use crate::operation::Input;
 use crate::storage::key::KeyName;
 use crate::storage::records::{GrantId, GrantRecord, GrantReference};
 use crate::storage::repository::{Changes, Repository};
+use crate::threads::locks::LockClass;
 
 pub(crate) use speaking::{retiring, speaking_for};
+
+/// Locks the grants of a key, by key name: each change replaces their count.
+pub(crate) const GRANTS_LOCK: LockClass = LockClass("kms:grants");
 
 /// The grants removed by one commit: a grant is up to four records, and a commit has at most 256.
 const REMOVED_AT_ONCE: usize = 60;

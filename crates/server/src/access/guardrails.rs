@@ -11,6 +11,10 @@ use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::{AccountRecord, Stored};
 use crate::storage::repository::Changes;
+use crate::threads::locks::LockClass;
+
+/// Locks the guardrail, users, groups, roles and policies of an account, by account id.
+pub(crate) const PERMISSIONS_LOCK: LockClass = LockClass("permissions");
 
 /// The longest guardrail, in bytes: twice what an SCP of AWS Organizations may have.
 pub const GUARDRAIL_BYTES_MAX: usize = 10_240;
@@ -59,7 +63,7 @@ pub(crate) async fn change_account(
     change: impl FnOnce(&mut AccountRecord),
 ) -> Result<(), Unchanged> {
     kms.check_room()?;
-    let _turn = kms.iam_turns.take(&account).await;
+    let _guard = kms.locks.write(PERMISSIONS_LOCK, &account).await;
     let stored = kms.records.account(&account)?;
     let (expect, mut record) = match stored {
         Some(Stored { version, record }) => (Expect::At(version), record),

@@ -7,10 +7,13 @@ use crate::call::Call;
 use crate::failure::{Cause, Failure};
 use crate::kms::Hooks;
 use crate::threads::aside::aside;
-use crate::threads::turns::Turn;
+use crate::threads::locks::{LockClass, WriteGuard};
 
 /// The maximum number of attempts at an operation that conflicts with others.
 pub(crate) const ATTEMPTS_MAX: usize = 16;
+
+/// Serializes the calls that have conflicted on a key, by key id.
+const RETRY_LOCK: LockClass = LockClass("retry");
 
 /// The retry state of one call.
 pub(super) struct Attempts<'r> {
@@ -22,7 +25,7 @@ pub(super) struct Attempts<'r> {
     /// The cause to report if no attempt succeeds.
     cause: Cause,
     /// Held from the first conflict until the call ends.
-    retry_lock: Option<Turn<'r>>,
+    retry_lock: Option<WriteGuard>,
 }
 
 impl<'r> Attempts<'r> {
@@ -61,7 +64,7 @@ impl<'r> Attempts<'r> {
                 self.cause = Cause::Contention;
                 // Retries on one key run in sequence, so each competes only with first attempts.
                 if let (None, Some(key)) = (&self.retry_lock, self.call.first_key_id()) {
-                    self.retry_lock = kms.key_turns.take(&key).await;
+                    self.retry_lock = Some(kms.locks.write(RETRY_LOCK, &key).await);
                 }
             }
             Failure::Long => aside().await,

@@ -144,7 +144,7 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
 }
 
 async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
-    let _turn = kms.grant_turns.take(&key.name).await;
+    let _guard = kms.locks.write(grants::GRANTS_LOCK, &key.name).await;
     let mut key = Arc::clone(key);
     // In commits of their own, as one commit would not hold all; a crash in between is made good by the
     // next tick.

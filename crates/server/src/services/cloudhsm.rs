@@ -15,7 +15,7 @@ use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::{self, each_protocol};
 use crate::storage::records::{HsmBackupRecord, HsmClusterRecord, Stored};
 use crate::storage::repository::HsmName;
-use crate::threads::turns::Turn;
+use crate::threads::locks::{LockClass, WriteGuard};
 
 pub(super) mod backups;
 pub(crate) mod certificates;
@@ -26,6 +26,9 @@ pub(super) mod policies;
 pub(crate) mod sharing;
 mod shown;
 pub(super) mod tags;
+
+/// Locks the clusters and backups of all accounts.
+const CLUSTERS_LOCK: LockClass = LockClass("cloudhsm:clusters");
 
 /// CloudHSM.
 pub(crate) static SERVICE: Service = Service {
@@ -132,9 +135,8 @@ fn not_found(kind: &str, id: &str) -> Failure {
 /// request again. Shared backups and the server's HSM quota span accounts.
 async fn in_turn<'r, O: Operation>(
     request: Authorized<'r, O>,
-) -> Result<(Option<Turn<'r>>, Authorized<'r, O>), Failure> {
-    let call = request.call();
-    request::in_turn(request, &call.kms.cluster_turns, &()).await
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
+    request::lock_and_reauthorize(request, CLUSTERS_LOCK, &()).await
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::{self, json};
 use crate::storage::records::{Stored, TrailRecord};
 use crate::storage::repository::{TRAILS_PER_ACCOUNT_MAX, TrailName};
-use crate::threads::turns::Turn;
+use crate::threads::locks::{LockClass, WriteGuard};
 
 mod advanced_selectors;
 pub(super) mod data_events;
@@ -192,13 +192,16 @@ fn all(call: &Call<'_>) -> Result<Vec<TrailRecord>, Failure> {
     Ok(trails)
 }
 
+/// Locks the trails of an account, by account id.
+const TRAILS_LOCK: LockClass = LockClass("cloudtrail:trails");
+
 /// Waits for the account's turn to change its trails, and decides again: the tags that the decision rested on may
 /// have been replaced meanwhile. Holds as long as the guard does.
 async fn in_turn<'r, O: Operation>(
     request: Authorized<'r, O>,
-) -> Result<(Option<Turn<'r>>, Authorized<'r, O>), Failure> {
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
     let call = request.call();
-    request::in_turn(request, &call.kms.trail_turns, &call.caller.account).await
+    request::lock_and_reauthorize(request, TRAILS_LOCK, &call.caller.account).await
 }
 
 #[cfg(test)]

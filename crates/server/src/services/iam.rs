@@ -8,6 +8,7 @@ use strongroom_aws::xml;
 
 use super::{Row, table};
 use crate::access::authorize::{Authorized, Operation};
+use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::accounts::new_unique_id;
@@ -15,7 +16,7 @@ use crate::operation::{ErrorForm, Limit, Most, Place, Service};
 use crate::request::{self, query};
 use crate::storage::records::{Entity, GroupRecord, RoleRecord, Stored, UserRecord};
 use crate::storage::repository::{Changes, EntityRecord};
-use crate::threads::turns::Turn;
+use crate::threads::locks::WriteGuard;
 use crate::usage::quotas;
 
 use subjects::{Holder, Subject};
@@ -272,10 +273,10 @@ const DEFAULT_PATH: &str = "/";
 /// the guard does. Errors: as authorization's, and UnmodifiableEntity for the role of a service.
 async fn in_turn<'r, O: Operation>(
     request: Authorized<'r, O>,
-) -> Result<(Option<Turn<'r>>, Authorized<'r, O>), Failure> {
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
     let call = request.call();
     let (turn, request) =
-        request::in_turn(request, &call.kms.iam_turns, &call.caller.account).await?;
+        request::lock_and_reauthorize(request, PERMISSIONS_LOCK, &call.caller.account).await?;
     service_linked_roles::require_changeable(&request)?;
     Ok((turn, request))
 }

@@ -9,6 +9,7 @@ use super::table;
 use crate::identity::forwards;
 use crate::operation::{ErrorForm, Limit, Most, Place, Service};
 use crate::request::json;
+use crate::threads::locks::LockClass;
 
 mod absent;
 mod admission;
@@ -90,6 +91,9 @@ table! {
     "PutPublicAccessBlock" json::<policies::PutPublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
 }
 use strongroom_aws::s3::shapes;
+
+/// Serializes the creation of buckets, by account id.
+const BUCKETS_LOCK: LockClass = LockClass("s3:buckets");
 
 /// What users of AWS would notice, by operation. An empty list is the goal.
 const DIFFERENCES: &[(&str, &str)] = &[

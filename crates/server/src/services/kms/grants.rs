@@ -23,7 +23,7 @@ use crate::access::grants;
 use crate::call::Call;
 use crate::failure::{Failure, refuse, refuse_with};
 use crate::identity::{self, Bound, Caller, Identity};
-use crate::request::in_turn;
+use crate::request::lock_and_reauthorize;
 use crate::services::kms::paging;
 use crate::storage::key::{Key, KeyName, USABLE};
 use crate::storage::records::{
@@ -81,8 +81,7 @@ impl Operation for CreateGrant {
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateGrantResponse, Failure> {
         let name = request.key()?.name.clone();
-        let turns = &request.kms().grant_turns;
-        let (_turn, request) = in_turn(request, turns, &name).await?;
+        let (_guard, request) = lock_and_reauthorize(request, grants::GRANTS_LOCK, &name).await?;
         let (input, key) = (request.input(), request.key()?);
         key.require_state(USABLE)?;
         require_fit(input, key)?;
@@ -657,8 +656,7 @@ impl Operation for RetireGrant {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let key = request.grant()?.key_name();
-        let turns = &request.kms().grant_turns;
-        let (_turn, request) = in_turn(request, turns, &key).await?;
+        let (_guard, request) = lock_and_reauthorize(request, grants::GRANTS_LOCK, &key).await?;
         let grant = request.grant()?;
         let id = grants::id_text(&grant.id);
         request.call().note_additional("grantId", id.into());
@@ -679,8 +677,7 @@ impl Operation for RevokeGrant {
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let key = request.key()?.name.clone();
-        let turns = &request.kms().grant_turns;
-        let (_turn, request) = in_turn(request, turns, &key).await?;
+        let (_guard, request) = lock_and_reauthorize(request, grants::GRANTS_LOCK, &key).await?;
         let input = request.input();
         let grant = with_id(&request, &key, &input.grant_id)?;
         let grant = grant.ok_or_else(|| {

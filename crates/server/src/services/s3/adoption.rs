@@ -52,7 +52,7 @@ pub(crate) async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged
         Versioning::Enabled => VersioningRecord::Enabled,
         Versioning::Suspended => VersioningRecord::Suspended,
     };
-    let _turn = kms.bucket_turns.take(&account).await;
+    let _guard = kms.locks.write(super::BUCKETS_LOCK, &account).await;
     if kms.records.bucket(&record.name)?.is_some() {
         return Err(refused("the server already has a bucket of this name"));
     }

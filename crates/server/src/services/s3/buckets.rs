@@ -135,7 +135,8 @@ impl Operation for CreateBucket {
     async fn run(request: Authorized<'_, Self>) -> Result<CreateBucketOutput, Failure> {
         let call = request.call();
         let (_turn, request) =
-            request::in_turn(request, &call.kms.bucket_turns, &call.caller.account).await?;
+            request::lock_and_reauthorize(request, super::BUCKETS_LOCK, &call.caller.account)
+                .await?;
         let input = request.input();
         let region = place(input, &call.region)?;
         let name = input.bucket.as_str();

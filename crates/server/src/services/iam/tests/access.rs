@@ -2,6 +2,7 @@ use serde_json::json;
 use strongroom_base::UnixMillis;
 
 use super::{ADMINISTRATOR, EVERYTHING, call, done, new_key, refused, root, signer};
+use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::identity::Caller;
 use crate::storage::records::PoliciesRecord;
 use crate::storage::repository::{Changes, EntityName};
@@ -78,7 +79,7 @@ async fn a_change_that_waited_is_decided_on_again() {
     )
     .await;
     let dave = bench.user("dave");
-    let turn = bench.kms.iam_turns.take(&dave.account).await;
+    let turn = bench.kms.locks.write(PERMISSIONS_LOCK, &dave.account).await;
     let waiting = call(&bench, &dave, "CreateUser", &[("UserName", "eve")]);
     let mut waiting = std::pin::pin!(waiting);
     assert!(is_waiting(&mut waiting).await);
