@@ -30,24 +30,24 @@ impl Arn {
         account: &str,
         resource: &str,
     ) -> Result<Self, InvalidArn> {
-        let heads = [partition, service, region, account];
-        let split_again = heads.iter().any(|head| head.contains(':'));
-        let required_missing = partition.is_empty() || service.is_empty() || resource.is_empty();
-        let length = heads.iter().map(|head| head.len()).sum::<usize>() + resource.len() + 8;
-        let control = heads
-            .iter()
-            .chain([&resource])
-            .any(|part| has_control(part));
-        if split_again || required_missing || control || length > ARN_BYTES_MAX {
-            return Err(InvalidArn);
+        let parts = ArnParts {
+            partition,
+            service,
+            region,
+            account,
+            resource,
+        };
+        parts.validated().map(Self::from_parts)
+    }
+
+    fn from_parts(parts: ArnParts<'_>) -> Self {
+        Self {
+            partition: parts.partition.into(),
+            service: parts.service.into(),
+            region: parts.region.into(),
+            account: parts.account.into(),
+            resource: parts.resource.into(),
         }
-        Ok(Self {
-            partition: partition.into(),
-            service: service.into(),
-            region: region.into(),
-            account: account.into(),
-            resource: resource.into(),
-        })
     }
 
     /// The partition: `aws`, `aws-cn`, `aws-us-gov`.
@@ -80,14 +80,50 @@ impl FromStr for Arn {
     type Err = InvalidArn;
 
     fn from_str(text: &str) -> Result<Self, InvalidArn> {
-        let parts: Vec<&str> = text.splitn(6, ':').collect();
-        let [scheme, partition, service, region, account, resource] = parts[..] else {
-            return Err(InvalidArn);
+        ArnParts::parse(text).map(Self::from_parts)
+    }
+}
+
+/// The fields of an [`Arn`], borrowed from its text.
+#[derive(Clone, Copy, Debug)]
+pub struct ArnParts<'a> {
+    /// See [`Arn::partition`].
+    pub partition: &'a str,
+    /// See [`Arn::service`].
+    pub service: &'a str,
+    /// See [`Arn::region`].
+    pub region: &'a str,
+    /// See [`Arn::account`].
+    pub account: &'a str,
+    /// See [`Arn::resource`].
+    pub resource: &'a str,
+}
+
+impl<'a> ArnParts<'a> {
+    /// Parses the same texts as [`Arn`], without allocating.
+    pub fn parse(text: &'a str) -> Result<Self, InvalidArn> {
+        let mut fields = text.strip_prefix("arn:").ok_or(InvalidArn)?.splitn(5, ':');
+        let mut next = || fields.next().ok_or(InvalidArn);
+        let parts = Self {
+            partition: next()?,
+            service: next()?,
+            region: next()?,
+            account: next()?,
+            resource: next()?,
         };
-        if scheme != "arn" {
+        parts.validated()
+    }
+
+    fn validated(self) -> Result<Self, InvalidArn> {
+        let heads = [self.partition, self.service, self.region, self.account];
+        let split_again = heads.iter().any(|head| head.contains(':'));
+        let required_missing = [self.partition, self.service, self.resource].contains(&"");
+        let length = heads.iter().map(|head| head.len()).sum::<usize>() + self.resource.len() + 8;
+        let control = heads.into_iter().chain([self.resource]).any(has_control);
+        if split_again || required_missing || control || length > ARN_BYTES_MAX {
             return Err(InvalidArn);
         }
-        Self::new(partition, service, region, account, resource)
+        Ok(self)
     }
 }
 

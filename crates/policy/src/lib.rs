@@ -26,7 +26,7 @@ mod template;
 mod value;
 
 pub use acceptance::{Unaccepted, is_iam_resource, require_accepted};
-pub use arn::{Arn, InvalidArn};
+pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;
 pub use case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};
 pub use compiled::CompiledPolicy;

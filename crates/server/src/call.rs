@@ -206,7 +206,7 @@ impl<'c> Call<'c> {
             op: self.op,
             account: self.caller.account,
             callers: [&self.caller.arn, self.caller.principal_arn()],
-            keys: self.touched_keys(),
+            keys: self.trail().names.clone(),
             is_answer_lost: AtomicBool::new(false),
         }
     }
@@ -230,9 +230,9 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Where the keys are that were resolved.
-    pub(crate) fn touched_keys(&self) -> Vec<KeyName> {
-        self.trail().names.clone()
+    /// Passes the names of the resolved keys to `visit`, which must not use this call's trail.
+    pub(crate) fn with_touched_keys(&self, visit: impl FnOnce(&[KeyName])) {
+        visit(&self.trail().names);
     }
 
     /// The other accounts whose keys or bucket were resolved.

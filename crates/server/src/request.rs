@@ -241,15 +241,16 @@ fn note_use(call: &Call<'_>, time: UnixMillis) {
     let Some(operation) = KeyLastUsageTrackingOperation::named(call.op.name) else {
         return;
     };
-    let keys = call.touched_keys();
     let used = Use {
         operation: call.op.name,
         time: time.into(),
         event_id: &call.event_id,
         request_id: call.request_id,
     };
-    call.kms.last_uses.note(&call.caller.account, used, &keys);
-    series::note_request(&call.kms.measurements, operation, &keys, time);
+    call.with_touched_keys(|keys| {
+        call.kms.last_uses.note(&call.caller.account, used, keys);
+        series::note_request(&call.kms.measurements, operation, keys, time);
+    });
 }
 
 fn count(call: &Call<'_>, result: CallResult, took: Duration) {

@@ -7,7 +7,7 @@ use strongroom_aws::text;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_hsm_api::ciphertext;
 use strongroom_hsm_api::key::MaterialId;
-use strongroom_policy::Arn;
+use strongroom_policy::{Arn, ArnParts};
 
 use crate::failure::{Failure, Unreadable, refuse};
 use crate::identity::Caller;
@@ -61,18 +61,18 @@ impl Reference {
 
     fn parse_arn(text: &str, region: &Region) -> Result<Self, Refusal> {
         let invalid = || not_found(text::invalid_arn(text));
-        let arn: Arn = text.parse().map_err(|_| invalid())?;
-        if arn.service() != "kms" {
+        let arn = ArnParts::parse(text).map_err(|_| invalid())?;
+        if arn.service != "kms" {
             return Err(invalid());
         }
-        if arn.region() != region.as_str() || arn.partition() != region.partition() {
-            return Err(not_found(text::invalid_arn_region(arn.region())));
+        if arn.region != region.as_str() || arn.partition != region.partition() {
+            return Err(not_found(text::invalid_arn_region(arn.region)));
         }
-        let account = arn.account().parse().map_err(|_| invalid())?;
-        match arn.resource().strip_prefix("key/") {
+        let account = arn.account.parse().map_err(|_| invalid())?;
+        match arn.resource.strip_prefix("key/") {
             Some(id) => Self::key(account, region, id).ok_or_else(invalid),
-            None if arn.resource().starts_with("alias/") => {
-                Ok(Self::alias(account, region, arn.resource()))
+            None if arn.resource.starts_with("alias/") => {
+                Ok(Self::alias(account, region, arn.resource))
             }
             None => Err(invalid()),
         }

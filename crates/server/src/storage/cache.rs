@@ -1,6 +1,7 @@
 //! A bounded cache of stored records that can never serve what a commit replaced: an invalidation
 //! comes before the commit answers, and a fill that began before it is dropped.
 
+use std::borrow::Borrow;
 use std::hash::Hash;
 use std::sync::Arc;
 
@@ -41,8 +42,12 @@ impl<K: Hash + Eq, V> Cache<K, V> {
     }
 
     /// The cached record, or the permission to fill it in.
-    pub(crate) fn get(&self, name: &K) -> Result<Arc<V>, Fill> {
-        let shard = self.shards.of(name);
+    pub(crate) fn get<Q>(&self, name: &Q) -> Result<Arc<V>, Fill>
+    where
+        K: Borrow<Q>,
+        Q: Hash + Eq + ?Sized,
+    {
+        let shard = self.shards.of(&name);
         let found = shard.entries.get(name).cloned();
         let generation = shard.generation;
         drop(shard);

@@ -17,6 +17,7 @@ mod series;
 mod service_keys;
 mod trails;
 
+use std::hash::Hash;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use strongroom_base::id::{AccountId, Region};
@@ -92,7 +93,7 @@ pub struct Repository {
     changing: Changing,
     keys: Cache<KeyName, Key>,
     policies: Cache<KeyName, CompiledPolicy>,
-    default_policies: Cache<(String, AccountId), CompiledPolicy>,
+    default_policies: Cache<(&'static str, AccountId), CompiledPolicy>,
     aliases: Cache<AliasName, Stored<AliasRecord>>,
     materials: Cache<(Region, MaterialId), KeyName>,
     access_keys: Cache<String, Stored<AccessKeyRecord>>,
@@ -192,7 +193,7 @@ impl Repository {
 
     /// The access key, unless there is none.
     pub fn access_key(&self, id: &str) -> Result<Option<Arc<Stored<AccessKeyRecord>>>, Failure> {
-        cached(&self.access_keys, &id.to_owned(), || {
+        cached(&self.access_keys, id, || {
             self.read(&access_key_store_name(id))
         })
     }
@@ -207,14 +208,10 @@ impl Repository {
         let found = match key.record.policy {
             PolicyKind::Default => {
                 let (partition, account) = (key.name.region.partition(), key.name.account);
-                cached(
-                    &self.default_policies,
-                    &(partition.to_owned(), account),
-                    || {
-                        let document = default_key_policy(partition, &account);
-                        Ok(Some(compile(&document, Grammar::Key)?))
-                    },
-                )
+                cached(&self.default_policies, &(partition, account), || {
+                    let document = default_key_policy(partition, &account);
+                    Ok(Some(compile(&document, Grammar::Key)?))
+                })
             }
             PolicyKind::AwsManaged => cached(&self.policies, &key.name, || {
                 let service = key.record.managed_for.as_ref().ok_or(Unreadable)?;
@@ -553,9 +550,9 @@ const FORGOTTEN_OF_KEY: [fn(&Repository, &KeyName); 2] = [
 ];
 
 /// Looks `name` up in `cache`, or reads it and keeps what was read. Absence is not cached.
-fn cached<K: std::hash::Hash + Eq + Clone, V>(
-    cache: &Cache<K, V>,
-    name: &K,
+fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
+    cache: &Cache<Q::Owned, V>,
+    name: &Q,
     read: impl FnOnce() -> Result<Option<V>, Failure>,
 ) -> Result<Option<Arc<V>>, Failure> {
     let fill = match cache.get(name) {
@@ -565,7 +562,7 @@ fn cached<K: std::hash::Hash + Eq + Clone, V>(
     let Some(found) = read()?.map(Arc::new) else {
         return Ok(None);
     };
-    cache.fill(&fill, name.clone(), &found);
+    cache.fill(&fill, name.to_owned(), &found);
     Ok(Some(found))
 }
 

@@ -196,7 +196,7 @@ impl Repository {
 
     /// What has this unique id, unless nothing has.
     pub(crate) fn entity_with_id(&self, id: &str) -> Result<Option<Arc<EntityReference>>, Failure> {
-        cached(&self.entities.ids, &id.to_owned(), || {
+        cached(&self.entities.ids, id, || {
             let found = self.read::<EntityReference>(&id_store_name(id))?;
             Ok(found.map(|stored| stored.record))
         })
