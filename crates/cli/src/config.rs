@@ -10,7 +10,7 @@ use strongroom_server::development::faults;
 use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::key_process::Program;
-use strongroom_server::usage::quotas;
+use strongroom_server::services::quotas;
 
 use crate::delivery::Configured;
 use crate::input::fields;

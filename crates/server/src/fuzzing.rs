@@ -5,6 +5,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
+use strongroom_base::join::{count, join};
 use strongroom_base::{Env, Secret};
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_store::{Engine, Folder, Kind};
@@ -17,6 +18,7 @@ use crate::kms::{Kms, Settings};
 use crate::protocol::{self, Reply, Request};
 use crate::server::audit_folder;
 use crate::server::domain::{self, NewSeal};
+use crate::services::cloudhsm;
 use crate::state::AccountRule;
 use crate::storage::records;
 
@@ -93,4 +95,6 @@ pub fn takes_token(providers: &Providers, token: &str, now: i64) -> bool {
 pub type Reencode = fn(&[u8]) -> Option<Vec<u8>>;
 
 /// Every type of stored record: its name, and how it is read.
-pub const RECORDS: &[(&str, Reencode)] = records::ALL;
+pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(RECORD_LISTS);
+
+const RECORD_LISTS: &[&[(&str, Reencode)]] = &[records::ALL, cloudhsm::records::ALL];

@@ -4,7 +4,6 @@ pub mod anchor;
 mod client;
 mod exit;
 pub(crate) mod failures;
-pub(crate) mod hsms;
 mod supervisor;
 mod waiting;
 

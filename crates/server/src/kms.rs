@@ -20,11 +20,11 @@ use crate::identity::accounts::Signers;
 use crate::identity::forwards::Forwards;
 use crate::identity::oidc::Providers;
 use crate::key_process::KeyProcess;
-use crate::key_process::hsms::Hsms;
 use crate::metrics::Metrics;
 use crate::state::{AccountRule, State};
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
+use crate::threads::extensions::Extensions;
 use crate::threads::locks::LockTable;
 use crate::usage::last_use::LastUses;
 use crate::usage::quotas::Quotas;
@@ -81,8 +81,8 @@ pub struct Kms {
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) audit_keys: Arc<AuditKeys>,
     pub(crate) locks: LockTable,
-    /// The HSMs that run here.
-    pub(crate) hsms: Arc<Hsms>,
+    /// The in-memory state of services, by type.
+    pub(crate) extensions: Extensions,
     pub(crate) lookups: Lookups,
     pub(crate) last_uses: LastUses,
     pub(crate) measurements: Measurements,
@@ -136,7 +136,7 @@ impl Kms {
             outbox: Arc::default(),
             audit_keys: Arc::new(AuditKeys::new(state.key_process.clone())),
             locks: LockTable::default(),
-            hsms: Arc::default(),
+            extensions: Extensions::default(),
             lookups: Lookups::default(),
             last_uses: LastUses::default(),
             measurements: Measurements::default(),

@@ -4,12 +4,12 @@
 pub mod access;
 pub mod audit;
 mod call;
-pub mod clusters;
 pub mod delivery;
 pub mod development;
 mod failure;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+pub mod hsm_hosting;
 pub mod http;
 pub mod identity;
 pub mod key_process;

@@ -227,8 +227,8 @@ pub enum ResourceKind {
     Grant,
     /// A user, group, role or managed policy: identity policies only.
     Entity,
-    /// A cluster of HSMs, or a backup of one: identity policies only.
-    Hsm,
+    /// A resource that its service looks up, with its description for the API reference.
+    Named(&'static str),
     /// A trail: identity policies only.
     Trail,
     /// A bucket of S3, which may be another account's.
@@ -252,7 +252,7 @@ impl ResourceKind {
             | Self::KeyAndAccount
             | Self::AliasAndKeys
             | Self::Entity
-            | Self::Hsm
+            | Self::Named(_)
             | Self::Trail
             | Self::Bucket
             | Self::Role

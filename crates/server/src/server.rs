@@ -33,9 +33,9 @@ use crate::audit;
 use crate::audit::log::{AuditLog, AuditOptions, AuditStatus, Durability};
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
-use crate::clusters::{self, Hosting, Standby};
 use crate::delivery::{self, Delivery};
 use crate::failure::Failure;
+use crate::hsm_hosting::{self, Hosting, Standby};
 use crate::key_process::anchor::{ANCHOR_FILE, AnchorError, Mismatch, StoreAnchor};
 use crate::key_process::{
     CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program,
@@ -498,7 +498,7 @@ impl Server {
         if let (Unsealing::ByOperators, Some(hosting), None) =
             (&self.unsealing, &self.hosting, self.kms())
         {
-            clusters::forget_all(&hosting.folder);
+            hsm_hosting::forget_all(&hosting.folder);
         }
         *self.process() = Some(process);
         self.by_itself.started.notify_one();
@@ -648,7 +648,7 @@ impl Server {
         }
         if let Some(hosting) = &self.hosting {
             let standby = self.standby_hsms.take_all();
-            clusters::begin(&kms, self.itself.clone(), hosting, standby);
+            hsm_hosting::begin(&kms, self.itself.clone(), hosting, standby);
         }
         *self.previous() = Arc::downgrade(&kms);
         self.open.store(Some(kms));

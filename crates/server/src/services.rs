@@ -12,6 +12,7 @@ pub(crate) mod cloudtrail;
 pub(crate) mod cloudwatch;
 pub(crate) mod iam;
 pub mod kms;
+pub mod quotas;
 pub mod reference;
 pub(crate) mod s3;
 pub(crate) mod sts;
@@ -108,14 +109,14 @@ fn address(service: &Service) -> usize {
 /// actions, its [`AuditClass`](crate::operation::AuditClass), what the audit records of its answer, if anything, and how many calls a
 /// second AWS lets an account make, if that is counted for this operation alone.
 macro_rules! table {
-    ($($name:literal $run:expr, $resource:ident [$($action:literal),*], $audit:ident $(, $answer:ident)? $(, $calls:literal)?;)*) => {
+    ($($name:literal $run:expr, $resource:ident $(($description:expr))? [$($action:literal),*], $audit:ident $(, $answer:ident)? $(, $calls:literal)?;)*) => {
         /// The operations that this module serves, by name.
         pub(in crate::services) const OPERATIONS: &[$crate::services::Row] = &[$($crate::services::Row {
             op: $crate::operation::Op {
                 name: $name,
                 service: &SERVICE,
                 actions: &[$($action),*],
-                resource: $crate::operation::ResourceKind::$resource,
+                resource: $crate::operation::ResourceKind::$resource $(($description))?,
                 audit: $crate::operation::AuditClass::$audit,
                 answer: $crate::services::answer!($($answer)?),
                 calls_per_second: $crate::services::calls_per_second!($($calls)?),

@@ -3,7 +3,6 @@
 pub(crate) mod buckets;
 pub(crate) mod cache;
 pub(crate) mod entities;
-pub(crate) mod hsm_ids;
 pub(crate) mod key;
 pub(crate) mod managed_keys;
 pub(crate) mod records;

@@ -1,6 +1,7 @@
 //! The threads that serve requests, and what they share.
 
 pub(crate) mod aside;
+pub(crate) mod extensions;
 pub(crate) mod locks;
 pub(crate) mod queue;
 pub(crate) mod sharded;

@@ -37,7 +37,7 @@ const ORDER: &[&str] = &[
     "request",
     "services",
     "delivery",
-    "clusters",
+    "hsm_hosting",
     "server",
     "protocol",
     "operators",

@@ -6,18 +6,17 @@ use std::sync::Arc;
 
 use strongroom_base::Env;
 use strongroom_server::audit::log::AuditOptions;
-use strongroom_server::clusters::Hosting;
 use strongroom_server::delivery::INTERVAL;
+use strongroom_server::hsm_hosting::Hosting;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::for_clients;
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::kms::Settings;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_server::server::{Options, Unsealing};
-use strongroom_server::services::operations;
+use strongroom_server::services::quotas;
 use strongroom_server::state::AccountRule;
 use strongroom_server::threads::workers::{Threads, Workers};
-use strongroom_server::usage::quotas::Quotas;
 use strongroom_store::{Folder, Kind};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
@@ -96,7 +95,7 @@ fn options(
     let delivery = config.delivery.as_ref();
     let delivery = delivery.map(|configured| configured.open(&env, INTERVAL));
     let quotas = config.quotas.as_ref();
-    let quotas = quotas.map(|quotas| Quotas::new(quotas, operations()));
+    let quotas = quotas.map(quotas::Written::validate);
     let services = config.service.into_iter();
     let data = config.data.clone();
     let hosting = Hosting {

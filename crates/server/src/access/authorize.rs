@@ -35,7 +35,7 @@ use crate::storage::repository::{AliasName, Changes};
 pub(crate) use buckets::denied_in_bucket;
 pub(crate) use conditions::{Keys, RequestContext};
 pub(crate) use decision::{Denied, Requester, Thing, Verdict};
-pub(crate) use entities::Entity;
+pub(crate) use entities::{Entity, NamedResource};
 
 /// An operation as authorization needs it: its types, what it needs permission for, and what it does with that.
 pub(crate) trait Operation: Sized + Send + Sync + 'static {
@@ -94,7 +94,7 @@ pub(crate) enum Target<'i> {
         /// The name.
         name: &'i str,
     },
-    /// What IAM, STS, CloudTrail and CloudHSM act on; only identity policies decide.
+    /// What IAM, STS and other services act on; only identity policies decide.
     Entity(Entity<'i>),
     /// A role to be assumed, by ARN; its trust policy decides.
     Role(&'i str),

@@ -1,21 +1,17 @@
 //! The records of what the server did by itself, or for its operators (CloudTrail User Guide, non-API events).
 
 use strongroom_audit::{Identity, Outcome, Record, Resource, Value};
+use strongroom_base::Env;
 use strongroom_base::id::{AccountId, Region, uuid};
-use strongroom_base::{Env, UnixMillis};
 use strongroom_hsm_api::anchor::Position;
-use strongroom_hsm_api::control::Event;
 
 use crate::failure::{Failure, Unreadable};
 use crate::key_process::anchor::Mismatch;
 use crate::storage::key::Key;
-use crate::storage::records::{HsmBackupRecord, HsmClusterRecord};
-use crate::storage::repository::{Changes, HsmName};
+use crate::storage::repository::Changes;
 
 /// Where that is told which belongs to no Region, as it is of IAM.
 const HOME_REGION: &str = "us-east-1";
-/// The service that HSMs belong to.
-const CLOUDHSM: &str = "cloudhsm";
 /// The service that operators talk to.
 const OPERATORS: &str = "strongroom";
 
@@ -82,58 +78,6 @@ pub(crate) fn of_rollback(
     })
 }
 
-/// The record of what an HSM of a cluster did for a user, or refused (AWS CloudHSM User Guide, "HSM audit log reference").
-pub(crate) fn of_hsm(
-    env: &Env,
-    (cluster, hsm): (&HsmClusterRecord, &str),
-    done: &Event,
-) -> Result<Record, Unreadable> {
-    let (sequence, object) = (done.sequence.to_string(), done.object.to_string());
-    let response = done.outcome.to_string();
-    let told = [
-        ("clusterId", cluster.id.as_str()),
-        ("hsmId", hsm),
-        ("sequence", &sequence),
-        ("user", &done.user),
-        ("subject", &done.subject),
-        ("object", &object),
-        ("response", &response),
-    ];
-    let told = told.into_iter().filter(|(_, text)| !text.is_empty());
-    let arn = HsmName::of_cluster(cluster).arn();
-    Ok(Record {
-        time: UnixMillis(i64::try_from(done.time).map_err(|_| Unreadable)?),
-        resources: vec![Resource::new(arn)],
-        details: Some(Value::texts(told)),
-        ..event(
-            env,
-            CLOUDHSM,
-            &done.operation,
-            &cluster.account,
-            cluster.region.clone(),
-        )
-    })
-}
-
-/// The record of what the server did by itself with a backup of a cluster of HSMs.
-pub(crate) fn of_backup(env: &Env, operation: &str, backup: &HsmBackupRecord) -> Record {
-    let told = [
-        ("backupId", backup.id.as_str()),
-        ("clusterId", &backup.cluster),
-    ];
-    Record {
-        resources: vec![Resource::new(HsmName::of_backup(backup).arn())],
-        details: Some(Value::texts(told)),
-        ..event(
-            env,
-            CLOUDHSM,
-            operation,
-            &backup.account,
-            backup.region.clone(),
-        )
-    }
-}
-
 /// The record of what somebody of `account` did with a control of a development server.
 pub(crate) fn of_control(
     env: &Env,
@@ -150,7 +94,14 @@ pub(crate) fn of_control(
     }
 }
 
-fn event(env: &Env, service: &str, operation: &str, account: &AccountId, region: Region) -> Record {
+/// Returns the record of a successful `operation` that the server performed itself.
+pub(crate) fn event(
+    env: &Env,
+    service: &str,
+    operation: &str,
+    account: &AccountId,
+    region: Region,
+) -> Record {
     Record {
         event_id: uuid(&*env.random),
         request_id: String::new(),

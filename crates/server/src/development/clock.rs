@@ -14,6 +14,7 @@ use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 use crate::request::Running;
 use crate::server::timers;
+use crate::services::cloudhsm::registry::HsmRegistry;
 
 /// How far the clock may be moved at once: every rotation and deletion on the way happens.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
@@ -87,7 +88,7 @@ async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
     }
     kms.move_domain_time(to);
     // HSM backups may have expired.
-    kms.hsms.wake();
+    HsmRegistry::of(kms).wake();
     // Whoever reads the answer finds all of it in the audit log.
     timers::settle(kms).await
 }

@@ -15,8 +15,8 @@ use super::{ControlRequest, invalid};
 use crate::failure::Failure;
 use crate::kms::FaultSubject;
 use crate::request::Running;
-use crate::services::operations;
-use crate::usage::quotas::{self, Quotas};
+use crate::services::quotas;
+use crate::usage::quotas::Quotas;
 
 use rule::Rule;
 
@@ -61,9 +61,7 @@ impl Faults {
             rule.map_err(|reason| format!("fault {number}: {reason}"))
         });
         let quotas = written.quotas.as_ref();
-        let quotas = quotas
-            .map(|quotas| Quotas::new(quotas, operations()))
-            .transpose()?;
+        let quotas = quotas.map(quotas::Written::validate).transpose()?;
         let drawn = || u32::from_le_bytes(env.random_bytes());
         Ok(Self {
             seed: written.seed.unwrap_or_else(drawn),

@@ -35,6 +35,7 @@ use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
 use crate::server::Server;
 use crate::server::notices::ForClients;
+use crate::services::cloudhsm::registry::HsmRegistry;
 use crate::services::s3::adoption;
 pub use crate::services::s3::adoption::Adoption;
 use crate::storage::records::{AccountRecord, Strictness, TimerKind};
@@ -565,7 +566,7 @@ async fn back_up_hsms(server: &Server, cluster: &str) -> Answer {
     let Some(kms) = server.kms() else {
         return sealed();
     };
-    match kms.hsms.back_up(cluster).await {
+    match HsmRegistry::of(&kms).back_up(cluster).await {
         Ok(id) => Answer::HsmBackup { id },
         Err(cause) => Answer::Refused {
             reason: format!("there is no backup of {cluster}: {cause}"),

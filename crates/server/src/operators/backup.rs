@@ -17,7 +17,7 @@ use strongroom_hsm_api::wire::decode;
 use strongroom_store::Head;
 
 use crate::audit::keys::PUBLIC_KEYS_FOLDER;
-use crate::clusters::roster;
+use crate::hsm_hosting::roster;
 use crate::server::AUDIT_FOLDER;
 use crate::server::domain::SEAL_FILE;
 

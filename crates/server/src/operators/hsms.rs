@@ -5,8 +5,8 @@ use strongroom_base::hex;
 use strongroom_hsm_api::command::{Unseal, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 
-use crate::key_process::hsms::Condition;
 use crate::server::Server;
+use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
 
 /// An HSM.
 #[derive(Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub(super) async fn all(server: &Server) -> Vec<HsmAnswer> {
     let Some(kms) = server.kms() else {
         return standby.into_iter().map(describe_standby).collect();
     };
-    let all = kms.hsms.all().into_iter();
+    let all = HsmRegistry::of(&kms).all().into_iter();
     all.map(|(id, hsm)| HsmAnswer {
         id,
         state: hsm.condition.name().to_owned(),
@@ -61,7 +61,7 @@ pub(super) async fn unseal(
     id: &str,
     boxed: Vec<u8>,
 ) -> Result<UnsealProgress, String> {
-    let condition = || server.kms()?.hsms.condition(id);
+    let condition = || HsmRegistry::of(&*server.kms()?).condition(id);
     let recipient = condition().and_then(|condition| condition.recipient().cloned());
     let reply = match (recipient, server.standby_hsms.client(id)) {
         (Some(recipient), _) => recipient.offer(boxed).await,

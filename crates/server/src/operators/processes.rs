@@ -8,12 +8,12 @@ use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::status::Protection;
 use tokio::time::{Instant, timeout_at};
 
-use crate::clusters::DEVELOPMENT;
+use crate::hsm_hosting::DEVELOPMENT;
 use crate::key_process::failures::Failures;
-use crate::key_process::hsms::Condition;
 use crate::key_process::{CallError, Exit};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
+use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
 
 /// How long the HSMs together may take to report their protections.
 const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -136,7 +136,10 @@ fn gateway(server: &Server) -> ProcessStatus {
 }
 
 async fn hsms(server: &Server) -> Vec<HsmStatus> {
-    let all = server.kms().map(|kms| kms.hsms.all()).unwrap_or_default();
+    let all = server
+        .kms()
+        .map(|kms| HsmRegistry::of(&kms).all())
+        .unwrap_or_default();
     // All requests are sent before the first is awaited.
     let requests = all
         .iter()

@@ -7,7 +7,7 @@ use strongroom_hsm_api::status::Status;
 
 use super::domain::{SEAL_BYTES_MAX, SEAL_FILE, sealed_to_key_process};
 use super::{Server, Unsealing};
-use crate::clusters::{Boxes, Premises, roster};
+use crate::hsm_hosting::{Boxes, Premises, roster};
 use crate::key_process::Launched;
 use crate::services::cloudhsm::certificates;
 

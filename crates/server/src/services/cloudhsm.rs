@@ -8,27 +8,38 @@ use strongroom_aws::shape::NotShape;
 use strongroom_aws::text::cloudhsm as text;
 
 use super::table;
-use crate::access::authorize::{Authorized, Entity, Operation, Target};
+use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::{self, each_protocol};
-use crate::storage::records::{HsmBackupRecord, HsmClusterRecord, Stored};
-use crate::storage::repository::HsmName;
+use crate::storage::records::Stored;
 use crate::threads::locks::{LockClass, WriteGuard};
 
+mod authorization;
 pub(super) mod backups;
 pub(crate) mod certificates;
 pub(super) mod clusters;
 pub(super) mod hsms;
-mod pages;
+pub(crate) mod ids;
+mod pagination;
 pub(super) mod policies;
+pub(crate) mod queries;
+pub(crate) mod quotas;
+pub(crate) mod records;
+pub(crate) mod registry;
+mod responses;
 pub(crate) mod sharing;
-mod shown;
 pub(super) mod tags;
+
+use queries::HsmName;
+use records::{HsmBackupRecord, HsmClusterRecord};
 
 /// Locks the clusters and backups of all accounts.
 const CLUSTERS_LOCK: LockClass = LockClass("cloudhsm:clusters");
+
+/// The resource type of most operations, in the API reference.
+const RESOURCE: &str = "the cluster or backup";
 
 /// CloudHSM.
 pub(crate) static SERVICE: Service = Service {
@@ -52,24 +63,24 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "CopyBackupToRegion" each_protocol::<backups::CopyBackupToRegion>, Hsm ["cloudhsm:CopyBackupToRegion", "cloudhsm:TagResource"], Mutation, Noted;
-    "CreateCluster" each_protocol::<clusters::CreateCluster>, Hsm ["cloudhsm:CreateCluster", "cloudhsm:TagResource"], Mutation, Noted;
-    "CreateHsm" each_protocol::<hsms::CreateHsm>, Hsm ["cloudhsm:CreateHsm"], Mutation, Noted;
-    "DeleteBackup" each_protocol::<backups::DeleteBackup>, Hsm ["cloudhsm:DeleteBackup"], Mutation, Noted;
-    "DeleteCluster" each_protocol::<clusters::DeleteCluster>, Hsm ["cloudhsm:DeleteCluster"], Mutation, Noted;
-    "DeleteHsm" each_protocol::<hsms::DeleteHsm>, Hsm ["cloudhsm:DeleteHsm"], Mutation, Noted;
-    "DeleteResourcePolicy" each_protocol::<policies::DeleteResourcePolicy>, Hsm ["cloudhsm:DeleteResourcePolicy"], Mutation;
+    "CopyBackupToRegion" each_protocol::<backups::CopyBackupToRegion>, Named(RESOURCE) ["cloudhsm:CopyBackupToRegion", "cloudhsm:TagResource"], Mutation, Noted;
+    "CreateCluster" each_protocol::<clusters::CreateCluster>, Named(RESOURCE) ["cloudhsm:CreateCluster", "cloudhsm:TagResource"], Mutation, Noted;
+    "CreateHsm" each_protocol::<hsms::CreateHsm>, Named(RESOURCE) ["cloudhsm:CreateHsm"], Mutation, Noted;
+    "DeleteBackup" each_protocol::<backups::DeleteBackup>, Named(RESOURCE) ["cloudhsm:DeleteBackup"], Mutation, Noted;
+    "DeleteCluster" each_protocol::<clusters::DeleteCluster>, Named(RESOURCE) ["cloudhsm:DeleteCluster"], Mutation, Noted;
+    "DeleteHsm" each_protocol::<hsms::DeleteHsm>, Named(RESOURCE) ["cloudhsm:DeleteHsm"], Mutation, Noted;
+    "DeleteResourcePolicy" each_protocol::<policies::DeleteResourcePolicy>, Named(RESOURCE) ["cloudhsm:DeleteResourcePolicy"], Mutation;
     "DescribeBackups" each_protocol::<backups::DescribeBackups>, Account ["cloudhsm:DescribeBackups"], Read;
     "DescribeClusters" each_protocol::<clusters::DescribeClusters>, Account ["cloudhsm:DescribeClusters"], Read;
-    "GetResourcePolicy" each_protocol::<policies::GetResourcePolicy>, Hsm ["cloudhsm:GetResourcePolicy"], Read;
-    "InitializeCluster" each_protocol::<clusters::InitializeCluster>, Hsm ["cloudhsm:InitializeCluster"], Mutation, Noted;
-    "ListTags" each_protocol::<tags::ListTags>, Hsm ["cloudhsm:ListTags"], Read;
-    "ModifyBackupAttributes" each_protocol::<backups::ModifyBackupAttributes>, Hsm ["cloudhsm:ModifyBackupAttributes"], Mutation, Noted;
-    "ModifyCluster" each_protocol::<clusters::ModifyCluster>, Hsm ["cloudhsm:ModifyCluster"], Mutation, Noted;
-    "PutResourcePolicy" each_protocol::<policies::PutResourcePolicy>, Hsm ["cloudhsm:PutResourcePolicy"], Mutation;
-    "RestoreBackup" each_protocol::<backups::RestoreBackup>, Hsm ["cloudhsm:RestoreBackup"], Mutation, Noted;
-    "TagResource" each_protocol::<tags::TagResource>, Hsm ["cloudhsm:TagResource"], Mutation;
-    "UntagResource" each_protocol::<tags::UntagResource>, Hsm ["cloudhsm:UntagResource"], Mutation;
+    "GetResourcePolicy" each_protocol::<policies::GetResourcePolicy>, Named(RESOURCE) ["cloudhsm:GetResourcePolicy"], Read;
+    "InitializeCluster" each_protocol::<clusters::InitializeCluster>, Named(RESOURCE) ["cloudhsm:InitializeCluster"], Mutation, Noted;
+    "ListTags" each_protocol::<tags::ListTags>, Named(RESOURCE) ["cloudhsm:ListTags"], Read;
+    "ModifyBackupAttributes" each_protocol::<backups::ModifyBackupAttributes>, Named(RESOURCE) ["cloudhsm:ModifyBackupAttributes"], Mutation, Noted;
+    "ModifyCluster" each_protocol::<clusters::ModifyCluster>, Named(RESOURCE) ["cloudhsm:ModifyCluster"], Mutation, Noted;
+    "PutResourcePolicy" each_protocol::<policies::PutResourcePolicy>, Named(RESOURCE) ["cloudhsm:PutResourcePolicy"], Mutation;
+    "RestoreBackup" each_protocol::<backups::RestoreBackup>, Named(RESOURCE) ["cloudhsm:RestoreBackup"], Mutation, Noted;
+    "TagResource" each_protocol::<tags::TagResource>, Named(RESOURCE) ["cloudhsm:TagResource"], Mutation;
+    "UntagResource" each_protocol::<tags::UntagResource>, Named(RESOURCE) ["cloudhsm:UntagResource"], Mutation;
 }
 
 /// What users of AWS would notice, by operation. An empty list is the goal.
@@ -98,7 +109,7 @@ const LIMITS: &[Limit] = &[Limit(
 
 /// The only target of an operation on one cluster.
 fn cluster_target(id: &ClusterId) -> Vec<Target<'_>> {
-    vec![Target::Entity(Entity::Hsms(id.as_str()))]
+    vec![authorization::target(id.as_str())]
 }
 
 fn invalid(text: impl Into<String>) -> Refusal {

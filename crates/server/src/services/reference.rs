@@ -79,7 +79,7 @@ fn resource(kind: ResourceKind) -> &'static str {
         ResourceKind::Key => "the key, of any account",
         ResourceKind::OwnKey => "the key",
         ResourceKind::Entity => "the user, group, role or policy",
-        ResourceKind::Hsm => "the cluster or backup",
+        ResourceKind::Named(description) => description,
         ResourceKind::Trail => "the trail",
         ResourceKind::Bucket => "the bucket, of any account",
         ResourceKind::KeyAndAccount => "the key; the account",

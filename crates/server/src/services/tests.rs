@@ -71,7 +71,7 @@ fn every_row_needs_the_action_of_its_name() {
                 ResourceKind::Account
                 | ResourceKind::KeyAndAccount
                 | ResourceKind::Entity
-                | ResourceKind::Hsm
+                | ResourceKind::Named(_)
                 | ResourceKind::Trail,
                 [action, rest @ ..],
             ) => {

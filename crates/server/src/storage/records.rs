@@ -7,7 +7,6 @@ mod buckets;
 mod credentials;
 mod denials;
 mod grants;
-mod hsms;
 mod identities;
 mod instance_profiles;
 mod mfa_devices;
@@ -15,7 +14,7 @@ mod oidc_providers;
 mod selectors;
 mod series;
 mod service_keys;
-mod text;
+pub(crate) mod text;
 mod trails;
 
 use minicbor::{Decode, Encode};
@@ -40,11 +39,6 @@ pub(crate) use denials::{ConditionRecord, DenialRecord};
 pub(crate) use grants::{
     GrantCountRecord, GrantId, GrantOperation, GrantParty, GrantRecord, GrantReference, GrantTerms,
     GranteeIndexRecord, NamedGrantRecord,
-};
-pub(crate) use hsms::{
-    BackupContentRecord, BackupSourceRecord, ClusterStage, HostedHsmRecord, HsmBackupPartRecord,
-    HsmBackupRecord, HsmClusterRecord, HsmHeadRecord, HsmIdentityRecord, HsmRecord, HsmStage,
-    LastBackupRecord, SubnetRecord,
 };
 pub(crate) use identities::{
     Entity, EntityKind, EntityReference, GroupRecord, InlinePolicyRecord, ManagedPolicyRecord,
@@ -605,18 +599,23 @@ impl From<Millis> for UnixMillis {
     }
 }
 
+/// Implements [`Record`] for these types, and lists them as `ALL` for the fuzz target.
 macro_rules! records {
     ($($record:ident),* $(,)?) => {
-        $(impl Record for $record {})*
+        $(impl $crate::storage::records::Record for $record {})*
 
         /// Every type of stored record: its name, and how its bytes are read and written again.
         #[cfg(feature = "fuzzing")]
-        pub(crate) const ALL: &[(&str, crate::fuzzing::Reencode)] = &[$((
+        pub(crate) const ALL: &[(&str, $crate::fuzzing::Reencode)] = &[$((
             stringify!($record),
-            |bytes| $record::from_bytes(bytes).ok().map(|record| record.to_bytes()),
+            |bytes| {
+                let record = <$record as $crate::storage::records::Record>::from_bytes(bytes).ok()?;
+                Some($crate::storage::records::Record::to_bytes(&record))
+            },
         )),*];
     };
 }
+pub(crate) use records;
 
 records!(
     KeyRecord,
@@ -644,11 +643,6 @@ records!(
     EntityReference,
     SessionRecord,
     AuditKeyRecord,
-    HsmBackupPartRecord,
-    HsmBackupRecord,
-    HsmClusterRecord,
-    HsmHeadRecord,
-    HsmRecord,
     MfaDeviceRecord,
     HeldDeviceRecord,
     TrailRecord,

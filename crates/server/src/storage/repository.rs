@@ -8,7 +8,6 @@ mod counts;
 mod credentials;
 mod denials;
 mod grants;
-mod hsms;
 mod identities;
 mod mfa_devices;
 mod oidc_providers;
@@ -48,7 +47,6 @@ use changing::Changing;
 use counts::{Change, Counted, Counts};
 pub(crate) use grants::Retiring;
 use grants::{Granted, GranteeName};
-pub(crate) use hsms::HsmName;
 use identities::{Entities, TouchedEntity, table};
 pub(crate) use identities::{EntityName, EntityRecord};
 pub(crate) use mfa_devices::DeviceName;
@@ -493,7 +491,8 @@ impl Repository {
         }
     }
 
-    fn read<R: Record>(&self, name: &Name) -> Result<Option<Stored<R>>, Failure> {
+    /// Reads a record, bypassing the caches.
+    pub(crate) fn read<R: Record>(&self, name: &Name) -> Result<Option<Stored<R>>, Failure> {
         let Some(found) = self.store.get(name)? else {
             return Ok(None);
         };
@@ -503,7 +502,8 @@ impl Repository {
         }))
     }
 
-    fn list<R: Record>(
+    /// Reads one page of the records whose names begin with `leading`.
+    pub(crate) fn list<R: Record>(
         &self,
         table: Table,
         leading: &[&[u8]],
@@ -517,7 +517,8 @@ impl Repository {
         })
     }
 
-    fn list_stored<R: Record>(
+    /// As [`Repository::list`], with the version of each record.
+    pub(crate) fn list_stored<R: Record>(
         &self,
         table: Table,
         leading: &[&[u8]],
@@ -750,12 +751,14 @@ impl Changes {
         self.delete(outbox_store_name(event_id), version)
     }
 
-    fn put<R: Record>(mut self, name: Name, expect: Expect, record: &R) -> Self {
+    /// Writes a record. This invalidates no cache: use it directly only for uncached tables.
+    pub(crate) fn put<R: Record>(mut self, name: Name, expect: Expect, record: &R) -> Self {
         self.transaction = self.transaction.put(name, expect, record.to_bytes());
         self
     }
 
-    fn delete(mut self, name: Name, version: u64) -> Self {
+    /// Deletes a record. This invalidates no cache: use it directly only for uncached tables.
+    pub(crate) fn delete(mut self, name: Name, version: u64) -> Self {
         self.transaction = self.transaction.delete(name, Expect::At(version));
         self
     }

@@ -1,12 +1,12 @@
 //! Quotas: how often an account may call, and how much it may have. Without configuration there are only those of IAM and CloudHSM, and
 //! nothing else is counted. What AWS fixes for everybody, such as 50 tags, is checked where it is changed.
 
-pub(crate) mod cloudhsm;
 mod counted;
 pub(crate) mod iam;
 mod requests;
 mod resources;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -15,32 +15,12 @@ use strongroom_base::id::{AccountId, Region};
 use crate::failure::Failure;
 use crate::operation::{Input, Op};
 use crate::state::State;
+use crate::threads::extensions::Extensions;
 
 use requests::Requests;
 use resources::Keys;
 pub use resources::Resources;
 pub(crate) use resources::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX};
-
-/// Quotas as they are written: TOML in a configuration, JSON for a control of development.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct Written {
-    /// What counts where nothing is said.
-    #[serde(default)]
-    pub defaults: Defaults,
-    /// Calls a second, by the name of the quota: an operation's, or that of a group such as `symmetric`.
-    #[serde(default)]
-    pub requests: BTreeMap<String, u32>,
-    /// What an account or a key may have.
-    #[serde(default)]
-    pub resources: Resources,
-    /// What IAM lets an account have, by the name of the quota.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub iam: BTreeMap<String, usize>,
-    /// What an account may have of HSMs.
-    #[serde(default)]
-    pub cloudhsm: cloudhsm::CloudHsm,
-}
 
 /// What counts where nothing is said.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -58,23 +38,38 @@ pub struct Quotas {
     requests: Requests,
     resources: Resources,
     iam: iam::Given,
-    cloudhsm: cloudhsm::CloudHsm,
     keys: Keys,
+    /// The quotas that services define themselves, by type.
+    sections: Extensions,
 }
 
 impl Quotas {
     /// The quotas that are written, for these operations. Errors: a name that no quota has, or more than there can be.
-    pub fn new(
-        written: &Written,
+    pub(crate) fn new(
+        defaults: Defaults,
+        requests: &BTreeMap<String, u32>,
+        resources: Resources,
+        iam: &BTreeMap<String, usize>,
         operations: impl Iterator<Item = &'static Op>,
     ) -> Result<Self, String> {
         Ok(Self {
-            requests: Requests::new(written.defaults, &written.requests, operations)?,
-            resources: written.resources.with(written.defaults)?,
-            iam: iam::Given::new(&written.iam)?,
-            cloudhsm: written.cloudhsm.checked()?,
+            requests: Requests::new(defaults, requests, operations)?,
+            resources: resources.with(defaults)?,
+            iam: iam::Given::new(iam)?,
             keys: Keys::default(),
+            sections: Extensions::default(),
         })
+    }
+
+    /// Adds the quotas of a service.
+    pub(crate) fn with_section<T: Any + Send + Sync>(self, section: T) -> Self {
+        self.sections.get_or_insert_with(|| section);
+        self
+    }
+
+    /// Returns the quotas of a service, or their defaults if none were added.
+    pub(crate) fn section<T: Any + Copy + Default + Send + Sync>(&self) -> T {
+        *self.sections.get()
     }
 
     /// Counts a call of `op` by an account in a Region. Errors: ThrottlingException when it called too often in this second.

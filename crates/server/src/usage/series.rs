@@ -11,7 +11,6 @@ use std::sync::{Mutex, MutexGuard};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_hsm_api::control::Usage;
 use strongroom_store::Cursor;
 use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -19,7 +18,7 @@ use crate::failure::Failure;
 use crate::state::State;
 use crate::storage::key::KeyName;
 use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
-use crate::storage::repository::{HsmName, Series};
+use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
 
 mod flushing;
@@ -77,7 +76,8 @@ impl Sample {
     }
 }
 
-fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRecord {
+/// Returns a dimension of a series.
+pub(crate) fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRecord {
     let value = value.into();
     DimensionRecord { name, value }
 }
@@ -277,40 +277,14 @@ pub(crate) fn note_request(
     measurements.note_request(request, Minute::of(time));
 }
 
-/// Notes what an HSM is busy with, in the minute that is now; nothing of one that does not run (AWS CloudHSM User Guide,
-/// "CloudWatch metrics").
-pub(crate) fn note_hsm(
-    state: &State,
+/// Records one sample of `series` at `time`.
+pub(crate) fn note_sample(
     measurements: &Measurements,
-    cluster: &HsmName,
-    hsm: &str,
-    usage: Option<&Usage>,
+    series: Series,
+    time: UnixMillis,
+    value: f64,
 ) {
-    let minute = Minute::of(state.env.clock.now());
-    let note = |metric, value: u32| {
-        let series = Series {
-            account: cluster.account,
-            region: cluster.region.clone(),
-            metric,
-            dimensions: vec![
-                dimension(MetricDimension::ClusterId, cluster.id.as_str()),
-                dimension(MetricDimension::HsmId, hsm),
-                dimension(MetricDimension::Region, cluster.region.as_str()),
-            ],
-        };
-        measurements.note(series, minute, Sample::one(value.into()));
-    };
-    note(MetricKind::HsmUnhealthy, usage.is_none().into());
-    let Some(usage) = usage else {
-        return;
-    };
-    note(MetricKind::HsmKeysSessionOccupied, usage.session_keys);
-    note(MetricKind::HsmKeysTokenOccupied, usage.token_keys);
-    note(MetricKind::HsmSslCtxsOccupied, usage.connections);
-    note(MetricKind::HsmSessionCount, usage.applications);
-    let free = usage.users_max.saturating_sub(usage.users);
-    note(MetricKind::HsmUsersAvailable, free);
-    note(MetricKind::HsmUsersMax, usage.users_max);
+    measurements.note(series, Minute::of(time), Sample::one(value));
 }
 
 /// Measures what is measured each minute, and brings to the store what was noted, when it is time.

@@ -1,10 +1,10 @@
-//! What IAM, STS, CloudTrail and CloudHSM act on, as decisions see it: ARN, tags and boundary of what is named. Names are looked up without regard
+//! What IAM, STS and other services act on, as decisions see it: ARN, tags and boundary of what is named. Names are looked up without regard
 //! to case, but decided on is always the ARN of the record: no other spelling gets around a policy.
 
 use strongroom_aws::error::QueryException;
 use strongroom_aws::text::{Where, iam as text};
 use strongroom_base::id::AccountId;
-use strongroom_policy::{CompiledPolicy, Grammar};
+use strongroom_policy::CompiledPolicy;
 
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
@@ -13,9 +13,8 @@ use crate::identity::{
     Identity, Managed, federated_user_arn, iam_arn, managed_with_arn, reference_arn, root_arn,
     second_factors, service_linked_roles,
 };
-use crate::storage::entities::compile;
 use crate::storage::records::{self, PoliciesRecord, PolicyReference, TagRecord, UserRecord};
-use crate::storage::repository::{DeviceName, EntityName, HsmName, TrailName};
+use crate::storage::repository::{DeviceName, EntityName, TrailName};
 
 /// IAM User Guide, "Permissions boundaries for IAM entities": these actions see the boundary that the user or role
 /// has, so that who manages others cannot give them more. The actions that set a boundary see the one they set.
@@ -72,11 +71,34 @@ pub(crate) enum Entity<'i> {
     Arn(&'i str),
     /// An identity provider, by ARN.
     OidcProvider(&'i str),
-    /// A cluster of HSMs or a backup of one, by id in the Region called, or by ARN.
-    Hsms(&'i str),
+    /// A resource as the client named it, and the function of its service that looks it up.
+    Named(&'i str, ResourceLookup),
     /// A trail, by name in the Region called, or by ARN. Errors: InvalidTrailNameException,
     /// CloudTrailARNInvalidException.
     Trail(&'i str),
+}
+
+/// Looks up a resource by the id or ARN in a request. A missing resource still has an ARN, so that
+/// a caller without permission cannot tell whether it exists.
+pub(crate) type ResourceLookup = fn(&Call<'_>, &str) -> Result<NamedResource, Failure>;
+
+/// The attributes of a service's resource that policies are evaluated against.
+pub(crate) struct NamedResource {
+    pub arn: String,
+    pub tags: Vec<TagRecord>,
+    /// The owner and the resource policy, if another account shares the resource.
+    pub shared: Option<(AccountId, CompiledPolicy)>,
+}
+
+impl From<NamedResource> for Known {
+    fn from(NamedResource { arn, tags, shared }: NamedResource) -> Self {
+        Self {
+            arn,
+            tags,
+            shared,
+            ..Self::default()
+        }
+    }
 }
 
 /// An entity after its look-up.
@@ -196,7 +218,7 @@ impl Entity<'_> {
             }
             Self::Arn(arn) => Ok(Known::of_arn(arn.to_owned())),
             Self::OidcProvider(arn) => oidc_provider(call, arn),
-            Self::Hsms(reference) => hsms(call, reference),
+            Self::Named(reference, look_up) => look_up(call, reference).map(Known::from),
             Self::Trail(reference) => trail(call, reference),
         }
     }
@@ -319,43 +341,6 @@ fn holder(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
         Some(user) => Ok(of_user(call, &user.record)),
         None => mfa_device(call, serial_number),
     }
-}
-
-/// A cluster of HSMs or a backup, with its tags; of another account only what a policy shares is more than an ARN.
-fn hsms(call: &Call<'_>, reference: &str) -> Result<Known, Failure> {
-    let name = HsmName {
-        account: call.caller.account,
-        region: call.region.clone(),
-        id: reference.rsplit('/').next().unwrap_or_default().to_owned(),
-    };
-    let arn = name.arn();
-    if reference.starts_with("arn:") && reference != arn {
-        return shared_backup(call, reference);
-    }
-    let records = &call.kms.records;
-    let tags = match name.id.starts_with("backup-") {
-        true => records.hsm_backup(&name)?.map(|found| found.record.tags),
-        false => records.hsm_cluster(&name)?.map(|found| found.record.tags),
-    };
-    Ok(Known {
-        arn,
-        tags: tags.unwrap_or_default(),
-        ..Known::default()
-    })
-}
-
-/// Looks up another account's backup in the Region called. Its owner and tags count only if a
-/// policy shares it.
-fn shared_backup(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {
-    let mut known = Known::of_arn(arn.to_owned());
-    if let Some(name) = HsmName::of_arn(arn).filter(|name| name.region == call.region)
-        && let Some(backup) = call.kms.records.hsm_backup(&name)?
-        && let Some(policy) = backup.record.sharing_policy()
-    {
-        known.shared = Some((name.account, compile(policy, Grammar::Key)?));
-        known.tags = backup.record.tags;
-    }
-    Ok(known)
 }
 
 /// A trail with its tags; another account's has none that count here.

@@ -5,9 +5,9 @@ use std::fmt;
 
 use super::Families;
 use crate::key_process::failures::Failures;
-use crate::key_process::hsms::{Condition, HsmEntry};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
+use crate::services::cloudhsm::registry::{Condition, HsmEntry, HsmRegistry};
 
 /// The processes at the time of a scrape.
 pub(super) struct Processes {
@@ -21,7 +21,10 @@ impl Processes {
     pub(super) fn of(server: &Server) -> Self {
         Self {
             key_process: server.notices().noted().key_process_failures,
-            hsms: server.kms().map(|kms| kms.hsms.all()).unwrap_or_default(),
+            hsms: server
+                .kms()
+                .map(|kms| HsmRegistry::of(&kms).all())
+                .unwrap_or_default(),
             hsm_failures: server.metrics().hsm_failures(),
             gateway: server.gateway_health.current(),
         }

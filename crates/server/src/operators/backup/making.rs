@@ -17,7 +17,7 @@ use super::disk::Disk;
 use super::{Part, Summary, domain_of, segment_name};
 use crate::audit::keys::PUBLIC_KEYS_FOLDER;
 use crate::audit::log::segments;
-use crate::clusters::roster;
+use crate::hsm_hosting::roster;
 use crate::server::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 use crate::server::{AUDIT_FOLDER, audit_folder};
 

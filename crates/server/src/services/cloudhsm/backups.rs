@@ -13,18 +13,18 @@ use strongroom_base::id::Region;
 use strongroom_policy::Grammar;
 use strongroom_store::Expect;
 
-use super::pages::{Order, Paging};
-use super::{backup, in_turn, invalid, not_found, pages, shown, tags};
-use crate::access::authorize::{
-    Authorized, Entity, Keys, Operation, Requester, Target, Thing, Verdict,
-};
+use super::ids::{self, Kind};
+use super::pagination::{Order, Paging};
+use super::queries::HsmName;
+use super::records::{BackupSourceRecord, HsmBackupRecord};
+use super::{authorization, backup, in_turn, invalid, not_found, pagination, responses, tags};
+use crate::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing, Verdict};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::storage::entities::compile;
-use crate::storage::hsm_ids::{self, Kind};
-use crate::storage::records::{BackupSourceRecord, HsmBackupRecord, Stored};
-use crate::storage::repository::{Changes, HsmName};
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 /// Backups of an answer, if nothing is asked for.
 const PAGE: usize = 50;
@@ -37,7 +37,7 @@ const FILTERS: &[&str] = &[
 ];
 
 fn targets(id: &BackupId) -> Vec<Target<'_>> {
-    vec![Target::Entity(Entity::Hsms(id.as_str()))]
+    vec![authorization::target(id.as_str())]
 }
 
 /// Refuses a backup that was deleted. Errors: CloudHsmInvalidRequestException.
@@ -46,7 +46,7 @@ pub(super) fn require_ready(record: &HsmBackupRecord) -> Result<(), Refusal> {
 }
 
 fn require(record: &HsmBackupRecord, wanted: BackupState) -> Result<(), Refusal> {
-    let state = shown::backup_state(record);
+    let state = responses::backup_state(record);
     if state == wanted {
         return Ok(());
     }
@@ -66,7 +66,7 @@ impl Operation for DescribeBackups {
     }
 
     fn check(input: &DescribeBackupsRequest) -> Result<(), Refusal> {
-        pages::check(input.filters.as_ref(), FILTERS)
+        pagination::check(input.filters.as_ref(), FILTERS)
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeBackupsResponse, Failure> {
@@ -88,9 +88,9 @@ impl Operation for DescribeBackups {
             token: input.next_token.as_ref(),
             limit: limit.unwrap_or(PAGE),
         };
-        let page = paging.page(found, |one| pages::by_creation(one.created, &one.id))?;
+        let page = paging.page(found, |one| pagination::by_creation(one.created, &one.id))?;
         Ok(DescribeBackupsResponse {
-            backups: Some(Backups(page.items.iter().map(shown::backup).collect())),
+            backups: Some(Backups(page.items.iter().map(responses::backup).collect())),
             next_token: page.next,
         })
     }
@@ -126,14 +126,14 @@ fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
 fn is_wanted(input: &DescribeBackupsRequest, record: &HsmBackupRecord) -> bool {
     let filters = input.filters.as_ref();
     let source = record.source.as_ref().map(|source| source.backup.as_str());
-    let state = shown::backup_state(record).as_str();
+    let state = responses::backup_state(record).as_str();
     // The API reference writes True and False.
     let never_expires = if record.is_kept { "true" } else { "false" };
-    pages::wants(filters, "backupIds", |id| id == record.id)
-        && pages::wants(filters, "sourceBackupIds", |id| Some(id) == source)
-        && pages::wants(filters, "clusterIds", |id| id == record.cluster)
-        && pages::wants(filters, "states", |name| name.eq_ignore_ascii_case(state))
-        && pages::wants(filters, "neverExpires", |flag| {
+    pagination::wants(filters, "backupIds", |id| id == record.id)
+        && pagination::wants(filters, "sourceBackupIds", |id| Some(id) == source)
+        && pagination::wants(filters, "clusterIds", |id| id == record.cluster)
+        && pagination::wants(filters, "states", |name| name.eq_ignore_ascii_case(state))
+        && pagination::wants(filters, "neverExpires", |flag| {
             flag.eq_ignore_ascii_case(never_expires)
         })
 }
@@ -172,7 +172,7 @@ impl Operation for CopyBackupToRegion {
         let env = &call.kms.env;
         let copy = HsmBackupRecord {
             region,
-            id: hsm_ids::new(env, Kind::Backup),
+            id: ids::new(env, Kind::Backup),
             retention_days: None,
             is_kept: false,
             source: Some(BackupSourceRecord {
@@ -212,7 +212,7 @@ async fn change<O: Operation>(
     edit: impl FnOnce(&mut HsmBackupRecord),
 ) -> Result<O::Output, Failure> {
     edit(&mut found.record);
-    let answer = answer(shown::backup(&found.record));
+    let answer = answer(responses::backup(&found.record));
     request.call().note_response(recorded::output(&answer));
     let changes = Changes::default().put_hsm_backup(Expect::At(found.version), &found.record);
     request.commit(changes).await?;

@@ -13,20 +13,22 @@ use strongroom_aws::text::cloudhsm as text;
 use strongroom_base::id::Region;
 use strongroom_store::Expect;
 
-use super::pages::{Order, Paging};
+use super::ids::{self, Kind};
+use super::pagination::{Order, Paging};
+use super::queries::HsmName;
+use super::quotas::{CLUSTERS_PER_ACCOUNT_MAX, CloudHsmQuotas};
+use super::records::{ClusterStage, HsmBackupRecord, HsmClusterRecord, SubnetRecord};
+use super::registry::HsmRegistry;
 use super::{
-    certificates, cluster, cluster_target, in_turn, invalid, not_found, pages, shown, tags,
+    authorization, certificates, cluster, cluster_target, in_turn, invalid, not_found, pagination,
+    responses, tags,
 };
-use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
+use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::storage::hsm_ids::{self, Kind};
-use crate::storage::records::{
-    ClusterStage, HsmBackupRecord, HsmClusterRecord, Stored, SubnetRecord,
-};
-use crate::storage::repository::{Changes, HsmName};
-use crate::usage::quotas;
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 /// More than there can be.
 pub(super) const LISTED_MAX: usize = 500;
@@ -49,7 +51,7 @@ impl Operation for CreateCluster {
 
     fn targets(input: &CreateClusterRequest) -> Vec<Target<'_>> {
         let mut targets = vec![match &input.source_backup_id {
-            Some(backup) => Target::Entity(Entity::Hsms(backup.as_str())),
+            Some(backup) => authorization::target(backup.as_str()),
             None => Target::Account,
         }];
         // Tags that a cluster is made with need the permission to add them.
@@ -86,14 +88,14 @@ impl Operation for CreateCluster {
         let changes = Changes::default().put_hsm_cluster(Expect::Absent, &record);
         let made = Cluster {
             state: Some(ClusterState::CreateInProgress),
-            ..shown::cluster(call.kms, &record)?
+            ..responses::cluster(call.kms, &record)?
         };
         let answer = CreateClusterResponse {
             cluster: Some(made),
         };
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }
@@ -104,12 +106,11 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     let own = all
         .iter()
         .filter(|found| found.record.account == call.caller.account);
-    let in_region = quotas::cloudhsm::clusters(call.kms.quotas().as_deref());
-    let in_all = quotas::cloudhsm::CLUSTERS_PER_ACCOUNT_MAX;
+    let in_region = CloudHsmQuotas::of(call.kms).clusters_per_region();
     let text = if clusters(call)?.len() >= in_region {
         text::too_many("clusters", in_region)
-    } else if own.count() >= in_all {
-        text::too_many("clusters in all Regions", in_all)
+    } else if own.count() >= CLUSTERS_PER_ACCOUNT_MAX {
+        text::too_many("clusters in all Regions", CLUSTERS_PER_ACCOUNT_MAX)
     } else {
         return Ok(());
     };
@@ -158,7 +159,7 @@ fn new_cluster(
     HsmClusterRecord {
         account: call.caller.account,
         region: call.region.clone(),
-        id: hsm_ids::new(env, Kind::Cluster),
+        id: ids::new(env, Kind::Cluster),
         created: env.clock.now().into(),
         kept: env.random_bytes(),
         stage: match source {
@@ -226,7 +227,7 @@ impl Operation for DescribeClusters {
     }
 
     fn check(input: &DescribeClustersRequest) -> Result<(), Refusal> {
-        pages::check(input.filters.as_ref(), FILTERS)
+        pagination::check(input.filters.as_ref(), FILTERS)
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeClustersResponse, Failure> {
@@ -234,13 +235,13 @@ impl Operation for DescribeClusters {
         let filters = input.filters.as_ref();
         let mut found = Vec::new();
         for record in clusters(call)? {
-            let is_wanted = pages::wants(filters, "clusterIds", |id| id == record.id)
-                && pages::wants(filters, "vpcIds", |id| id == shown::vpc(&record));
+            let is_wanted = pagination::wants(filters, "clusterIds", |id| id == record.id)
+                && pagination::wants(filters, "vpcIds", |id| id == responses::vpc(&record));
             if !is_wanted {
                 continue;
             }
-            let state = shown::state(call.kms, &record)?;
-            if pages::wants(filters, "states", |name| {
+            let state = responses::state(call.kms, &record)?;
+            if pagination::wants(filters, "states", |name| {
                 name.eq_ignore_ascii_case(state.as_str())
             }) {
                 found.push(record);
@@ -255,8 +256,11 @@ impl Operation for DescribeClusters {
             token: input.next_token.as_ref(),
             limit: limit.unwrap_or(PAGE),
         };
-        let page = paging.page(found, |one| pages::by_creation(one.created, &one.id))?;
-        let shown = page.items.iter().map(|one| shown::cluster(call.kms, one));
+        let page = paging.page(found, |one| pagination::by_creation(one.created, &one.id))?;
+        let shown = page
+            .items
+            .iter()
+            .map(|one| responses::cluster(call.kms, one));
         Ok(DescribeClustersResponse {
             clusters: Some(Clusters(shown.collect::<Result<_, _>>()?)),
             next_token: page.next,
@@ -279,7 +283,7 @@ impl Operation for InitializeCluster {
         let (_turn, request) = in_turn(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut found = cluster(call, input.cluster_id.as_str())?;
-        let state = shown::state(call.kms, &found.record)?;
+        let state = responses::state(call.kms, &found.record)?;
         let identity = found.record.identity.as_mut();
         let identity = identity.filter(|_| state == ClusterState::Uninitialized);
         let identity = identity.ok_or_else(|| {
@@ -297,7 +301,7 @@ impl Operation for InitializeCluster {
         };
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }
@@ -345,11 +349,11 @@ impl Operation for ModifyCluster {
         }
         let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
         let answer = ModifyClusterResponse {
-            cluster: Some(shown::cluster(call.kms, &found.record)?),
+            cluster: Some(responses::cluster(call.kms, &found.record)?),
         };
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }
@@ -375,11 +379,11 @@ impl Operation for DeleteCluster {
         found.record.stage = ClusterStage::Deleting;
         let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
         let answer = DeleteClusterResponse {
-            cluster: Some(shown::cluster(call.kms, &found.record)?),
+            cluster: Some(responses::cluster(call.kms, &found.record)?),
         };
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }

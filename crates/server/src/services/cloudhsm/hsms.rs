@@ -10,18 +10,16 @@ use strongroom_aws::error::{CloudHsmException, Refusal};
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_store::Expect;
 
-use super::{cluster, cluster_target, in_turn, invalid, not_found, shown};
+use super::ids::{self, Kind};
+use super::quotas::CloudHsmQuotas;
+use super::records::{ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage, SubnetRecord};
+use super::registry::{Condition, HsmRegistry};
+use super::{cluster, cluster_target, in_turn, invalid, not_found, responses};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::key_process::hsms::Condition;
-use crate::storage::hsm_ids::{self, Kind};
-use crate::storage::records::{
-    ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage, SubnetRecord,
-};
 use crate::storage::repository::Changes;
-use crate::usage::quotas;
 
 /// The first addresses of a subnet are EC2's own (Amazon VPC User Guide, "Subnet sizing").
 const ADDRESSES: std::ops::RangeInclusive<u8> = 4..=254;
@@ -56,7 +54,7 @@ impl Operation for CreateHsm {
         check_quotas(call)?;
         let hsm = new_hsm(call, input, &found.record)?;
         let answer = CreateHsmResponse {
-            hsm: Some(shown::hsm(call.kms, &found.record, &hsm)),
+            hsm: Some(responses::hsm(call.kms, &found.record, &hsm)),
         };
         let id = hsm.id.clone();
         found.record.hsms.push(hsm);
@@ -64,10 +62,8 @@ impl Operation for CreateHsm {
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
         // A `strongroom unseal` that follows at once must wait for the new HSM.
-        call.kms
-            .hsms
-            .register(&id, &found.record.id, Condition::Starting);
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).register(&id, &found.record.id, Condition::Starting);
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }
@@ -82,9 +78,9 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
             of_account += found.record.hsms.len();
         }
     }
-    let configured = call.kms.quotas();
-    let account_max = quotas::cloudhsm::hsms(configured.as_deref());
-    let server_max = quotas::cloudhsm::hsms_per_server(configured.as_deref());
+    let quotas = CloudHsmQuotas::of(call.kms);
+    let account_max = quotas.hsms_per_account();
+    let server_max = quotas.hsms_per_server();
     let text = if of_account >= account_max {
         text::too_many("HSMs in all Regions", account_max)
     } else if of_server >= server_max {
@@ -101,7 +97,7 @@ fn require_there(call: &Call<'_>, record: &HsmClusterRecord) -> Result<(), Failu
     if matches!(record.stage, ClusterStage::There | ClusterStage::Restoring) {
         return Ok(());
     }
-    let state = shown::state(call.kms, record)?;
+    let state = responses::state(call.kms, record)?;
     let wanted = "UNINITIALIZED, INITIALIZED or ACTIVE";
     Err(invalid(text::wrong_state(&record.id, state.as_str(), wanted)).into())
 }
@@ -115,7 +111,7 @@ fn new_hsm(
     let mut subnets = cluster.subnets.iter().enumerate();
     let subnet = subnets.find(|(_, subnet)| subnet.zone == zone);
     let subnet = subnet.ok_or_else(|| invalid(text::unknown_zone(zone, &cluster.id)))?;
-    let id = hsm_ids::new(&call.kms.env, Kind::Hsm);
+    let id = ids::new(&call.kms.env, Kind::Hsm);
     let taken: BTreeSet<&str> = cluster
         .hsms
         .iter()
@@ -131,7 +127,7 @@ fn new_hsm(
     Ok(HostedHsmRecord {
         zone: zone.to_owned(),
         subnet: subnet.1.id.clone(),
-        interface: shown::ec2_id("eni", &[&id]),
+        interface: responses::ec2_id("eni", &[&id]),
         address,
         stage: HsmStage::New,
         id,
@@ -180,7 +176,7 @@ impl Operation for DeleteHsm {
         let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
         call.note_response(recorded::output(&answer));
         request.commit(changes).await?;
-        call.kms.hsms.wake();
+        HsmRegistry::of(call.kms).wake();
         Ok(answer)
     }
 }

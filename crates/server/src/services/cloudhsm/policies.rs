@@ -11,16 +11,18 @@ use strongroom_policy::{Grammar, Policy};
 use strongroom_store::Expect;
 
 use super::backups::require_ready;
-use super::{in_turn, invalid, not_found, sharing};
-use crate::access::authorize::{Authorized, Entity, Operation, Target};
+use super::queries::HsmName;
+use super::records::HsmBackupRecord;
+use super::{authorization, in_turn, invalid, not_found, sharing};
+use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::Failure;
-use crate::storage::records::{HsmBackupRecord, Stored};
-use crate::storage::repository::{Changes, HsmName};
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 fn targets(arn: Option<&CloudHsmArn>) -> Vec<Target<'_>> {
     let arn = arn.map_or("*", |arn| arn.as_str());
-    vec![Target::Entity(Entity::Hsms(arn))]
+    vec![authorization::target(arn)]
 }
 
 /// Refuses what is no backup. Errors: CloudHsmInvalidRequestException.

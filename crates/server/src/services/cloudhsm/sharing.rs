@@ -4,10 +4,11 @@
 use strongroom_policy::{Grammar, Policy, Principal};
 use strongroom_store::Expect;
 
+use super::records::HsmBackupRecord;
 use crate::failure::{Failure, Unreadable};
 use crate::identity::{self, Bound};
 use crate::kms::Kms;
-use crate::storage::records::{HsmBackupRecord, Stored};
+use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// Stands for a user or role that does not exist. Real unique ids have other prefixes.

@@ -10,12 +10,13 @@ use strongroom_aws::error::{CloudHsmException, Refusal};
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_store::Expect;
 
-use super::pages::{Order, Paging};
-use super::{backup, cluster, in_turn, shown};
-use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
+use super::pagination::{Order, Paging};
+use super::records::{HsmBackupRecord, HsmClusterRecord};
+use super::{authorization, backup, cluster, in_turn, responses};
+use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::storage::records::{HsmBackupRecord, HsmClusterRecord, Stored, TagRecord};
+use crate::storage::records::{Stored, TagRecord};
 use crate::storage::repository::Changes;
 
 /// The most tags of a cluster or backup (AWS CloudHSM API, TagList).
@@ -53,7 +54,7 @@ pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
 }
 
 fn targets(id: &ResourceId) -> Vec<Target<'_>> {
-    vec![Target::Entity(Entity::Hsms(id.as_str()))]
+    vec![authorization::target(id.as_str())]
 }
 
 /// What has tags.
@@ -189,7 +190,7 @@ impl Operation for ListTags {
         let position = |tag: &TagRecord| tag.key.replace('\u{2028}', "<").replace('\u{2029}', ">");
         let page = paging.page(tags, position)?;
         Ok(ListTagsResponse {
-            tag_list: TagList(page.items.iter().map(shown::tag).collect()),
+            tag_list: TagList(page.items.iter().map(responses::tag).collect()),
             next_token: page.next,
         })
     }

@@ -4,11 +4,9 @@ use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
 use strongroom_store::Expect;
 
+use super::records::{BackupContentRecord, HsmBackupRecord, HsmHeadRecord, HsmIdentityRecord};
 use crate::identity::Caller;
 use crate::services::cloudhsm;
-use crate::storage::records::{
-    BackupContentRecord, HsmBackupRecord, HsmHeadRecord, HsmIdentityRecord,
-};
 use crate::storage::repository::Changes;
 use crate::workbench::Bench;
 

@@ -7,7 +7,7 @@ use minicbor::decode::Error as DecodeError;
 use minicbor::encode::{Error as EncodeError, Write};
 use minicbor::{Decoder, Encoder};
 
-pub(super) fn encode<C, T: Display, W: Write>(
+pub(crate) fn encode<C, T: Display, W: Write>(
     value: &T,
     encoder: &mut Encoder<W>,
     _: &mut C,
@@ -15,7 +15,7 @@ pub(super) fn encode<C, T: Display, W: Write>(
     encoder.str(&value.to_string())?.ok()
 }
 
-pub(super) fn decode<C, T: FromStr>(
+pub(crate) fn decode<C, T: FromStr>(
     decoder: &mut Decoder<'_>,
     _: &mut C,
 ) -> Result<T, DecodeError> {

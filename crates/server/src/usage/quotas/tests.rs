@@ -4,13 +4,14 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
 
-use super::{Quotas, Written, iam};
+use super::{Quotas, iam};
+use crate::services::quotas::Written;
 use crate::services::{kms, operations};
 use crate::workbench::{Bench, all_at_once};
 
 fn quotas(written: Value) -> Result<Quotas, String> {
     let written: Written = serde_json::from_value(written).map_err(|error| error.to_string())?;
-    Quotas::new(&written, operations())
+    written.validate()
 }
 
 /// A bench with these quotas.

@@ -5,10 +5,12 @@ use std::collections::HashMap;
 use strongroom_hsm_api::control::Changes as HsmChanges;
 use strongroom_store::{Expect, StoreError};
 
-use crate::audit::server_events::{self, encoded};
+use super::events;
+use crate::audit::server_events::encoded;
 use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
-use crate::storage::records::{HsmClusterRecord, HsmHeadRecord, HsmRecord, Stored};
+use crate::services::cloudhsm::records::{HsmClusterRecord, HsmHeadRecord, HsmRecord};
+use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// The versions of all that a cluster keeps: a commit relies on them.
@@ -62,7 +64,7 @@ impl Kept {
             commit = commit.delete_hsm_record(id, *number, version);
         }
         for event in &changes.events.0 {
-            let record = server_events::of_hsm(&kms.env, (cluster, hsm), event)?;
+            let record = events::of_hsm(&kms.env, (cluster, hsm), event)?;
             commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
         }
         Ok(commit)

@@ -4,17 +4,19 @@
 
 mod backups;
 mod commits;
-mod host;
-mod hsm;
-mod ordering;
+mod events;
+mod lifecycle;
+mod metrics;
 mod process;
+mod reconciler;
 mod relay;
+mod replication;
 mod retention;
 pub(crate) mod roster;
 mod socket_access;
 mod sockets;
 mod standby;
-mod stored;
+mod supervisor;
 mod unsealing;
 
 use std::fmt;
@@ -30,7 +32,7 @@ use strongroom_hsm_api::status::Status;
 use crate::failure::Failure;
 use crate::key_process::{CallError, Launched};
 
-pub(crate) use host::begin;
+pub(crate) use reconciler::begin;
 pub(crate) use sockets::forget_all;
 pub(crate) use standby::Standby;
 

@@ -2,9 +2,10 @@
 //! authenticated and only decides which processes are started early: an HSM opens a cluster only
 //! if the store says so.
 
-use super::stored::is_live;
-use crate::storage::records::{HsmClusterRecord, Stored};
-use crate::usage::quotas::cloudhsm::HSMS_MAX;
+use super::lifecycle::is_live;
+use crate::services::cloudhsm::quotas::HSMS_MAX;
+use crate::services::cloudhsm::records::HsmClusterRecord;
+use crate::storage::records::Stored;
 
 /// Its name in the data folder.
 pub(crate) const FILE: &str = "hsm.roster";

@@ -2,14 +2,15 @@
 //! what is stored of them wakes those who start and end them.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_hsm_api::command::UnsealProgress;
 use strongroom_hsm_api::status::Status;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use super::client::{CallError, Client};
-use super::failures::Failures;
+use crate::key_process::failures::Failures;
+use crate::key_process::{CallError, Client};
+use crate::kms::Kms;
 
 /// How an HSM is.
 #[derive(Clone, Debug)]
@@ -109,7 +110,7 @@ pub(crate) struct BackupWish {
 
 /// The HSMs, by id.
 #[derive(Default)]
-pub(crate) struct Hsms {
+pub(crate) struct HsmRegistry {
     entries: Mutex<BTreeMap<String, HsmEntry>>,
     wishes: Mutex<Vec<BackupWish>>,
     changed: Notify,
@@ -118,13 +119,18 @@ pub(crate) struct Hsms {
     pub(crate) starting: tokio::sync::Mutex<()>,
 }
 
-impl Hsms {
+impl HsmRegistry {
+    /// Returns the registry of an open server.
+    pub(crate) fn of(kms: &Kms) -> Arc<Self> {
+        kms.extensions.get()
+    }
+
     /// Says that what is stored of clusters has changed.
     pub(crate) fn wake(&self) {
         self.changed.notify_one();
     }
 
-    /// Completes when [`Hsms::wake`] was called since the last time.
+    /// Completes when [`HsmRegistry::wake`] was called since the last time.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }

@@ -10,18 +10,22 @@ use strongroom_store::Expect;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::hsm::{Hosted, record_failure};
-use super::ordering::Ordering;
+use super::lifecycle::{is_live, remove_hsm};
 use super::process::{Process, Task};
+use super::replication::Ordering;
 use super::sockets::{self, Socket};
 use super::standby::Standby;
-use super::stored::{is_live, remove_hsm};
+use super::supervisor::{Hosted, record_failure};
 use super::{DEVELOPMENT, Hosting, HsmError, Premises, backups, relay, retention, roster};
 use crate::failure::Failure;
-use crate::key_process::hsms::{BackupWish, Condition};
 use crate::kms::Kms;
-use crate::storage::records::{ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage, Stored};
-use crate::storage::repository::{Changes, HsmName};
+use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::records::{
+    ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage,
+};
+use crate::services::cloudhsm::registry::{BackupWish, Condition, HsmRegistry};
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 /// How soon HSMs end when the server is sealed.
 const SEALED_LOOK_PAUSE: Duration = Duration::from_millis(100);
@@ -59,8 +63,7 @@ pub(crate) fn begin(
     standby: Standby,
 ) {
     let development = hosting.development.as_ref().map(|development| {
-        open.hsms
-            .register(DEVELOPMENT, DEVELOPMENT, Condition::Idle);
+        HsmRegistry::of(open).register(DEVELOPMENT, DEVELOPMENT, Condition::Idle);
         let mut socket = Socket::private(development.socket.clone())?;
         socket.show().map(|()| socket)
     });
@@ -87,7 +90,7 @@ fn announce(kms: &Kms) -> Result<(), Failure> {
                 HsmStage::Wiped => Condition::Zeroized,
                 HsmStage::Deleting => continue,
             };
-            kms.hsms.register(&hsm.id, &record.id, condition);
+            HsmRegistry::of(kms).register(&hsm.id, &record.id, condition);
         }
     }
     Ok(())
@@ -108,7 +111,7 @@ impl Host {
             while let Some(kms) = self.open.upgrade() {
                 self.look(&kms).await;
                 drop(self.standby.take_all());
-                let hsms = Arc::clone(&kms.hsms);
+                let hsms = HsmRegistry::of(&kms);
                 drop(kms);
                 let pause = match std::mem::take(&mut self.has_conflict) {
                     true => CONFLICT_RETRY_DELAY,
@@ -171,7 +174,7 @@ impl Host {
 
     /// Does everything that there is to do now. What fails is tried again by the next look.
     async fn look(&mut self, kms: &Arc<Kms>) {
-        let mut wishes = kms.hsms.take_wishes();
+        let mut wishes = HsmRegistry::of(kms).take_wishes();
         let clusters = match kms.records.all_hsm_clusters() {
             Ok(clusters) => clusters,
             Err(failure) => {
@@ -240,7 +243,7 @@ impl Host {
         let backed_up = self.back_up(kms, &found.record, wishes).await;
         for hsm in hsms {
             if hsm.stage == HsmStage::Wiped {
-                kms.hsms.note(&hsm.id, Condition::Zeroized);
+                HsmRegistry::of(kms).note(&hsm.id, Condition::Zeroized);
             } else if is_live(hsm)
                 && !self.is_running(&name, &hsm.id)
                 && let Err(error) = self.start_one(kms, &name, hsm)
@@ -253,7 +256,7 @@ impl Host {
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
             remove_hsm(kms, &name, &hsm.id).await?;
             // A zeroized cluster can be erased now.
-            kms.hsms.wake();
+            HsmRegistry::of(kms).wake();
             tracing::info!(hsm = hsm.id, cluster = name.id, "an HSM was deleted");
         }
         Ok(())
@@ -301,7 +304,7 @@ impl Host {
     }
 
     fn start_one(&mut self, kms: &Kms, name: &HsmName, hsm: &HostedHsmRecord) -> io::Result<()> {
-        kms.hsms.register(&hsm.id, &name.id, Condition::Starting);
+        HsmRegistry::of(kms).register(&hsm.id, &name.id, Condition::Starting);
         let (socket, standby) = match self.standby.take(&hsm.id) {
             Some((socket, process)) => (socket, Some(process)),
             None => (
@@ -328,7 +331,7 @@ impl Host {
             running.ordering.leave(hsm).await;
             running.hsms.remove(hsm);
         }
-        kms.hsms.forget(hsm);
+        HsmRegistry::of(kms).forget(hsm);
     }
 }
 

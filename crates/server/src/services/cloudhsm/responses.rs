@@ -11,14 +11,14 @@ use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
 
 use super::certificates;
-use crate::failure::Failure;
-use crate::key_process::hsms::Condition;
-use crate::kms::Kms;
-use crate::storage::records::{
+use super::queries::HsmName;
+use super::records::{
     ClusterStage, HostedHsmRecord, HsmBackupRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
-    TagRecord,
 };
-use crate::storage::repository::HsmName;
+use super::registry::{Condition, HsmRegistry};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::records::TagRecord;
 
 /// The digits of ids of EC2.
 const DIGITS: usize = 17;
@@ -90,7 +90,10 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
 
 /// Whether one of its HSMs answers applications, if it has any.
 fn is_served(kms: &Kms, record: &HsmClusterRecord) -> bool {
-    let mut conditions = record.hsms.iter().map(|hsm| kms.hsms.condition(&hsm.id));
+    let mut conditions = record
+        .hsms
+        .iter()
+        .map(|hsm| HsmRegistry::of(kms).condition(&hsm.id));
     record.hsms.is_empty() || conditions.any(|one| matches!(one, Some(Condition::Serving)))
 }
 
@@ -145,7 +148,7 @@ fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) 
         HsmStage::New => HsmState::CreateInProgress,
         HsmStage::There => HsmState::Degraded,
     };
-    match kms.hsms.condition(&record.id) {
+    match HsmRegistry::of(kms).condition(&record.id) {
         None | Some(Condition::Idle | Condition::Starting | Condition::Fetching(_)) => {
             (HsmState::CreateInProgress, None)
         }

@@ -1,6 +1,6 @@
 use super::*;
-use crate::clusters::stored::tests::store;
-use crate::storage::records::HsmStage;
+use crate::hsm_hosting::lifecycle::tests::store;
+use crate::services::cloudhsm::records::HsmStage;
 use crate::workbench::Bench;
 
 #[tokio::test]

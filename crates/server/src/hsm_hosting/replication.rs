@@ -17,12 +17,13 @@ use tokio::time::timeout;
 
 use super::HsmError;
 use super::commits::{Kept, is_unstored};
-use super::stored::{cluster, commit, may_run, wiped};
+use super::lifecycle::{cluster, commit, may_run, wiped};
 use crate::failure::Failure;
 use crate::key_process::Client;
 use crate::kms::Kms;
-use crate::storage::records::{HsmClusterRecord, HsmRecord, Stored};
-use crate::storage::repository::HsmName;
+use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::records::{HsmClusterRecord, HsmRecord};
+use crate::storage::records::Stored;
 
 /// How long an HSM may take to have what another one changed. One that takes longer is ended, and starts again.
 const APPLY_TIME_MAX: Duration = Duration::from_secs(10);

@@ -4,7 +4,7 @@ use super::*;
 use crate::workbench::Bench;
 
 /// Stores a cluster with these HSMs, which run.
-pub(in crate::clusters) async fn store(bench: &Bench, hsms: &[&str]) -> HsmName {
+pub(in crate::hsm_hosting) async fn store(bench: &Bench, hsms: &[&str]) -> HsmName {
     let hsm = |id: &&str| HostedHsmRecord {
         id: (*id).to_owned(),
         zone: String::new(),

@@ -4,12 +4,13 @@
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Listed, Repository};
-use crate::failure::Failure;
-use crate::storage::records::{
-    HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord, HsmHeadRecord, HsmRecord, Record,
-    Stored,
+use super::records::{
+    HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord, HsmHeadRecord, HsmRecord,
 };
+use crate::failure::Failure;
+use crate::storage::records::{Record, Stored};
+use crate::storage::repository::{Changes, Repository};
+use crate::storage::scan::Listed;
 
 /// Records per read.
 const PAGE: usize = 200;

@@ -5,10 +5,12 @@ use strongroom_store::Expect;
 use super::DEVELOPMENT;
 use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
-use crate::storage::records::{
-    ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage, Stored,
+use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::records::{
+    ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
 };
-use crate::storage::repository::{Changes, HsmName};
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 /// How often a change is tried that conflicts with others.
 const ATTEMPTS_MAX: usize = 16;

@@ -3,16 +3,16 @@ use std::time::Duration;
 use strongroom_store::Expect;
 
 use super::*;
-use crate::clusters::stored::change;
-use crate::clusters::stored::tests::store;
-use crate::storage::records::HsmHeadRecord;
+use crate::hsm_hosting::lifecycle::change;
+use crate::hsm_hosting::lifecycle::tests::store;
+use crate::services::cloudhsm::records::HsmHeadRecord;
 use crate::workbench::Bench;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// More than fit into a part.
 const RECORDS: u64 = 300;
 
-pub(in crate::clusters) async fn fill(bench: &Bench, kept: &[u8; 16]) {
+pub(in crate::hsm_hosting) async fn fill(bench: &Bench, kept: &[u8; 16]) {
     let head = HsmHeadRecord {
         sequence: 1,
         head: vec![1],

@@ -8,16 +8,20 @@ use strongroom_crypto::digest::sha256;
 use strongroom_store::Expect;
 
 use super::HsmError;
-use super::stored::{cluster, commit};
-use crate::audit::server_events::{self, encoded};
+use super::events;
+use super::lifecycle::{cluster, commit};
+use crate::audit::server_events::encoded;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
-use crate::storage::hsm_ids::{self, Kind};
-use crate::storage::records::{
+use crate::services::cloudhsm::ids::{self, Kind};
+use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::records::{
     BackupContentRecord, ClusterStage, HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord,
-    HsmRecord, LastBackupRecord, Stored,
+    HsmRecord, LastBackupRecord,
 };
-use crate::storage::repository::{Changes, HsmName};
+use crate::services::cloudhsm::registry::HsmRegistry;
+use crate::storage::records::Stored;
+use crate::storage::repository::Changes;
 
 /// How often clusters are backed up.
 const PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -73,7 +77,7 @@ pub(super) async fn make(kms: &Kms, name: &HsmName) -> Result<Option<String>, Fa
     let backup = HsmBackupRecord {
         account: name.account,
         region: name.region.clone(),
-        id: hsm_ids::new(&kms.env, Kind::Backup),
+        id: ids::new(&kms.env, Kind::Backup),
         cluster: name.id.clone(),
         created: kms.later_time().into(),
         content: BackupContentRecord { id, parts, head },
@@ -89,7 +93,7 @@ pub(super) async fn make(kms: &Kms, name: &HsmName) -> Result<Option<String>, Fa
         written_policy: None,
         restored: None,
     };
-    let event = server_events::of_backup(&kms.env, "CreateBackup", &backup);
+    let event = events::of_backup(&kms.env, "CreateBackup", &backup);
     let event_bytes = encoded(&event)?;
     commit(kms, || {
         let mut found = cluster(kms, name)?.ok_or(Failure::Conflict)?;
@@ -186,7 +190,7 @@ pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), 
     })
     .await?;
     // The cluster is another one now: whoever looked at it looks again.
-    kms.hsms.wake();
+    HsmRegistry::of(kms).wake();
     Ok(())
 }
 

@@ -19,18 +19,17 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::commits::Kept;
-use super::ordering::{Ordering, Settled};
+use super::lifecycle::{cluster, mark_started, may_run};
 use super::process::Process;
+use super::replication::{Ordering, Settled};
 use super::sockets::Socket;
-use super::stored::{cluster, mark_started, may_run};
 use super::unsealing::SealedHsm;
-use super::{HsmError, Premises};
-use crate::key_process::hsms::Condition;
+use super::{HsmError, Premises, metrics};
 use crate::key_process::{Client, warn_without_secret_memory};
 use crate::kms::Kms;
 use crate::services::cloudhsm::certificates;
-use crate::storage::records::{HsmClusterRecord, HsmIdentityRecord, HsmStage};
-use crate::usage::series;
+use crate::services::cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord, HsmStage};
+use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
 
 /// The pause before an HSM that ended is started again: at first, and at most.
 const RESTART_PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -62,7 +61,7 @@ pub(super) struct Hosted {
 /// Records the failure of an HSM for `strongroom status` and the metrics.
 pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
     kms.metrics.note_hsm_failure();
-    kms.hsms.note(id, Condition::Failing(error.to_string()));
+    HsmRegistry::of(kms).note(id, Condition::Failing(error.to_string()));
 }
 
 impl Hosted {
@@ -103,7 +102,7 @@ impl Hosted {
 
     fn note(&self, condition: Condition) {
         if let Some(kms) = self.open.upgrade() {
-            kms.hsms.note(&self.id, condition);
+            HsmRegistry::of(&kms).note(&self.id, condition);
         }
     }
 
@@ -111,20 +110,20 @@ impl Hosted {
         let condition = self
             .open
             .upgrade()
-            .and_then(|kms| kms.hsms.condition(&self.id));
+            .and_then(|kms| HsmRegistry::of(&kms).condition(&self.id));
         matches!(condition, Some(Condition::Serving))
     }
 
     fn wake_host(&self) {
         if let Some(kms) = self.open.upgrade() {
-            kms.hsms.wake();
+            HsmRegistry::of(&kms).wake();
         }
     }
 
     fn note_usage(&self, usage: Option<&Usage>) {
         if let Some(kms) = self.open.upgrade() {
             let cluster = &self.ordering.name;
-            series::note_hsm(&kms, &kms.measurements, cluster, &self.id, usage);
+            metrics::record_usage(&kms, cluster, &self.id, usage);
         }
     }
 
@@ -152,7 +151,7 @@ impl Hosted {
             Some(process) => process,
             None => self.start(socket).await?,
         };
-        self.kms()?.hsms.connect(&self.id, process.asking.clone());
+        HsmRegistry::of(&*self.kms()?).connect(&self.id, process.asking.clone());
         self.unseal(&process, socket).await?;
         self.open_cluster(&process.asking).await?;
         self.make_first_users(&process.asking).await?;
@@ -176,7 +175,7 @@ impl Hosted {
     }
 
     async fn start(&self, socket: &Socket) -> Result<Process, HsmError> {
-        let hsms = Arc::clone(&self.kms()?.hsms);
+        let hsms = HsmRegistry::of(&*self.kms()?);
         let _starting = hsms.starting.lock().await;
         let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
         Process::start(&*premises, &socket.listener).await
@@ -192,7 +191,7 @@ impl Hosted {
             process,
             status,
             premises: &self.premises,
-            hsms: Arc::clone(&self.kms()?.hsms),
+            hsms: HsmRegistry::of(&*self.kms()?),
         };
         sealed.unseal(socket).await
     }
@@ -253,7 +252,7 @@ impl Hosted {
             if !identity.certificate.is_empty() {
                 return Ok(Some(identity.authority));
             }
-            kms.hsms.note(&self.id, Condition::Uninitialized);
+            HsmRegistry::of(&kms).note(&self.id, Condition::Uninitialized);
             drop(kms);
             // Whoever changed it before anybody listened is found by the next look.
             let _ = timeout(INITIALIZED_LOOK_PAUSE, changed).await;

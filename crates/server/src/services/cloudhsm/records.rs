@@ -6,7 +6,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 
-use super::{Millis, TagRecord, text};
+use crate::storage::records::{Millis, TagRecord, records, text};
 
 /// A cluster of HSMs.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -297,6 +297,14 @@ pub(crate) struct HsmHeadRecord {
     #[cbor(n(1), with = "minicbor::bytes")]
     pub head: Vec<u8>,
 }
+
+records!(
+    HsmBackupPartRecord,
+    HsmBackupRecord,
+    HsmClusterRecord,
+    HsmHeadRecord,
+    HsmRecord
+);
 
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,9 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::clusters::backups::tests::fill;
-use crate::clusters::stored::tests::store;
-use crate::clusters::stored::{change, cluster};
+use crate::hsm_hosting::backups::tests::fill;
+use crate::hsm_hosting::lifecycle::tests::store;
+use crate::hsm_hosting::lifecycle::{change, cluster};
 use crate::services::cloudhsm::SERVICE;
 use crate::workbench::Bench;
 

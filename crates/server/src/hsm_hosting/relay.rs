@@ -18,9 +18,9 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::sockets;
-use crate::key_process::hsms::Condition;
 use crate::kms::Kms;
-use crate::storage::records::HsmClusterRecord;
+use crate::services::cloudhsm::records::HsmClusterRecord;
+use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
 
 /// The most connections at one time: as many as an HSM has room for.
 const CONNECTIONS_MAX: usize = 1024;
@@ -129,7 +129,12 @@ fn connect_to_hsm(
     let [cluster] = clusters.as_slice() else {
         return Err(ErrorKind::NotFound.into());
     };
-    let serves = |id: &str| matches!(kms.hsms.condition(id), Some(Condition::Serving));
+    let serves = |id: &str| {
+        matches!(
+            HsmRegistry::of(&kms).condition(id),
+            Some(Condition::Serving)
+        )
+    };
     let hsms = cluster.hsms.iter().filter(|hsm| serves(&hsm.id));
     let mut ids: Vec<_> = hsms.map(|hsm| hsm.id.as_str()).collect();
     ids.sort_by_key(|id| rank(from, id));

@@ -8,11 +8,14 @@ use strongroom_base::UnixMillis;
 use strongroom_store::Expect;
 
 use super::backups;
-use crate::audit::server_events::{self, encoded};
+use super::events;
+use crate::audit::server_events::encoded;
 use crate::failure::Failure;
 use crate::kms::Kms;
-use crate::storage::records::{HsmBackupRecord, HsmClusterRecord, Millis, Stored};
-use crate::storage::repository::{Changes, HsmName};
+use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::records::{HsmBackupRecord, HsmClusterRecord};
+use crate::storage::records::{Millis, Stored};
+use crate::storage::repository::Changes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -135,7 +138,7 @@ async fn commit_audited(
     operation: &str,
     backup: &Backup,
 ) -> Result<(), Failure> {
-    let event = server_events::of_backup(&kms.env, operation, &backup.record);
+    let event = events::of_backup(&kms.env, operation, &backup.record);
     let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
     kms.records.commit(changes).await
 }

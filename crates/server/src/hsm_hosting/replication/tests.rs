@@ -6,7 +6,7 @@ use strongroom_hsm_api::wire::decode;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::*;
-use crate::clusters::stored::tests::store;
+use crate::hsm_hosting::lifecycle::tests::store;
 use crate::metrics::Metrics;
 use crate::workbench::Bench;
 

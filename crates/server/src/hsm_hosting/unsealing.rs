@@ -11,7 +11,7 @@ use strongroom_hsm_api::status::{Phase, Status};
 use super::process::Process;
 use super::sockets::Socket;
 use super::{HsmError, Premises};
-use crate::key_process::hsms::{Condition, Hsms, Offer, Recipient};
+use crate::services::cloudhsm::registry::{Condition, HsmRegistry, Offer, Recipient};
 
 /// The backoff between attempts to fetch the secret.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
@@ -24,7 +24,7 @@ pub(super) struct SealedHsm<'h> {
     pub(super) process: &'h Process,
     pub(super) status: Status,
     pub(super) premises: &'h Weak<dyn Premises>,
-    pub(super) hsms: Arc<Hsms>,
+    pub(super) hsms: Arc<HsmRegistry>,
 }
 
 /// The result of an automatic attempt.

@@ -1,0 +1,38 @@
+//! The CloudWatch metrics of an HSM (AWS CloudHSM User Guide, "CloudWatch metrics").
+
+use strongroom_hsm_api::control::Usage;
+
+use crate::kms::Kms;
+use crate::services::cloudhsm::queries::HsmName;
+use crate::storage::records::{MetricDimension, MetricKind};
+use crate::storage::repository::Series;
+use crate::usage::series::{dimension, note_sample};
+
+/// Records one sample of each metric. An HSM without `usage` is reported only as unhealthy.
+pub(super) fn record_usage(kms: &Kms, cluster: &HsmName, hsm: &str, usage: Option<&Usage>) {
+    let now = kms.env.clock.now();
+    let record = |metric, value: u32| {
+        let series = Series {
+            account: cluster.account,
+            region: cluster.region.clone(),
+            metric,
+            dimensions: vec![
+                dimension(MetricDimension::ClusterId, cluster.id.as_str()),
+                dimension(MetricDimension::HsmId, hsm),
+                dimension(MetricDimension::Region, cluster.region.as_str()),
+            ],
+        };
+        note_sample(&kms.measurements, series, now, value.into());
+    };
+    record(MetricKind::HsmUnhealthy, usage.is_none().into());
+    let Some(usage) = usage else {
+        return;
+    };
+    record(MetricKind::HsmKeysSessionOccupied, usage.session_keys);
+    record(MetricKind::HsmKeysTokenOccupied, usage.token_keys);
+    record(MetricKind::HsmSslCtxsOccupied, usage.connections);
+    record(MetricKind::HsmSessionCount, usage.applications);
+    let available = usage.users_max.saturating_sub(usage.users);
+    record(MetricKind::HsmUsersAvailable, available);
+    record(MetricKind::HsmUsersMax, usage.users_max);
+}
