@@ -32,8 +32,8 @@ use strongroom_hsm_api::status::Status;
 use crate::failure::Failure;
 use crate::key_process::{CallError, Launched};
 
-pub(crate) use reconciler::begin;
-pub(crate) use sockets::forget_all;
+pub(crate) use reconciler::start;
+pub(crate) use sockets::remove_stale_sockets;
 pub(crate) use standby::Standby;
 
 /// The name of the cluster that a development server has from the start.
@@ -58,7 +58,7 @@ pub struct DevelopmentHsm {
 }
 
 /// What HSMs need of the server that they run on.
-pub(crate) trait Premises: Send + Sync {
+pub(crate) trait HostContext: Send + Sync {
     /// Starts an HSM's process, which applications reach through `listener`.
     fn launch_hsm(&self, listener: BorrowedFd<'_>) -> io::Result<Launched>;
 
@@ -66,17 +66,18 @@ pub(crate) trait Premises: Send + Sync {
     fn domain_seal(&self) -> io::Result<Vec<u8>>;
 
     /// The secrets that unseal the process that `status` tells of, in boxes to it; nothing where operators bring them.
-    fn secrets<'s>(&'s self, status: &'s Status) -> Boxes<'s>;
+    fn fetch_unseal_secrets<'s>(&'s self, status: &'s Status) -> FetchSecrets<'s>;
 
     /// Keeps the certificate that those of all HSMs lead to, in DER, where operators find it.
-    fn keep_root(&self, certificate: &[u8]) -> io::Result<()>;
+    fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()>;
 
     /// Updates the [`roster`] file if its content differs.
     fn write_roster(&self, text: &str) -> io::Result<()>;
 }
 
 /// Unseal secrets, or in words why there are none.
-pub(crate) type Boxes<'s> = Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, String>> + Send + 's>>;
+pub(crate) type FetchSecrets<'s> =
+    Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, String>> + Send + 's>>;
 
 /// Why an HSM does not run.
 #[derive(Debug)]
@@ -86,13 +87,13 @@ enum HsmError {
     /// The process or its socket cannot be started or reached.
     Process(io::Error),
     /// It refused, or is gone.
-    Call(CallError),
+    Command(CallError),
     /// What it keeps cannot be read or written.
-    Records(Failure),
+    Storage(Failure),
     /// It did not keep up with the others of its cluster.
-    Late,
+    Lagging,
     /// The store does not have the HSM any more, or it is not to run.
-    Gone,
+    Retired,
 }
 
 impl fmt::Display for HsmError {
@@ -100,19 +101,19 @@ impl fmt::Display for HsmError {
         match self {
             Self::Sealed => out.write_str("the server is sealed"),
             Self::Process(error) => write!(out, "its process cannot be started: {error}"),
-            Self::Call(error) => error.describe("the HSM", out),
-            Self::Records(failure) => {
+            Self::Command(error) => error.describe("the HSM", out),
+            Self::Storage(failure) => {
                 write!(out, "its records could not be read or written: {failure}")
             }
-            Self::Late => out.write_str("it did not keep up with the other HSMs of its cluster"),
-            Self::Gone => out.write_str("it is not to run any more"),
+            Self::Lagging => out.write_str("it did not keep up with the other HSMs of its cluster"),
+            Self::Retired => out.write_str("it is not to run any more"),
         }
     }
 }
 
 impl From<CallError> for HsmError {
     fn from(error: CallError) -> Self {
-        Self::Call(error)
+        Self::Command(error)
     }
 }
 
@@ -124,6 +125,6 @@ impl From<io::Error> for HsmError {
 
 impl From<Failure> for HsmError {
     fn from(failure: Failure) -> Self {
-        Self::Records(failure)
+        Self::Storage(failure)
     }
 }

@@ -498,7 +498,7 @@ impl Server {
         if let (Unsealing::ByOperators, Some(hosting), None) =
             (&self.unsealing, &self.hosting, self.kms())
         {
-            hsm_hosting::forget_all(&hosting.folder);
+            hsm_hosting::remove_stale_sockets(&hosting.folder);
         }
         *self.process() = Some(process);
         self.by_itself.started.notify_one();
@@ -648,7 +648,7 @@ impl Server {
         }
         if let Some(hosting) = &self.hosting {
             let standby = self.standby_hsms.take_all();
-            hsm_hosting::begin(&kms, self.itself.clone(), hosting, standby);
+            hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
         }
         *self.previous() = Arc::downgrade(&kms);
         self.open.store(Some(kms));

@@ -86,9 +86,9 @@ pub(super) fn is_arn(text: &str) -> bool {
 }
 
 /// `[a-z]{2}(-(…))?-(east|west|north|south|central){1,2}-\d`, with one of `kinds` in between.
-fn is_region_of(text: &str, kinds: &[&str]) -> bool {
+fn is_region_with(text: &str, qualifiers: &[&str]) -> bool {
     let mut parts: Vec<&str> = text.split('-').collect();
-    if parts.len() == 4 && parts.get(1).is_some_and(|kind| kinds.contains(kind)) {
+    if parts.len() == 4 && parts.get(1).is_some_and(|kind| qualifiers.contains(kind)) {
         parts.remove(1);
     }
     let &[country, direction, number] = parts.as_slice() else {
@@ -97,8 +97,8 @@ fn is_region_of(text: &str, kinds: &[&str]) -> bool {
     let directions = ["east", "west", "north", "south", "central"];
     let is_direction = |text: &str| directions.contains(&text);
     let is_pair = |text: &str| {
-        let firsts = directions.iter();
-        firsts
+        let prefixes = directions.iter();
+        prefixes
             .filter_map(|first| text.strip_prefix(first))
             .any(is_direction)
     };
@@ -108,11 +108,11 @@ fn is_region_of(text: &str, kinds: &[&str]) -> bool {
 }
 
 fn is_region_of_arn(text: &str) -> bool {
-    is_region_of(text, &["gov", "isob", "iso"])
+    is_region_with(text, &["gov", "isob", "iso"])
 }
 
 pub(super) fn is_region(text: &str) -> bool {
-    is_region_of(text, &["gov"])
+    is_region_with(text, &["gov"])
 }
 
 pub(super) fn is_zone(text: &str) -> bool {

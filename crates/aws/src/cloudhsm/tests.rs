@@ -14,7 +14,7 @@ fn check<S: Shape>(matching: &[&str], others: &[&str]) {
 }
 
 #[test]
-fn patterns_are_decided_for_the_whole_text() {
+fn patterns_match_the_whole_string() {
     check::<ClusterId>(
         &["cluster-abcDEF23456", "cluster-abcdefghijklmnop"],
         &[

@@ -88,7 +88,7 @@ async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
     }
     kms.move_domain_time(to);
     // HSM backups may have expired.
-    HsmRegistry::of(kms).wake();
+    HsmRegistry::of(kms).request_reconcile();
     // Whoever reads the answer finds all of it in the audit log.
     timers::settle(kms).await
 }

@@ -13,8 +13,8 @@ use super::lifecycle::{cluster, commit};
 use crate::audit::server_events::encoded;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
-use crate::services::cloudhsm::ids::{self, Kind};
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::ids::{self, IdKind};
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     BackupContentRecord, ClusterStage, HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord,
     HsmRecord, LastBackupRecord,
@@ -24,11 +24,11 @@ use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// How often clusters are backed up.
-const PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
+const BACKUP_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The bytes of records in one part, to which the last one is added: a stored record has at most 256 KiB.
 const PART_BYTES_MIN: usize = 192 * 1024;
 /// Records that are read, written or deleted at a time.
-const PAGE: usize = 200;
+const PAGE_SIZE: usize = 200;
 
 /// Whether a cluster has not been backed up for a day.
 pub(super) fn is_due(kms: &Kms, cluster: &HsmClusterRecord) -> bool {
@@ -36,48 +36,50 @@ pub(super) fn is_due(kms: &Kms, cluster: &HsmClusterRecord) -> bool {
     let last = UnixMillis::from(last.map_or(cluster.created, |last| last.time));
     // A backup that was dated ahead by a wrong clock must not suspend the daily backups.
     let age = Duration::from_millis(kms.env.clock.now().0.abs_diff(last.0));
-    cluster.stage == ClusterStage::There && age >= PAUSE
+    cluster.stage == ClusterStage::Available && age >= BACKUP_INTERVAL
 }
 
 /// As [`make`], unless the last backup has all that there is.
-pub(super) async fn make_if_changed(kms: &Kms, name: &HsmName) -> Result<(), Failure> {
+pub(super) async fn create_if_changed(kms: &Kms, name: &ResourceName) -> Result<(), Failure> {
     let Some(found) = cluster(kms, name)? else {
         return Ok(());
     };
-    let head = kms.records.hsm_head(&found.record.kept)?;
+    let head = kms.records.hsm_head(&found.record.storage_id)?;
     if let (Some(last), Some(head)) = (found.record.last_backup, head)
         && last.sequence == head.record.sequence
     {
         let id = last.id;
-        let last = kms.records.hsm_backup(&HsmName { id, ..name.clone() })?;
-        if last.is_some_and(|last| last.record.deleted.is_none()) {
+        let last = kms
+            .records
+            .hsm_backup(&ResourceName { id, ..name.clone() })?;
+        if last.is_some_and(|last| last.record.purge_at.is_none()) {
             return Ok(());
         }
     }
-    make(kms, name).await.map(drop)
+    create(kms, name).await.map(drop)
 }
 
 /// Backs up a cluster, unless it has nothing to keep, and returns the id of the backup. Nothing may change it meanwhile.
-pub(super) async fn make(kms: &Kms, name: &HsmName) -> Result<Option<String>, Failure> {
+pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<String>, Failure> {
     let Some(found) = cluster(kms, name)? else {
         return Ok(None);
     };
     let Some(identity) = found.record.identity.clone() else {
         return Ok(None);
     };
-    let Some(head) = kms.records.hsm_head(&found.record.kept)? else {
+    let Some(head) = kms.records.hsm_head(&found.record.storage_id)? else {
         return Ok(None);
     };
     let id = next_content_id(&found.record);
     delete_parts(kms, &id).await?;
     kms.check_room()?;
-    let parts = copy_records(kms, &found.record.kept, &id).await?;
+    let parts = copy_records(kms, &found.record.storage_id, &id).await?;
     let head = head.record;
     let now = kms.env.clock.now().into();
     let backup = HsmBackupRecord {
         account: name.account,
         region: name.region.clone(),
-        id: ids::new(&kms.env, Kind::Backup),
+        id: ids::new(&kms.env, IdKind::Backup),
         cluster: name.id.clone(),
         created: kms.later_time().into(),
         content: BackupContentRecord { id, parts, head },
@@ -85,13 +87,13 @@ pub(super) async fn make(kms: &Kms, name: &HsmName) -> Result<Option<String>, Fa
         hsm_type: found.record.hsm_type.clone(),
         is_fips: found.record.is_fips,
         retention_days: Some(found.record.retention_days),
-        is_kept: false,
-        deleted: None,
+        never_expires: false,
+        purge_at: None,
         source: None,
         tags: Vec::new(),
         policy: None,
         written_policy: None,
-        restored: None,
+        restored_at: None,
     };
     let event = events::of_backup(&kms.env, "CreateBackup", &backup);
     let event_bytes = encoded(&event)?;
@@ -116,16 +118,22 @@ pub(super) async fn make(kms: &Kms, name: &HsmName) -> Result<Option<String>, Fa
 /// committed, so the parts of an interrupted attempt can be found and deleted.
 fn next_content_id(cluster: &HsmClusterRecord) -> [u8; 16] {
     let last = cluster.last_backup.as_ref().map_or("", |last| &last.id);
-    let digest = sha256(&[&cluster.kept, last.as_bytes()]);
+    let digest = sha256(&[&cluster.storage_id, last.as_bytes()]);
     digest.first_chunk().copied().unwrap_or_default()
 }
 
 /// Copies what a cluster keeps into parts of a backup; returns how many there are.
-async fn copy_records(kms: &Kms, kept: &[u8; 16], content: &[u8; 16]) -> Result<u32, Failure> {
+async fn copy_records(
+    kms: &Kms,
+    storage_id: &[u8; 16],
+    content: &[u8; 16],
+) -> Result<u32, Failure> {
     let (mut parts, mut after) = (0, None);
     let (mut records, mut bytes) = (Vec::new(), 0);
     loop {
-        let page = kms.records.list_hsm_records(kept, after.as_ref(), PAGE)?;
+        let page = kms
+            .records
+            .list_hsm_records(storage_id, after.as_ref(), PAGE_SIZE)?;
         for Stored { record, .. } in page.records {
             bytes += record.value.len();
             records.push(record);
@@ -162,18 +170,18 @@ pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), 
     let Some(content) = &record.restoring else {
         return Err(Failure::from(Unreadable).into());
     };
-    delete_records(kms, &record.kept).await?;
+    delete_records(kms, &record.storage_id).await?;
     for part in 0..content.parts {
         let stored = kms.records.hsm_backup_part(&content.id, part)?;
         let stored = stored.ok_or(Unreadable).map_err(Failure::from)?;
-        for some in stored.record.records.chunks(PAGE) {
-            let changes = some.iter().fold(Changes::default(), |changes, one| {
-                changes.put_hsm_record(&record.kept, Expect::Absent, one)
+        for batch in stored.record.records.chunks(PAGE_SIZE) {
+            let changes = batch.iter().fold(Changes::default(), |changes, entry| {
+                changes.put_hsm_record(&record.storage_id, Expect::Absent, entry)
             });
             kms.records.commit(changes).await?;
         }
     }
-    let name = HsmName::of_cluster(record);
+    let name = ResourceName::of_cluster(record);
     commit(kms, || {
         // The owner may have deleted the cluster in the meantime.
         let found = cluster(kms, &name)?;
@@ -181,41 +189,41 @@ pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), 
         else {
             return Ok(None);
         };
-        found.record.stage = ClusterStage::There;
+        found.record.stage = ClusterStage::Available;
         found.record.restoring = None;
         let changes = Changes::default()
-            .put_hsm_head(&record.kept, Expect::Absent, &content.head)
+            .put_hsm_head(&record.storage_id, Expect::Absent, &content.head)
             .put_hsm_cluster(Expect::At(found.version), &found.record);
         Ok(Some(changes))
     })
     .await?;
     // The cluster is another one now: whoever looked at it looks again.
-    HsmRegistry::of(kms).wake();
+    HsmRegistry::of(kms).request_reconcile();
     Ok(())
 }
 
 /// Deletes a cluster's users and keys, except those in its completed backups.
 pub(super) async fn erase_cluster(kms: &Kms, cluster: &HsmClusterRecord) -> Result<(), Failure> {
-    let kept = &cluster.kept;
-    if let Some(head) = kms.records.hsm_head(kept)? {
-        let changes = Changes::default().delete_hsm_head(kept, head.version);
+    let storage_id = &cluster.storage_id;
+    if let Some(head) = kms.records.hsm_head(storage_id)? {
+        let changes = Changes::default().delete_hsm_head(storage_id, head.version);
         kms.records.commit(changes).await?;
     }
-    delete_records(kms, kept).await?;
+    delete_records(kms, storage_id).await?;
     delete_parts(kms, &next_content_id(cluster)).await
 }
 
-async fn delete_records(kms: &Kms, kept: &[u8; 16]) -> Result<(), Failure> {
+async fn delete_records(kms: &Kms, storage_id: &[u8; 16]) -> Result<(), Failure> {
     loop {
-        let page = kms.records.list_hsm_records(kept, None, PAGE)?;
+        let page = kms.records.list_hsm_records(storage_id, None, PAGE_SIZE)?;
         if page.records.is_empty() {
             return Ok(());
         }
         let changes = page
             .records
             .iter()
-            .fold(Changes::default(), |changes, one| {
-                changes.delete_hsm_record(kept, one.record.number, one.version)
+            .fold(Changes::default(), |changes, entry| {
+                changes.delete_hsm_record(storage_id, entry.record.number, entry.version)
             });
         kms.records.commit(changes).await?;
     }

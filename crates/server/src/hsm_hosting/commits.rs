@@ -15,16 +15,16 @@ use crate::storage::repository::Changes;
 
 /// The versions of all that a cluster keeps: a commit relies on them.
 #[derive(Default)]
-pub(super) struct Kept {
+pub(super) struct RecordVersions {
     head: Option<u64>,
     records: HashMap<u64, u64>,
     /// The sequence of the last changes.
     pub(super) sequence: u64,
 }
 
-impl Kept {
+impl RecordVersions {
     /// Nothing but a head, or not even that.
-    pub(super) fn after(head: Option<&Stored<HsmHeadRecord>>) -> Self {
+    pub(super) fn with_head(head: Option<&Stored<HsmHeadRecord>>) -> Self {
         Self {
             head: head.map(|head| head.version),
             records: HashMap::new(),
@@ -33,31 +33,33 @@ impl Kept {
     }
 
     /// Notes records that the store has.
-    pub(super) fn note_all(&mut self, records: &[Stored<HsmRecord>]) {
-        let versions = records.iter().map(|one| (one.record.number, one.version));
+    pub(super) fn insert_all(&mut self, records: &[Stored<HsmRecord>]) {
+        let versions = records
+            .iter()
+            .map(|stored| (stored.record.number, stored.version));
         self.records.extend(versions);
     }
 
     /// The commit of `changes`, which an HSM of `cluster` made.
-    pub(super) fn commit(
+    pub(super) fn to_commit(
         &self,
         kms: &Kms,
         (cluster, hsm): (&HsmClusterRecord, &str),
         changes: &HsmChanges,
     ) -> Result<Changes, Failure> {
-        let id = &cluster.kept;
+        let id = &cluster.storage_id;
         let head = HsmHeadRecord {
             sequence: changes.sequence,
             head: changes.head.clone(),
         };
         let mut commit = Changes::default().put_hsm_head(id, expected(self.head), &head);
         for record in &changes.records.0 {
-            let known = expected(self.records.get(&record.id).copied());
+            let expect = expected(self.records.get(&record.id).copied());
             let record = HsmRecord {
                 number: record.id,
                 value: record.value.clone(),
             };
-            commit = commit.put_hsm_record(id, known, &record);
+            commit = commit.put_hsm_record(id, expect, &record);
         }
         for number in &changes.deleted.0 {
             let version = self.records.get(number).copied().unwrap_or_default();
@@ -71,13 +73,13 @@ impl Kept {
     }
 
     /// `changes` are stored.
-    pub(super) fn note(&mut self, changes: &HsmChanges) {
+    pub(super) fn apply(&mut self, changes: &HsmChanges) {
         self.sequence = changes.sequence;
         self.head = expected(self.head).next_version();
         for record in &changes.records.0 {
-            let known = expected(self.records.get(&record.id).copied());
+            let expect = expected(self.records.get(&record.id).copied());
             self.records
-                .insert(record.id, known.next_version().unwrap_or_default());
+                .insert(record.id, expect.next_version().unwrap_or_default());
         }
         for number in &changes.deleted.0 {
             self.records.remove(number);
@@ -90,7 +92,7 @@ fn expected(version: Option<u64>) -> Expect {
 }
 
 /// Whether it is certain that nothing was stored.
-pub(super) fn is_unstored(failure: &Failure) -> bool {
+pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
     match failure {
         Failure::Refused(_) | Failure::Conflict | Failure::Long | Failure::Stale(_) => true,
         Failure::Internal(cause) => matches!(

@@ -7,7 +7,7 @@ use strongroom_hsm_api::control::Event;
 use crate::audit::server_events;
 use crate::failure::Unreadable;
 use crate::services::cloudhsm::SERVICE;
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{HsmBackupRecord, HsmClusterRecord};
 
 /// Returns the record of a command that an HSM executed or refused (AWS CloudHSM User Guide, "HSM
@@ -31,7 +31,12 @@ pub(super) fn of_hsm(
     let details = Value::texts(details.into_iter().filter(|(_, text)| !text.is_empty()));
     Ok(Record {
         time: UnixMillis(i64::try_from(event.time).map_err(|_| Unreadable)?),
-        ..record(env, &event.operation, HsmName::of_cluster(cluster), details)
+        ..record(
+            env,
+            &event.operation,
+            ResourceName::of_cluster(cluster),
+            details,
+        )
     })
 }
 
@@ -41,10 +46,10 @@ pub(super) fn of_backup(env: &Env, operation: &str, backup: &HsmBackupRecord) ->
         ("backupId", backup.id.as_str()),
         ("clusterId", &backup.cluster),
     ]);
-    record(env, operation, HsmName::of_backup(backup), details)
+    record(env, operation, ResourceName::of_backup(backup), details)
 }
 
-fn record(env: &Env, operation: &str, name: HsmName, details: Value) -> Record {
+fn record(env: &Env, operation: &str, name: ResourceName, details: Value) -> Record {
     Record {
         resources: vec![Resource::new(name.arn())],
         details: Some(details),

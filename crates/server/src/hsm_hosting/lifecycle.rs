@@ -5,7 +5,7 @@ use strongroom_store::Expect;
 use super::DEVELOPMENT;
 use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
 };
@@ -18,7 +18,7 @@ const ATTEMPTS_MAX: usize = 16;
 /// The cluster, if there is one.
 pub(super) fn cluster(
     kms: &Kms,
-    name: &HsmName,
+    name: &ResourceName,
 ) -> Result<Option<Stored<HsmClusterRecord>>, Failure> {
     kms.records.hsm_cluster(name)
 }
@@ -34,57 +34,61 @@ pub(super) async fn commit(
         };
         match kms.records.commit(changes).await {
             Err(Failure::Conflict) => {}
-            done => return done,
+            result => return result,
         }
     }
     Err(Failure::Internal(Cause::Contention))
 }
 
 /// Has `edit` change what is stored of a cluster; nothing if there is none.
-pub(super) async fn change(
+pub(super) async fn update_cluster(
     kms: &Kms,
-    name: &HsmName,
+    name: &ResourceName,
     edit: impl Fn(&mut HsmClusterRecord),
 ) -> Result<(), Failure> {
     commit(kms, || {
-        let Some(mut found) = cluster(kms, name)? else {
+        let Some(mut stored) = cluster(kms, name)? else {
             return Ok(None);
         };
-        edit(&mut found.record);
+        edit(&mut stored.record);
         let changes = Changes::default();
-        Ok(Some(
-            changes.put_hsm_cluster(Expect::At(found.version), &found.record),
-        ))
+        Ok(Some(changes.put_hsm_cluster(
+            Expect::At(stored.version),
+            &stored.record,
+        )))
     })
     .await
 }
 
 /// Whether an HSM is neither zeroized nor being deleted. Both are final.
 pub(super) fn is_live(hsm: &HostedHsmRecord) -> bool {
-    matches!(hsm.stage, HsmStage::New | HsmStage::There)
+    matches!(hsm.stage, HsmStage::New | HsmStage::Started)
 }
 
 /// Whether an HSM may open its cluster. That of a development server has no record of its own.
 pub(super) fn may_run(cluster: &HsmClusterRecord, hsm: &str) -> bool {
-    let is_listed = cluster.hsms.iter().any(|one| one.id == hsm && is_live(one));
-    cluster.stage == ClusterStage::There && (is_listed || hsm == DEVELOPMENT)
+    let is_listed = cluster
+        .hsms
+        .iter()
+        .any(|entry| entry.id == hsm && is_live(entry));
+    cluster.stage == ClusterStage::Available && (is_listed || hsm == DEVELOPMENT)
 }
 
 /// Records the first start of an HSM, and `identity` if the cluster has none yet. Changes nothing
 /// if the HSM may no longer run.
 pub(super) async fn mark_started(
     kms: &Kms,
-    name: &HsmName,
+    name: &ResourceName,
     hsm: &str,
     identity: &HsmIdentityRecord,
 ) -> Result<(), Failure> {
-    change(kms, name, |record| {
+    update_cluster(kms, name, |record| {
         if !may_run(record, hsm) {
             return;
         }
         record.identity.get_or_insert_with(|| identity.clone());
-        for one in record.hsms.iter_mut().filter(|one| one.id == hsm) {
-            one.stage = HsmStage::There;
+        for entry in record.hsms.iter_mut().filter(|entry| entry.id == hsm) {
+            entry.stage = HsmStage::Started;
         }
     })
     .await
@@ -92,38 +96,42 @@ pub(super) async fn mark_started(
 
 /// `changes`, and that the HSM wiped itself: it never starts again. With the last one the cluster's seal ends, and with that all
 /// its keys but those in backups.
-pub(super) fn wiped(mut cluster: Stored<HsmClusterRecord>, hsm: &str, changes: Changes) -> Changes {
+pub(super) fn mark_zeroized(
+    mut cluster: Stored<HsmClusterRecord>,
+    hsm: &str,
+    changes: Changes,
+) -> Changes {
     let record = &mut cluster.record;
-    for one in record
+    for entry in record
         .hsms
         .iter_mut()
-        .filter(|one| one.id == hsm && is_live(one))
+        .filter(|entry| entry.id == hsm && is_live(entry))
     {
-        one.stage = HsmStage::Wiped;
+        entry.stage = HsmStage::Zeroized;
     }
     if !record.hsms.iter().any(is_live) {
-        record.stage = ClusterStage::Wiped;
+        record.stage = ClusterStage::Zeroized;
     }
-    discard_seal_if_wiped(record);
+    discard_seal_if_zeroized(record);
     changes.put_hsm_cluster(Expect::At(cluster.version), record)
 }
 
 /// Removes a deleted HSM from its cluster, once the cluster is backed up.
-pub(super) async fn remove_hsm(kms: &Kms, name: &HsmName, hsm: &str) -> Result<(), Failure> {
-    change(kms, name, |record| {
-        record.hsms.retain(|one| one.id != hsm);
-        discard_seal_if_wiped(record);
+pub(super) async fn remove_hsm(kms: &Kms, name: &ResourceName, hsm: &str) -> Result<(), Failure> {
+    update_cluster(kms, name, |record| {
+        record.hsms.retain(|entry| entry.id != hsm);
+        discard_seal_if_zeroized(record);
     })
     .await
 }
 
 /// A zeroized cluster keeps its seal only until the backup that DeleteHsm has promised exists.
-fn discard_seal_if_wiped(record: &mut HsmClusterRecord) {
+fn discard_seal_if_zeroized(record: &mut HsmClusterRecord) {
     let owes_backup = record
         .hsms
         .iter()
-        .any(|one| one.stage == HsmStage::Deleting);
-    if record.stage == ClusterStage::Wiped && !owes_backup {
+        .any(|entry| entry.stage == HsmStage::Deleting);
+    if record.stage == ClusterStage::Zeroized && !owes_backup {
         record.identity = None;
     }
 }

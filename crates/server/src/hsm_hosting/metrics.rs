@@ -3,13 +3,13 @@
 use strongroom_hsm_api::control::Usage;
 
 use crate::kms::Kms;
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::storage::records::{MetricDimension, MetricKind};
 use crate::storage::repository::Series;
 use crate::usage::series::{dimension, note_sample};
 
 /// Records one sample of each metric. An HSM without `usage` is reported only as unhealthy.
-pub(super) fn record_usage(kms: &Kms, cluster: &HsmName, hsm: &str, usage: Option<&Usage>) {
+pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: Option<&Usage>) {
     let now = kms.env.clock.now();
     let record = |metric, value: u32| {
         let series = Series {

@@ -8,7 +8,7 @@ use strongroom_hsm_api::command::LoadSeal;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-use super::{HsmError, Premises};
+use super::{HostContext, HsmError};
 use crate::key_process::{Client, Launched};
 use crate::metrics::Metrics;
 
@@ -34,19 +34,19 @@ impl Drop for Task {
 /// A running HSM. Dropping it kills the process.
 pub(super) struct Process {
     /// The connection for commands.
-    pub(super) asking: Client,
+    pub(super) control: Client,
     /// The connection that waits for changes to store.
-    pub(super) giving: Client,
+    pub(super) change_feed: Client,
     /// Notified when the connection `asking` ends.
     disconnected: Arc<Notify>,
-    _serving: [Task; 2],
+    _io_tasks: [Task; 2],
     _process: Box<dyn Send + Sync>,
 }
 
 impl Process {
     /// Starts a sealed HSM that accepts applications on `listener`.
     pub(super) async fn start(
-        premises: &dyn Premises,
+        context: &dyn HostContext,
         listener: &OwnedFd,
     ) -> Result<Self, HsmError> {
         let Launched {
@@ -54,28 +54,29 @@ impl Process {
             exit,
             socket,
             more,
-        } = premises.launch_hsm(listener.as_fd())?;
+        } = context.launch_hsm(listener.as_fd())?;
         // It waits long for changes: that says nothing of how fast the key process of the KMS is.
         let metrics = Arc::new(Metrics::new(0));
-        let (asking, serve) = Client::connect(socket, Arc::clone(&metrics))?;
-        asking.watch_process(&exit);
+        let (control, serve) = Client::connect(socket, Arc::clone(&metrics))?;
+        control.watch_process(&exit);
         let disconnected = Arc::new(Notify::new());
         let notify = Arc::clone(&disconnected);
         let serving = Task::spawn(async move {
             serve.await;
             notify.notify_one();
         });
-        let giving = more.into_iter().next();
-        let giving = giving.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
-        let (giving, serve) = Client::connect_patiently(giving, metrics)?;
-        giving.watch_process(&exit);
-        let seal = premises.domain_seal()?;
-        asking.call(&LoadSeal { seal: &seal }).await?;
+        let change_feed = more.into_iter().next();
+        let change_feed =
+            change_feed.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
+        let (change_feed, serve) = Client::connect_patiently(change_feed, metrics)?;
+        change_feed.watch_process(&exit);
+        let seal = context.domain_seal()?;
+        control.call(&LoadSeal { seal: &seal }).await?;
         Ok(Self {
-            asking,
-            giving,
+            control,
+            change_feed,
             disconnected,
-            _serving: [serving, Task::spawn(serve)],
+            _io_tasks: [serving, Task::spawn(serve)],
             _process: process,
         })
     }
@@ -87,7 +88,7 @@ impl Process {
     ) -> Result<T, HsmError> {
         tokio::select! {
             outcome = event => Ok(outcome),
-            () = self.disconnected.notified() => Err(self.asking.end_cause().into()),
+            () = self.disconnected.notified() => Err(self.control.end_cause().into()),
         }
     }
 }

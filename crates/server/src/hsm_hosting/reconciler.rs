@@ -12,43 +12,43 @@ use tokio::time::timeout;
 
 use super::lifecycle::{is_live, remove_hsm};
 use super::process::{Process, Task};
-use super::replication::Ordering;
+use super::replication::Replicator;
 use super::sockets::{self, Socket};
 use super::standby::Standby;
-use super::supervisor::{Hosted, record_failure};
-use super::{DEVELOPMENT, Hosting, HsmError, Premises, backups, relay, retention, roster};
+use super::supervisor::{Supervisor, record_failure};
+use super::{DEVELOPMENT, HostContext, Hosting, HsmError, backups, relay, retention, roster};
 use crate::failure::Failure;
 use crate::kms::Kms;
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage,
 };
-use crate::services::cloudhsm::registry::{BackupWish, Condition, HsmRegistry};
+use crate::services::cloudhsm::registry::{BackupRequest, HsmRegistry, RunState};
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// How soon HSMs end when the server is sealed.
-const SEALED_LOOK_PAUSE: Duration = Duration::from_millis(100);
+const SEAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often is looked for what has become due, beside being told.
-const LOOK_PAUSE: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const CONFLICT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The clusters with HSMs that run.
-type Running = BTreeMap<HsmName, Cluster>;
+type RunningClusters = BTreeMap<ResourceName, RunningCluster>;
 
 /// A cluster with HSMs that run.
-struct Cluster {
-    ordering: Arc<Ordering>,
+struct RunningCluster {
+    replicator: Arc<Replicator>,
     changed: Arc<Notify>,
     hsms: BTreeMap<String, Task>,
 }
 
 /// Everything that hosting needs.
-struct Host {
-    open: Weak<Kms>,
-    premises: Weak<dyn Premises>,
+struct Reconciler {
+    kms_handle: Weak<Kms>,
+    context: Weak<dyn HostContext>,
     hosting: Arc<Hosting>,
-    running: Running,
+    running: RunningClusters,
     /// HSMs that were started before the server opened; empty after the first pass.
     standby: Standby,
     /// Whether a commit of this pass conflicted with a request.
@@ -56,146 +56,148 @@ struct Host {
 }
 
 /// Hosts HSMs until the records of `open` are closed. The socket of a development server's own HSM is there when this returns.
-pub(crate) fn begin(
-    open: &Arc<Kms>,
-    premises: Weak<dyn Premises>,
+pub(crate) fn start(
+    kms_handle: &Arc<Kms>,
+    context: Weak<dyn HostContext>,
     hosting: &Arc<Hosting>,
     standby: Standby,
 ) {
     let development = hosting.development.as_ref().map(|development| {
-        HsmRegistry::of(open).register(DEVELOPMENT, DEVELOPMENT, Condition::Idle);
+        HsmRegistry::of(kms_handle).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
         let mut socket = Socket::private(development.socket.clone())?;
-        socket.show().map(|()| socket)
+        socket.publish().map(|()| socket)
     });
     // Whoever asks from now on learns of every HSM that is to run.
-    if let Err(failure) = announce(open) {
+    if let Err(failure) = register_stored_hsms(kms_handle) {
         tracing::warn!(%failure, "clusters of HSMs cannot be read");
     }
-    let host = Host {
-        open: Arc::downgrade(open),
-        premises,
+    let reconciler = Reconciler {
+        kms_handle: Arc::downgrade(kms_handle),
+        context,
         hosting: Arc::clone(hosting),
-        running: Running::new(),
+        running: RunningClusters::new(),
         standby,
         has_conflict: false,
     };
-    tokio::spawn(host.run(development));
+    tokio::spawn(reconciler.run(development));
 }
 
-fn announce(kms: &Kms) -> Result<(), Failure> {
+fn register_stored_hsms(kms: &Kms) -> Result<(), Failure> {
     for Stored { record, .. } in kms.records.all_hsm_clusters()? {
         for hsm in &record.hsms {
-            let condition = match hsm.stage {
-                HsmStage::New | HsmStage::There => Condition::Starting,
-                HsmStage::Wiped => Condition::Zeroized,
+            let state = match hsm.stage {
+                HsmStage::New | HsmStage::Started => RunState::Starting,
+                HsmStage::Zeroized => RunState::Zeroized,
                 HsmStage::Deleting => continue,
             };
-            HsmRegistry::of(kms).register(&hsm.id, &record.id, condition);
+            HsmRegistry::of(kms).register(&hsm.id, &record.id, state);
         }
     }
     Ok(())
 }
 
-impl Host {
+impl Reconciler {
     async fn run(mut self, development: Option<io::Result<Socket>>) {
-        let (open, hosted) = (self.open.clone(), Arc::clone(&self.hosting));
-        let hosting = async {
+        let (kms_handle, config) = (self.kms_handle.clone(), Arc::clone(&self.hosting));
+        let reconciling = async {
             if let Some(socket) = development
-                && let Err(error) = self.begin_development(socket).await
+                && let Err(error) = self.start_development_hsm(socket).await
             {
                 tracing::error!(%error, "there is no HSM for PKCS#11 programs");
-                if let Some(kms) = self.open.upgrade() {
+                if let Some(kms) = self.kms_handle.upgrade() {
                     record_failure(&kms, DEVELOPMENT, &error);
                 }
             }
-            while let Some(kms) = self.open.upgrade() {
-                self.look(&kms).await;
+            while let Some(kms) = self.kms_handle.upgrade() {
+                self.reconcile(&kms).await;
                 drop(self.standby.take_all());
-                let hsms = HsmRegistry::of(&kms);
+                let registry = HsmRegistry::of(&kms);
                 drop(kms);
-                let pause = match std::mem::take(&mut self.has_conflict) {
+                let delay = match std::mem::take(&mut self.has_conflict) {
                     true => CONFLICT_RETRY_DELAY,
-                    false => LOOK_PAUSE,
+                    false => POLL_INTERVAL,
                 };
-                let _ = timeout(pause, hsms.changed()).await;
+                let _ = timeout(delay, registry.reconcile_requested()).await;
             }
         };
-        let relaying = relay(open.clone(), &hosted);
+        let relaying = run_relay(kms_handle.clone(), &config);
         // Dropped, and with it all HSMs, as soon as the records are closed: a server that is sealed has no keys anywhere.
         tokio::select! {
-            () = hosting => {}
+            () = reconciling => {}
             () = relaying => {}
-            () = closed(&open) => {}
+            () = wait_until_sealed(&kms_handle) => {}
         }
     }
 
     /// Has the HSM of a development server start when somebody connects.
-    async fn begin_development(&mut self, socket: io::Result<Socket>) -> Result<(), HsmError> {
-        let (socket, kms) = (socket?, self.open.upgrade().ok_or(HsmError::Sealed)?);
+    async fn start_development_hsm(&mut self, socket: io::Result<Socket>) -> Result<(), HsmError> {
+        let (socket, kms) = (socket?, self.kms_handle.upgrade().ok_or(HsmError::Sealed)?);
         let name = development_cluster(&kms).await?;
         let pin = (self.hosting.development.as_ref()).map(|development| &development.pin);
         let pin = pin.map(|pin| Arc::new(strongroom_base::Secret::new(pin.expose().clone())));
-        let cluster = Cluster::new(name);
-        let hosted = self.hosted(&cluster, DEVELOPMENT, pin);
-        self.start(cluster, hosted, socket, None);
+        let cluster = RunningCluster::new(name);
+        let supervisor = self.supervisor(&cluster, DEVELOPMENT, pin);
+        self.spawn(cluster, supervisor, socket, None);
         Ok(())
     }
 
-    fn hosted(
+    fn supervisor(
         &self,
-        cluster: &Cluster,
+        cluster: &RunningCluster,
         id: &str,
-        first_pin: Option<Arc<strongroom_base::Secret<String>>>,
-    ) -> Hosted {
-        Hosted {
-            open: self.open.clone(),
-            premises: self.premises.clone(),
-            ordering: Arc::clone(&cluster.ordering),
+        development_pin: Option<Arc<strongroom_base::Secret<String>>>,
+    ) -> Supervisor {
+        Supervisor {
+            kms_handle: self.kms_handle.clone(),
+            context: self.context.clone(),
+            replicator: Arc::clone(&cluster.replicator),
             changed: Arc::clone(&cluster.changed),
             id: id.to_owned(),
-            label: cluster.ordering.name.id.clone(),
-            first_pin,
+            label: cluster.replicator.name.id.clone(),
+            development_pin,
         }
     }
 
-    fn start(
+    fn spawn(
         &mut self,
-        cluster: Cluster,
-        hosted: Hosted,
+        cluster: RunningCluster,
+        supervisor: Supervisor,
         socket: Socket,
         standby: Option<Process>,
     ) {
-        let id = hosted.id.clone();
-        let task = Task::spawn(hosted.keep(socket, standby));
-        let name = cluster.ordering.name.clone();
+        let id = supervisor.id.clone();
+        let task = Task::spawn(supervisor.supervise(socket, standby));
+        let name = cluster.replicator.name.clone();
         let cluster = self.running.entry(name).or_insert(cluster);
         cluster.hsms.insert(id, task);
     }
 
     /// Does everything that there is to do now. What fails is tried again by the next look.
-    async fn look(&mut self, kms: &Arc<Kms>) {
-        let mut wishes = HsmRegistry::of(kms).take_wishes();
+    async fn reconcile(&mut self, kms: &Arc<Kms>) {
+        let mut backup_requests = HsmRegistry::of(kms).take_backup_requests();
         let clusters = match kms.records.all_hsm_clusters() {
             Ok(clusters) => clusters,
             Err(failure) => {
                 tracing::warn!(%failure, "clusters of HSMs cannot be read");
-                return answer(wishes, &Err(failure.to_string()));
+                return reply_to_all(backup_requests, &Err(failure.to_string()));
             }
         };
-        if let Some(premises) = self.premises.upgrade()
-            && let Err(error) = premises.write_roster(&roster::encode(&clusters))
+        if let Some(context) = self.context.upgrade()
+            && let Err(error) = context.write_roster(&roster::encode(&clusters))
         {
             tracing::warn!(%error, file = roster::FILE, "the list of HSMs cannot be written");
         }
-        for found in clusters {
-            let id = found.record.id.clone();
-            let wishes: Vec<_> = wishes.extract_if(.., |wish| wish.cluster == id).collect();
-            if id == DEVELOPMENT && wishes.is_empty() {
+        for stored in clusters {
+            let id = stored.record.id.clone();
+            let backup_requests: Vec<_> = backup_requests
+                .extract_if(.., |request| request.cluster == id)
+                .collect();
+            if id == DEVELOPMENT && backup_requests.is_empty() {
                 continue;
             }
-            match self.look_at(kms, found, wishes).await {
+            match self.reconcile_cluster(kms, stored, backup_requests).await {
                 Ok(()) => {}
-                Err(HsmError::Records(Failure::Conflict)) => self.has_conflict = true,
+                Err(HsmError::Storage(Failure::Conflict)) => self.has_conflict = true,
                 Err(error) => {
                     tracing::warn!(cluster = id, %error, "a cluster is not as it should be")
                 }
@@ -212,41 +214,44 @@ impl Host {
 
     /// Reconciles one cluster. `found` may be out of date: an HSM checks its own record again
     /// before each start.
-    async fn look_at(
+    async fn reconcile_cluster(
         &mut self,
         kms: &Arc<Kms>,
-        found: Stored<HsmClusterRecord>,
-        wishes: Vec<BackupWish>,
+        stored: Stored<HsmClusterRecord>,
+        backup_requests: Vec<BackupRequest>,
     ) -> Result<(), HsmError> {
-        let (name, hsms) = (HsmName::of_cluster(&found.record), &found.record.hsms);
+        let (name, hsms) = (
+            ResourceName::of_cluster(&stored.record),
+            &stored.record.hsms,
+        );
         if let Some(running) = self.running.get(&name) {
             running.changed.notify_waiters();
         }
-        match found.record.stage {
+        match stored.record.stage {
             // Backups contain the cluster's seal, which would also open newer records.
-            ClusterStage::Wiped if found.record.identity.is_none() => {
-                backups::erase_cluster(kms, &found.record).await?;
+            ClusterStage::Zeroized if stored.record.identity.is_none() => {
+                backups::erase_cluster(kms, &stored.record).await?;
             }
-            ClusterStage::There | ClusterStage::Wiped => {}
-            ClusterStage::Restoring => backups::restore(kms, &found.record).await?,
+            ClusterStage::Available | ClusterStage::Zeroized => {}
+            ClusterStage::Restoring => backups::restore(kms, &stored.record).await?,
             ClusterStage::Deleting => {
                 self.running.remove(&name);
-                sockets::forget(&self.hosting.folder, &name.id)?;
-                return Ok(retention::delete_cluster(kms, &found).await?);
+                sockets::remove_cluster_folder(&self.hosting.folder, &name.id)?;
+                return Ok(retention::delete_cluster(kms, &stored).await?);
             }
         }
         // Deleted HSMs stop before the backup, so that it contains every key they acknowledged.
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
-            self.stop_one(kms, &name, &hsm.id).await;
+            self.stop_hsm(kms, &name, &hsm.id).await;
         }
         // A failed backup, as on a full disk, must not keep the other HSMs from starting.
-        let backed_up = self.back_up(kms, &found.record, wishes).await;
+        let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
         for hsm in hsms {
-            if hsm.stage == HsmStage::Wiped {
-                HsmRegistry::of(kms).note(&hsm.id, Condition::Zeroized);
+            if hsm.stage == HsmStage::Zeroized {
+                HsmRegistry::of(kms).set_state(&hsm.id, RunState::Zeroized);
             } else if is_live(hsm)
                 && !self.is_running(&name, &hsm.id)
-                && let Err(error) = self.start_one(kms, &name, hsm)
+                && let Err(error) = self.start_hsm(kms, &name, hsm)
             {
                 tracing::error!(hsm = hsm.id, %error, "an HSM cannot start");
                 record_failure(kms, &hsm.id, &error.into());
@@ -256,7 +261,7 @@ impl Host {
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
             remove_hsm(kms, &name, &hsm.id).await?;
             // A zeroized cluster can be erased now.
-            HsmRegistry::of(kms).wake();
+            HsmRegistry::of(kms).request_reconcile();
             tracing::info!(hsm = hsm.id, cluster = name.id, "an HSM was deleted");
         }
         Ok(())
@@ -267,44 +272,51 @@ impl Host {
         &self,
         kms: &Kms,
         cluster: &HsmClusterRecord,
-        wishes: Vec<BackupWish>,
+        backup_requests: Vec<BackupRequest>,
     ) -> Result<(), Failure> {
-        let name = HsmName::of_cluster(cluster);
-        let ordering = match self.running.get(&name) {
-            Some(running) => Arc::clone(&running.ordering),
-            None => Arc::new(Ordering::new(name.clone())),
+        let name = ResourceName::of_cluster(cluster);
+        let replicator = match self.running.get(&name) {
+            Some(running) => Arc::clone(&running.replicator),
+            None => Arc::new(Replicator::new(name.clone())),
         };
         let is_changing = |hsm: &HostedHsmRecord| match hsm.stage {
             HsmStage::New => !self.is_running(&name, &hsm.id),
             HsmStage::Deleting => true,
-            HsmStage::There | HsmStage::Wiped => false,
+            HsmStage::Started | HsmStage::Zeroized => false,
         };
-        if !wishes.is_empty() || backups::is_due(kms, cluster) {
-            let made = ordering.alone(backups::make(kms, &name)).await;
-            let outcome = match &made {
+        if !backup_requests.is_empty() || backups::is_due(kms, cluster) {
+            let result = replicator.exclusively(backups::create(kms, &name)).await;
+            let outcome = match &result {
                 Ok(Some(id)) => Ok(id.clone()),
-                Ok(None) if cluster.stage == ClusterStage::Wiped => {
+                Ok(None) if cluster.stage == ClusterStage::Zeroized => {
                     Err("it is zeroized".to_owned())
                 }
                 Ok(None) => Err("it is empty until you activate it".to_owned()),
                 Err(failure) => Err(failure.to_string()),
             };
-            answer(wishes, &outcome);
-            made?;
+            reply_to_all(backup_requests, &outcome);
+            result?;
         } else if cluster.hsms.iter().any(is_changing) {
-            ordering.alone(backups::make_if_changed(kms, &name)).await?;
+            replicator
+                .exclusively(backups::create_if_changed(kms, &name))
+                .await?;
         }
         Ok(())
     }
 
-    fn is_running(&self, cluster: &HsmName, hsm: &str) -> bool {
+    fn is_running(&self, cluster: &ResourceName, hsm: &str) -> bool {
         let running = self.running.get(cluster);
         let task = running.and_then(|running| running.hsms.get(hsm));
         task.is_some_and(|task| !task.is_finished())
     }
 
-    fn start_one(&mut self, kms: &Kms, name: &HsmName, hsm: &HostedHsmRecord) -> io::Result<()> {
-        HsmRegistry::of(kms).register(&hsm.id, &name.id, Condition::Starting);
+    fn start_hsm(
+        &mut self,
+        kms: &Kms,
+        name: &ResourceName,
+        hsm: &HostedHsmRecord,
+    ) -> io::Result<()> {
+        HsmRegistry::of(kms).register(&hsm.id, &name.id, RunState::Starting);
         let (socket, standby) = match self.standby.take(&hsm.id) {
             Some((socket, process)) => (socket, Some(process)),
             None => (
@@ -313,39 +325,39 @@ impl Host {
             ),
         };
         let cluster = match self.running.get(name) {
-            Some(running) => Cluster {
-                ordering: Arc::clone(&running.ordering),
+            Some(running) => RunningCluster {
+                replicator: Arc::clone(&running.replicator),
                 changed: Arc::clone(&running.changed),
                 hsms: BTreeMap::new(),
             },
-            None => Cluster::new(name.clone()),
+            None => RunningCluster::new(name.clone()),
         };
-        let hosted = self.hosted(&cluster, &hsm.id, None);
-        self.start(cluster, hosted, socket, standby);
+        let supervisor = self.supervisor(&cluster, &hsm.id, None);
+        self.spawn(cluster, supervisor, socket, standby);
         Ok(())
     }
 
-    async fn stop_one(&mut self, kms: &Kms, name: &HsmName, hsm: &str) {
+    async fn stop_hsm(&mut self, kms: &Kms, name: &ResourceName, hsm: &str) {
         if let Some(running) = self.running.get_mut(name) {
             // Leaving waits for its commit in progress, and refuses any later one.
-            running.ordering.leave(hsm).await;
+            running.replicator.leave(hsm).await;
             running.hsms.remove(hsm);
         }
-        HsmRegistry::of(kms).forget(hsm);
+        HsmRegistry::of(kms).remove(hsm);
     }
 }
 
-fn answer(wishes: Vec<BackupWish>, outcome: &Result<String, String>) {
-    for wish in wishes {
+fn reply_to_all(backup_requests: Vec<BackupRequest>, outcome: &Result<String, String>) {
+    for request in backup_requests {
         // The operator may have disconnected.
-        let _ = wish.answer.send(outcome.clone());
+        let _ = request.reply.send(outcome.clone());
     }
 }
 
-impl Cluster {
-    fn new(name: HsmName) -> Self {
+impl RunningCluster {
+    fn new(name: ResourceName) -> Self {
         Self {
-            ordering: Arc::new(Ordering::new(name)),
+            replicator: Arc::new(Replicator::new(name)),
             changed: Arc::default(),
             hsms: BTreeMap::new(),
         }
@@ -353,17 +365,18 @@ impl Cluster {
 }
 
 /// The cluster that a development server has from the start, which no account owns; made if it is not there, or was wiped.
-async fn development_cluster(kms: &Kms) -> Result<HsmName, Failure> {
+async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
     let unreadable = |_| Failure::from(crate::failure::Unreadable);
     let account: AccountId = "000000000000".parse().map_err(unreadable)?;
     let region: Region = "us-east-1".parse().map_err(unreadable)?;
-    let name = HsmName {
+    let name = ResourceName {
         account,
         region,
         id: DEVELOPMENT.to_owned(),
     };
-    let known = kms.records.hsm_cluster(&name)?;
-    if (known.as_ref()).is_some_and(|known| known.record.stage == ClusterStage::There) {
+    let existing = kms.records.hsm_cluster(&name)?;
+    if (existing.as_ref()).is_some_and(|existing| existing.record.stage == ClusterStage::Available)
+    {
         return Ok(name);
     }
     let record = HsmClusterRecord {
@@ -371,8 +384,8 @@ async fn development_cluster(kms: &Kms) -> Result<HsmName, Failure> {
         region: name.region.clone(),
         id: name.id.clone(),
         created: kms.env.clock.now().into(),
-        kept: kms.env.random_bytes(),
-        stage: ClusterStage::There,
+        storage_id: kms.env.random_bytes(),
+        stage: ClusterStage::Available,
         identity: None,
         hsms: Vec::new(),
         hsm_type: "hsm2m.medium".to_owned(),
@@ -385,20 +398,20 @@ async fn development_cluster(kms: &Kms) -> Result<HsmName, Failure> {
         last_backup: None,
         restoring: None,
     };
-    let expect = known.map_or(Expect::Absent, |known| Expect::At(known.version));
+    let expect = existing.map_or(Expect::Absent, |existing| Expect::At(existing.version));
     let changes = Changes::default().put_hsm_cluster(expect, &record);
     kms.records.commit(changes).await?;
     Ok(name)
 }
 
 /// Serves applications on other machines, if there may be any; never completes.
-async fn relay(open: Weak<Kms>, hosting: &Hosting) {
+async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
     if let Some(listener) = &hosting.listener {
-        let ended = match listener.try_clone() {
-            Ok(listener) => relay::run(open, hosting.folder.clone(), listener).await,
+        let result = match listener.try_clone() {
+            Ok(listener) => relay::run(kms_handle, hosting.folder.clone(), listener).await,
             Err(error) => Err(error),
         };
-        if let Err(error) = ended {
+        if let Err(error) = result {
             tracing::error!(%error, "applications on other machines cannot reach HSMs");
         }
     }
@@ -406,8 +419,8 @@ async fn relay(open: Weak<Kms>, hosting: &Hosting) {
 }
 
 /// Completes when the records are closed.
-async fn closed(open: &Weak<Kms>) {
-    while open.strong_count() > 0 {
-        tokio::time::sleep(SEALED_LOOK_PAUSE).await;
+async fn wait_until_sealed(kms_handle: &Weak<Kms>) {
+    while kms_handle.strong_count() > 0 {
+        tokio::time::sleep(SEAL_POLL_INTERVAL).await;
     }
 }

@@ -3,7 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, TcpListener as StandardListener};
+use std::net::{IpAddr, TcpListener as StdTcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -20,88 +20,93 @@ use tokio::time::timeout;
 use super::sockets;
 use crate::kms::Kms;
 use crate::services::cloudhsm::records::HsmClusterRecord;
-use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
+use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// The most connections at one time: as many as an HSM has room for.
 const CONNECTIONS_MAX: usize = 1024;
 /// How long a connection may take to begin.
-const BEGIN_TIME_MAX: Duration = Duration::from_secs(10);
+const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client may leave a reply unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The idle time after which TCP probes whether the client's machine is still there.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
 /// What is passed on at a time: the longest TLS record, and a little more.
-const PIECE_BYTES: usize = 18 * 1024;
+const BUFFER_BYTES: usize = 18 * 1024;
 /// The longest line that names a cluster.
 const NAME_BYTES_MAX: usize = 64;
 /// What TLS begins with (RFC 8446 §5.1): a handshake record.
-const HANDSHAKE: u8 = 22;
+const TLS_HANDSHAKE: u8 = 22;
 /// The pause after a connection that could not be accepted.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Passes connections on until it is dropped.
 pub(super) async fn run(
-    open: Weak<Kms>,
+    kms_handle: Weak<Kms>,
     folder: PathBuf,
-    listener: StandardListener,
+    listener: StdTcpListener,
 ) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
         };
-        let Ok((stream, from)) = accepted else {
-            tokio::time::sleep(ACCEPT_PAUSE).await;
+        let Ok((stream, peer)) = accepted else {
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         // Whoever comes when there are too many is cut off at once.
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             continue;
         };
-        let (open, folder) = (open.clone(), folder.clone());
+        let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
         connections.spawn(async move {
             // Who cannot be helped learns it by the end of the connection.
-            let _ = serve(&open, &folder, stream, from.ip()).await;
-            drop(place);
+            let _ = serve(&kms_handle, &folder, stream, peer.ip()).await;
+            drop(permit);
         });
     }
 }
 
-async fn serve(open: &Weak<Kms>, folder: &Path, stream: TcpStream, from: IpAddr) -> io::Result<()> {
+async fn serve(
+    kms_handle: &Weak<Kms>,
+    folder: &Path,
+    stream: TcpStream,
+    peer: IpAddr,
+) -> io::Result<()> {
     stream.set_nodelay(true)?;
     set_socket_keepalive(&stream, true)?;
     set_tcp_keepidle(&stream, KEEPALIVE_IDLE)?;
     let (mut incoming, outgoing) = stream.into_split();
-    let begun = timeout(BEGIN_TIME_MAX, begin(&mut incoming)).await??;
-    let hsm = connect_to_hsm(open, folder, begun.cluster.as_deref(), from)?;
-    hsm.send(&begun.said).await?;
+    let preamble = timeout(PREAMBLE_TIMEOUT, read_preamble(&mut incoming)).await??;
+    let hsm = connect_to_hsm(kms_handle, folder, preamble.cluster.as_deref(), peer)?;
+    hsm.send(&preamble.data).await?;
     tokio::select! {
-        passed = pass_in(incoming, &hsm) => passed,
-        passed = pass_out(&hsm, outgoing) => passed,
+        result = forward_to_hsm(incoming, &hsm) => result,
+        result = forward_to_client(&hsm, outgoing) => result,
     }
 }
 
 /// How a connection began.
-struct Begun {
+struct Preamble {
     /// The cluster that it names.
     cluster: Option<String>,
     /// What is for the HSM.
-    said: Vec<u8>,
+    data: Vec<u8>,
 }
 
-async fn begin(incoming: &mut OwnedReadHalf) -> io::Result<Begun> {
+async fn read_preamble(incoming: &mut OwnedReadHalf) -> io::Result<Preamble> {
     let mut name = Vec::new();
     loop {
         let byte = incoming.read_u8().await?;
         match byte {
-            HANDSHAKE if name.is_empty() => {
-                return Ok(Begun {
+            TLS_HANDSHAKE if name.is_empty() => {
+                return Ok(Preamble {
                     cluster: None,
-                    said: vec![byte],
+                    data: vec![byte],
                 });
             }
             b'\n' => break,
@@ -110,34 +115,29 @@ async fn begin(incoming: &mut OwnedReadHalf) -> io::Result<Begun> {
         }
     }
     let cluster = String::from_utf8(name).map_err(|_| ErrorKind::InvalidData)?;
-    Ok(Begun {
+    Ok(Preamble {
         cluster: Some(cluster),
-        said: vec![incoming.read_u8().await?],
+        data: vec![incoming.read_u8().await?],
     })
 }
 
-/// A connection to one of the HSMs that answer applications. All from one machine go to the same while it does: session objects are
+/// A connection to one of the HSMs that answer applications. All peer one machine go to the same while it does: session objects are
 /// there alone.
 fn connect_to_hsm(
-    open: &Weak<Kms>,
+    kms_handle: &Weak<Kms>,
     folder: &Path,
     cluster: Option<&str>,
-    from: IpAddr,
+    peer: IpAddr,
 ) -> io::Result<UnixDatagram> {
-    let kms = open.upgrade().ok_or(ErrorKind::NotConnected)?;
+    let kms = kms_handle.upgrade().ok_or(ErrorKind::NotConnected)?;
     let clusters = candidates(&kms, cluster)?;
     let [cluster] = clusters.as_slice() else {
         return Err(ErrorKind::NotFound.into());
     };
-    let serves = |id: &str| {
-        matches!(
-            HsmRegistry::of(&kms).condition(id),
-            Some(Condition::Serving)
-        )
-    };
-    let hsms = cluster.hsms.iter().filter(|hsm| serves(&hsm.id));
+    let is_serving = |id: &str| matches!(HsmRegistry::of(&kms).state(id), Some(RunState::Serving));
+    let hsms = cluster.hsms.iter().filter(|hsm| is_serving(&hsm.id));
     let mut ids: Vec<_> = hsms.map(|hsm| hsm.id.as_str()).collect();
-    ids.sort_by_key(|id| rank(from, id));
+    ids.sort_by_key(|id| rank(peer, id));
     let connected = ids.iter().find_map(|id| {
         let path = sockets::path(folder, &cluster.id, id);
         connect_to(&path).ok()
@@ -147,9 +147,9 @@ fn connect_to_hsm(
 
 /// The place of an HSM among those that a machine may be sent to. It says nothing of the others, so that one that comes or goes moves
 /// only who is with it.
-fn rank(from: IpAddr, hsm: &str) -> u64 {
+fn rank(peer: IpAddr, hsm: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (from, hsm).hash(&mut hasher);
+    (peer, hsm).hash(&mut hasher);
     hasher.finish()
 }
 
@@ -161,10 +161,11 @@ fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord
         .all_hsm_clusters()
         .map_err(|_| ErrorKind::Other)?;
     let mut clusters: Vec<_> = stored.into_iter().map(|found| found.record).collect();
-    clusters.retain(|one| !one.hsms.is_empty() && named.is_none_or(|name| name == one.id));
-    let oldest = clusters.iter().min_by_key(|one| one.created);
+    clusters
+        .retain(|cluster| !cluster.hsms.is_empty() && named.is_none_or(|name| name == cluster.id));
+    let oldest = clusters.iter().min_by_key(|cluster| cluster.created);
     let owner = oldest.map(|oldest| oldest.account);
-    clusters.retain(|one| Some(one.account) == owner);
+    clusters.retain(|cluster| Some(cluster.account) == owner);
     Ok(clusters)
 }
 
@@ -177,24 +178,27 @@ fn connect_to(path: &Path) -> io::Result<UnixDatagram> {
     UnixDatagram::from_std(socket.into())
 }
 
-async fn pass_in(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::Result<()> {
-    let mut piece = vec![0; PIECE_BYTES];
+async fn forward_to_hsm(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::Result<()> {
+    let mut buffer = vec![0; BUFFER_BYTES];
     loop {
-        let length = incoming.read(&mut piece).await?;
-        match piece.get(..length) {
+        let length = incoming.read(&mut buffer).await?;
+        match buffer.get(..length) {
             Some([]) | None => return Ok(()),
-            Some(said) => hsm.send(said).await?,
+            Some(data) => hsm.send(data).await?,
         };
     }
 }
 
-async fn pass_out(hsm: &UnixDatagram, mut outgoing: impl AsyncWrite + Unpin) -> io::Result<()> {
+async fn forward_to_client(
+    hsm: &UnixDatagram,
+    mut outgoing: impl AsyncWrite + Unpin,
+) -> io::Result<()> {
     let mut message = vec![0; strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX];
     loop {
         let length = hsm.recv(&mut message).await?;
         match message.get(..length) {
             Some([]) | None => return Ok(()),
-            Some(said) => timeout(WRITE_TIMEOUT, outgoing.write_all(said)).await??,
+            Some(data) => timeout(WRITE_TIMEOUT, outgoing.write_all(data)).await??,
         }
     }
 }
@@ -213,23 +217,23 @@ mod tests {
         hsm.send(b"reply").await.unwrap();
         relay.readable().await.unwrap();
         tokio::time::pause();
-        let passed = timeout(2 * WRITE_TIMEOUT, pass_out(&relay, outgoing)).await;
-        assert_eq!(passed.unwrap().unwrap_err().kind(), ErrorKind::TimedOut);
+        let result = timeout(2 * WRITE_TIMEOUT, forward_to_client(&relay, outgoing)).await;
+        assert_eq!(result.unwrap().unwrap_err().kind(), ErrorKind::TimedOut);
     }
 
     #[test]
-    fn machines_are_spread_and_move_only_when_their_hsm_ends() {
+    fn clients_are_spread_over_hsms_and_move_only_when_theirs_stops() {
         let hsms = ["hsm-a", "hsm-b", "hsm-c"];
-        let first = |from, among: &[&'static str]| {
-            let from = IpAddr::V4(Ipv4Addr::new(10, 0, 0, from));
-            among.iter().copied().min_by_key(|id| rank(from, id))
+        let first = |peer, among: &[&'static str]| {
+            let peer = IpAddr::V4(Ipv4Addr::new(10, 0, 0, peer));
+            among.iter().copied().min_by_key(|id| rank(peer, id))
         };
-        let chosen: BTreeSet<_> = (0..50).map(|from| first(from, &hsms)).collect();
+        let chosen: BTreeSet<_> = (0..50).map(|peer| first(peer, &hsms)).collect();
         assert_eq!(chosen.len(), hsms.len());
-        for from in 0..50 {
-            let before = first(from, &hsms);
-            let after = first(from, &["hsm-a", "hsm-c"]);
-            assert!(before == after || before == Some("hsm-b"), "{from}");
+        for peer in 0..50 {
+            let before = first(peer, &hsms);
+            let after = first(peer, &["hsm-a", "hsm-c"]);
+            assert!(before == after || before == Some("hsm-b"), "{peer}");
         }
     }
 }

@@ -12,7 +12,7 @@ use super::events;
 use crate::audit::server_events::encoded;
 use crate::failure::Failure;
 use crate::kms::Kms;
-use crate::services::cloudhsm::queries::HsmName;
+use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{HsmBackupRecord, HsmClusterRecord};
 use crate::storage::records::{Millis, Stored};
 use crate::storage::repository::Changes;
@@ -55,7 +55,7 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
     let clusters = clusters.iter().map(|found| &found.record);
     let periods: BTreeMap<_, _> = clusters
         .clone()
-        .map(|one| (&one.id, one.retention_days))
+        .map(|entry| (&entry.id, entry.retention_days))
         .collect();
     // Copies share their content with the original, and so does a cluster that is being restored.
     let restoring = clusters.filter_map(|cluster| cluster.restoring.as_ref());
@@ -67,7 +67,7 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
     let (latest, now) = (latest_of_each_cluster(&all), kms.domain_time());
     for backup in &all {
         let record = &backup.record;
-        if let Some(deleted) = record.deleted {
+        if let Some(deleted) = record.purge_at {
             if UnixMillis::from(deleted) <= now && !restoring.contains(&record.content.id) {
                 let remaining = references.entry(record.content.id).or_default();
                 *remaining = remaining.saturating_sub(1);
@@ -87,22 +87,22 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
 fn latest_of_each_cluster(all: &[Backup]) -> BTreeSet<&String> {
     let mut latest = BTreeMap::new();
     let records = all.iter().map(|backup| &backup.record);
-    for record in records.filter(|record| record.deleted.is_none() && record.source.is_none()) {
+    for record in records.filter(|record| record.purge_at.is_none() && record.source.is_none()) {
         // Unlike the time, the sequence is right even if the clock was not.
         let order = (record.content.head.sequence, record.created, &record.id);
-        let known = latest.entry(&record.cluster).or_insert(order);
-        *known = order.max(*known);
+        let newest = latest.entry(&record.cluster).or_insert(order);
+        *newest = order.max(*newest);
     }
     latest.into_values().map(|(_, _, id)| id).collect()
 }
 
 /// Returns when a backup expires, given the retention period of its cluster if that still exists.
 fn expiry(backup: &HsmBackupRecord, cluster_days: Option<u16>) -> Option<UnixMillis> {
-    let own_days = backup.retention_days.filter(|_| !backup.is_kept)?;
+    let own_days = backup.retention_days.filter(|_| !backup.never_expires)?;
     let period = DAY * u32::from(cluster_days.unwrap_or(own_days));
     // After RestoreBackup, the owner needs time to use the backup or exempt it from retention.
     let grace = |restored| UnixMillis::from(restored).plus(HsmBackupRecord::RECOVERY_WINDOW);
-    Some(UnixMillis::from(backup.created).plus(period)).max(backup.restored.map(grace))
+    Some(UnixMillis::from(backup.created).plus(period)).max(backup.restored_at.map(grace))
 }
 
 async fn schedule_deletion(kms: &Kms, backup: &Backup) -> Result<(), Failure> {
@@ -121,14 +121,14 @@ async fn purge(kms: &Kms, backup: &Backup, copies: usize) -> Result<(), Failure>
     }
     let current = kms
         .records
-        .hsm_backup(&HsmName::of_backup(&backup.record))?;
+        .hsm_backup(&ResourceName::of_backup(&backup.record))?;
     let changes = Changes::default().delete_hsm_backup(&current.ok_or(Failure::Conflict)?);
     commit_audited(kms, changes, "DeleteBackup", backup).await
 }
 
 fn set_deadline(backup: &Backup, deadline: Millis) -> Changes {
     let mut record = backup.record.clone();
-    record.deleted = Some(deadline);
+    record.purge_at = Some(deadline);
     Changes::default().put_hsm_backup(Expect::At(backup.version), &record)
 }
 

@@ -19,19 +19,19 @@ const ACCESS_BITS: u32 = 0o777;
 pub(super) fn prepare(sockets: &Path, cluster: &str) -> io::Result<PathBuf> {
     let folder = sockets.join(cluster);
     fs::create_dir_all(&folder)?;
-    let found = fs::symlink_metadata(&folder)?;
-    let has = |bits| found.mode() & bits == bits;
+    let metadata = fs::symlink_metadata(&folder)?;
+    let has = |bits| metadata.mode() & bits == bits;
     // This also keeps a group that an operator has given to one cluster.
-    if found.is_symlink() || has(SET_GROUP_ID | GROUP_READ_SEARCH) {
+    if metadata.is_symlink() || has(SET_GROUP_ID | GROUP_READ_SEARCH) {
         return Ok(folder);
     }
     let parent = fs::metadata(sockets)?;
-    if found.uid() != rustix::process::geteuid().as_raw() || found.dev() != parent.dev() {
+    if metadata.uid() != rustix::process::geteuid().as_raw() || metadata.dev() != parent.dev() {
         return Ok(folder);
     }
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let handle = File::from(rustix::fs::open(&folder, flags, Mode::empty())?);
-    if found.gid() != parent.gid()
+    if metadata.gid() != parent.gid()
         && let Err(error) = fchown(&handle, None, Some(parent.gid()))
     {
         tracing::warn!(
@@ -43,7 +43,7 @@ pub(super) fn prepare(sockets: &Path, cluster: &str) -> io::Result<PathBuf> {
         return Ok(folder);
     }
     if !has(GROUP_READ_SEARCH) {
-        let mode = (found.mode() & ACCESS_BITS) | GROUP_READ_SEARCH;
+        let mode = (metadata.mode() & ACCESS_BITS) | GROUP_READ_SEARCH;
         handle.set_permissions(Permissions::from_mode(mode))?;
     }
     Ok(match parent.mode() & SET_GROUP_ID {

@@ -10,7 +10,7 @@ use strongroom_hsm_api::status::Status;
 
 use super::process::Process;
 use super::sockets::Socket;
-use super::{HsmError, Premises, roster};
+use super::{HostContext, HsmError, roster};
 use crate::key_process::Client;
 
 /// The HSMs that wait for the server to open, by id. Applications cannot find their sockets.
@@ -21,13 +21,13 @@ impl Standby {
     /// Starts the HSMs of `roster` that do not run yet, and returns the status of those that run.
     pub(crate) async fn start(
         &self,
-        premises: &dyn Premises,
+        context: &dyn HostContext,
         sockets: &Path,
         roster: &str,
     ) -> Vec<(String, Status)> {
         let mut running = Vec::new();
         for (cluster, hsm) in roster::decode(roster) {
-            match self.start_one(premises, sockets, cluster, hsm).await {
+            match self.start_hsm(context, sockets, cluster, hsm).await {
                 Ok(status) => running.push((hsm.to_owned(), status)),
                 Err(error) => tracing::warn!(hsm, %error, "an HSM cannot receive unseal secrets"),
             }
@@ -35,9 +35,9 @@ impl Standby {
         running
     }
 
-    async fn start_one(
+    async fn start_hsm(
         &self,
-        premises: &dyn Premises,
+        context: &dyn HostContext,
         sockets: &Path,
         cluster: &str,
         hsm: &str,
@@ -49,8 +49,8 @@ impl Standby {
         }
         drop(self.take(hsm));
         let socket = Socket::for_hsm(sockets, cluster, hsm)?;
-        let process = Process::start(premises, &socket.listener).await?;
-        let status = process.asking.call(&GetStatus {}).await?;
+        let process = Process::start(context, &socket.listener).await?;
+        let status = process.control.call(&GetStatus {}).await?;
         self.lock().insert(hsm.to_owned(), (socket, process));
         Ok(status)
     }
@@ -59,7 +59,7 @@ impl Standby {
     pub(crate) fn client(&self, hsm: &str) -> Option<Client> {
         self.lock()
             .get(hsm)
-            .map(|(_, process)| process.asking.clone())
+            .map(|(_, process)| process.control.clone())
     }
 
     /// Hands a waiting HSM over to the open server.

@@ -18,36 +18,36 @@ use tokio::net::UnixDatagram;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::commits::Kept;
+use super::commits::RecordVersions;
 use super::lifecycle::{cluster, mark_started, may_run};
 use super::process::Process;
-use super::replication::{Ordering, Settled};
+use super::replication::{CommitOutcome, Replicator};
 use super::sockets::Socket;
 use super::unsealing::SealedHsm;
-use super::{HsmError, Premises, metrics};
+use super::{HostContext, HsmError, metrics};
 use crate::key_process::{Client, warn_without_secret_memory};
 use crate::kms::Kms;
 use crate::services::cloudhsm::certificates;
 use crate::services::cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord, HsmStage};
-use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
+use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// The pause before an HSM that ended is started again: at first, and at most.
-const RESTART_PAUSE_MIN: Duration = Duration::from_millis(200);
-const RESTART_PAUSE_MAX: Duration = Duration::from_secs(10);
+const RESTART_DELAY_MIN: Duration = Duration::from_millis(200);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 /// How often a cluster without a certificate is looked at, beside being told.
-const INITIALIZED_LOOK_PAUSE: Duration = Duration::from_secs(1);
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often an HSM is asked what it is busy with.
-const MEASURE_PAUSE: Duration = Duration::from_secs(60);
-const NOW: Timespec = Timespec {
+const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+const NO_WAIT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 0,
 };
 
 /// An HSM that is to run.
-pub(super) struct Hosted {
-    pub(super) open: Weak<Kms>,
-    pub(super) premises: Weak<dyn Premises>,
-    pub(super) ordering: Arc<Ordering>,
+pub(super) struct Supervisor {
+    pub(super) kms_handle: Weak<Kms>,
+    pub(super) context: Weak<dyn HostContext>,
+    pub(super) replicator: Arc<Replicator>,
     /// Notified when the store says something else of the cluster.
     pub(super) changed: Arc<Notify>,
     /// `hsm-…`.
@@ -55,134 +55,136 @@ pub(super) struct Hosted {
     /// What applications see as the name of the token.
     pub(super) label: String,
     /// Of a development server's own: the PIN of its first users. It starts when somebody connects.
-    pub(super) first_pin: Option<Arc<Secret<String>>>,
+    pub(super) development_pin: Option<Arc<Secret<String>>>,
 }
 
 /// Records the failure of an HSM for `strongroom status` and the metrics.
 pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
     kms.metrics.note_hsm_failure();
-    HsmRegistry::of(kms).note(id, Condition::Failing(error.to_string()));
+    HsmRegistry::of(kms).set_state(id, RunState::Failing(error.to_string()));
 }
 
-impl Hosted {
+impl Supervisor {
     /// Has the HSM run until it wiped itself, is not wanted any more, or the records are closed.
     /// `standby` is its first process, if that was started while the server was sealed.
-    pub(super) async fn keep(self, mut socket: Socket, mut standby: Option<Process>) {
-        let mut pause = RESTART_PAUSE_MIN;
+    pub(super) async fn supervise(self, mut socket: Socket, mut standby: Option<Process>) {
+        let mut delay = RESTART_DELAY_MIN;
         loop {
-            if self.first_pin.is_some() && somebody_waits(&socket.listener).await.is_err() {
+            if self.development_pin.is_some()
+                && wait_for_connection(&socket.listener).await.is_err()
+            {
                 return;
             }
-            let ended = self.run(&mut socket, standby.take(), &mut pause).await;
-            self.ordering.leave(&self.id).await;
+            let result = self.run(&mut socket, standby.take(), &mut delay).await;
+            self.replicator.leave(&self.id).await;
             let was_serving = self.is_serving();
-            match ended {
-                Ok(Settled::Wiped) => {
-                    self.note(Condition::Zeroized);
-                    return self.wake_host();
+            match result {
+                Ok(CommitOutcome::Zeroized) => {
+                    self.set_state(RunState::Zeroized);
+                    return self.request_reconcile();
                 }
-                Err(HsmError::Sealed | HsmError::Gone) => return self.wake_host(),
-                Ok(Settled::GoesOn) => {}
+                Err(HsmError::Sealed | HsmError::Retired) => return self.request_reconcile(),
+                Ok(CommitOutcome::Running) => {}
                 Err(error) => {
                     tracing::error!(hsm = self.id, %error, "an HSM ended; starting it again");
-                    if let Some(kms) = self.open.upgrade() {
+                    if let Some(kms) = self.kms_handle.upgrade() {
                         record_failure(&kms, &self.id, &error);
                     }
-                    self.note_usage(None);
+                    self.record_usage(None);
                 }
             }
             // Clients wait for the restart of an HSM that crashed, but not for one that cannot start.
             tokio::select! {
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(delay) => {}
                 never = reject_connections(&socket), if !was_serving => match never {},
             }
-            pause = (pause * 2).min(RESTART_PAUSE_MAX);
+            delay = (delay * 2).min(RESTART_DELAY_MAX);
         }
     }
 
-    fn note(&self, condition: Condition) {
-        if let Some(kms) = self.open.upgrade() {
-            HsmRegistry::of(&kms).note(&self.id, condition);
+    fn set_state(&self, state: RunState) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            HsmRegistry::of(&kms).set_state(&self.id, state);
         }
     }
 
     fn is_serving(&self) -> bool {
-        let condition = self
-            .open
+        let state = self
+            .kms_handle
             .upgrade()
-            .and_then(|kms| HsmRegistry::of(&kms).condition(&self.id));
-        matches!(condition, Some(Condition::Serving))
+            .and_then(|kms| HsmRegistry::of(&kms).state(&self.id));
+        matches!(state, Some(RunState::Serving))
     }
 
-    fn wake_host(&self) {
-        if let Some(kms) = self.open.upgrade() {
-            HsmRegistry::of(&kms).wake();
+    fn request_reconcile(&self) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            HsmRegistry::of(&kms).request_reconcile();
         }
     }
 
-    fn note_usage(&self, usage: Option<&Usage>) {
-        if let Some(kms) = self.open.upgrade() {
-            let cluster = &self.ordering.name;
+    fn record_usage(&self, usage: Option<&Usage>) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            let cluster = &self.replicator.name;
             metrics::record_usage(&kms, cluster, &self.id, usage);
         }
     }
 
     fn kms(&self) -> Result<Arc<Kms>, HsmError> {
-        self.open.upgrade().ok_or(HsmError::Sealed)
+        self.kms_handle.upgrade().ok_or(HsmError::Sealed)
     }
 
     /// Reads the cluster. Fails with [`HsmError::Gone`] if this HSM was zeroized or deleted.
     fn own_cluster(&self) -> Result<HsmClusterRecord, HsmError> {
-        let found = cluster(&*self.kms()?, &self.ordering.name)?.map(|found| found.record);
-        found
+        let stored = cluster(&*self.kms()?, &self.replicator.name)?.map(|stored| stored.record);
+        stored
             .filter(|record| may_run(record, &self.id))
-            .ok_or(HsmError::Gone)
+            .ok_or(HsmError::Retired)
     }
 
     async fn run(
         &self,
         socket: &mut Socket,
         standby: Option<Process>,
-        pause: &mut Duration,
-    ) -> Result<Settled, HsmError> {
+        delay: &mut Duration,
+    ) -> Result<CommitOutcome, HsmError> {
         self.own_cluster()?;
-        self.note(Condition::Starting);
+        self.set_state(RunState::Starting);
         let process = match standby {
             Some(process) => process,
             None => self.start(socket).await?,
         };
-        HsmRegistry::of(&*self.kms()?).connect(&self.id, process.asking.clone());
+        HsmRegistry::of(&*self.kms()?).set_client(&self.id, process.control.clone());
         self.unseal(&process, socket).await?;
-        self.open_cluster(&process.asking).await?;
-        self.make_first_users(&process.asking).await?;
-        let authority = process.while_running(self.wait_for_certificate()).await??;
-        let ended = Arc::new(Notify::new());
-        (self.ordering)
-            .join(&self.open, &self.id, &process.asking, &ended)
+        self.open_cluster(&process.control).await?;
+        self.create_initial_users(&process.control).await?;
+        let trust_anchor = process.while_running(self.wait_for_certificate()).await??;
+        let evicted = Arc::new(Notify::new());
+        (self.replicator)
+            .join(&self.kms_handle, &self.id, &process.control, &evicted)
             .await?;
-        if let Some(authority) = authority {
-            let authority = certificates::certificate(&authority);
-            socket.write_client_files(&self.label, &authority)?;
+        if let Some(trust_anchor) = trust_anchor {
+            let trust_anchor = certificates::certificate(&trust_anchor);
+            socket.write_client_files(&self.label, &trust_anchor)?;
         }
-        socket.show()?;
-        self.note(Condition::Serving);
-        *pause = RESTART_PAUSE_MIN;
+        socket.publish()?;
+        self.set_state(RunState::Serving);
+        *delay = RESTART_DELAY_MIN;
         tokio::select! {
-            ended = self.keep_changes(&process) => ended,
-            never = self.measure(&process.asking) => match never {},
-            () = ended.notified() => Err(HsmError::Late),
+            result = self.commit_changes(&process) => result,
+            never = self.collect_metrics(&process.control) => match never {},
+            () = evicted.notified() => Err(HsmError::Lagging),
         }
     }
 
     async fn start(&self, socket: &Socket) -> Result<Process, HsmError> {
-        let hsms = HsmRegistry::of(&*self.kms()?);
-        let _starting = hsms.starting.lock().await;
-        let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
-        Process::start(&*premises, &socket.listener).await
+        let registry = HsmRegistry::of(&*self.kms()?);
+        let _guard = registry.start_lock.lock().await;
+        let context = self.context.upgrade().ok_or(HsmError::Sealed)?;
+        Process::start(&*context, &socket.listener).await
     }
 
     async fn unseal(&self, process: &Process, socket: &mut Socket) -> Result<(), HsmError> {
-        let status = process.asking.call(&GetStatus {}).await?;
+        let status = process.control.call(&GetStatus {}).await?;
         if self.kms()?.settings.development.is_none() {
             warn_without_secret_memory(&self.id, &status);
         }
@@ -190,98 +192,99 @@ impl Hosted {
             id: &self.id,
             process,
             status,
-            premises: &self.premises,
-            hsms: HsmRegistry::of(&*self.kms()?),
+            context: &self.context,
+            registry: HsmRegistry::of(&*self.kms()?),
         };
         sealed.unseal(socket).await
     }
 
     /// Opens the cluster, or makes it: its seal is durable before it has anything else. No two HSMs make one.
-    async fn open_cluster(&self, asking: &Client) -> Result<(), HsmError> {
+    async fn open_cluster(&self, control: &Client) -> Result<(), HsmError> {
         let opening = async {
             let kms = self.kms()?;
-            let found = self.own_cluster()?;
-            let identity = found.identity.as_ref();
-            let opened = asking
+            let stored = self.own_cluster()?;
+            let identity = stored.identity.as_ref();
+            let opened = control
                 .call(&OpenCluster {
-                    seal: identity.map_or(&[][..], |known| &known.seal),
+                    seal: identity.map_or(&[][..], |identity| &identity.seal),
                     label: self.label.as_bytes(),
-                    is_for_development: self.first_pin.is_some(),
+                    is_for_development: self.development_pin.is_some(),
                 })
                 .await?;
-            let premises = self.premises.upgrade().ok_or(HsmError::Sealed)?;
-            premises.keep_root(&opened.certificates.root)?;
-            let mut hsms = found.hsms.iter();
-            let has_run = hsms.any(|hsm| hsm.id == self.id && hsm.stage == HsmStage::There);
+            let context = self.context.upgrade().ok_or(HsmError::Sealed)?;
+            context.store_root_certificate(&opened.certificates.root)?;
+            let mut hsms = stored.hsms.iter();
+            let has_run = hsms.any(|hsm| hsm.id == self.id && hsm.stage == HsmStage::Started);
             if identity.is_some() && has_run {
                 return Ok(());
             }
             let identity = identity.cloned();
             let identity = identity.unwrap_or_else(|| new_identity(opened));
-            Ok(mark_started(&kms, &self.ordering.name, &self.id, &identity).await?)
+            Ok(mark_started(&kms, &self.replicator.name, &self.id, &identity).await?)
         };
-        self.ordering.alone(opening).await
+        self.replicator.exclusively(opening).await
     }
 
     /// Makes the users that a development server begins with.
-    async fn make_first_users(&self, asking: &Client) -> Result<(), HsmError> {
-        let Some(pin) = &self.first_pin else {
+    async fn create_initial_users(&self, control: &Client) -> Result<(), HsmError> {
+        let Some(pin) = &self.development_pin else {
             return Ok(());
         };
         let kms = self.kms()?;
-        let found = cluster(&kms, &self.ordering.name)?.ok_or(HsmError::Gone)?;
-        if kms.records.hsm_head(&found.record.kept)?.is_some() {
+        let stored = cluster(&kms, &self.replicator.name)?.ok_or(HsmError::Retired)?;
+        if kms.records.hsm_head(&stored.record.storage_id)?.is_some() {
             return Ok(());
         }
         let password = pin.expose().as_bytes();
-        let made = asking.call(&CreateInitialUsers { password }).await?;
-        let commit = Kept::default().commit(&kms, (&found.record, &self.id), &made)?;
+        let changes = control.call(&CreateInitialUsers { password }).await?;
+        let commit =
+            RecordVersions::default().to_commit(&kms, (&stored.record, &self.id), &changes)?;
         Ok(kms.records.commit(commit).await?)
     }
 
     /// Waits until the owner has given the cluster its certificate, and returns that of its authority. A development server's own
     /// needs none.
     async fn wait_for_certificate(&self) -> Result<Option<Vec<u8>>, HsmError> {
-        if self.first_pin.is_some() {
+        if self.development_pin.is_some() {
             return Ok(None);
         }
         loop {
             let changed = self.changed.notified();
             let kms = self.kms()?;
-            let identity = self.own_cluster()?.identity.ok_or(HsmError::Gone)?;
+            let identity = self.own_cluster()?.identity.ok_or(HsmError::Retired)?;
             if !identity.certificate.is_empty() {
-                return Ok(Some(identity.authority));
+                return Ok(Some(identity.trust_anchor));
             }
-            HsmRegistry::of(&kms).note(&self.id, Condition::Uninitialized);
+            HsmRegistry::of(&kms).set_state(&self.id, RunState::Uninitialized);
             drop(kms);
             // Whoever changed it before anybody listened is found by the next look.
-            let _ = timeout(INITIALIZED_LOOK_PAUSE, changed).await;
+            let _ = timeout(CERTIFICATE_POLL_INTERVAL, changed).await;
         }
     }
 
     /// Has stored what the HSM wants to keep, until it ends.
-    async fn keep_changes(&self, process: &Process) -> Result<Settled, HsmError> {
-        let giving = &process.giving;
+    async fn commit_changes(&self, process: &Process) -> Result<CommitOutcome, HsmError> {
+        let change_feed = &process.change_feed;
         loop {
             let changes = process
-                .while_running(giving.call(&TakeChanges {}))
+                .while_running(change_feed.call(&TakeChanges {}))
                 .await??;
-            let settled = self
-                .ordering
-                .settle(&self.open, &self.id, giving, changes)
+            let outcome = self
+                .replicator
+                .commit(&self.kms_handle, &self.id, change_feed, changes)
                 .await?;
-            if settled == Settled::Wiped {
-                return Ok(settled);
+            if outcome == CommitOutcome::Zeroized {
+                return Ok(outcome);
             }
         }
     }
 
     /// Measures each minute what the HSM is busy with.
-    async fn measure(&self, asking: &Client) -> Infallible {
+    async fn collect_metrics(&self, control: &Client) -> Infallible {
         loop {
-            let usage = asking.call(&GetUsage {}).await;
-            self.note_usage(usage.as_ref().ok());
-            tokio::time::sleep(MEASURE_PAUSE).await;
+            let usage = control.call(&GetUsage {}).await;
+            self.record_usage(usage.as_ref().ok());
+            tokio::time::sleep(METRICS_INTERVAL).await;
         }
     }
 }
@@ -289,38 +292,38 @@ impl Hosted {
 fn new_identity(opened: ClusterSeal) -> HsmIdentityRecord {
     HsmIdentityRecord {
         seal: opened.seal,
-        public: opened.public,
-        request: opened.certificates.request,
-        hsm: opened.certificates.hsm,
-        hardware: opened.certificates.hardware,
+        public_key: opened.public,
+        csr: opened.certificates.request,
+        hsm_certificate: opened.certificates.hsm,
+        hardware_certificate: opened.certificates.hardware,
         certificate: Vec::new(),
-        authority: Vec::new(),
+        trust_anchor: Vec::new(),
     }
 }
 
 /// Closes each connection as it arrives.
 async fn reject_connections(socket: &Socket) -> Infallible {
-    while somebody_waits(&socket.listener).await.is_ok() {
-        socket.close_waiting();
+    while wait_for_connection(&socket.listener).await.is_ok() {
+        socket.reject_pending();
     }
     std::future::pending().await
 }
 
 /// Completes when a connection waits at `listener`: who connects is the HSM's to accept.
-async fn somebody_waits(listener: &OwnedFd) -> io::Result<()> {
+async fn wait_for_connection(listener: &OwnedFd) -> io::Result<()> {
     // What is asked of it is true of every socket.
     let socket = std::os::unix::net::UnixDatagram::from(listener.try_clone()?);
     let socket = UnixDatagram::from_std(socket)?;
     loop {
         socket.readable().await?;
-        let waiting = || match poll(&mut [PollFd::new(&socket, PollFlags::IN)], Some(&NOW)) {
+        let poll_once = || match poll(&mut [PollFd::new(&socket, PollFlags::IN)], Some(&NO_WAIT)) {
             Ok(0) => Err(io::ErrorKind::WouldBlock.into()),
             Ok(_) => Ok(()),
             Err(error) => Err(error.into()),
         };
-        match socket.try_io(Interest::READABLE, waiting) {
+        match socket.try_io(Interest::READABLE, poll_once) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            waits => return waits,
+            result => return result,
         }
     }
 }

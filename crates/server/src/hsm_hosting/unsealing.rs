@@ -10,8 +10,8 @@ use strongroom_hsm_api::status::{Phase, Status};
 
 use super::process::Process;
 use super::sockets::Socket;
-use super::{HsmError, Premises};
-use crate::services::cloudhsm::registry::{Condition, HsmRegistry, Offer, Recipient};
+use super::{HostContext, HsmError};
+use crate::services::cloudhsm::registry::{HsmRegistry, RunState, UnsealEndpoint, UnsealRequest};
 
 /// The backoff between attempts to fetch the secret.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
@@ -23,8 +23,8 @@ pub(super) struct SealedHsm<'h> {
     pub(super) id: &'h str,
     pub(super) process: &'h Process,
     pub(super) status: Status,
-    pub(super) premises: &'h Weak<dyn Premises>,
-    pub(super) hsms: Arc<HsmRegistry>,
+    pub(super) context: &'h Weak<dyn HostContext>,
+    pub(super) registry: Arc<HsmRegistry>,
 }
 
 /// The result of an automatic attempt.
@@ -41,16 +41,16 @@ impl SealedHsm<'_> {
         if self.status.phase == Phase::Open {
             return Ok(());
         }
-        let (recipient, mut offers) = Recipient::new(&self.status);
-        self.hsms
-            .note(self.id, Condition::Fetching(recipient.clone()));
+        let (endpoint, mut requests) = UnsealEndpoint::new(&self.status);
+        self.registry
+            .set_state(self.id, RunState::Fetching(endpoint.clone()));
         let (mut delay, mut last_failure) = (Duration::ZERO, None);
         let (mut fetch, mut is_fetching) = (pin!(self.fetch_after(delay)), true);
         loop {
             let fetched = tokio::select! {
                 fetched = &mut fetch, if is_fetching => fetched,
-                offer = self.process.while_running(offers.recv()) => {
-                    match self.accept(offer?.ok_or(HsmError::Sealed)?).await? {
+                request = self.process.while_running(requests.recv()) => {
+                    match self.forward(request?.ok_or(HsmError::Sealed)?).await? {
                         UnsealOutcome::Opened => return Ok(()),
                         _ => continue,
                     }
@@ -62,7 +62,7 @@ impl SealedHsm<'_> {
                 Attempt::Failed(reason) => {
                     if last_failure.as_ref() != Some(&reason) {
                         tracing::warn!(hsm = self.id, reason, "an HSM stays sealed; trying again");
-                        self.hsms.record_failure(self.id, reason.clone());
+                        self.registry.record_failure(self.id, reason.clone());
                     }
                     last_failure = Some(reason);
                     delay = (delay * 2).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
@@ -70,9 +70,9 @@ impl SealedHsm<'_> {
                 }
             }
             // Applications must fail over instead of waiting for operators.
-            socket.hide()?;
-            self.hsms
-                .note(self.id, Condition::Sealed(recipient.clone()));
+            socket.unpublish()?;
+            self.registry
+                .set_state(self.id, RunState::Sealed(endpoint.clone()));
         }
     }
 
@@ -80,20 +80,20 @@ impl SealedHsm<'_> {
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
-        let premises = self.premises.upgrade().ok_or("the server is stopping")?;
-        premises.secrets(&self.status).await
+        let context = self.context.upgrade().ok_or("the server is stopping")?;
+        context.fetch_unseal_secrets(&self.status).await
     }
 
     async fn attempt(&self, fetched: Result<Vec<Vec<u8>>, String>) -> Result<Attempt, HsmError> {
-        let boxes = match fetched {
-            Ok(boxes) => boxes,
+        let secrets = match fetched {
+            Ok(secrets) => secrets,
             Err(reason) => return Ok(Attempt::Failed(reason)),
         };
         let mut attempt = Attempt::NeedsOperators;
-        for secret in &boxes {
-            match self.process.asking.call(&Unseal { secret }).await?.outcome {
+        for secret in &secrets {
+            match self.process.control.call(&Unseal { secret }).await?.outcome {
                 UnsealOutcome::Opened => {
-                    self.hsms.note(self.id, Condition::Starting);
+                    self.registry.set_state(self.id, RunState::Starting);
                     return Ok(Attempt::Opened);
                 }
                 UnsealOutcome::ShareAccepted | UnsealOutcome::ShareKnown => {}
@@ -106,18 +106,18 @@ impl SealedHsm<'_> {
     }
 
     /// Passes an operator's secret to the HSM, and the result back.
-    async fn accept(&self, offer: Offer) -> Result<UnsealOutcome, HsmError> {
-        let secret = &offer.boxed;
-        let progress = self.process.asking.call(&Unseal { secret }).await;
+    async fn forward(&self, request: UnsealRequest) -> Result<UnsealOutcome, HsmError> {
+        let secret = &request.encrypted_secret;
+        let progress = self.process.control.call(&Unseal { secret }).await;
         let outcome = progress
             .as_ref()
             .map(|progress| progress.outcome)
             .map_err(|error| *error);
         if matches!(outcome, Ok(UnsealOutcome::Opened)) {
-            self.hsms.note(self.id, Condition::Starting);
+            self.registry.set_state(self.id, RunState::Starting);
         }
         // The operator may have disconnected.
-        let _ = offer.answer.send(progress);
+        let _ = request.reply.send(progress);
         Ok(outcome?)
     }
 }

@@ -6,7 +6,7 @@ use strongroom_hsm_api::command::{Unseal, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 
 use crate::server::Server;
-use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
+use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// An HSM.
 #[derive(Serialize, Deserialize)]
@@ -32,11 +32,11 @@ pub(super) async fn all(server: &Server) -> Vec<HsmAnswer> {
     let all = HsmRegistry::of(&kms).all().into_iter();
     all.map(|(id, hsm)| HsmAnswer {
         id,
-        state: hsm.condition.name().to_owned(),
+        state: hsm.state.name().to_owned(),
         exchange_key: hsm
-            .condition
-            .recipient()
-            .map(|to| hex::encode(&to.exchange_key)),
+            .state
+            .unseal_endpoint()
+            .map(|endpoint| hex::encode(&endpoint.exchange_key)),
     })
     .collect()
 }
@@ -59,17 +59,17 @@ fn describe_standby((id, status): (String, Status)) -> HsmAnswer {
 pub(super) async fn unseal(
     server: &Server,
     id: &str,
-    boxed: Vec<u8>,
+    secret: Vec<u8>,
 ) -> Result<UnsealProgress, String> {
-    let condition = || HsmRegistry::of(&*server.kms()?).condition(id);
-    let recipient = condition().and_then(|condition| condition.recipient().cloned());
-    let reply = match (recipient, server.standby_hsms.client(id)) {
-        (Some(recipient), _) => recipient.offer(boxed).await,
-        (None, Some(client)) => Some(client.call(&Unseal { secret: &boxed }).await),
+    let state = || HsmRegistry::of(&*server.kms()?).state(id);
+    let endpoint = state().and_then(|state| state.unseal_endpoint().cloned());
+    let reply = match (endpoint, server.standby_hsms.client(id)) {
+        (Some(endpoint), _) => endpoint.submit(secret).await,
+        (None, Some(client)) => Some(client.call(&Unseal { secret: &secret }).await),
         (None, None) => None,
     };
-    let reply = reply.ok_or_else(|| match condition() {
-        Some(Condition::Failing(explanation)) => format!("{id}: {explanation}"),
+    let reply = reply.ok_or_else(|| match state() {
+        Some(RunState::Failing(explanation)) => format!("{id}: {explanation}"),
         _ => format!("{id} does not wait for an unseal secret; check `strongroom status`"),
     })?;
     reply.map_err(|error| std::fmt::from_fn(|out| error.describe(id, out)).to_string())

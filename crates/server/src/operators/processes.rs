@@ -13,7 +13,7 @@ use crate::key_process::failures::Failures;
 use crate::key_process::{CallError, Exit};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
-use crate::services::cloudhsm::registry::{Condition, HsmRegistry};
+use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// How long the HSMs together may take to report their protections.
 const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -148,7 +148,7 @@ async fn hsms(server: &Server) -> Vec<HsmStatus> {
     let deadline = Instant::now() + PROTECTIONS_TIMEOUT;
     let mut statuses = Vec::new();
     for ((id, hsm), request) in all.into_iter().zip(requests) {
-        let mut state = (hsm.condition.name(), next_step(&id, &hsm.condition));
+        let mut state = (hsm.state.name(), next_step(&id, &hsm.state));
         let mut protections = Vec::new();
         if let Some(request) = request {
             match timeout_at(deadline, request).await {
@@ -169,17 +169,17 @@ async fn hsms(server: &Server) -> Vec<HsmStatus> {
     statuses
 }
 
-fn next_step(id: &str, condition: &Condition) -> Option<&'static str> {
-    Some(match condition {
-        Condition::Serving => return None,
-        Condition::Idle => "connect a PKCS#11 program to start it",
-        Condition::Starting | Condition::Fetching(_) => "wait for it to start",
-        Condition::Sealed(_) => "run `strongroom unseal`",
-        Condition::Uninitialized => "run `aws cloudhsmv2 initialize-cluster`",
-        Condition::Failing(_) if id == DEVELOPMENT => RESTARTS_ON_DEMAND,
-        Condition::Failing(_) => RESTARTS_AUTOMATICALLY,
-        Condition::Zeroized if id == DEVELOPMENT => "restart the server to get an empty HSM",
-        Condition::Zeroized => {
+fn next_step(id: &str, state: &RunState) -> Option<&'static str> {
+    Some(match state {
+        RunState::Serving => return None,
+        RunState::Idle => "connect a PKCS#11 program to start it",
+        RunState::Starting | RunState::Fetching(_) => "wait for it to start",
+        RunState::Sealed(_) => "run `strongroom unseal`",
+        RunState::Uninitialized => "run `aws cloudhsmv2 initialize-cluster`",
+        RunState::Failing(_) if id == DEVELOPMENT => RESTARTS_ON_DEMAND,
+        RunState::Failing(_) => RESTARTS_AUTOMATICALLY,
+        RunState::Zeroized if id == DEVELOPMENT => "restart the server to get an empty HSM",
+        RunState::Zeroized => {
             "run `aws cloudhsmv2 delete-hsm`, then create an HSM or restore a backup"
         }
     })

@@ -7,7 +7,7 @@ use strongroom_hsm_api::status::Status;
 
 use super::domain::{SEAL_BYTES_MAX, SEAL_FILE, sealed_to_key_process};
 use super::{Server, Unsealing};
-use crate::hsm_hosting::{Boxes, Premises, roster};
+use crate::hsm_hosting::{FetchSecrets, HostContext, roster};
 use crate::key_process::Launched;
 use crate::services::cloudhsm::certificates;
 
@@ -42,7 +42,7 @@ impl Server {
     }
 }
 
-impl Premises for Server {
+impl HostContext for Server {
     fn launch_hsm(&self, listener: BorrowedFd<'_>) -> io::Result<Launched> {
         self.key_processes.launch_hsm(listener)
     }
@@ -52,7 +52,7 @@ impl Premises for Server {
         seal.ok_or_else(|| ErrorKind::NotFound.into())
     }
 
-    fn secrets<'s>(&'s self, status: &'s Status) -> Boxes<'s> {
+    fn fetch_unseal_secrets<'s>(&'s self, status: &'s Status) -> FetchSecrets<'s> {
         Box::pin(async move {
             match &self.unsealing {
                 Unsealing::Automatic(key) => {
@@ -74,7 +74,7 @@ impl Premises for Server {
         self.folder.replace_file(roster::FILE, text.as_bytes())
     }
 
-    fn keep_root(&self, certificate: &[u8]) -> io::Result<()> {
+    fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()> {
         // Its signature is another one each time, and nothing else.
         if self.folder.read_file(ROOT_FILE, ROOT_BYTES_MAX)?.is_some() {
             return Ok(());

@@ -32,7 +32,7 @@ mod responses;
 pub(crate) mod sharing;
 pub(super) mod tags;
 
-use queries::HsmName;
+use queries::ResourceName;
 use records::{HsmBackupRecord, HsmClusterRecord};
 
 /// Locks the clusters and backups of all accounts.
@@ -117,8 +117,8 @@ fn invalid(text: impl Into<String>) -> Refusal {
 }
 
 /// Where something of the caller's account is in the Region called.
-fn name(call: &Call<'_>, id: &str) -> HsmName {
-    HsmName {
+fn name(call: &Call<'_>, id: &str) -> ResourceName {
+    ResourceName {
         account: call.caller.account,
         region: call.region.clone(),
         id: id.to_owned(),
@@ -127,14 +127,14 @@ fn name(call: &Call<'_>, id: &str) -> HsmName {
 
 /// The cluster with this id. Errors: CloudHsmResourceNotFoundException.
 fn cluster(call: &Call<'_>, id: &str) -> Result<Stored<HsmClusterRecord>, Failure> {
-    let found = call.kms.records.hsm_cluster(&name(call, id))?;
-    found.ok_or_else(|| not_found("Cluster", id))
+    let stored = call.kms.records.hsm_cluster(&name(call, id))?;
+    stored.ok_or_else(|| not_found("Cluster", id))
 }
 
 /// The backup with this id. Errors: CloudHsmResourceNotFoundException.
 fn backup(call: &Call<'_>, id: &str) -> Result<Stored<HsmBackupRecord>, Failure> {
-    let found = call.kms.records.hsm_backup(&name(call, id))?;
-    found.ok_or_else(|| not_found("Backup", id))
+    let stored = call.kms.records.hsm_backup(&name(call, id))?;
+    stored.ok_or_else(|| not_found("Backup", id))
 }
 
 fn not_found(kind: &str, id: &str) -> Failure {
@@ -144,7 +144,7 @@ fn not_found(kind: &str, id: &str) -> Failure {
 
 /// Locks the clusters and backups of all accounts until the guard is dropped, and authorizes the
 /// request again. Shared backups and the server's HSM quota span accounts.
-async fn in_turn<'r, O: Operation>(
+async fn lock_clusters<'r, O: Operation>(
     request: Authorized<'r, O>,
 ) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
     request::lock_and_reauthorize(request, CLUSTERS_LOCK, &()).await

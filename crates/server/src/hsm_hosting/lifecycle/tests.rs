@@ -4,30 +4,30 @@ use super::*;
 use crate::workbench::Bench;
 
 /// Stores a cluster with these HSMs, which run.
-pub(in crate::hsm_hosting) async fn store(bench: &Bench, hsms: &[&str]) -> HsmName {
+pub(in crate::hsm_hosting) async fn store_cluster(bench: &Bench, hsms: &[&str]) -> ResourceName {
     let hsm = |id: &&str| HostedHsmRecord {
         id: (*id).to_owned(),
         zone: String::new(),
         subnet: String::new(),
         interface: String::new(),
         address: String::new(),
-        stage: HsmStage::There,
+        stage: HsmStage::Started,
     };
     let record = HsmClusterRecord {
         account: bench.root().account,
         region: "us-east-1".parse().unwrap(),
         id: "cluster-abcdefghijk".to_owned(),
         created: bench.kms.env.clock.now().into(),
-        kept: [1; 16],
-        stage: ClusterStage::There,
+        storage_id: [1; 16],
+        stage: ClusterStage::Available,
         identity: Some(HsmIdentityRecord {
             seal: vec![1],
-            public: Vec::new(),
-            request: Vec::new(),
-            hsm: Vec::new(),
-            hardware: Vec::new(),
+            public_key: Vec::new(),
+            csr: Vec::new(),
+            hsm_certificate: Vec::new(),
+            hardware_certificate: Vec::new(),
             certificate: vec![2],
-            authority: Vec::new(),
+            trust_anchor: Vec::new(),
         }),
         hsms: hsms.iter().map(hsm).collect(),
         hsm_type: String::new(),
@@ -42,68 +42,68 @@ pub(in crate::hsm_hosting) async fn store(bench: &Bench, hsms: &[&str]) -> HsmNa
     };
     let changes = Changes::default().put_hsm_cluster(Expect::Absent, &record);
     bench.kms.records.commit(changes).await.unwrap();
-    HsmName::of_cluster(&record)
+    ResourceName::of_cluster(&record)
 }
 
 #[tokio::test]
-async fn the_seal_of_a_cluster_ends_with_its_last_hsm() {
+async fn zeroizing_the_last_hsm_discards_the_cluster_seal() {
     let bench = Bench::new().await;
-    let name = store(&bench, &["hsm-a", "hsm-b"]).await;
+    let name = store_cluster(&bench, &["hsm-a", "hsm-b"]).await;
     for (hsm, stage, has_seal) in [
-        ("hsm-b", ClusterStage::There, true),
-        ("hsm-a", ClusterStage::Wiped, false),
+        ("hsm-b", ClusterStage::Available, true),
+        ("hsm-a", ClusterStage::Zeroized, false),
     ] {
         commit(&bench.kms, || {
-            let found = cluster(&bench.kms, &name)?.unwrap();
-            Ok(Some(wiped(found, hsm, Changes::default())))
+            let stored = cluster(&bench.kms, &name)?.unwrap();
+            Ok(Some(mark_zeroized(stored, hsm, Changes::default())))
         })
         .await
         .unwrap();
-        let found = cluster(&bench.kms, &name).unwrap().unwrap().record;
-        assert_eq!((found.stage, found.identity.is_some()), (stage, has_seal));
-        let ended = found.hsms.iter().find(|one| one.id == hsm).unwrap();
-        assert_eq!(ended.stage, HsmStage::Wiped);
+        let stored = cluster(&bench.kms, &name).unwrap().unwrap().record;
+        assert_eq!((stored.stage, stored.identity.is_some()), (stage, has_seal));
+        let zeroized = stored.hsms.iter().find(|entry| entry.id == hsm).unwrap();
+        assert_eq!(zeroized.stage, HsmStage::Zeroized);
     }
 }
 
 #[tokio::test]
 async fn a_late_start_undoes_neither_zeroization_nor_deletion_nor_initialization() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store(&bench, &["hsm-a", "hsm-b"]).await);
+    let (kms, name) = (&bench.kms, store_cluster(&bench, &["hsm-a", "hsm-b"]).await);
     let current = || cluster(kms, &name).unwrap().unwrap().record;
     let identity = current().identity;
     let mut stale = identity.clone().unwrap();
     stale.certificate.clear();
     for (before, after) in [
-        (HsmStage::Wiped, HsmStage::Wiped),
+        (HsmStage::Zeroized, HsmStage::Zeroized),
         (HsmStage::Deleting, HsmStage::Deleting),
-        (HsmStage::New, HsmStage::There),
+        (HsmStage::New, HsmStage::Started),
     ] {
-        change(kms, &name, |record| record.hsms[0].stage = before)
+        update_cluster(kms, &name, |record| record.hsms[0].stage = before)
             .await
             .unwrap();
         mark_started(kms, &name, "hsm-a", &stale).await.unwrap();
         assert_eq!(current().hsms[0].stage, after);
         assert_eq!(current().identity, identity);
-        assert_eq!(may_run(&current(), "hsm-a"), after == HsmStage::There);
+        assert_eq!(may_run(&current(), "hsm-a"), after == HsmStage::Started);
     }
 }
 
 #[tokio::test]
-async fn an_hsm_that_is_being_deleted_stays_so_and_keeps_no_cluster_alive() {
+async fn an_hsm_being_deleted_does_not_prevent_cluster_zeroization() {
     let bench = Bench::new().await;
-    let (kms, name) = (&bench.kms, store(&bench, &["hsm-a", "hsm-b"]).await);
+    let (kms, name) = (&bench.kms, store_cluster(&bench, &["hsm-a", "hsm-b"]).await);
     let current = || cluster(kms, &name).unwrap().unwrap();
-    change(kms, &name, |record| {
+    update_cluster(kms, &name, |record| {
         record.hsms[0].stage = HsmStage::Deleting
     })
     .await
     .unwrap();
     for (hsm, stage) in [
-        ("hsm-a", ClusterStage::There),
-        ("hsm-b", ClusterStage::Wiped),
+        ("hsm-a", ClusterStage::Available),
+        ("hsm-b", ClusterStage::Zeroized),
     ] {
-        let changes = wiped(current(), hsm, Changes::default());
+        let changes = mark_zeroized(current(), hsm, Changes::default());
         kms.records.commit(changes).await.unwrap();
         assert_eq!(current().record.stage, stage);
         assert_eq!(current().record.hsms[0].stage, HsmStage::Deleting);

@@ -6,19 +6,19 @@ use strongroom_hsm_api::wire::decode;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::*;
-use crate::hsm_hosting::lifecycle::tests::store;
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
 use crate::metrics::Metrics;
 use crate::workbench::Bench;
 
 /// An HSM that accepts every command, and reports the number of each.
 fn mock_hsm() -> (Client, UnboundedReceiver<u8>) {
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
-    let (ours, theirs) = socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
-    let (client, serve) = Client::connect_patiently(ours, Arc::new(Metrics::new(0))).unwrap();
+    let (client_end, hsm_end) = socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
+    let (client, serve) = Client::connect_patiently(client_end, Arc::new(Metrics::new(0))).unwrap();
     tokio::spawn(serve);
     let (report, commands) = unbounded_channel();
     std::thread::spawn(move || {
-        let socket = std::os::unix::net::UnixDatagram::from(theirs);
+        let socket = std::os::unix::net::UnixDatagram::from(hsm_end);
         let mut message = [0; 1024];
         while let Ok(length @ 1..) = socket.recv(&mut message) {
             let request: RequestFrame<'_> = decode(message.get(..length).unwrap()).unwrap();
@@ -47,16 +47,21 @@ fn first_changes() -> HsmChanges {
 #[tokio::test]
 async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
     let bench = Bench::new().await;
-    let ordering = Arc::new(Ordering::new(store(&bench, &["hsm-a", "hsm-b"]).await));
-    let (open, ended) = (Arc::downgrade(&bench.kms), Arc::default());
+    let replicator = Arc::new(Replicator::new(
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    ));
+    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
     let ((deleted, _commands), (other, mut commands)) = (mock_hsm(), mock_hsm());
     for (hsm, client) in [("hsm-a", &deleted), ("hsm-b", &other)] {
-        ordering.join(&open, hsm, client, &ended).await.unwrap();
+        replicator
+            .join(&kms_handle, hsm, client, &evicted)
+            .await
+            .unwrap();
     }
     // Polled once, then cancelled.
     tokio::select! {
         biased;
-        _ = ordering.settle(&open, "hsm-a", &deleted, first_changes()) => unreachable!(),
+        _ = replicator.commit(&kms_handle, "hsm-a", &deleted, first_changes()) => unreachable!(),
         () = std::future::ready(()) => {}
     }
     assert_eq!(commands.recv().await, Some(Serve::NUMBER));
@@ -67,28 +72,33 @@ async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
 #[tokio::test]
 async fn a_zeroized_hsm_cannot_join_again() {
     let bench = Bench::new().await;
-    let ordering = Arc::new(Ordering::new(store(&bench, &["hsm-a", "hsm-b"]).await));
-    let (open, ended) = (Arc::downgrade(&bench.kms), Arc::default());
+    let replicator = Arc::new(Replicator::new(
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    ));
+    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
     let (hsm, _commands) = mock_hsm();
-    ordering.join(&open, "hsm-a", &hsm, &ended).await.unwrap();
+    replicator
+        .join(&kms_handle, "hsm-a", &hsm, &evicted)
+        .await
+        .unwrap();
     let changes = HsmChanges {
         is_zeroized: true,
         ..first_changes()
     };
-    let settled = ordering.settle(&open, "hsm-a", &hsm, changes).await;
-    assert_eq!(settled.unwrap(), Settled::Wiped);
-    let joined = ordering.join(&open, "hsm-a", &hsm, &ended).await;
-    assert!(matches!(joined, Err(HsmError::Gone)));
+    let outcome = replicator.commit(&kms_handle, "hsm-a", &hsm, changes).await;
+    assert_eq!(outcome.unwrap(), CommitOutcome::Zeroized);
+    let joined = replicator.join(&kms_handle, "hsm-a", &hsm, &evicted).await;
+    assert!(matches!(joined, Err(HsmError::Retired)));
 }
 
 #[test]
-fn records_are_given_in_messages_that_they_fit_in() {
-    for (lengths, wanted) in [
+fn records_are_batched_to_fit_in_a_message() {
+    for (lengths, expected) in [
         (vec![], vec![]),
         (vec![10; 64], vec![64]),
         (vec![RECORDS_LENGTH_MAX / 2; 3], vec![1, 1, 1]),
         (
-            vec![RECORDS_LENGTH_MAX / 2 - RECORD_HEAD_BYTES; 3],
+            vec![RECORDS_LENGTH_MAX / 2 - RECORD_HEADER_BYTES; 3],
             vec![2, 1],
         ),
         (vec![10; 300], vec![255, 45]),
@@ -101,7 +111,7 @@ fn records_are_given_in_messages_that_they_fit_in() {
             },
         });
         let records: Vec<_> = records.collect();
-        let found: Vec<usize> = batches(&records).iter().map(|some| some.len()).collect();
-        assert_eq!(found, wanted);
+        let found: Vec<usize> = batches(&records).iter().map(|batch| batch.len()).collect();
+        assert_eq!(found, expected);
     }
 }

@@ -2,21 +2,21 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::hsm_hosting::backups::tests::fill;
-use crate::hsm_hosting::lifecycle::tests::store;
-use crate::hsm_hosting::lifecycle::{change, cluster};
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
+use crate::hsm_hosting::lifecycle::{cluster, update_cluster};
 use crate::services::cloudhsm::SERVICE;
 use crate::workbench::Bench;
 
 const HOME: &str = "us-east-1";
 
 /// A cluster with a retention period of seven days, and backups that are two days and one day old.
-async fn with_two_backups() -> (Bench, HsmName, Vec<String>) {
+async fn with_two_backups() -> (Bench, ResourceName, Vec<String>) {
     let bench = Bench::new().await;
-    let name = store(&bench, &[]).await;
+    let name = store_cluster(&bench, &[]).await;
     fill(&bench, &[1; 16]).await;
     let mut ids = Vec::new();
     for _ in 0..2 {
-        ids.extend(backups::make(&bench.kms, &name).await.unwrap());
+        ids.extend(backups::create(&bench.kms, &name).await.unwrap());
         bench.run(DAY).await;
     }
     (bench, name, ids)
@@ -43,7 +43,7 @@ async fn check(bench: &Bench, days: u32, expected: &[&str]) {
     .await;
     let found = found["Backups"].as_array().unwrap().iter();
     let states: Vec<_> = found
-        .map(|one| one["BackupState"].as_str().unwrap())
+        .map(|entry| entry["BackupState"].as_str().unwrap())
         .collect();
     assert_eq!(states, expected, "after {days} more days");
 }
@@ -65,7 +65,7 @@ async fn an_expired_backup_can_be_restored_for_a_week() {
 async fn backups_keep_the_last_retention_period_of_a_deleted_cluster() {
     let (bench, name, _) = with_two_backups().await;
     let kms = &bench.kms;
-    change(kms, &name, |record| record.retention_days = 365)
+    update_cluster(kms, &name, |record| record.retention_days = 365)
         .await
         .unwrap();
     check(&bench, 28, &["READY", "READY"]).await;

@@ -1,14 +1,14 @@
 use super::*;
-use crate::hsm_hosting::lifecycle::tests::store;
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
 use crate::services::cloudhsm::records::HsmStage;
 use crate::workbench::Bench;
 
 #[tokio::test]
 async fn the_format_does_not_change() {
     let bench = Bench::new().await;
-    store(&bench, &["hsm-a", "hsm-b"]).await;
+    store_cluster(&bench, &["hsm-a", "hsm-b"]).await;
     let mut clusters = bench.kms.records.all_hsm_clusters().unwrap();
-    clusters[0].record.hsms[1].stage = HsmStage::Wiped;
+    clusters[0].record.hsms[1].stage = HsmStage::Zeroized;
     let text = encode(&clusters);
     assert_eq!(text, "strongroom-hsms 1\ncluster-abcdefghijk hsm-a\n");
     assert_eq!(decode(&text), [("cluster-abcdefghijk", "hsm-a")]);

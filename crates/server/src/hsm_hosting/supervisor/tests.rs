@@ -7,7 +7,7 @@ async fn clients_of_an_hsm_that_cannot_start_are_disconnected_as_they_arrive() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("hsm.sock");
     let mut socket = Socket::private(path.clone()).unwrap();
-    socket.show().unwrap();
+    socket.publish().unwrap();
     let clients = async {
         for _ in 0..3 {
             let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;

@@ -7,7 +7,7 @@ use super::Families;
 use crate::key_process::failures::Failures;
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
-use crate::services::cloudhsm::registry::{Condition, HsmEntry, HsmRegistry};
+use crate::services::cloudhsm::registry::{HsmEntry, HsmRegistry, RunState};
 
 /// The processes at the time of a scrape.
 pub(super) struct Processes {
@@ -33,8 +33,8 @@ impl Processes {
     pub(super) fn encode(&self, families: &mut Families<'_>) -> fmt::Result {
         let (gateway_state, gateway) = &self.gateway;
         let hsms = || self.hsms.iter().map(|(_, hsm)| hsm);
-        let in_state = |name| hsms().filter(|hsm| hsm.condition.name() == name).count();
-        let by_state = Condition::NAMES.map(|name| (name, in_state(name)));
+        let in_state = |name| hsms().filter(|hsm| hsm.state.name() == name).count();
+        let by_state = RunState::NAMES.map(|name| (name, in_state(name)));
         families.gauges("hsms", "HSMs by state.", "state", &by_state)?;
         families.counter(
             "hsm_failures",

@@ -2,7 +2,7 @@
 
 use strongroom_policy::Grammar;
 
-use super::queries::HsmName;
+use super::queries::ResourceName;
 use crate::access::authorize::{Entity, NamedResource, Target};
 use crate::call::Call;
 use crate::failure::Failure;
@@ -22,8 +22,8 @@ fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
     }
     let records = &call.kms.records;
     let tags = match name.id.starts_with("backup-") {
-        true => records.hsm_backup(&name)?.map(|found| found.record.tags),
-        false => records.hsm_cluster(&name)?.map(|found| found.record.tags),
+        true => records.hsm_backup(&name)?.map(|stored| stored.record.tags),
+        false => records.hsm_cluster(&name)?.map(|stored| stored.record.tags),
     };
     Ok(NamedResource {
         arn,
@@ -40,7 +40,7 @@ fn look_up_foreign(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure>
         tags: Vec::new(),
         shared: None,
     };
-    if let Some(name) = HsmName::of_arn(arn).filter(|name| name.region == call.region)
+    if let Some(name) = ResourceName::of_arn(arn).filter(|name| name.region == call.region)
         && let Some(backup) = call.kms.records.hsm_backup(&name)?
         && let Some(policy) = backup.record.sharing_policy()
     {

@@ -13,11 +13,13 @@ use strongroom_base::id::Region;
 use strongroom_policy::Grammar;
 use strongroom_store::Expect;
 
-use super::ids::{self, Kind};
+use super::ids::{self, IdKind};
 use super::pagination::{Order, Paging};
-use super::queries::HsmName;
+use super::queries::ResourceName;
 use super::records::{BackupSourceRecord, HsmBackupRecord};
-use super::{authorization, backup, in_turn, invalid, not_found, pagination, responses, tags};
+use super::{
+    authorization, backup, invalid, lock_clusters, not_found, pagination, responses, tags,
+};
 use crate::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing, Verdict};
 use crate::audit::recorded;
 use crate::call::Call;
@@ -27,7 +29,7 @@ use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// Backups of an answer, if nothing is asked for.
-const PAGE: usize = 50;
+const PAGE_SIZE: usize = 50;
 const FILTERS: &[&str] = &[
     "backupIds",
     "sourceBackupIds",
@@ -45,12 +47,12 @@ pub(super) fn require_ready(record: &HsmBackupRecord) -> Result<(), Refusal> {
     require(record, BackupState::Ready)
 }
 
-fn require(record: &HsmBackupRecord, wanted: BackupState) -> Result<(), Refusal> {
+fn require(record: &HsmBackupRecord, expected: BackupState) -> Result<(), Refusal> {
     let state = responses::backup_state(record);
-    if state == wanted {
+    if state == expected {
         return Ok(());
     }
-    let text = text::wrong_backup_state(&record.id, state.as_str(), wanted.as_str());
+    let text = text::wrong_backup_state(&record.id, state.as_str(), expected.as_str());
     Err(invalid(text))
 }
 
@@ -71,11 +73,11 @@ impl Operation for DescribeBackups {
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeBackupsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let mut found = match input.shared.is_some_and(|shared| shared.0) {
+        let mut stored = match input.shared.is_some_and(|shared| shared.0) {
             true => shared(call)?,
             false => all(call)?,
         };
-        found.retain(|record| is_wanted(input, record));
+        stored.retain(|record| is_match(input, record));
         let limit = input
             .max_results
             .and_then(|limit| usize::try_from(limit.0).ok());
@@ -86,9 +88,11 @@ impl Operation for DescribeBackups {
                 false => Order::Descending,
             },
             token: input.next_token.as_ref(),
-            limit: limit.unwrap_or(PAGE),
+            limit: limit.unwrap_or(PAGE_SIZE),
         };
-        let page = paging.page(found, |one| pagination::by_creation(one.created, &one.id))?;
+        let page = paging.page(stored, |item| {
+            pagination::by_creation(item.created, &item.id)
+        })?;
         Ok(DescribeBackupsResponse {
             backups: Some(Backups(page.items.iter().map(responses::backup).collect())),
             next_token: page.next,
@@ -101,7 +105,7 @@ fn all(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
         .kms
         .records
         .hsm_backups(&call.caller.account, &call.region)?;
-    Ok(own.into_iter().map(|found| found.record).collect())
+    Ok(own.into_iter().map(|stored| stored.record).collect())
 }
 
 /// The backups in the Region called that other accounts share with the caller.
@@ -114,7 +118,7 @@ fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
             continue;
         };
         let policy = compile(policy, Grammar::Key)?;
-        let arn = HsmName::of_backup(&record).arn();
+        let arn = ResourceName::of_backup(&record).arn();
         let thing = Thing::Shared(&arn, record.account, &policy, &record.tags);
         if let Verdict::Allowed = requester.decide("cloudhsm:DescribeBackups", &thing, &|_| {})? {
             all.push(record);
@@ -123,17 +127,21 @@ fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
     Ok(all)
 }
 
-fn is_wanted(input: &DescribeBackupsRequest, record: &HsmBackupRecord) -> bool {
+fn is_match(input: &DescribeBackupsRequest, record: &HsmBackupRecord) -> bool {
     let filters = input.filters.as_ref();
     let source = record.source.as_ref().map(|source| source.backup.as_str());
     let state = responses::backup_state(record).as_str();
     // The API reference writes True and False.
-    let never_expires = if record.is_kept { "true" } else { "false" };
-    pagination::wants(filters, "backupIds", |id| id == record.id)
-        && pagination::wants(filters, "sourceBackupIds", |id| Some(id) == source)
-        && pagination::wants(filters, "clusterIds", |id| id == record.cluster)
-        && pagination::wants(filters, "states", |name| name.eq_ignore_ascii_case(state))
-        && pagination::wants(filters, "neverExpires", |flag| {
+    let never_expires = if record.never_expires {
+        "true"
+    } else {
+        "false"
+    };
+    pagination::filter_matches(filters, "backupIds", |id| id == record.id)
+        && pagination::filter_matches(filters, "sourceBackupIds", |id| Some(id) == source)
+        && pagination::filter_matches(filters, "clusterIds", |id| id == record.cluster)
+        && pagination::filter_matches(filters, "states", |name| name.eq_ignore_ascii_case(state))
+        && pagination::filter_matches(filters, "neverExpires", |flag| {
             flag.eq_ignore_ascii_case(never_expires)
         })
 }
@@ -162,61 +170,61 @@ impl Operation for CopyBackupToRegion {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CopyBackupToRegionResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let found = backup(call, input.backup_id.as_str())?.record;
-        require_ready(&found)?;
+        let stored = backup(call, input.backup_id.as_str())?.record;
+        require_ready(&stored)?;
         let region: Option<Region> = input.destination_region.as_str().parse().ok();
         let region = region.filter(|region| *region != call.region);
         let region = region.ok_or_else(|| invalid(text::SAME_REGION))?;
         let env = &call.kms.env;
         let copy = HsmBackupRecord {
             region,
-            id: ids::new(env, Kind::Backup),
+            id: ids::new(env, IdKind::Backup),
             retention_days: None,
-            is_kept: false,
+            never_expires: false,
             source: Some(BackupSourceRecord {
-                region: found.region.clone(),
-                backup: found.id.clone(),
+                region: stored.region.clone(),
+                backup: stored.id.clone(),
                 copied: env.clock.now().into(),
             }),
             tags: match &input.tag_list {
-                Some(given) => tags::records(Some(given)),
-                None => found.tags.clone(),
+                Some(tags) => tags::records(Some(tags)),
+                None => stored.tags.clone(),
             },
             policy: None,
             written_policy: None,
-            restored: None,
-            ..found.clone()
+            restored_at: None,
+            ..stored.clone()
         };
-        let answer = CopyBackupToRegionResponse {
+        let response = CopyBackupToRegionResponse {
             destination_backup: Some(DestinationBackup {
                 create_timestamp: Some(Timestamp(copy.created.into())),
-                source_region: Some(found.region.as_str().into()),
-                source_backup: Some(found.id.as_str().into()),
-                source_cluster: Some(found.cluster.as_str().into()),
+                source_region: Some(stored.region.as_str().into()),
+                source_backup: Some(stored.id.as_str().into()),
+                source_cluster: Some(stored.cluster.as_str().into()),
             }),
         };
-        call.note_response(recorded::output(&answer));
+        call.note_response(recorded::output(&response));
         let changes = Changes::default().put_hsm_backup(Expect::Absent, &copy);
         request.commit(changes).await?;
-        Ok(answer)
+        Ok(response)
     }
 }
 
 /// Changes a backup in this state, and returns it as it is then.
-async fn change<O: Operation>(
+async fn update_backup<O: Operation>(
     request: Authorized<'_, O>,
-    mut found: Stored<HsmBackupRecord>,
-    answer: impl Fn(strongroom_aws::cloudhsm::Backup) -> O::Output,
+    mut stored: Stored<HsmBackupRecord>,
+    response: impl Fn(strongroom_aws::cloudhsm::Backup) -> O::Output,
     edit: impl FnOnce(&mut HsmBackupRecord),
 ) -> Result<O::Output, Failure> {
-    edit(&mut found.record);
-    let answer = answer(responses::backup(&found.record));
-    request.call().note_response(recorded::output(&answer));
-    let changes = Changes::default().put_hsm_backup(Expect::At(found.version), &found.record);
+    edit(&mut stored.record);
+    let response = response(responses::backup(&stored.record));
+    request.call().note_response(recorded::output(&response));
+    let changes = Changes::default().put_hsm_backup(Expect::At(stored.version), &stored.record);
     request.commit(changes).await?;
-    Ok(answer)
+    Ok(response)
 }
 
 /// AWS CloudHSM API, DeleteBackup. It is gone after seven days.
@@ -231,18 +239,18 @@ impl Operation for DeleteBackup {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteBackupResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
-        let found = backup(request.call(), request.input().backup_id.as_str())?;
-        require_ready(&found.record)?;
-        let end = request
+        let (_guard, request) = lock_clusters(request).await?;
+        let stored = backup(request.call(), request.input().backup_id.as_str())?;
+        require_ready(&stored.record)?;
+        let purge_at = request
             .kms()
             .later_time()
             .plus(HsmBackupRecord::RECOVERY_WINDOW);
-        let answer = |backup| DeleteBackupResponse {
+        let response = |backup| DeleteBackupResponse {
             backup: Some(backup),
         };
-        change(request, found, answer, |record| {
-            record.deleted = Some(end.into());
+        update_backup(request, stored, response, |record| {
+            record.purge_at = Some(purge_at.into());
         })
         .await
     }
@@ -260,20 +268,20 @@ impl Operation for RestoreBackup {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<RestoreBackupResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
-        let found = backup(request.call(), request.input().backup_id.as_str())?;
-        require(&found.record, BackupState::PendingDeletion)?;
+        let (_guard, request) = lock_clusters(request).await?;
+        let stored = backup(request.call(), request.input().backup_id.as_str())?;
+        require(&stored.record, BackupState::PendingDeletion)?;
         // After the recovery window, its parts may already be gone.
-        if found.record.deleted.map(UnixMillis::from) <= Some(request.kms().domain_time()) {
-            return Err(not_found("Backup", &found.record.id));
+        if stored.record.purge_at.map(UnixMillis::from) <= Some(request.kms().domain_time()) {
+            return Err(not_found("Backup", &stored.record.id));
         }
         let now = request.kms().later_time();
-        let answer = |backup| RestoreBackupResponse {
+        let response = |backup| RestoreBackupResponse {
             backup: Some(backup),
         };
-        change(request, found, answer, |record| {
-            record.deleted = None;
-            record.restored = Some(now.into());
+        update_backup(request, stored, response, |record| {
+            record.purge_at = None;
+            record.restored_at = Some(now.into());
         })
         .await
     }
@@ -291,15 +299,15 @@ impl Operation for ModifyBackupAttributes {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ModifyBackupAttributesResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
-        let found = backup(request.call(), input.backup_id.as_str())?;
-        require_ready(&found.record)?;
-        let answer = |backup| ModifyBackupAttributesResponse {
+        let stored = backup(request.call(), input.backup_id.as_str())?;
+        require_ready(&stored.record)?;
+        let response = |backup| ModifyBackupAttributesResponse {
             backup: Some(backup),
         };
-        change(request, found, answer, |record| {
-            record.is_kept = input.never_expires.0;
+        update_backup(request, stored, response, |record| {
+            record.never_expires = input.never_expires.0;
         })
         .await
     }

@@ -38,30 +38,34 @@ fn pem(label: &str, der: &[u8]) -> String {
 
 /// What an owner gives a cluster, in DER.
 #[derive(Debug)]
-pub(super) struct Signed {
+pub(super) struct ClusterChain {
     pub(super) certificate: Vec<u8>,
-    pub(super) authority: Vec<u8>,
+    pub(super) trust_anchor: Vec<u8>,
 }
 
 /// Reads what an owner signed, and with what. Errors: CloudHsmInvalidRequestException when it is no certificate of `key`, a
 /// SubjectPublicKeyInfo, or not signed by that authority (AWS CloudHSM API, InitializeCluster).
-pub(super) fn check(certificate: &str, authority: &str, key: &[u8]) -> Result<Signed, Refusal> {
-    let signed = Signed {
+pub(super) fn check(
+    certificate: &str,
+    trust_anchor: &str,
+    key: &[u8],
+) -> Result<ClusterChain, Refusal> {
+    let chain = ClusterChain {
         certificate: read("SignedCert", certificate)?,
-        authority: read("TrustAnchor", authority)?,
+        trust_anchor: read("TrustAnchor", trust_anchor)?,
     };
-    let certificate = parse("SignedCert", &signed.certificate)?;
-    let authority = parse("TrustAnchor", &signed.authority)?;
-    if !authority.is_signed_by(&authority) {
+    let certificate = parse("SignedCert", &chain.certificate)?;
+    let trust_anchor = parse("TrustAnchor", &chain.trust_anchor)?;
+    if !trust_anchor.is_signed_by(&trust_anchor) {
         return Err(invalid(text::NOT_SELF_SIGNED));
     }
     if certificate.key() != key {
         return Err(invalid(text::OTHER_KEY));
     }
-    if !certificate.is_signed_by(&authority) {
+    if !certificate.is_signed_by(&trust_anchor) {
         return Err(invalid(text::NOT_SIGNED));
     }
-    Ok(signed)
+    Ok(chain)
 }
 
 /// The only certificate of a text.

@@ -13,15 +13,15 @@ use strongroom_aws::text::cloudhsm as text;
 use strongroom_base::id::Region;
 use strongroom_store::Expect;
 
-use super::ids::{self, Kind};
+use super::ids::{self, IdKind};
 use super::pagination::{Order, Paging};
-use super::queries::HsmName;
+use super::queries::ResourceName;
 use super::quotas::{CLUSTERS_PER_ACCOUNT_MAX, CloudHsmQuotas};
 use super::records::{ClusterStage, HsmBackupRecord, HsmClusterRecord, SubnetRecord};
 use super::registry::HsmRegistry;
 use super::{
-    authorization, certificates, cluster, cluster_target, in_turn, invalid, not_found, pagination,
-    responses, tags,
+    authorization, certificates, cluster, cluster_target, invalid, lock_clusters, not_found,
+    pagination, responses, tags,
 };
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::recorded;
@@ -33,10 +33,10 @@ use crate::storage::repository::Changes;
 /// More than there can be.
 pub(super) const LISTED_MAX: usize = 500;
 /// Clusters of an answer, if nothing is asked for.
-const PAGE: usize = 25;
+const PAGE_SIZE: usize = 25;
 /// The type that there is, and the one of older tutorials, which is taken as that.
-const TYPE: &str = "hsm2m.medium";
-const OLD_TYPE: &str = "hsm1.medium";
+const HSM_TYPE: &str = "hsm2m.medium";
+const LEGACY_HSM_TYPE: &str = "hsm1.medium";
 /// AWS CloudHSM API, BackupRetentionPolicy.
 const RETENTION_DAYS_DEFAULT: u16 = 90;
 const RETENTION_DAYS: std::ops::RangeInclusive<u16> = 7..=379;
@@ -77,7 +77,7 @@ impl Operation for CreateCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateClusterResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         check_quotas(call)?;
         let source = match &input.source_backup_id {
@@ -86,17 +86,17 @@ impl Operation for CreateCluster {
         };
         let record = new_cluster(call, input, source.map(|source| source.record));
         let changes = Changes::default().put_hsm_cluster(Expect::Absent, &record);
-        let made = Cluster {
+        let created = Cluster {
             state: Some(ClusterState::CreateInProgress),
             ..responses::cluster(call.kms, &record)?
         };
-        let answer = CreateClusterResponse {
-            cluster: Some(made),
+        let response = CreateClusterResponse {
+            cluster: Some(created),
         };
-        call.note_response(recorded::output(&answer));
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }
 
@@ -105,7 +105,7 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     let all = call.kms.records.all_hsm_clusters()?;
     let own = all
         .iter()
-        .filter(|found| found.record.account == call.caller.account);
+        .filter(|stored| stored.record.account == call.caller.account);
     let in_region = CloudHsmQuotas::of(call.kms).clusters_per_region();
     let text = if clusters(call)?.len() >= in_region {
         text::too_many("clusters", in_region)
@@ -133,10 +133,10 @@ fn source(
     reference: &str,
     mode: Option<ClusterMode>,
 ) -> Result<Stored<HsmBackupRecord>, Failure> {
-    let backup = match HsmName::of_arn(reference) {
-        Some(name) => call.kms.records.hsm_backup(&name)?.filter(|found| {
+    let backup = match ResourceName::of_arn(reference) {
+        Some(name) => call.kms.records.hsm_backup(&name)?.filter(|stored| {
             let is_own = name.account == call.caller.account;
-            name.region == call.region && (is_own || found.record.sharing_policy().is_some())
+            name.region == call.region && (is_own || stored.record.sharing_policy().is_some())
         }),
         None => Some(super::backup(call, reference)?),
     };
@@ -159,15 +159,15 @@ fn new_cluster(
     HsmClusterRecord {
         account: call.caller.account,
         region: call.region.clone(),
-        id: ids::new(env, Kind::Cluster),
+        id: ids::new(env, IdKind::Cluster),
         created: env.clock.now().into(),
-        kept: env.random_bytes(),
+        storage_id: env.random_bytes(),
         stage: match source {
             Some(_) => ClusterStage::Restoring,
-            None => ClusterStage::There,
+            None => ClusterStage::Available,
         },
         hsms: Vec::new(),
-        hsm_type: TYPE.to_owned(),
+        hsm_type: HSM_TYPE.to_owned(),
         is_fips: match &source {
             Some(source) => source.is_fips,
             None => input.mode != Some(ClusterMode::NonFips),
@@ -192,9 +192,9 @@ fn subnets(region: &Region, ids: &SubnetIds) -> Vec<SubnetRecord> {
     subnets.collect()
 }
 
-fn check_type(named: &HsmType) -> Result<(), Refusal> {
-    match named.as_str() {
-        TYPE | OLD_TYPE => Ok(()),
+fn check_type(hsm_type: &HsmType) -> Result<(), Refusal> {
+    match hsm_type.as_str() {
+        HSM_TYPE | LEGACY_HSM_TYPE => Ok(()),
         other => Err(invalid(text::unknown_type(other))),
     }
 }
@@ -233,18 +233,20 @@ impl Operation for DescribeClusters {
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeClustersResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let filters = input.filters.as_ref();
-        let mut found = Vec::new();
+        let mut stored = Vec::new();
         for record in clusters(call)? {
-            let is_wanted = pagination::wants(filters, "clusterIds", |id| id == record.id)
-                && pagination::wants(filters, "vpcIds", |id| id == responses::vpc(&record));
-            if !is_wanted {
+            let is_match = pagination::filter_matches(filters, "clusterIds", |id| id == record.id)
+                && pagination::filter_matches(filters, "vpcIds", |id| {
+                    id == responses::vpc(&record)
+                });
+            if !is_match {
                 continue;
             }
             let state = responses::state(call.kms, &record)?;
-            if pagination::wants(filters, "states", |name| {
+            if pagination::filter_matches(filters, "states", |name| {
                 name.eq_ignore_ascii_case(state.as_str())
             }) {
-                found.push(record);
+                stored.push(record);
             }
         }
         let limit = input
@@ -254,15 +256,17 @@ impl Operation for DescribeClusters {
             list: "clusters",
             order: Order::Ascending,
             token: input.next_token.as_ref(),
-            limit: limit.unwrap_or(PAGE),
+            limit: limit.unwrap_or(PAGE_SIZE),
         };
-        let page = paging.page(found, |one| pagination::by_creation(one.created, &one.id))?;
-        let shown = page
+        let page = paging.page(stored, |item| {
+            pagination::by_creation(item.created, &item.id)
+        })?;
+        let described = page
             .items
             .iter()
-            .map(|one| responses::cluster(call.kms, one));
+            .map(|item| responses::cluster(call.kms, item));
         Ok(DescribeClustersResponse {
-            clusters: Some(Clusters(shown.collect::<Result<_, _>>()?)),
+            clusters: Some(Clusters(described.collect::<Result<_, _>>()?)),
             next_token: page.next,
         })
     }
@@ -280,29 +284,34 @@ impl Operation for InitializeCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<InitializeClusterResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let mut found = cluster(call, input.cluster_id.as_str())?;
-        let state = responses::state(call.kms, &found.record)?;
-        let identity = found.record.identity.as_mut();
+        let mut stored = cluster(call, input.cluster_id.as_str())?;
+        let state = responses::state(call.kms, &stored.record)?;
+        let identity = stored.record.identity.as_mut();
         let identity = identity.filter(|_| state == ClusterState::Uninitialized);
         let identity = identity.ok_or_else(|| {
-            let wanted = "UNINITIALIZED, and one HSM at least";
-            invalid(text::wrong_state(&found.record.id, state.as_str(), wanted))
+            let expected = "UNINITIALIZED, and one HSM at least";
+            invalid(text::wrong_state(
+                &stored.record.id,
+                state.as_str(),
+                expected,
+            ))
         })?;
-        let (certificate, authority) = (input.signed_cert.as_str(), input.trust_anchor.as_str());
-        let signed = certificates::check(certificate, authority, &identity.public)?;
-        identity.certificate = signed.certificate;
-        identity.authority = signed.authority;
-        let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
-        let answer = InitializeClusterResponse {
+        let (certificate, trust_anchor) = (input.signed_cert.as_str(), input.trust_anchor.as_str());
+        let chain = certificates::check(certificate, trust_anchor, &identity.public_key)?;
+        identity.certificate = chain.certificate;
+        identity.trust_anchor = chain.trust_anchor;
+        let changes =
+            Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
+        let response = InitializeClusterResponse {
             state: Some(ClusterState::InitializeInProgress),
             state_message: Some(text::INITIALIZING.into()),
         };
-        call.note_response(recorded::output(&answer));
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }
 
@@ -318,9 +327,9 @@ impl Operation for ModifyCluster {
     }
 
     fn check(input: &ModifyClusterRequest) -> Result<(), Refusal> {
-        if let Some(named) = &input.hsm_type {
-            check_type(named)?;
-            if named.as_str() != TYPE {
+        if let Some(hsm_type) = &input.hsm_type {
+            check_type(hsm_type)?;
+            if hsm_type.as_str() != HSM_TYPE {
                 return Err(invalid(text::NO_ROLLBACK));
             }
         }
@@ -332,29 +341,30 @@ impl Operation for ModifyCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ModifyClusterResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let mut found = cluster(call, input.cluster_id.as_str())?;
-        if found.record.stage == ClusterStage::Deleting {
+        let mut stored = cluster(call, input.cluster_id.as_str())?;
+        if stored.record.stage == ClusterStage::Deleting {
             let state = ClusterState::DeleteInProgress.as_str();
             return Err(invalid(text::wrong_state(
-                &found.record.id,
+                &stored.record.id,
                 state,
                 "any other state",
             ))
             .into());
         }
         if let Some(days) = retention_days(input.backup_retention_policy.as_ref())? {
-            found.record.retention_days = days;
+            stored.record.retention_days = days;
         }
-        let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
-        let answer = ModifyClusterResponse {
-            cluster: Some(responses::cluster(call.kms, &found.record)?),
+        let changes =
+            Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
+        let response = ModifyClusterResponse {
+            cluster: Some(responses::cluster(call.kms, &stored.record)?),
         };
-        call.note_response(recorded::output(&answer));
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }
 
@@ -370,20 +380,21 @@ impl Operation for DeleteCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteClusterResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let mut found = cluster(call, input.cluster_id.as_str())?;
-        if !found.record.hsms.is_empty() {
+        let mut stored = cluster(call, input.cluster_id.as_str())?;
+        if !stored.record.hsms.is_empty() {
             return Err(invalid(text::CLUSTER_HAS_HSMS).into());
         }
-        found.record.stage = ClusterStage::Deleting;
-        let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
-        let answer = DeleteClusterResponse {
-            cluster: Some(responses::cluster(call.kms, &found.record)?),
+        stored.record.stage = ClusterStage::Deleting;
+        let changes =
+            Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
+        let response = DeleteClusterResponse {
+            cluster: Some(responses::cluster(call.kms, &stored.record)?),
         };
-        call.note_response(recorded::output(&answer));
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }

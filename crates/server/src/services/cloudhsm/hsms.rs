@@ -10,11 +10,11 @@ use strongroom_aws::error::{CloudHsmException, Refusal};
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_store::Expect;
 
-use super::ids::{self, Kind};
+use super::ids::{self, IdKind};
 use super::quotas::CloudHsmQuotas;
 use super::records::{ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage, SubnetRecord};
-use super::registry::{Condition, HsmRegistry};
-use super::{cluster, cluster_target, in_turn, invalid, not_found, responses};
+use super::registry::{HsmRegistry, RunState};
+use super::{cluster, cluster_target, invalid, lock_clusters, not_found, responses};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
@@ -47,24 +47,25 @@ impl Operation for CreateHsm {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateHsmResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let mut found = cluster(call, input.cluster_id.as_str())?;
-        require_there(call, &found.record)?;
+        let mut stored = cluster(call, input.cluster_id.as_str())?;
+        require_accepts_hsms(call, &stored.record)?;
         check_quotas(call)?;
-        let hsm = new_hsm(call, input, &found.record)?;
-        let answer = CreateHsmResponse {
-            hsm: Some(responses::hsm(call.kms, &found.record, &hsm)),
+        let hsm = new_hsm(call, input, &stored.record)?;
+        let response = CreateHsmResponse {
+            hsm: Some(responses::hsm(call.kms, &stored.record, &hsm)),
         };
         let id = hsm.id.clone();
-        found.record.hsms.push(hsm);
-        let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
-        call.note_response(recorded::output(&answer));
+        stored.record.hsms.push(hsm);
+        let changes =
+            Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
         // A `strongroom unseal` that follows at once must wait for the new HSM.
-        HsmRegistry::of(call.kms).register(&id, &found.record.id, Condition::Starting);
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).register(&id, &stored.record.id, RunState::Starting);
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }
 
@@ -72,10 +73,10 @@ impl Operation for CreateHsm {
 /// Errors: CloudHsmServiceException.
 fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     let (mut of_account, mut of_server) = (0, 0);
-    for found in call.kms.records.all_hsm_clusters()? {
-        of_server += found.record.hsms.len();
-        if found.record.account == call.caller.account {
-            of_account += found.record.hsms.len();
+    for stored in call.kms.records.all_hsm_clusters()? {
+        of_server += stored.record.hsms.len();
+        if stored.record.account == call.caller.account {
+            of_account += stored.record.hsms.len();
         }
     }
     let quotas = CloudHsmQuotas::of(call.kms);
@@ -92,14 +93,17 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
 }
 
 /// Refuses a cluster that can have no more HSMs. Errors: CloudHsmInvalidRequestException.
-fn require_there(call: &Call<'_>, record: &HsmClusterRecord) -> Result<(), Failure> {
+fn require_accepts_hsms(call: &Call<'_>, record: &HsmClusterRecord) -> Result<(), Failure> {
     // An HSM of a cluster that is still being restored starts as soon as it is.
-    if matches!(record.stage, ClusterStage::There | ClusterStage::Restoring) {
+    if matches!(
+        record.stage,
+        ClusterStage::Available | ClusterStage::Restoring
+    ) {
         return Ok(());
     }
     let state = responses::state(call.kms, record)?;
-    let wanted = "UNINITIALIZED, INITIALIZED or ACTIVE";
-    Err(invalid(text::wrong_state(&record.id, state.as_str(), wanted)).into())
+    let expected = "UNINITIALIZED, INITIALIZED or ACTIVE";
+    Err(invalid(text::wrong_state(&record.id, state.as_str(), expected)).into())
 }
 
 fn new_hsm(
@@ -111,17 +115,17 @@ fn new_hsm(
     let mut subnets = cluster.subnets.iter().enumerate();
     let subnet = subnets.find(|(_, subnet)| subnet.zone == zone);
     let subnet = subnet.ok_or_else(|| invalid(text::unknown_zone(zone, &cluster.id)))?;
-    let id = ids::new(&call.kms.env, Kind::Hsm);
-    let taken: BTreeSet<&str> = cluster
+    let id = ids::new(&call.kms.env, IdKind::Hsm);
+    let in_use: BTreeSet<&str> = cluster
         .hsms
         .iter()
         .map(|hsm| hsm.address.as_str())
         .collect();
     let address = match &input.ip_address {
-        Some(asked) => asked.as_str().to_owned(),
-        None => free_address(subnet, &taken).ok_or_else(|| invalid(text::SUBNET_FULL))?,
+        Some(requested) => requested.as_str().to_owned(),
+        None => free_address(subnet, &in_use).ok_or_else(|| invalid(text::SUBNET_FULL))?,
     };
-    if taken.contains(address.as_str()) {
+    if in_use.contains(address.as_str()) {
         return Err(invalid(text::ADDRESS_IN_USE));
     }
     Ok(HostedHsmRecord {
@@ -134,9 +138,9 @@ fn new_hsm(
     })
 }
 
-fn free_address((number, _): (usize, &SubnetRecord), taken: &BTreeSet<&str>) -> Option<String> {
+fn free_address((number, _): (usize, &SubnetRecord), in_use: &BTreeSet<&str>) -> Option<String> {
     let mut addresses = ADDRESSES.map(|last| format!("10.0.{number}.{last}"));
-    addresses.find(|address| !taken.contains(address.as_str()))
+    addresses.find(|address| !in_use.contains(address.as_str()))
 }
 
 /// AWS CloudHSM API, DeleteHsm. The cluster is backed up first, so that no key goes with its last HSM.
@@ -151,38 +155,41 @@ impl Operation for DeleteHsm {
     }
 
     fn check(input: &DeleteHsmRequest) -> Result<(), Refusal> {
-        match names(input).into_iter().flatten().count() {
+        match selectors(input).into_iter().flatten().count() {
             1 => Ok(()),
             _ => Err(invalid(text::ONE_NAME)),
         }
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteHsmResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
-        let mut found = cluster(call, input.cluster_id.as_str())?;
-        let wanted = names(input);
-        let is_wanted = |hsm: &&mut HostedHsmRecord| {
+        let mut stored = cluster(call, input.cluster_id.as_str())?;
+        let expected = selectors(input);
+        let is_match = |hsm: &&mut HostedHsmRecord| {
             let own = [&hsm.id, &hsm.interface, &hsm.address].map(|name| Some(name.as_str()));
-            own.iter().zip(wanted).any(|(own, wanted)| *own == wanted)
+            own.iter()
+                .zip(expected)
+                .any(|(own, expected)| *own == expected)
         };
-        let hsm = found.record.hsms.iter_mut().find(is_wanted);
-        let name = wanted.into_iter().flatten().next().unwrap_or_default();
+        let hsm = stored.record.hsms.iter_mut().find(is_match);
+        let name = expected.into_iter().flatten().next().unwrap_or_default();
         let hsm = hsm.ok_or_else(|| not_found("HSM", name))?;
         hsm.stage = HsmStage::Deleting;
-        let answer = DeleteHsmResponse {
+        let response = DeleteHsmResponse {
             hsm_id: Some(hsm.id.as_str().into()),
         };
-        let changes = Changes::default().put_hsm_cluster(Expect::At(found.version), &found.record);
-        call.note_response(recorded::output(&answer));
+        let changes =
+            Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
+        call.note_response(recorded::output(&response));
         request.commit(changes).await?;
-        HsmRegistry::of(call.kms).wake();
-        Ok(answer)
+        HsmRegistry::of(call.kms).request_reconcile();
+        Ok(response)
     }
 }
 
 /// What an HSM is named by: its id, its network interface or the address of that.
-fn names(input: &DeleteHsmRequest) -> [Option<&str>; 3] {
+fn selectors(input: &DeleteHsmRequest) -> [Option<&str>; 3] {
     [
         input.hsm_id.as_ref().map(|id| id.as_str()),
         input.eni_id.as_ref().map(|id| id.as_str()),

@@ -78,21 +78,28 @@ pub(super) fn by_creation(created: Millis, id: &str) -> String {
 }
 
 /// Refuses filters that an operation does not have. Errors: CloudHsmInvalidRequestException.
-pub(super) fn check(filters: Option<&Filters>, known: &[&str]) -> Result<(), Refusal> {
+pub(super) fn check(filters: Option<&Filters>, supported: &[&str]) -> Result<(), Refusal> {
     let Some(Filters(filters)) = filters else {
         return Ok(());
     };
     if filters.len() > FILTERS_MAX {
         return Err(invalid(text::TOO_MANY_FILTERS));
     }
-    match filters.keys().find(|name| !known.contains(&name.as_str())) {
+    match filters
+        .keys()
+        .find(|name| !supported.contains(&name.as_str()))
+    {
         Some(name) => Err(invalid(text::unknown_filter(name.as_str()))),
         None => Ok(()),
     }
 }
 
 /// Whether the filter `name` is absent, empty, or has a value that `matches`.
-pub(super) fn wants(filters: Option<&Filters>, name: &str, matches: impl Fn(&str) -> bool) -> bool {
+pub(super) fn filter_matches(
+    filters: Option<&Filters>,
+    name: &str,
+    matches: impl Fn(&str) -> bool,
+) -> bool {
     let filters = filters.iter().flat_map(|Filters(filters)| filters);
     let mut named = filters.filter(|(filter, _)| filter.as_str() == name);
     named.all(|(_, values)| {

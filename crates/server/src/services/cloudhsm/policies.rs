@@ -11,9 +11,9 @@ use strongroom_policy::{Grammar, Policy};
 use strongroom_store::Expect;
 
 use super::backups::require_ready;
-use super::queries::HsmName;
+use super::queries::ResourceName;
 use super::records::HsmBackupRecord;
-use super::{authorization, in_turn, invalid, not_found, sharing};
+use super::{authorization, invalid, lock_clusters, not_found, sharing};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::Failure;
@@ -37,9 +37,9 @@ fn check(arn: Option<&CloudHsmArn>) -> Result<(), Refusal> {
 /// The backup with this ARN, if it is the caller's and in the Region called. Errors: CloudHsmResourceNotFoundException.
 fn backup(call: &Call<'_>, arn: Option<&CloudHsmArn>) -> Result<Stored<HsmBackupRecord>, Failure> {
     let arn = arn.map_or("", |arn| arn.as_str());
-    let found = super::backup(call, arn.rsplit('/').next().unwrap_or_default())?;
-    match HsmName::of_backup(&found.record).arn() == arn {
-        true => Ok(found),
+    let stored = super::backup(call, arn.rsplit('/').next().unwrap_or_default())?;
+    match ResourceName::of_backup(&stored.record).arn() == arn {
+        true => Ok(stored),
         false => Err(not_found("Backup", arn)),
     }
 }
@@ -66,15 +66,15 @@ impl Operation for PutResourcePolicy {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<PutResourcePolicyResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
-        let mut found = backup(request.call(), input.resource_arn.as_ref())?;
-        require_ready(&found.record)?;
+        let mut stored = backup(request.call(), input.resource_arn.as_ref())?;
+        require_ready(&stored.record)?;
         let policy = input.policy.as_ref().map_or("", |policy| policy.as_str());
-        if let Some(unknown) = sharing::attach(request.kms(), &mut found.record, policy)? {
+        if let Some(unknown) = sharing::attach(request.kms(), &mut stored.record, policy)? {
             return Err(invalid(text::unknown_principal(&unknown)).into());
         }
-        let changes = Changes::default().put_hsm_backup(Expect::At(found.version), &found.record);
+        let changes = Changes::default().put_hsm_backup(Expect::At(stored.version), &stored.record);
         request.commit(changes).await?;
         Ok(PutResourcePolicyResponse {
             resource_arn: input.resource_arn.clone(),
@@ -99,9 +99,9 @@ impl Operation for GetResourcePolicy {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetResourcePolicyResponse, Failure> {
-        let found = backup(request.call(), request.input().resource_arn.as_ref())?;
+        let stored = backup(request.call(), request.input().resource_arn.as_ref())?;
         Ok(GetResourcePolicyResponse {
-            policy: sharing::document(request.kms(), &found.record)?.map(Into::into),
+            policy: sharing::document(request.kms(), &stored.record)?.map(Into::into),
         })
     }
 }
@@ -122,12 +122,12 @@ impl Operation for DeleteResourcePolicy {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteResourcePolicyResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
-        let mut found = backup(request.call(), input.resource_arn.as_ref())?;
-        let policy = sharing::document(request.kms(), &found.record)?;
-        (found.record.policy, found.record.written_policy) = (None, None);
-        let changes = Changes::default().put_hsm_backup(Expect::At(found.version), &found.record);
+        let mut stored = backup(request.call(), input.resource_arn.as_ref())?;
+        let policy = sharing::document(request.kms(), &stored.record)?;
+        (stored.record.policy, stored.record.written_policy) = (None, None);
+        let changes = Changes::default().put_hsm_backup(Expect::At(stored.version), &stored.record);
         request.commit(changes).await?;
         Ok(DeleteResourcePolicyResponse {
             resource_arn: input.resource_arn.clone(),

@@ -13,11 +13,11 @@ use crate::storage::repository::{Changes, Repository};
 use crate::storage::scan::Listed;
 
 /// Records per read.
-const PAGE: usize = 200;
+const PAGE_SIZE: usize = 200;
 
 /// Where a cluster of HSMs or a backup is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct HsmName {
+pub(crate) struct ResourceName {
     /// The owning account.
     pub account: AccountId,
     /// The Region.
@@ -26,7 +26,7 @@ pub(crate) struct HsmName {
     pub id: String,
 }
 
-impl HsmName {
+impl ResourceName {
     /// Where the cluster of `record` is.
     pub(crate) fn of_cluster(record: &HsmClusterRecord) -> Self {
         Self {
@@ -81,7 +81,7 @@ impl Repository {
     /// The cluster, if there is one.
     pub(crate) fn hsm_cluster(
         &self,
-        name: &HsmName,
+        name: &ResourceName,
     ) -> Result<Option<Stored<HsmClusterRecord>>, Failure> {
         self.read(&name.store_name(Table::HsmClusters))
     }
@@ -105,7 +105,7 @@ impl Repository {
     /// The backup, if there is one.
     pub(crate) fn hsm_backup(
         &self,
-        name: &HsmName,
+        name: &ResourceName,
     ) -> Result<Option<Stored<HsmBackupRecord>>, Failure> {
         self.read(&name.store_name(Table::HsmBackups))
     }
@@ -132,7 +132,7 @@ impl Repository {
     ) -> Result<Vec<Stored<R>>, Failure> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let page = self.list_stored(table, leading, after.as_ref(), PAGE)?;
+            let page = self.list_stored(table, leading, after.as_ref(), PAGE_SIZE)?;
             all.extend(page.records);
             after = page.next;
             if after.is_none() {
@@ -153,44 +153,44 @@ impl Repository {
     /// The head of a cluster's records; nothing before the first change.
     pub(crate) fn hsm_head(
         &self,
-        kept: &[u8; 16],
+        storage_id: &[u8; 16],
     ) -> Result<Option<Stored<HsmHeadRecord>>, Failure> {
-        self.read(&head_store_name(kept))
+        self.read(&head_store_name(storage_id))
     }
 
     /// What the HSMs of a cluster keep.
     pub(crate) fn list_hsm_records(
         &self,
-        kept: &[u8; 16],
+        storage_id: &[u8; 16],
         after: Option<&Cursor>,
         limit: usize,
     ) -> Result<Listed<Stored<HsmRecord>>, Failure> {
-        self.list_stored(Table::HsmRecords, &[kept], after, limit)
+        self.list_stored(Table::HsmRecords, &[storage_id], after, limit)
     }
 }
 
 impl Changes {
     /// Writes a cluster.
     pub(crate) fn put_hsm_cluster(self, expect: Expect, record: &HsmClusterRecord) -> Self {
-        let name = HsmName::of_cluster(record).store_name(Table::HsmClusters);
+        let name = ResourceName::of_cluster(record).store_name(Table::HsmClusters);
         self.put(name, expect, record)
     }
 
     /// Deletes a cluster.
     pub(crate) fn delete_hsm_cluster(self, cluster: &Stored<HsmClusterRecord>) -> Self {
-        let name = HsmName::of_cluster(&cluster.record).store_name(Table::HsmClusters);
+        let name = ResourceName::of_cluster(&cluster.record).store_name(Table::HsmClusters);
         self.delete(name, cluster.version)
     }
 
     /// Writes a backup.
     pub(crate) fn put_hsm_backup(self, expect: Expect, record: &HsmBackupRecord) -> Self {
-        let name = HsmName::of_backup(record).store_name(Table::HsmBackups);
+        let name = ResourceName::of_backup(record).store_name(Table::HsmBackups);
         self.put(name, expect, record)
     }
 
     /// Deletes a backup.
     pub(crate) fn delete_hsm_backup(self, backup: &Stored<HsmBackupRecord>) -> Self {
-        let name = HsmName::of_backup(&backup.record).store_name(Table::HsmBackups);
+        let name = ResourceName::of_backup(&backup.record).store_name(Table::HsmBackups);
         self.delete(name, backup.version)
     }
 
@@ -217,40 +217,45 @@ impl Changes {
     /// Writes the head of a cluster's records.
     pub(crate) fn put_hsm_head(
         self,
-        kept: &[u8; 16],
+        storage_id: &[u8; 16],
         expect: Expect,
         head: &HsmHeadRecord,
     ) -> Self {
-        self.put(head_store_name(kept), expect, head)
+        self.put(head_store_name(storage_id), expect, head)
     }
 
     /// Deletes the head of a cluster's records.
-    pub(crate) fn delete_hsm_head(self, kept: &[u8; 16], version: u64) -> Self {
-        self.delete(head_store_name(kept), version)
+    pub(crate) fn delete_hsm_head(self, storage_id: &[u8; 16], version: u64) -> Self {
+        self.delete(head_store_name(storage_id), version)
     }
 
     /// Writes a record of a cluster.
     pub(crate) fn put_hsm_record(
         self,
-        kept: &[u8; 16],
+        storage_id: &[u8; 16],
         expect: Expect,
         record: &HsmRecord,
     ) -> Self {
-        self.put(record_store_name(kept, record.number), expect, record)
+        self.put(record_store_name(storage_id, record.number), expect, record)
     }
 
     /// Deletes a record of a cluster.
-    pub(crate) fn delete_hsm_record(self, kept: &[u8; 16], number: u64, version: u64) -> Self {
-        self.delete(record_store_name(kept, number), version)
+    pub(crate) fn delete_hsm_record(
+        self,
+        storage_id: &[u8; 16],
+        number: u64,
+        version: u64,
+    ) -> Self {
+        self.delete(record_store_name(storage_id, number), version)
     }
 }
 
-fn head_store_name(kept: &[u8; 16]) -> Name {
-    Name::new(Table::HsmHeads, &[kept])
+fn head_store_name(storage_id: &[u8; 16]) -> Name {
+    Name::new(Table::HsmHeads, &[storage_id])
 }
 
-fn record_store_name(kept: &[u8; 16], number: u64) -> Name {
-    Name::new(Table::HsmRecords, &[kept, &number.to_be_bytes()])
+fn record_store_name(storage_id: &[u8; 16], number: u64) -> Name {
+    Name::new(Table::HsmRecords, &[storage_id, &number.to_be_bytes()])
 }
 
 fn part_store_name(content: &[u8; 16], part: u32) -> Name {

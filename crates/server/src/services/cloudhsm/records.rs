@@ -25,7 +25,7 @@ pub(crate) struct HsmClusterRecord {
     pub created: Millis,
     /// Random; what its HSMs keep is stored under it.
     #[cbor(n(4), with = "minicbor::bytes")]
-    pub kept: [u8; 16],
+    pub storage_id: [u8; 16],
     /// Where it is in its life.
     #[n(5)]
     pub stage: ClusterStage,
@@ -98,7 +98,7 @@ pub(crate) struct BackupContentRecord {
 pub(crate) enum ClusterStage {
     /// There.
     #[n(1)]
-    There,
+    Available,
     /// What a backup has is still being copied.
     #[n(2)]
     Restoring,
@@ -107,7 +107,7 @@ pub(crate) enum ClusterStage {
     Deleting,
     /// Its last HSM wiped itself: nobody has its keys.
     #[n(4)]
-    Wiped,
+    Zeroized,
 }
 
 /// What a cluster and all its backups have in common. Certificates are in DER.
@@ -118,22 +118,22 @@ pub(crate) struct HsmIdentityRecord {
     pub seal: Vec<u8>,
     /// What applications know the HSMs by, a SubjectPublicKeyInfo.
     #[cbor(n(1), with = "minicbor::bytes")]
-    pub public: Vec<u8>,
+    pub public_key: Vec<u8>,
     /// The request for the cluster's certificate.
     #[cbor(n(2), with = "minicbor::bytes")]
-    pub request: Vec<u8>,
+    pub csr: Vec<u8>,
     /// The certificate of the first HSM.
     #[cbor(n(3), with = "minicbor::bytes")]
-    pub hsm: Vec<u8>,
+    pub hsm_certificate: Vec<u8>,
     /// The certificate of the key that signed it.
     #[cbor(n(4), with = "minicbor::bytes")]
-    pub hardware: Vec<u8>,
+    pub hardware_certificate: Vec<u8>,
     /// The cluster's certificate, which its owner signed; empty before.
     #[cbor(n(5), with = "minicbor::bytes")]
     pub certificate: Vec<u8>,
     /// The certificate of its owner's authority; empty before.
     #[cbor(n(6), with = "minicbor::bytes")]
-    pub authority: Vec<u8>,
+    pub trust_anchor: Vec<u8>,
 }
 
 /// An HSM of a cluster.
@@ -168,13 +168,13 @@ pub(crate) enum HsmStage {
     New,
     /// It runs whenever the server is open.
     #[n(2)]
-    There,
+    Started,
     /// It is to end, and be forgotten.
     #[n(3)]
     Deleting,
     /// It wiped itself, and never starts again.
     #[n(4)]
-    Wiped,
+    Zeroized,
 }
 
 /// A subnet, and the zone that it stands for.
@@ -223,10 +223,10 @@ pub(crate) struct HsmBackupRecord {
     pub retention_days: Option<u16>,
     /// Whether somebody said that it never ends.
     #[n(10)]
-    pub is_kept: bool,
+    pub never_expires: bool,
     /// When it is gone, if it was deleted.
     #[n(11)]
-    pub deleted: Option<Millis>,
+    pub purge_at: Option<Millis>,
     /// What it is a copy of.
     #[n(12)]
     pub source: Option<BackupSourceRecord>,
@@ -241,7 +241,7 @@ pub(crate) struct HsmBackupRecord {
     pub written_policy: Option<String>,
     /// When its deletion was last cancelled.
     #[n(16)]
-    pub restored: Option<Millis>,
+    pub restored_at: Option<Millis>,
 }
 
 impl HsmBackupRecord {

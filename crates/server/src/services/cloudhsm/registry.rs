@@ -14,15 +14,15 @@ use crate::kms::Kms;
 
 /// How an HSM is.
 #[derive(Clone, Debug)]
-pub(crate) enum Condition {
+pub(crate) enum RunState {
     /// It starts when an application connects.
     Idle,
     /// It will soon be something else.
     Starting,
     /// It waits for the secret that `[seal]` names, and accepts one from operators meanwhile.
-    Fetching(Recipient),
+    Fetching(UnsealEndpoint),
     /// It waits for operators.
-    Sealed(Recipient),
+    Sealed(UnsealEndpoint),
     /// It waits for its cluster's certificate.
     Uninitialized,
     /// It answers applications.
@@ -33,7 +33,7 @@ pub(crate) enum Condition {
     Zeroized,
 }
 
-impl Condition {
+impl RunState {
     /// Every value of [`Condition::name`].
     pub(crate) const NAMES: [&str; 7] = [
         "idle",
@@ -46,9 +46,9 @@ impl Condition {
     ];
 
     /// Returns the recipient of unseal secrets, if the HSM accepts any.
-    pub(crate) fn recipient(&self) -> Option<&Recipient> {
+    pub(crate) fn unseal_endpoint(&self) -> Option<&UnsealEndpoint> {
         match self {
-            Self::Fetching(recipient) | Self::Sealed(recipient) => Some(recipient),
+            Self::Fetching(endpoint) | Self::Sealed(endpoint) => Some(endpoint),
             _ => None,
         }
     }
@@ -80,7 +80,7 @@ impl Condition {
 #[derive(Clone)]
 pub(crate) struct HsmEntry {
     pub(crate) cluster: String,
-    pub(crate) condition: Condition,
+    pub(crate) state: RunState,
     pub(crate) failures: Failures,
     /// The connection to its most recent process.
     pub(crate) client: Option<Client>,
@@ -88,35 +88,35 @@ pub(crate) struct HsmEntry {
 
 /// An HSM that unseal secrets can be given to.
 #[derive(Clone, Debug)]
-pub(crate) struct Recipient {
+pub(crate) struct UnsealEndpoint {
     /// What the secrets are boxed to.
     pub(crate) exchange_key: [u8; 32],
-    offers: mpsc::Sender<Offer>,
+    requests: mpsc::Sender<UnsealRequest>,
 }
 
 /// An unseal secret in a box, and who wants to know what came of it.
-pub(crate) struct Offer {
-    pub(crate) boxed: Vec<u8>,
-    pub(crate) answer: oneshot::Sender<Result<UnsealProgress, CallError>>,
+pub(crate) struct UnsealRequest {
+    pub(crate) encrypted_secret: Vec<u8>,
+    pub(crate) reply: oneshot::Sender<Result<UnsealProgress, CallError>>,
 }
 
 /// Somebody who waits for a backup of a cluster that is to be made now.
-pub(crate) struct BackupWish {
+pub(crate) struct BackupRequest {
     /// The cluster.
     pub(crate) cluster: String,
     /// Takes the id of the backup or the reason why there is none; dropped for an unknown cluster.
-    pub(crate) answer: oneshot::Sender<Result<String, String>>,
+    pub(crate) reply: oneshot::Sender<Result<String, String>>,
 }
 
 /// The HSMs, by id.
 #[derive(Default)]
 pub(crate) struct HsmRegistry {
     entries: Mutex<BTreeMap<String, HsmEntry>>,
-    wishes: Mutex<Vec<BackupWish>>,
-    changed: Notify,
+    backup_requests: Mutex<Vec<BackupRequest>>,
+    reconcile: Notify,
     /// Held while an HSM process starts. Processes that obtain secret memory at the same time can
     /// each get too little of it.
-    pub(crate) starting: tokio::sync::Mutex<()>,
+    pub(crate) start_lock: tokio::sync::Mutex<()>,
 }
 
 impl HsmRegistry {
@@ -126,33 +126,34 @@ impl HsmRegistry {
     }
 
     /// Says that what is stored of clusters has changed.
-    pub(crate) fn wake(&self) {
-        self.changed.notify_one();
+    pub(crate) fn request_reconcile(&self) {
+        self.reconcile.notify_one();
     }
 
     /// Completes when [`HsmRegistry::wake`] was called since the last time.
-    pub(crate) async fn changed(&self) {
-        self.changed.notified().await;
+    pub(crate) async fn reconcile_requested(&self) {
+        self.reconcile.notified().await;
     }
 
     /// Has a cluster backed up now, and returns the id of the backup or the reason why there is none.
     pub(crate) async fn back_up(&self, cluster: &str) -> Result<String, String> {
-        let (answer, answered) = oneshot::channel();
+        let (reply, result) = oneshot::channel();
         let cluster = cluster.to_owned();
-        self.wishes().push(BackupWish { cluster, answer });
-        self.wake();
+        self.backup_requests()
+            .push(BackupRequest { cluster, reply });
+        self.request_reconcile();
         let unknown = "this server has no such cluster; see `aws cloudhsmv2 describe-clusters`";
-        answered.await.unwrap_or_else(|_| Err(unknown.to_owned()))
+        result.await.unwrap_or_else(|_| Err(unknown.to_owned()))
     }
 
     /// The backups that are to be made now.
-    pub(crate) fn take_wishes(&self) -> Vec<BackupWish> {
-        std::mem::take(&mut *self.wishes())
+    pub(crate) fn take_backup_requests(&self) -> Vec<BackupRequest> {
+        std::mem::take(&mut *self.backup_requests())
     }
 
     /// How an HSM is, if it runs or ought to.
-    pub(crate) fn condition(&self, id: &str) -> Option<Condition> {
-        Some(self.entries().get(id)?.condition.clone())
+    pub(crate) fn state(&self, id: &str) -> Option<RunState> {
+        Some(self.entries().get(id)?.state.clone())
     }
 
     /// How all of them are.
@@ -163,12 +164,12 @@ impl HsmRegistry {
     }
 
     /// Adds an HSM of `cluster` in this condition, unless it is known.
-    pub(crate) fn register(&self, id: &str, cluster: &str, condition: Condition) {
+    pub(crate) fn register(&self, id: &str, cluster: &str, state: RunState) {
         self.entries()
             .entry(id.to_owned())
             .or_insert_with(|| HsmEntry {
                 cluster: cluster.to_owned(),
-                condition,
+                state,
                 failures: Failures::default(),
                 client: None,
             });
@@ -182,29 +183,31 @@ impl HsmRegistry {
     }
 
     /// Sets the condition of a registered HSM, and records it if it is a failure.
-    pub(crate) fn note(&self, id: &str, condition: Condition) {
+    pub(crate) fn set_state(&self, id: &str, state: RunState) {
         if let Some(entry) = self.entries().get_mut(id) {
-            if let Condition::Failing(explanation) = &condition {
+            if let RunState::Failing(explanation) = &state {
                 entry.failures.record(explanation.clone());
             }
-            entry.condition = condition;
+            entry.state = state;
         }
     }
 
     /// Records the connection to the new process of a registered HSM.
-    pub(crate) fn connect(&self, id: &str, client: Client) {
+    pub(crate) fn set_client(&self, id: &str, client: Client) {
         if let Some(entry) = self.entries().get_mut(id) {
             entry.client = Some(client);
         }
     }
 
     /// Says that an HSM is gone.
-    pub(crate) fn forget(&self, id: &str) {
+    pub(crate) fn remove(&self, id: &str) {
         self.entries().remove(id);
     }
 
-    fn wishes(&self) -> MutexGuard<'_, Vec<BackupWish>> {
-        self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn backup_requests(&self) -> MutexGuard<'_, Vec<BackupRequest>> {
+        self.backup_requests
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<String, HsmEntry>> {
@@ -212,24 +215,33 @@ impl HsmRegistry {
     }
 }
 
-impl Recipient {
+impl UnsealEndpoint {
     /// Creates the recipient for a sealed process, and the channel on which its secrets arrive.
-    pub(crate) fn new(status: &Status) -> (Self, mpsc::Receiver<Offer>) {
-        let (offers, receiver) = mpsc::channel(1);
+    pub(crate) fn new(status: &Status) -> (Self, mpsc::Receiver<UnsealRequest>) {
+        let (requests, receiver) = mpsc::channel(1);
         let exchange_key = status.exchange_key;
         (
             Self {
                 exchange_key,
-                offers,
+                requests,
             },
             receiver,
         )
     }
 
     /// Gives the HSM an unseal secret. `None` when it does not wait for one any more.
-    pub(crate) async fn offer(&self, boxed: Vec<u8>) -> Option<Result<UnsealProgress, CallError>> {
-        let (answer, answered) = oneshot::channel();
-        self.offers.send(Offer { boxed, answer }).await.ok()?;
-        answered.await.ok()
+    pub(crate) async fn submit(
+        &self,
+        encrypted_secret: Vec<u8>,
+    ) -> Option<Result<UnsealProgress, CallError>> {
+        let (reply, result) = oneshot::channel();
+        self.requests
+            .send(UnsealRequest {
+                encrypted_secret,
+                reply,
+            })
+            .await
+            .ok()?;
+        result.await.ok()
     }
 }

@@ -11,26 +11,26 @@ use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
 
 use super::certificates;
-use super::queries::HsmName;
+use super::queries::ResourceName;
 use super::records::{
     ClusterStage, HostedHsmRecord, HsmBackupRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
 };
-use super::registry::{Condition, HsmRegistry};
+use super::registry::{HsmRegistry, RunState};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::TagRecord;
 
 /// The digits of ids of EC2.
-const DIGITS: usize = 17;
-const WIPED: &str = "It wiped itself, and never starts again.";
-const CLUSTER_WIPED: &str =
+const EC2_ID_DIGITS: usize = 17;
+const HSM_ZEROIZED: &str = "It wiped itself, and never starts again.";
+const CLUSTER_ZEROIZED: &str =
     "All its HSMs wiped themselves: its keys are gone. Backups can be restored into a new cluster.";
-const SEALED: &str = "It waits for `strongroom unseal`.";
+const HSM_SEALED: &str = "It waits for `strongroom unseal`.";
 
 /// A cluster, in the state that it is in.
 pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, Failure> {
     let state = state(kms, record)?;
-    let message = (state == ClusterState::Degraded).then(|| CLUSTER_WIPED.into());
+    let message = (state == ClusterState::Degraded).then(|| CLUSTER_ZEROIZED.into());
     let identity = record.identity.as_ref();
     Ok(Cluster {
         backup_policy: Some(BackupPolicy::Default),
@@ -42,7 +42,7 @@ pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, F
         create_timestamp: Some(Timestamp(record.created.into())),
         hsms: Some(Hsms(
             (record.hsms.iter())
-                .map(|one| hsm(kms, record, one))
+                .map(|item| hsm(kms, record, item))
                 .collect(),
         )),
         hsm_type: Some(record.hsm_type.as_str().into()),
@@ -60,7 +60,7 @@ pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, F
             true => NetworkType::Dualstack,
             false => NetworkType::Ipv4,
         }),
-        certificates: Some(identity.map_or_else(Certificates::default, shown_certificates)),
+        certificates: Some(identity.map_or_else(Certificates::default, cluster_certificates)),
         tag_list: tags(&record.tags),
         mode: Some(mode(record.is_fips)),
         ..Cluster::default()
@@ -74,13 +74,13 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
     Ok(match record.stage {
         ClusterStage::Restoring => ClusterState::CreateInProgress,
         ClusterStage::Deleting => ClusterState::DeleteInProgress,
-        ClusterStage::Wiped => ClusterState::Degraded,
-        ClusterStage::There if !has_certificate => ClusterState::Uninitialized,
+        ClusterStage::Zeroized => ClusterState::Degraded,
+        ClusterStage::Available if !has_certificate => ClusterState::Uninitialized,
         // Its first record is its first user: somebody has activated it.
-        ClusterStage::There => {
-            let first = kms.records.list_hsm_records(&record.kept, None, 1)?;
+        ClusterStage::Available => {
+            let first = kms.records.list_hsm_records(&record.storage_id, None, 1)?;
             match first.records.is_empty() {
-                true if !is_served(kms, record) => ClusterState::InitializeInProgress,
+                true if !is_serving(kms, record) => ClusterState::InitializeInProgress,
                 true => ClusterState::Initialized,
                 false => ClusterState::Active,
             }
@@ -89,16 +89,16 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
 }
 
 /// Whether one of its HSMs answers applications, if it has any.
-fn is_served(kms: &Kms, record: &HsmClusterRecord) -> bool {
-    let mut conditions = record
+fn is_serving(kms: &Kms, record: &HsmClusterRecord) -> bool {
+    let mut states = record
         .hsms
         .iter()
-        .map(|hsm| HsmRegistry::of(kms).condition(&hsm.id));
-    record.hsms.is_empty() || conditions.any(|one| matches!(one, Some(Condition::Serving)))
+        .map(|hsm| HsmRegistry::of(kms).state(&hsm.id));
+    record.hsms.is_empty() || states.any(|item| matches!(item, Some(RunState::Serving)))
 }
 
 /// AWS CloudHSM API, Certificates: before a cluster is initialized what proves it, then its own certificate.
-fn shown_certificates(identity: &HsmIdentityRecord) -> Certificates {
+fn cluster_certificates(identity: &HsmIdentityRecord) -> Certificates {
     if !identity.certificate.is_empty() {
         let certificate = certificates::certificate(&identity.certificate);
         return Certificates {
@@ -106,10 +106,10 @@ fn shown_certificates(identity: &HsmIdentityRecord) -> Certificates {
             ..Certificates::default()
         };
     }
-    let hardware = certificates::certificate(&identity.hardware);
+    let hardware = certificates::certificate(&identity.hardware_certificate);
     Certificates {
-        cluster_csr: Some(certificates::request(&identity.request).into()),
-        hsm_certificate: Some(certificates::certificate(&identity.hsm).into()),
+        cluster_csr: Some(certificates::request(&identity.csr).into()),
+        hsm_certificate: Some(certificates::certificate(&identity.hsm_certificate).into()),
         aws_hardware_certificate: Some(hardware.as_str().into()),
         manufacturer_hardware_certificate: Some(hardware.into()),
         cluster_certificate: None,
@@ -142,20 +142,20 @@ fn ipv6_address(record: &HostedHsmRecord) -> Ipv6Addr {
 }
 
 fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) {
-    let trouble = match record.stage {
+    let unhealthy = match record.stage {
         HsmStage::Deleting => return (HsmState::DeleteInProgress, None),
-        HsmStage::Wiped => return (HsmState::Degraded, Some(WIPED.to_owned())),
+        HsmStage::Zeroized => return (HsmState::Degraded, Some(HSM_ZEROIZED.to_owned())),
         HsmStage::New => HsmState::CreateInProgress,
-        HsmStage::There => HsmState::Degraded,
+        HsmStage::Started => HsmState::Degraded,
     };
-    match HsmRegistry::of(kms).condition(&record.id) {
-        None | Some(Condition::Idle | Condition::Starting | Condition::Fetching(_)) => {
+    match HsmRegistry::of(kms).state(&record.id) {
+        None | Some(RunState::Idle | RunState::Starting | RunState::Fetching(_)) => {
             (HsmState::CreateInProgress, None)
         }
-        Some(Condition::Serving | Condition::Uninitialized) => (HsmState::Active, None),
-        Some(Condition::Sealed(_)) => (trouble, Some(SEALED.to_owned())),
-        Some(Condition::Failing(reason)) => (trouble, Some(reason)),
-        Some(Condition::Zeroized) => (HsmState::Degraded, Some(WIPED.to_owned())),
+        Some(RunState::Serving | RunState::Uninitialized) => (HsmState::Active, None),
+        Some(RunState::Sealed(_)) => (unhealthy, Some(HSM_SEALED.to_owned())),
+        Some(RunState::Failing(reason)) => (unhealthy, Some(reason)),
+        Some(RunState::Zeroized) => (HsmState::Degraded, Some(HSM_ZEROIZED.to_owned())),
     }
 }
 
@@ -164,16 +164,16 @@ pub(super) fn backup(record: &HsmBackupRecord) -> Backup {
     let source = record.source.as_ref();
     Backup {
         backup_id: record.id.as_str().into(),
-        backup_arn: Some(HsmName::of_backup(record).arn().into()),
+        backup_arn: Some(ResourceName::of_backup(record).arn().into()),
         backup_state: Some(backup_state(record)),
         cluster_id: Some(record.cluster.as_str().into()),
         create_timestamp: Some(Timestamp(record.created.into())),
         copy_timestamp: source.map(|source| Timestamp(source.copied.into())),
-        never_expires: Some(Boolean(record.is_kept)),
+        never_expires: Some(Boolean(record.never_expires)),
         source_region: source.map(|source| source.region.as_str().into()),
         source_backup: source.map(|source| source.backup.as_str().into()),
         source_cluster: source.map(|_| record.cluster.as_str().into()),
-        delete_timestamp: record.deleted.map(|time| Timestamp(time.into())),
+        delete_timestamp: record.purge_at.map(|time| Timestamp(time.into())),
         tag_list: tags(&record.tags),
         hsm_type: Some(record.hsm_type.as_str().into()),
         mode: Some(mode(record.is_fips)),
@@ -182,7 +182,7 @@ pub(super) fn backup(record: &HsmBackupRecord) -> Backup {
 
 /// The state of a backup.
 pub(super) fn backup_state(record: &HsmBackupRecord) -> BackupState {
-    match record.deleted {
+    match record.purge_at {
         Some(_) => BackupState::PendingDeletion,
         None => BackupState::Ready,
     }
@@ -215,8 +215,8 @@ pub(super) fn vpc(record: &HsmClusterRecord) -> String {
 }
 
 /// An id as EC2 has them, always the same for the same things.
-pub(super) fn ec2_id(kind: &str, of: &[&str]) -> String {
-    let parts: Vec<&[u8]> = of.iter().map(|part| part.as_bytes()).collect();
+pub(super) fn ec2_id(kind: &str, inputs: &[&str]) -> String {
+    let parts: Vec<&[u8]> = inputs.iter().map(|part| part.as_bytes()).collect();
     let digits = hex::encode(&sha256(&parts));
-    format!("{kind}-{}", digits.get(..DIGITS).unwrap_or_default())
+    format!("{kind}-{}", digits.get(..EC2_ID_DIGITS).unwrap_or_default())
 }

@@ -12,7 +12,7 @@ use strongroom_store::Expect;
 
 use super::pagination::{Order, Paging};
 use super::records::{HsmBackupRecord, HsmClusterRecord};
-use super::{authorization, backup, cluster, in_turn, responses};
+use super::{authorization, backup, cluster, lock_clusters, responses};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
@@ -58,12 +58,12 @@ fn targets(id: &ResourceId) -> Vec<Target<'_>> {
 }
 
 /// What has tags.
-enum Tagged {
+enum TaggedResource {
     Cluster(Stored<HsmClusterRecord>),
     Backup(Stored<HsmBackupRecord>),
 }
 
-impl Tagged {
+impl TaggedResource {
     /// Errors: CloudHsmResourceNotFoundException.
     fn find(call: &Call<'_>, id: &ResourceId) -> Result<Self, Failure> {
         let id = id.as_str();
@@ -75,18 +75,20 @@ impl Tagged {
 
     fn tags(&mut self) -> &mut Vec<TagRecord> {
         match self {
-            Self::Cluster(found) => &mut found.record.tags,
-            Self::Backup(found) => &mut found.record.tags,
+            Self::Cluster(stored) => &mut stored.record.tags,
+            Self::Backup(stored) => &mut stored.record.tags,
         }
     }
 
     fn changes(&self) -> Changes {
         let changes = Changes::default();
         match self {
-            Self::Cluster(found) => {
-                changes.put_hsm_cluster(Expect::At(found.version), &found.record)
+            Self::Cluster(stored) => {
+                changes.put_hsm_cluster(Expect::At(stored.version), &stored.record)
             }
-            Self::Backup(found) => changes.put_hsm_backup(Expect::At(found.version), &found.record),
+            Self::Backup(stored) => {
+                changes.put_hsm_backup(Expect::At(stored.version), &stored.record)
+            }
         }
     }
 }
@@ -111,13 +113,13 @@ impl Operation for TagResource {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<TagResourceResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
-        let mut tagged = Tagged::find(request.call(), &input.resource_id)?;
-        let tags = tagged.tags();
+        let mut resource = TaggedResource::find(request.call(), &input.resource_id)?;
+        let tags = resource.tags();
         for new in records(Some(&input.tag_list)) {
-            match tags.iter_mut().find(|known| known.key == new.key) {
-                Some(known) => known.value = new.value,
+            match tags.iter_mut().find(|existing| existing.key == new.key) {
+                Some(existing) => existing.value = new.value,
                 None => tags.push(new),
             }
         }
@@ -125,7 +127,7 @@ impl Operation for TagResource {
             let text = text::too_many_tags(TAGS_MAX);
             return Err(refuse_with(CloudHsmException::ResourceLimitExceeded, text));
         }
-        request.commit(tagged.changes()).await?;
+        request.commit(resource.changes()).await?;
         Ok(TagResourceResponse {})
     }
 }
@@ -147,17 +149,19 @@ impl Operation for UntagResource {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<UntagResourceResponse, Failure> {
-        let (_turn, request) = in_turn(request).await?;
+        let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
-        let mut tagged = Tagged::find(request.call(), &input.resource_id)?;
-        let gone: BTreeSet<&str> = input
+        let mut resource = TaggedResource::find(request.call(), &input.resource_id)?;
+        let removed: BTreeSet<&str> = input
             .tag_key_list
             .0
             .iter()
             .map(|key| key.as_str())
             .collect();
-        tagged.tags().retain(|tag| !gone.contains(tag.key.as_str()));
-        request.commit(tagged.changes()).await?;
+        resource
+            .tags()
+            .retain(|tag| !removed.contains(tag.key.as_str()));
+        request.commit(resource.changes()).await?;
         Ok(UntagResourceResponse {})
     }
 }
@@ -175,8 +179,8 @@ impl Operation for ListTags {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListTagsResponse, Failure> {
         let input = request.input();
-        let mut tagged = Tagged::find(request.call(), &input.resource_id)?;
-        let tags = std::mem::take(tagged.tags());
+        let mut resource = TaggedResource::find(request.call(), &input.resource_id)?;
+        let tags = std::mem::take(resource.tags());
         let limit = input
             .max_results
             .and_then(|limit| usize::try_from(limit.0).ok());

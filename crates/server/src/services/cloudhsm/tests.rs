@@ -28,26 +28,26 @@ impl Bench {
     async fn new_cluster(&self) -> String {
         let input =
             json!({"HsmType": "hsm2m.medium", "SubnetIds": ["subnet-0123abcd", "subnet-0123abce"]});
-        let made = self.hsm("CreateCluster", input).await.unwrap();
-        made["Cluster"]["ClusterId"].as_str().unwrap().to_owned()
+        let created = self.hsm("CreateCluster", input).await.unwrap();
+        created["Cluster"]["ClusterId"].as_str().unwrap().to_owned()
     }
 
     async fn cluster(&self, id: &str) -> Value {
         let filters = json!({"Filters": {"clusterIds": [id]}});
-        let found = self.hsm("DescribeClusters", filters).await.unwrap();
-        found["Clusters"][0].clone()
+        let stored = self.hsm("DescribeClusters", filters).await.unwrap();
+        stored["Clusters"][0].clone()
     }
 
     /// A backup as the server makes them, of a cluster that is gone.
     async fn store_backup(&self) {
         let identity = HsmIdentityRecord {
             seal: vec![1],
-            public: vec![2],
-            request: vec![3],
-            hsm: vec![4],
-            hardware: vec![5],
+            public_key: vec![2],
+            csr: vec![3],
+            hsm_certificate: vec![4],
+            hardware_certificate: vec![5],
             certificate: vec![6],
-            authority: vec![7],
+            trust_anchor: vec![7],
         };
         let backup = HsmBackupRecord {
             account: self.root().account,
@@ -67,30 +67,30 @@ impl Bench {
             hsm_type: "hsm2m.medium".into(),
             is_fips: true,
             retention_days: Some(90),
-            is_kept: false,
-            deleted: None,
+            never_expires: false,
+            purge_at: None,
             source: None,
             tags: Vec::new(),
             policy: None,
             written_policy: None,
-            restored: None,
+            restored_at: None,
         };
         let changes = Changes::default().put_hsm_backup(Expect::Absent, &backup);
         self.kms.records.commit(changes).await.unwrap();
     }
 }
 
-fn name_of(answer: Result<Value, Refusal>) -> &'static str {
-    answer.unwrap_err().exception.name()
+fn error_name(response: Result<Value, Refusal>) -> &'static str {
+    response.unwrap_err().exception.name()
 }
 
 const INVALID: &str = "CloudHsmInvalidRequestException";
 const NOT_FOUND: &str = "CloudHsmResourceNotFoundException";
 
 #[tokio::test]
-async fn a_cluster_is_shown_as_it_was_made() {
+async fn describe_clusters_returns_the_creation_parameters() {
     let bench = Bench::new().await;
-    let made = bench
+    let created = bench
         .hsm(
             "CreateCluster",
             json!({
@@ -101,9 +101,9 @@ async fn a_cluster_is_shown_as_it_was_made() {
         )
         .await
         .unwrap();
-    assert_eq!(made["Cluster"]["State"], "CREATE_IN_PROGRESS");
-    let id = made["Cluster"]["ClusterId"].as_str().unwrap();
-    let shown = bench.cluster(id).await;
+    assert_eq!(created["Cluster"]["State"], "CREATE_IN_PROGRESS");
+    let id = created["Cluster"]["ClusterId"].as_str().unwrap();
+    let described = bench.cluster(id).await;
     for (member, value) in [
         ("State", json!("UNINITIALIZED")),
         ("HsmType", json!("hsm2m.medium")),
@@ -119,30 +119,30 @@ async fn a_cluster_is_shown_as_it_was_made() {
         ),
         ("TagList", json!([{"Key": "k", "Value": "v"}])),
     ] {
-        assert_eq!(shown[member], value, "{member}");
+        assert_eq!(described[member], value, "{member}");
     }
     let elsewhere = bench.hsm_in(ELSEWHERE, "DescribeClusters", json!({})).await;
     assert_eq!(elsewhere.unwrap()["Clusters"], json!([]));
 }
 
 #[tokio::test]
-async fn an_hsm_needs_a_zone_of_its_cluster() {
+async fn an_hsm_needs_an_availability_zone_of_its_cluster() {
     let bench = Bench::new().await;
     let id = bench.new_cluster().await;
     let input = |zone: &str| json!({"ClusterId": id, "AvailabilityZone": zone});
-    let made = bench.hsm("CreateHsm", input("us-east-1b")).await.unwrap();
-    let hsm = &made["Hsm"];
+    let created = bench.hsm("CreateHsm", input("us-east-1b")).await.unwrap();
+    let hsm = &created["Hsm"];
     assert_eq!(hsm["State"], "CREATE_IN_PROGRESS");
     assert_eq!(hsm["SubnetId"], "subnet-0123abce");
     assert_eq!(
-        name_of(bench.hsm("CreateHsm", input("us-east-1c")).await),
+        error_name(bench.hsm("CreateHsm", input("us-east-1c")).await),
         INVALID
     );
     let used =
         json!({"ClusterId": id, "AvailabilityZone": "us-east-1a", "IpAddress": hsm["EniIp"]});
-    assert_eq!(name_of(bench.hsm("CreateHsm", used).await), INVALID);
+    assert_eq!(error_name(bench.hsm("CreateHsm", used).await), INVALID);
     assert_eq!(
-        name_of(bench.hsm("DeleteCluster", json!({"ClusterId": id})).await),
+        error_name(bench.hsm("DeleteCluster", json!({"ClusterId": id})).await),
         INVALID
     );
     for (names, exception) in [
@@ -158,7 +158,7 @@ async fn an_hsm_needs_a_zone_of_its_cluster() {
             .as_object_mut()
             .unwrap()
             .extend(names.as_object().unwrap().clone());
-        assert_eq!(name_of(bench.hsm("DeleteHsm", input).await), exception);
+        assert_eq!(error_name(bench.hsm("DeleteHsm", input).await), exception);
     }
     let by_address = json!({"ClusterId": id, "EniIp": hsm["EniIp"]});
     let deleted = bench.hsm("DeleteHsm", by_address).await.unwrap();
@@ -170,28 +170,28 @@ async fn an_hsm_needs_a_zone_of_its_cluster() {
 }
 
 #[tokio::test]
-async fn lists_go_on_where_they_ended() {
+async fn pagination_returns_every_cluster_once() {
     let bench = Bench::new().await;
-    let mut made = Vec::new();
+    let mut created = Vec::new();
     for _ in 0..4 {
-        made.push(bench.new_cluster().await);
+        created.push(bench.new_cluster().await);
     }
-    let (mut found, mut input) = (Vec::new(), json!({"MaxResults": 3}));
+    let (mut stored, mut input) = (Vec::new(), json!({"MaxResults": 3}));
     loop {
         let page = bench.hsm("DescribeClusters", input.clone()).await.unwrap();
         let clusters = page["Clusters"].as_array().unwrap().iter();
-        found.extend(clusters.map(|one| one["ClusterId"].as_str().unwrap().to_owned()));
+        stored.extend(clusters.map(|item| item["ClusterId"].as_str().unwrap().to_owned()));
         match &page["NextToken"] {
             Value::Null => break,
             token => input["NextToken"] = token.clone(),
         }
     }
-    found.sort_unstable();
-    made.sort_unstable();
-    assert_eq!(found, made);
+    stored.sort_unstable();
+    created.sort_unstable();
+    assert_eq!(stored, created);
     let more = json!({"HsmType": "hsm2m.medium", "SubnetIds": ["subnet-0123abcd"]});
     assert_eq!(
-        name_of(bench.hsm("CreateCluster", more).await),
+        error_name(bench.hsm("CreateCluster", more).await),
         "CloudHsmServiceException"
     );
 }
@@ -256,8 +256,8 @@ async fn inputs_that_can_never_be_valid_are_refused() {
         ),
         ("DeleteBackup", json!({"BackupId": BACKUP}), NOT_FOUND),
     ] {
-        let answer = bench.hsm(operation, input.clone()).await;
-        assert_eq!(name_of(answer), exception, "{operation} {input}");
+        let response = bench.hsm(operation, input.clone()).await;
+        assert_eq!(error_name(response), exception, "{operation} {input}");
     }
 }
 
@@ -269,32 +269,32 @@ async fn a_backup_is_copied_deleted_and_restored() {
     let copied = json!({"BackupId": BACKUP, "DestinationRegion": ELSEWHERE});
     let copy = bench.hsm("CopyBackupToRegion", copied).await.unwrap();
     assert_eq!(copy["DestinationBackup"]["SourceBackup"], BACKUP);
-    let there = bench
+    let copies = bench
         .hsm_in(ELSEWHERE, "DescribeBackups", json!({}))
         .await
         .unwrap();
-    assert_eq!(there["Backups"][0]["SourceRegion"], HOME);
+    assert_eq!(copies["Backups"][0]["SourceRegion"], HOME);
 
     let deleted = bench.hsm("DeleteBackup", named.clone()).await.unwrap();
     assert_eq!(deleted["Backup"]["BackupState"], "PENDING_DELETION");
     assert_eq!(
-        name_of(bench.hsm("DeleteBackup", named.clone()).await),
+        error_name(bench.hsm("DeleteBackup", named.clone()).await),
         INVALID
     );
     let restored = bench.hsm("RestoreBackup", named.clone()).await.unwrap();
     assert_eq!(restored["Backup"]["BackupState"], "READY");
-    let kept = json!({"BackupId": BACKUP, "NeverExpires": true});
-    let kept = bench.hsm("ModifyBackupAttributes", kept).await.unwrap();
-    assert_eq!(kept["Backup"]["NeverExpires"], true);
-    for (wanted, count) in [("true", 1), ("false", 0)] {
-        let filters = json!({"Filters": {"neverExpires": [wanted]}});
-        let found = bench.hsm("DescribeBackups", filters).await.unwrap();
-        assert_eq!(found["Backups"].as_array().unwrap().len(), count);
+    let input = json!({"BackupId": BACKUP, "NeverExpires": true});
+    let modified = bench.hsm("ModifyBackupAttributes", input).await.unwrap();
+    assert_eq!(modified["Backup"]["NeverExpires"], true);
+    for (expected, count) in [("true", 1), ("false", 0)] {
+        let filters = json!({"Filters": {"neverExpires": [expected]}});
+        let stored = bench.hsm("DescribeBackups", filters).await.unwrap();
+        assert_eq!(stored["Backups"].as_array().unwrap().len(), count);
     }
 }
 
 #[tokio::test]
-async fn another_account_uses_only_what_is_shared_with_it() {
+async fn another_account_can_use_only_shared_backups() {
     let bench = Bench::new().await;
     bench.store_backup().await;
     let arn = format!("arn:aws:cloudhsm:us-east-1:000000000000:backup/{BACKUP}");
@@ -314,7 +314,7 @@ async fn another_account_uses_only_what_is_shared_with_it() {
     });
     let shared = json!({"Shared": true});
     assert_eq!(
-        name_of(as_other("CreateCluster", new.clone()).await),
+        error_name(as_other("CreateCluster", new.clone()).await),
         NOT_FOUND
     );
     for (account, count) in [("444455556666", 0), ("111122223333", 1)] {
@@ -324,21 +324,21 @@ async fn another_account_uses_only_what_is_shared_with_it() {
         }]});
         let put = json!({"ResourceArn": arn, "Policy": policy.to_string()});
         bench.hsm("PutResourcePolicy", put).await.unwrap();
-        let found = as_other("DescribeBackups", shared.clone()).await.unwrap();
-        assert_eq!(found["Backups"].as_array().unwrap().len(), count);
+        let stored = as_other("DescribeBackups", shared.clone()).await.unwrap();
+        assert_eq!(stored["Backups"].as_array().unwrap().len(), count);
         assert_eq!(
             as_other("CreateCluster", new.clone()).await.is_ok(),
             count == 1
         );
     }
     assert_eq!(
-        name_of(as_other("DeleteBackup", json!({"BackupId": BACKUP})).await),
+        error_name(as_other("DeleteBackup", json!({"BackupId": BACKUP})).await),
         NOT_FOUND
     );
 }
 
 #[tokio::test]
-async fn tags_and_policies_are_kept() {
+async fn tags_and_policies_round_trip() {
     let bench = Bench::new().await;
     bench.store_backup().await;
     let tag = |key: &str, value: &str| json!({"Key": key, "Value": value});
@@ -347,8 +347,8 @@ async fn tags_and_policies_are_kept() {
         bench.hsm("TagResource", tags).await.unwrap();
         let tags = json!({"ResourceId": id, "TagList": [tag("a", "3")]});
         bench.hsm("TagResource", tags).await.unwrap();
-        let gone = json!({"ResourceId": id, "TagKeyList": ["b"]});
-        bench.hsm("UntagResource", gone).await.unwrap();
+        let removed = json!({"ResourceId": id, "TagKeyList": ["b"]});
+        bench.hsm("UntagResource", removed).await.unwrap();
         let listed = bench
             .hsm("ListTags", json!({"ResourceId": id}))
             .await

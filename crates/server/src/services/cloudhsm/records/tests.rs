@@ -6,12 +6,12 @@ use crate::storage::records::Record;
 fn identity() -> HsmIdentityRecord {
     HsmIdentityRecord {
         seal: vec![1],
-        public: vec![2],
-        request: vec![3],
-        hsm: vec![4],
-        hardware: vec![5],
+        public_key: vec![2],
+        csr: vec![3],
+        hsm_certificate: vec![4],
+        hardware_certificate: vec![5],
         certificate: vec![6],
-        authority: vec![7],
+        trust_anchor: vec![7],
     }
 }
 
@@ -45,8 +45,8 @@ fn record_bytes_do_not_change() {
         region: "us-east-1".parse().unwrap(),
         id: "c".into(),
         created: Millis(4),
-        kept: [5; 16],
-        stage: ClusterStage::There,
+        storage_id: [5; 16],
+        stage: ClusterStage::Available,
         identity: Some(identity()),
         hsms: vec![HostedHsmRecord {
             id: "h".into(),
@@ -88,8 +88,8 @@ fn record_bytes_do_not_change() {
         hsm_type: "t".into(),
         is_fips: true,
         retention_days: Some(90),
-        is_kept: false,
-        deleted: Some(Millis(5)),
+        never_expires: false,
+        purge_at: Some(Millis(5)),
         source: Some(BackupSourceRecord {
             region: "eu-west-1".parse().unwrap(),
             backup: "b".into(),
@@ -98,7 +98,7 @@ fn record_bytes_do_not_change() {
         tags: vec![tag()],
         policy: Some("p".into()),
         written_policy: None,
-        restored: None,
+        restored_at: None,
     };
     check(
         &backup,
@@ -106,7 +106,7 @@ fn record_bytes_do_not_change() {
     );
     let backup = HsmBackupRecord {
         written_policy: Some("w".into()),
-        restored: Some(Millis(7)),
+        restored_at: Some(Millis(7)),
         ..backup
     };
     check(
