@@ -1,4 +1,5 @@
-//! The shapes of AWS CloudHSM V2, version 2017-04-28, named and limited as in botocore's model. They carry no meaning of ours.
+//! The shapes of AWS CloudHSM V2, version 2017-04-28, with the names and constraints of botocore's
+//! model. They contain no Strongroom logic.
 
 use crate::shape::OperationModel;
 
@@ -15,7 +16,7 @@ pub use common::*;
 pub use policies::*;
 pub use tags::*;
 
-/// What the targets of operations begin with; the name of the service in the paths of Smithy RPC v2 CBOR.
+/// The prefix of X-Amz-Target, and the service name in the paths of Smithy RPC v2 CBOR.
 pub const TARGET_PREFIX: &str = "BaldrApiService";
 
 /// Every operation of the API.

@@ -1,6 +1,8 @@
-//! The HSMs for applications, as the service hosts them: a process each, while the server is open. What the store says of a cluster is
-//! made so: HSMs start, end, and are backed up. The service decides nothing that an HSM decides: passwords, keys and data of
-//! applications never pass here (docs/design/hsm.md).
+//! Hosts the HSMs of CloudHSM clusters, one process each, while the server is unsealed.
+//!
+//! This module starts and stops HSMs to match the stored clusters, stores and replicates their
+//! changes, and backs them up. It makes no decision for an HSM, and never sees the passwords, keys
+//! or data of applications in plaintext (docs/design/hsm.md).
 
 mod backups;
 mod commits;
@@ -36,63 +38,64 @@ pub(crate) use reconciler::start;
 pub(crate) use sockets::remove_stale_sockets;
 pub(crate) use standby::Standby;
 
-/// The name of the cluster that a development server has from the start.
+/// The id of a development server's built-in cluster, and of its only HSM.
 pub const DEVELOPMENT: &str = "development";
 
-/// Where HSMs are reached.
+/// The endpoints at which applications connect to HSMs.
 pub struct Hosting {
-    /// The folder where applications of this machine find them: a folder for each cluster, a socket for each HSM.
+    /// The folder for local clients. It contains a folder per cluster, with a socket per HSM.
     pub folder: PathBuf,
-    /// Where those of other machines do, if they may.
+    /// The listener for remote clients, if they are allowed.
     pub listener: Option<TcpListener>,
-    /// The cluster that a development server has from the start.
+    /// The built-in HSM of a development server.
     pub development: Option<DevelopmentHsm>,
 }
 
-/// The HSM of a development server, which starts when somebody connects.
+/// The built-in HSM of a development server, which starts on the first connection.
 pub struct DevelopmentHsm {
-    /// Its socket.
+    /// The path of its socket.
     pub socket: PathBuf,
-    /// The PIN that its first admin and its first user get.
+    /// The PIN of its initial admin and crypto user.
     pub pin: Secret<String>,
 }
 
-/// What HSMs need of the server that they run on.
+/// The facilities that the server provides to hosted HSMs.
 pub(crate) trait HostContext: Send + Sync {
-    /// Starts an HSM's process, which applications reach through `listener`.
+    /// Starts an HSM process that accepts applications on `listener`.
     fn launch_hsm(&self, listener: BorrowedFd<'_>) -> io::Result<Launched>;
 
-    /// The bytes of `hsm.seal`.
+    /// Returns the content of `hsm.seal`.
     fn domain_seal(&self) -> io::Result<Vec<u8>>;
 
-    /// The secrets that unseal the process that `status` tells of, in boxes to it; nothing where operators bring them.
+    /// Fetches the unseal secrets, encrypted to the exchange key in `status`. The list is empty if
+    /// only operators can unseal.
     fn fetch_unseal_secrets<'s>(&'s self, status: &'s Status) -> FetchSecrets<'s>;
 
-    /// Keeps the certificate that those of all HSMs lead to, in DER, where operators find it.
+    /// Stores the root certificate of all HSMs, given in DER, for operators to read.
     fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()>;
 
     /// Updates the [`roster`] file if its content differs.
     fn write_roster(&self, text: &str) -> io::Result<()>;
 }
 
-/// Unseal secrets, or in words why there are none.
+/// Resolves to the encrypted unseal secrets, or to an error message for operators.
 pub(crate) type FetchSecrets<'s> =
     Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, String>> + Send + 's>>;
 
-/// Why an HSM does not run.
+/// The reason why an HSM stopped or could not start.
 #[derive(Debug)]
 enum HsmError {
-    /// The server is sealed, or was sealed meanwhile.
+    /// The server is sealed.
     Sealed,
-    /// The process or its socket cannot be started or reached.
+    /// The process could not be started, or its socket could not be set up.
     Process(io::Error),
-    /// It refused, or is gone.
+    /// The HSM refused a command or exited.
     Command(CallError),
-    /// What it keeps cannot be read or written.
+    /// The cluster's records could not be read or written.
     Storage(Failure),
-    /// It did not keep up with the others of its cluster.
+    /// The HSM did not apply or confirm a change in time.
     Lagging,
-    /// The store does not have the HSM any more, or it is not to run.
+    /// The HSM or its cluster was deleted or zeroized, and must not run.
     Retired,
 }
 
@@ -105,8 +108,8 @@ impl fmt::Display for HsmError {
             Self::Storage(failure) => {
                 write!(out, "its records could not be read or written: {failure}")
             }
-            Self::Lagging => out.write_str("it did not keep up with the other HSMs of its cluster"),
-            Self::Retired => out.write_str("it is not to run any more"),
+            Self::Lagging => out.write_str("it fell behind the other HSMs of its cluster"),
+            Self::Retired => out.write_str("it was deleted or zeroized"),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The patterns of the model, decided for whole texts. What the model does not bind to the ends of a text is bound all the same.
+//! The model's regular expressions. Each matches the whole string, even if the model does not
+//! anchor it.
 
 use crate::patterns::is_tag_value;
 
@@ -44,13 +45,14 @@ pub(super) fn is_security_group(text: &str) -> bool {
     is_hexadecimal(text, "sg-")
 }
 
-/// `vpc-[0-9a-fA-F]`, which every id of a VPC begins with.
+/// The model's `vpc-[0-9a-fA-F]` matches only the start of a VPC id, so any number of digits is
+/// accepted.
 pub(super) fn is_vpc_id(text: &str) -> bool {
     let rest = text.strip_prefix("vpc-");
     rest.is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// The partition, and what follows it in an ARN of this service.
+/// Returns the rest of a CloudHSM ARN after the service name.
 fn after_partition(text: &str) -> Option<&str> {
     let partitions = ["arn:aws:cloudhsm:", "arn:aws-us-gov:cloudhsm:"];
     partitions
@@ -58,7 +60,7 @@ fn after_partition(text: &str) -> Option<&str> {
         .find_map(|partition| text.strip_prefix(partition))
 }
 
-/// The resource of an ARN with a Region and an account.
+/// Returns the resource of an ARN whose Region and account are well-formed.
 fn resource(text: &str) -> Option<&str> {
     let (region, rest) = after_partition(text)?.split_once(':')?;
     let (account, resource) = rest.split_once(':')?;
@@ -85,7 +87,7 @@ pub(super) fn is_arn(text: &str) -> bool {
     }
 }
 
-/// `[a-z]{2}(-(…))?-(east|west|north|south|central){1,2}-\d`, with one of `kinds` in between.
+/// `[a-z]{2}(-(…))?-(east|west|north|south|central){1,2}-\d`, where `…` is one of `qualifiers`.
 fn is_region_with(text: &str, qualifiers: &[&str]) -> bool {
     let mut parts: Vec<&str> = text.split('-').collect();
     if parts.len() == 4 && parts.get(1).is_some_and(|kind| qualifiers.contains(kind)) {
@@ -159,7 +161,7 @@ pub(super) fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// `.*`: what `.` does not match are the ends of lines.
+/// `.*`, where `.` matches anything but a line terminator.
 pub(super) fn is_line(text: &str) -> bool {
     !text.contains(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'])
 }

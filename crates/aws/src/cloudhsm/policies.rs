@@ -1,4 +1,4 @@
-//! Policies of backups, which share them with other accounts.
+//! Resource policies, which share backups with other accounts.
 
 use super::patterns;
 use crate::{structure, text};

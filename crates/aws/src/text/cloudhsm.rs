@@ -1,6 +1,7 @@
-//! Texts of CloudHSM. Its documentation has none of them but that of InitializeCluster: they are our own, where nothing else is said.
+//! The messages of CloudHSM. AWS documents only the one of InitializeCluster; the others are our
+//! own.
 
-/// CAP: the answer to InitializeCluster.
+/// CAP: the StateMessage of InitializeCluster.
 pub const INITIALIZING: &str =
     "Cluster is initializing. State will change to INITIALIZED upon completion.";
 
@@ -10,13 +11,13 @@ pub fn not_found(kind: &str, id: &str) -> String {
 }
 
 /// OWN
-pub fn wrong_state(cluster: &str, state: &str, wanted: &str) -> String {
-    format!("Cluster {cluster} is in state {state}; this needs {wanted}.")
+pub fn wrong_state(cluster: &str, state: &str, required: &str) -> String {
+    format!("Cluster {cluster} is in state {state}; the operation requires {required}.")
 }
 
 /// OWN
-pub fn wrong_backup_state(backup: &str, state: &str, wanted: &str) -> String {
-    format!("Backup {backup} is in state {state}; this needs {wanted}.")
+pub fn wrong_backup_state(backup: &str, state: &str, required: &str) -> String {
+    format!("Backup {backup} is in state {state}; the operation requires {required}.")
 }
 
 /// OWN
@@ -30,44 +31,45 @@ pub fn unknown_zone(zone: &str, cluster: &str) -> String {
 }
 
 /// OWN
-pub fn too_many(what: &str, max: usize) -> String {
-    format!("You have reached the limit of {max} {what}.")
+pub fn too_many(resources: &str, max: usize) -> String {
+    format!("You have reached the limit of {max} {resources}.")
 }
 
 /// OWN
 pub const REPEATED_SUBNET: &str =
-    "Each subnet can be given once: it stands for an Availability Zone.";
+    "SubnetIds must not contain duplicates: each subnet represents one Availability Zone.";
 /// OWN
-pub const RETENTION: &str = "BackupRetentionPolicy needs the Type DAYS and a Value from 7 to 379.";
+pub const RETENTION: &str = "BackupRetentionPolicy requires Type DAYS and a Value from 7 to 379.";
 /// OWN
-pub const NO_CHANGE: &str = "Nothing to change: give HsmType or BackupRetentionPolicy.";
+pub const NO_CHANGE: &str = "Specify HsmType or BackupRetentionPolicy.";
 /// OWN
 pub const CLUSTER_HAS_HSMS: &str = "The cluster still has HSMs. Delete them first.";
 /// OWN
-pub const ONE_NAME: &str = "Name the HSM by exactly one of HsmId, EniId and EniIp.";
+pub const ONE_NAME: &str = "Specify exactly one of HsmId, EniId and EniIp.";
 /// OWN
 pub const ADDRESS_IN_USE: &str = "Another HSM of the cluster has this IP address.";
 /// OWN
-pub const OTHER_MODE: &str = "A cluster has the mode of the backup that it is made of.";
+pub const OTHER_MODE: &str = "Mode must match the mode of the source backup.";
 /// OWN
-pub const INVALID_TOKEN: &str = "The NextToken is none that this operation gave.";
+pub const INVALID_TOKEN: &str = "NextToken is not valid for this operation.";
 /// OWN
-pub const TOO_MANY_FILTERS: &str = "There can be 30 filters at most.";
+pub const TOO_MANY_FILTERS: &str = "You can specify at most 30 filters.";
 /// OWN
-pub const NOT_A_CERTIFICATE: &str = "is not one certificate in PEM.";
+pub const NOT_A_CERTIFICATE: &str = "must contain exactly one PEM certificate.";
 /// OWN
 pub const OTHER_KEY: &str =
-    "SignedCert does not have the public key of the cluster's certificate signing request.";
+    "SignedCert does not contain the public key of the cluster's certificate signing request.";
 /// OWN
 pub const NOT_SELF_SIGNED: &str = "TrustAnchor is not self-signed.";
 /// OWN
 pub const NOT_SIGNED: &str = "SignedCert is not signed by TrustAnchor.";
 /// OWN
-pub const SAME_REGION: &str = "DestinationRegion is the Region of the backup.";
+pub const SAME_REGION: &str =
+    "DestinationRegion must be a valid Region other than the backup's own.";
 /// OWN
 pub const ONLY_BACKUPS: &str = "Only backups can have a resource policy.";
 /// OWN
-pub const NO_RESOURCE: &str = "ResourceArn is required: the ARN of a backup.";
+pub const NO_RESOURCE: &str = "ResourceArn is required. Specify the ARN of a backup.";
 /// OWN
 pub const NO_POLICY: &str = "Policy is required. To remove a policy, use DeleteResourcePolicy.";
 /// OWN
@@ -77,7 +79,7 @@ pub const SUBNET_FULL: &str = "The subnet has no free IP address. Use another Av
 /// OWN
 pub const NO_ROLLBACK: &str = "The cluster's HsmType is hsm2m.medium and cannot be changed.";
 /// OWN
-pub const TAGS: &str = "Tag keys must differ, and must not begin with aws:.";
+pub const TAGS: &str = "Tag keys must be unique and must not begin with aws:.";
 
 /// OWN
 pub fn unknown_filter(name: &str) -> String {
@@ -86,7 +88,7 @@ pub fn unknown_filter(name: &str) -> String {
 
 /// OWN
 pub fn too_many_tags(max: usize) -> String {
-    format!("A resource can have {max} tags at most.")
+    format!("A resource can have at most {max} tags.")
 }
 
 /// OWN

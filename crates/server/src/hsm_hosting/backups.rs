@@ -1,5 +1,7 @@
-//! Backups of clusters: copies of what HSMs keep, as they sealed it. Only an HSM of this domain opens them. They are made each day, and
-//! before an HSM comes or goes.
+//! Creates and restores the backups of clusters.
+//!
+//! A backup is a copy of the records as the HSMs sealed them, which only an HSM of this domain can
+//! open. Clusters are backed up daily, and before an HSM is added or deleted.
 
 use std::time::Duration;
 
@@ -23,23 +25,24 @@ use crate::services::cloudhsm::registry::HsmRegistry;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// How often clusters are backed up.
+/// The interval between automatic backups.
 const BACKUP_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
-/// The bytes of records in one part, to which the last one is added: a stored record has at most 256 KiB.
+/// A part is written once its records reach this size. The margin keeps it within the store's limit
+/// of 256 KiB per record.
 const PART_BYTES_MIN: usize = 192 * 1024;
-/// Records that are read, written or deleted at a time.
+/// The number of records per read or commit.
 const PAGE_SIZE: usize = 200;
 
-/// Whether a cluster has not been backed up for a day.
+/// Returns whether a cluster's daily backup is due.
 pub(super) fn is_due(kms: &Kms, cluster: &HsmClusterRecord) -> bool {
     let last = cluster.last_backup.as_ref();
     let last = UnixMillis::from(last.map_or(cluster.created, |last| last.time));
-    // A backup that was dated ahead by a wrong clock must not suspend the daily backups.
+    // A backup that a wrong clock dated in the future must not suspend the daily backups.
     let age = Duration::from_millis(kms.env.clock.now().0.abs_diff(last.0));
     cluster.stage == ClusterStage::Available && age >= BACKUP_INTERVAL
 }
 
-/// As [`make`], unless the last backup has all that there is.
+/// Like [`create`], but does nothing if the last backup is still current and not deleted.
 pub(super) async fn create_if_changed(kms: &Kms, name: &ResourceName) -> Result<(), Failure> {
     let Some(found) = cluster(kms, name)? else {
         return Ok(());
@@ -59,7 +62,9 @@ pub(super) async fn create_if_changed(kms: &Kms, name: &ResourceName) -> Result<
     create(kms, name).await.map(drop)
 }
 
-/// Backs up a cluster, unless it has nothing to keep, and returns the id of the backup. Nothing may change it meanwhile.
+/// Backs up a cluster, and returns the backup's id, or `None` if the cluster is empty.
+///
+/// The caller must prevent concurrent changes to the cluster's records.
 pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<String>, Failure> {
     let Some(found) = cluster(kms, name)? else {
         return Ok(None);
@@ -122,7 +127,7 @@ fn next_content_id(cluster: &HsmClusterRecord) -> [u8; 16] {
     digest.first_chunk().copied().unwrap_or_default()
 }
 
-/// Copies what a cluster keeps into parts of a backup; returns how many there are.
+/// Copies a cluster's records into the parts of a backup, and returns the number of parts.
 async fn copy_records(
     kms: &Kms,
     storage_id: &[u8; 16],
@@ -165,7 +170,7 @@ async fn put_part(
     kms.records.commit(changes).await
 }
 
-/// Gives a new cluster what a backup has. An attempt that broke off left some of it, which goes first.
+/// Copies a backup into a new cluster, after deleting the records of any interrupted attempt.
 pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), HsmError> {
     let Some(content) = &record.restoring else {
         return Err(Failure::from(Unreadable).into());
@@ -197,7 +202,7 @@ pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), 
         Ok(Some(changes))
     })
     .await?;
-    // The cluster is another one now: whoever looked at it looks again.
+    // The next pass starts the HSMs of the restored cluster.
     HsmRegistry::of(kms).request_reconcile();
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What HSMs want to keep, as commits: records, audit records and the head that tells of them, all together or nothing.
+//! Turns the changes of an HSM into one atomic commit of records, audit events and the new head.
 
 use std::collections::HashMap;
 
@@ -13,17 +13,17 @@ use crate::services::cloudhsm::records::{HsmClusterRecord, HsmHeadRecord, HsmRec
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// The versions of all that a cluster keeps: a commit relies on them.
+/// The stored versions of a cluster's head and records, which each commit must match.
 #[derive(Default)]
 pub(super) struct RecordVersions {
     head: Option<u64>,
     records: HashMap<u64, u64>,
-    /// The sequence of the last changes.
+    /// The sequence number of the last commit.
     pub(super) sequence: u64,
 }
 
 impl RecordVersions {
-    /// Nothing but a head, or not even that.
+    /// Starts with the version of `head`, and no records.
     pub(super) fn with_head(head: Option<&Stored<HsmHeadRecord>>) -> Self {
         Self {
             head: head.map(|head| head.version),
@@ -32,7 +32,7 @@ impl RecordVersions {
         }
     }
 
-    /// Notes records that the store has.
+    /// Adds the versions of stored records.
     pub(super) fn insert_all(&mut self, records: &[Stored<HsmRecord>]) {
         let versions = records
             .iter()
@@ -40,7 +40,7 @@ impl RecordVersions {
         self.records.extend(versions);
     }
 
-    /// The commit of `changes`, which an HSM of `cluster` made.
+    /// Builds the commit for `changes`, which an HSM of `cluster` proposed.
     pub(super) fn to_commit(
         &self,
         kms: &Kms,
@@ -72,7 +72,7 @@ impl RecordVersions {
         Ok(commit)
     }
 
-    /// `changes` are stored.
+    /// Advances the versions after `changes` were committed.
     pub(super) fn apply(&mut self, changes: &HsmChanges) {
         self.sequence = changes.sequence;
         self.head = expected(self.head).next_version();
@@ -91,7 +91,7 @@ fn expected(version: Option<u64>) -> Expect {
     version.map_or(Expect::Absent, Expect::At)
 }
 
-/// Whether it is certain that nothing was stored.
+/// Returns whether `failure` guarantees that nothing was stored.
 pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
     match failure {
         Failure::Refused(_) | Failure::Conflict | Failure::Long | Failure::Stale(_) => true,

@@ -1,4 +1,5 @@
-//! Changes of what the store says of a cluster, which its owner and the service may make at one time.
+//! State transitions of stored clusters and HSMs. API calls update the same records concurrently,
+//! so each transition is retried on conflict.
 
 use strongroom_store::Expect;
 
@@ -12,10 +13,10 @@ use crate::services::cloudhsm::records::{
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// How often a change is tried that conflicts with others.
+/// The maximum number of attempts at a commit that conflicts.
 const ATTEMPTS_MAX: usize = 16;
 
-/// The cluster, if there is one.
+/// Reads a cluster.
 pub(super) fn cluster(
     kms: &Kms,
     name: &ResourceName,
@@ -23,7 +24,7 @@ pub(super) fn cluster(
     kms.records.hsm_cluster(name)
 }
 
-/// Commits what `prepare` makes of the records as they are, again if something changed meanwhile; nothing if it makes nothing.
+/// Commits the changes that `prepare` returns, if any, and calls it again after a conflict.
 pub(super) async fn commit(
     kms: &Kms,
     prepare: impl Fn() -> Result<Option<Changes>, Failure>,
@@ -40,7 +41,7 @@ pub(super) async fn commit(
     Err(Failure::Internal(Cause::Contention))
 }
 
-/// Has `edit` change what is stored of a cluster; nothing if there is none.
+/// Applies `edit` to a stored cluster. Does nothing if the cluster does not exist.
 pub(super) async fn update_cluster(
     kms: &Kms,
     name: &ResourceName,
@@ -60,12 +61,12 @@ pub(super) async fn update_cluster(
     .await
 }
 
-/// Whether an HSM is neither zeroized nor being deleted. Both are final.
+/// Returns whether an HSM is neither zeroized nor being deleted. Both states are final.
 pub(super) fn is_live(hsm: &HostedHsmRecord) -> bool {
     matches!(hsm.stage, HsmStage::New | HsmStage::Started)
 }
 
-/// Whether an HSM may open its cluster. That of a development server has no record of its own.
+/// Returns whether an HSM may open its cluster. The built-in HSM has no entry in its cluster.
 pub(super) fn may_run(cluster: &HsmClusterRecord, hsm: &str) -> bool {
     let is_listed = cluster
         .hsms
@@ -75,7 +76,7 @@ pub(super) fn may_run(cluster: &HsmClusterRecord, hsm: &str) -> bool {
 }
 
 /// Records the first start of an HSM, and `identity` if the cluster has none yet. Changes nothing
-/// if the HSM may no longer run.
+/// if the HSM must not run.
 pub(super) async fn mark_started(
     kms: &Kms,
     name: &ResourceName,
@@ -94,8 +95,9 @@ pub(super) async fn mark_started(
     .await
 }
 
-/// `changes`, and that the HSM wiped itself: it never starts again. With the last one the cluster's seal ends, and with that all
-/// its keys but those in backups.
+/// Adds to `changes` that an HSM zeroized itself, so that it never starts again.
+///
+/// Zeroizing the last HSM discards the cluster's seal. Its keys then survive only in backups.
 pub(super) fn mark_zeroized(
     mut cluster: Stored<HsmClusterRecord>,
     hsm: &str,

@@ -33,11 +33,11 @@ impl Drop for Task {
 
 /// A running HSM. Dropping it kills the process.
 pub(super) struct Process {
-    /// The connection for commands.
+    /// The connection for control commands.
     pub(super) control: Client,
-    /// The connection that waits for changes to store.
+    /// The connection on which the HSM proposes changes to store.
     pub(super) change_feed: Client,
-    /// Notified when the connection `asking` ends.
+    /// Notified when the control connection closes.
     disconnected: Arc<Notify>,
     _io_tasks: [Task; 2],
     _process: Box<dyn Send + Sync>,
@@ -55,7 +55,7 @@ impl Process {
             socket,
             more,
         } = context.launch_hsm(listener.as_fd())?;
-        // It waits long for changes: that says nothing of how fast the key process of the KMS is.
+        // Separate metrics, so that long polls do not distort the latency of the KMS key process.
         let metrics = Arc::new(Metrics::new(0));
         let (control, serve) = Client::connect(socket, Arc::clone(&metrics))?;
         control.watch_process(&exit);

@@ -1,10 +1,11 @@
-//! Makes what the store says of clusters so: starts the HSMs that it has, ends those that it has no more, and looks after backups.
+//! Reconciles running HSMs with the stored clusters, and schedules backups.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Expect;
 use tokio::sync::Notify;
@@ -27,23 +28,23 @@ use crate::services::cloudhsm::registry::{BackupRequest, HsmRegistry, RunState};
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// How soon HSMs end when the server is sealed.
+/// How often to check whether the server was sealed. HSMs stop within this time.
 const SEAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How often is looked for what has become due, beside being told.
+/// The poll interval when no notification arrives.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const CONFLICT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The clusters with HSMs that run.
+/// The clusters that have running HSMs.
 type RunningClusters = BTreeMap<ResourceName, RunningCluster>;
 
-/// A cluster with HSMs that run.
+/// The shared state of a cluster, and the supervisor task of each HSM by id.
 struct RunningCluster {
     replicator: Arc<Replicator>,
     changed: Arc<Notify>,
     hsms: BTreeMap<String, Task>,
 }
 
-/// Everything that hosting needs.
+/// The state of the reconciliation loop.
 struct Reconciler {
     kms_handle: Weak<Kms>,
     context: Weak<dyn HostContext>,
@@ -55,24 +56,26 @@ struct Reconciler {
     has_conflict: bool,
 }
 
-/// Hosts HSMs until the records of `open` are closed. The socket of a development server's own HSM is there when this returns.
+/// Hosts HSMs until the server is sealed.
+///
+/// The socket of a development server's built-in HSM exists when this returns.
 pub(crate) fn start(
-    kms_handle: &Arc<Kms>,
+    kms: &Arc<Kms>,
     context: Weak<dyn HostContext>,
     hosting: &Arc<Hosting>,
     standby: Standby,
 ) {
     let development = hosting.development.as_ref().map(|development| {
-        HsmRegistry::of(kms_handle).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
+        HsmRegistry::of(kms).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
         let mut socket = Socket::private(development.socket.clone())?;
         socket.publish().map(|()| socket)
     });
-    // Whoever asks from now on learns of every HSM that is to run.
-    if let Err(failure) = register_stored_hsms(kms_handle) {
-        tracing::warn!(%failure, "clusters of HSMs cannot be read");
+    // Status requests must list every HSM, even before the first pass.
+    if let Err(failure) = register_stored_hsms(kms) {
+        tracing::warn!(%failure, "cannot read the HSM clusters");
     }
     let reconciler = Reconciler {
-        kms_handle: Arc::downgrade(kms_handle),
+        kms_handle: Arc::downgrade(kms),
         context,
         hosting: Arc::clone(hosting),
         running: RunningClusters::new(),
@@ -103,7 +106,7 @@ impl Reconciler {
             if let Some(socket) = development
                 && let Err(error) = self.start_development_hsm(socket).await
             {
-                tracing::error!(%error, "there is no HSM for PKCS#11 programs");
+                tracing::error!(%error, "cannot start the development HSM");
                 if let Some(kms) = self.kms_handle.upgrade() {
                     record_failure(&kms, DEVELOPMENT, &error);
                 }
@@ -121,7 +124,7 @@ impl Reconciler {
             }
         };
         let relaying = run_relay(kms_handle.clone(), &config);
-        // Dropped, and with it all HSMs, as soon as the records are closed: a server that is sealed has no keys anywhere.
+        // Returning drops the reconciler and kills all HSMs: a sealed server holds no keys.
         tokio::select! {
             () = reconciling => {}
             () = relaying => {}
@@ -129,12 +132,12 @@ impl Reconciler {
         }
     }
 
-    /// Has the HSM of a development server start when somebody connects.
+    /// Arranges for the built-in HSM to start on the first connection.
     async fn start_development_hsm(&mut self, socket: io::Result<Socket>) -> Result<(), HsmError> {
         let (socket, kms) = (socket?, self.kms_handle.upgrade().ok_or(HsmError::Sealed)?);
         let name = development_cluster(&kms).await?;
         let pin = (self.hosting.development.as_ref()).map(|development| &development.pin);
-        let pin = pin.map(|pin| Arc::new(strongroom_base::Secret::new(pin.expose().clone())));
+        let pin = pin.map(|pin| Arc::new(Secret::new(pin.expose().clone())));
         let cluster = RunningCluster::new(name);
         let supervisor = self.supervisor(&cluster, DEVELOPMENT, pin);
         self.spawn(cluster, supervisor, socket, None);
@@ -145,7 +148,7 @@ impl Reconciler {
         &self,
         cluster: &RunningCluster,
         id: &str,
-        development_pin: Option<Arc<strongroom_base::Secret<String>>>,
+        development_pin: Option<Arc<Secret<String>>>,
     ) -> Supervisor {
         Supervisor {
             kms_handle: self.kms_handle.clone(),
@@ -172,20 +175,20 @@ impl Reconciler {
         cluster.hsms.insert(id, task);
     }
 
-    /// Does everything that there is to do now. What fails is tried again by the next look.
+    /// Runs one pass over all clusters and backups. The next pass retries any step that fails.
     async fn reconcile(&mut self, kms: &Arc<Kms>) {
         let mut backup_requests = HsmRegistry::of(kms).take_backup_requests();
         let clusters = match kms.records.all_hsm_clusters() {
             Ok(clusters) => clusters,
             Err(failure) => {
-                tracing::warn!(%failure, "clusters of HSMs cannot be read");
+                tracing::warn!(%failure, "cannot read the HSM clusters");
                 return reply_to_all(backup_requests, &Err(failure.to_string()));
             }
         };
         if let Some(context) = self.context.upgrade()
             && let Err(error) = context.write_roster(&roster::encode(&clusters))
         {
-            tracing::warn!(%error, file = roster::FILE, "the list of HSMs cannot be written");
+            tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
         }
         for stored in clusters {
             let id = stored.record.id.clone();
@@ -199,7 +202,7 @@ impl Reconciler {
                 Ok(()) => {}
                 Err(HsmError::Storage(Failure::Conflict)) => self.has_conflict = true,
                 Err(error) => {
-                    tracing::warn!(cluster = id, %error, "a cluster is not as it should be")
+                    tracing::warn!(cluster = id, %error, "cannot reconcile a cluster")
                 }
             }
         }
@@ -207,13 +210,13 @@ impl Reconciler {
             Ok(()) => {}
             Err(Failure::Conflict) => self.has_conflict = true,
             Err(failure) => {
-                tracing::warn!(%failure, "expired backups of HSMs could not be deleted")
+                tracing::warn!(%failure, "cannot delete expired HSM backups")
             }
         }
     }
 
-    /// Reconciles one cluster. `found` may be out of date: an HSM checks its own record again
-    /// before each start.
+    /// Reconciles one cluster. `stored` may be stale, so each supervisor reads the record again
+    /// before it starts its HSM.
     async fn reconcile_cluster(
         &mut self,
         kms: &Arc<Kms>,
@@ -267,7 +270,7 @@ impl Reconciler {
         Ok(())
     }
 
-    /// Backs a cluster up if that is requested or due, or if an HSM is being added or deleted.
+    /// Backs up a cluster if a backup is requested or due, or if an HSM is being added or deleted.
     async fn back_up(
         &self,
         kms: &Kms,
@@ -339,7 +342,7 @@ impl Reconciler {
 
     async fn stop_hsm(&mut self, kms: &Kms, name: &ResourceName, hsm: &str) {
         if let Some(running) = self.running.get_mut(name) {
-            // Leaving waits for its commit in progress, and refuses any later one.
+            // This waits for the HSM's commit in progress, and refuses any later one.
             running.replicator.leave(hsm).await;
             running.hsms.remove(hsm);
         }
@@ -364,7 +367,8 @@ impl RunningCluster {
     }
 }
 
-/// The cluster that a development server has from the start, which no account owns; made if it is not there, or was wiped.
+/// Returns the name of the built-in cluster, which no account owns. Creates the cluster if it is
+/// missing or was zeroized.
 async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
     let unreadable = |_| Failure::from(crate::failure::Unreadable);
     let account: AccountId = "000000000000".parse().map_err(unreadable)?;
@@ -404,7 +408,7 @@ async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
     Ok(name)
 }
 
-/// Serves applications on other machines, if there may be any; never completes.
+/// Relays the connections of remote clients, if a listener is configured. Never completes.
 async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
     if let Some(listener) = &hosting.listener {
         let result = match listener.try_clone() {
@@ -412,13 +416,13 @@ async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
             Err(error) => Err(error),
         };
         if let Err(error) = result {
-            tracing::error!(%error, "applications on other machines cannot reach HSMs");
+            tracing::error!(%error, "cannot accept remote HSM clients");
         }
     }
     std::future::pending().await
 }
 
-/// Completes when the records are closed.
+/// Completes when the last reference to the open service is dropped.
 async fn wait_until_sealed(kms_handle: &Weak<Kms>) {
     while kms_handle.strong_count() > 0 {
         tokio::time::sleep(SEAL_POLL_INTERVAL).await;

@@ -1,5 +1,7 @@
-//! Applications on other machines. What they and an HSM say to each other is passed on unread: the channel ends in the HSM. A
-//! connection may begin with a line that names its cluster.
+//! Relays TCP connections from remote clients to the sockets of HSMs.
+//!
+//! TLS terminates in the HSM, so the relay cannot read the traffic. A connection may start with a
+//! line that names its cluster.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
@@ -22,24 +24,24 @@ use crate::kms::Kms;
 use crate::services::cloudhsm::records::HsmClusterRecord;
 use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
-/// The most connections at one time: as many as an HSM has room for.
+/// The maximum number of concurrent connections, which equals the capacity of one HSM.
 const CONNECTIONS_MAX: usize = 1024;
-/// How long a connection may take to begin.
+/// How long a client may take to send its preamble.
 const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client may leave a reply unread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The idle time after which TCP probes whether the client's machine is still there.
+/// The idle time before TCP sends keepalive probes.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
-/// What is passed on at a time: the longest TLS record, and a little more.
+/// The size of the read buffer, slightly more than the largest TLS record.
 const BUFFER_BYTES: usize = 18 * 1024;
-/// The longest line that names a cluster.
+/// The maximum length of the line that names a cluster.
 const NAME_BYTES_MAX: usize = 64;
-/// What TLS begins with (RFC 8446 §5.1): a handshake record.
+/// The first byte of a TLS connection: the content type of a handshake record (RFC 8446 §5.1).
 const TLS_HANDSHAKE: u8 = 22;
-/// The pause after a connection that could not be accepted.
+/// The delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Passes connections on until it is dropped.
+/// Relays connections until the future is dropped.
 pub(super) async fn run(
     kms_handle: Weak<Kms>,
     folder: PathBuf,
@@ -58,13 +60,13 @@ pub(super) async fn run(
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
-        // Whoever comes when there are too many is cut off at once.
+        // Connections above the limit are closed at once.
         let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             continue;
         };
         let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
         connections.spawn(async move {
-            // Who cannot be helped learns it by the end of the connection.
+            // Closing the connection is the only way to report an error outside of TLS.
             let _ = serve(&kms_handle, &folder, stream, peer.ip()).await;
             drop(permit);
         });
@@ -90,11 +92,11 @@ async fn serve(
     }
 }
 
-/// How a connection began.
+/// The first bytes of a connection.
 struct Preamble {
-    /// The cluster that it names.
+    /// The cluster that the client named.
     cluster: Option<String>,
-    /// What is for the HSM.
+    /// The bytes already read that belong to the TLS stream.
     data: Vec<u8>,
 }
 
@@ -121,8 +123,10 @@ async fn read_preamble(incoming: &mut OwnedReadHalf) -> io::Result<Preamble> {
     })
 }
 
-/// A connection to one of the HSMs that answer applications. All peer one machine go to the same while it does: session objects are
-/// there alone.
+/// Connects to a serving HSM of the cluster.
+///
+/// All connections from one address go to the same HSM while it serves, because session objects are
+/// not replicated.
 fn connect_to_hsm(
     kms_handle: &Weak<Kms>,
     folder: &Path,
@@ -145,16 +149,18 @@ fn connect_to_hsm(
     connected.ok_or_else(|| ErrorKind::ConnectionRefused.into())
 }
 
-/// The place of an HSM among those that a machine may be sent to. It says nothing of the others, so that one that comes or goes moves
-/// only who is with it.
+/// Ranks an HSM for a client address by rendezvous hashing, so that adding or removing an HSM moves
+/// only the clients of that HSM.
 fn rank(peer: IpAddr, hsm: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     (peer, hsm).hash(&mut hasher);
     hasher.finish()
 }
 
-/// Returns the clusters with HSMs that a connection may mean. One that names no cluster belongs to
-/// the account with the oldest, so that another account's new cluster does not cut it off.
+/// Returns the clusters with HSMs that a connection may be meant for.
+///
+/// Without a name, only the account that owns the oldest cluster is considered, so that a new
+/// cluster of another account does not lock its clients out.
 fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord>> {
     let stored = kms
         .records
@@ -174,7 +180,7 @@ fn connect_to(path: &Path) -> io::Result<UnixDatagram> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let socket = socket_with(family, kind, flags, None)?;
     connect(&socket, &SocketAddrUnix::new(path)?)?;
-    // A SOCK_SEQPACKET socket keeps messages apart as datagram sockets do, and tells of its end too.
+    // SOCK_SEQPACKET preserves message boundaries like a datagram socket, and also reports EOF.
     UnixDatagram::from_std(socket.into())
 }
 

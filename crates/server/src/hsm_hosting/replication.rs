@@ -1,6 +1,8 @@
-//! The one order of a cluster's changes. Every HSM may make changes; whoever comes first is stored, then every other HSM has them,
-//! and only then does the first one answer. Changes that follow others than the last are not stored: their HSM has what it
-//! missed by then, and works out the rest again.
+//! Serializes and replicates the changes of a cluster.
+//!
+//! Any HSM may propose changes. The first proposal is stored, then applied to every other HSM, and
+//! only then confirmed to its origin. A proposal that is not based on the latest sequence number is
+//! dropped: by then its HSM has applied the changes it missed, and it proposes again.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -25,42 +27,42 @@ use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{HsmClusterRecord, HsmRecord};
 use crate::storage::records::Stored;
 
-/// How long an HSM may take to have what another one changed. One that takes longer is ended, and starts again.
+/// How long an HSM may take to apply or confirm a change before it is restarted.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause before a zeroization that was not stored is tried again.
+/// The delay before retrying a zeroization that could not be stored.
 const ZEROIZE_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// Records that are read at a time.
+/// The number of records per read.
 const PAGE_SIZE: usize = 64;
-/// What a record takes in a message besides its value.
+/// The size of a record in a message, excluding its value.
 const RECORD_HEADER_BYTES: usize = 16;
 
-/// A cluster whose HSMs run.
+/// The replication state of one cluster.
 pub(super) struct Replicator {
     pub(super) name: ResourceName,
-    /// Held while changes are stored, and while an HSM is given all there is: nothing is between them.
+    /// Held for a whole commit and for a whole join, so that a joining HSM misses no change.
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    /// As it was when an HSM joined last; what it is called does not change.
+    /// The cluster's record as of the last join. Only its immutable fields are used.
     cluster: Option<HsmClusterRecord>,
     versions: RecordVersions,
     members: BTreeMap<String, Member>,
 }
 
-/// An HSM that answers applications.
+/// An HSM that serves applications and receives every change.
 struct Member {
     control: Client,
     evicted: Arc<Notify>,
 }
 
-/// What became of an HSM's changes.
+/// The state of an HSM after its changes were handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CommitOutcome {
-    /// It goes on.
+    /// The HSM keeps running, whether or not the changes were stored.
     Running,
-    /// It wiped itself.
+    /// The HSM zeroized itself, and that is stored.
     Zeroized,
 }
 
@@ -72,13 +74,15 @@ impl Replicator {
         }
     }
 
-    /// Keeps everybody from changing the cluster, and from beginning it, while `work` goes on.
+    /// Runs `work` while no HSM can commit, join, or create the cluster.
     pub(super) async fn exclusively<T>(&self, work: impl Future<Output = T>) -> T {
         let _state = self.state.lock().await;
         work.await
     }
 
-    /// Gives an HSM all that its cluster keeps, and has it answer applications. `ended` is notified when it is to end.
+    /// Loads the cluster's records into an HSM, and tells it to serve applications.
+    ///
+    /// `evicted` is notified if the HSM must restart.
     pub(super) async fn join(
         &self,
         kms_handle: &Weak<Kms>,
@@ -125,14 +129,14 @@ impl Replicator {
         Ok(())
     }
 
-    /// An HSM does not run any more.
+    /// Removes an HSM from the members, after any commit in progress.
     pub(super) async fn leave(&self, hsm: &str) {
         self.state.lock().await.members.remove(hsm);
     }
 
-    /// Stores `changes` of an HSM, which gave them through `giving`, and has every other HSM of the cluster take them in.
+    /// Stores the `changes` that an HSM proposed on `change_feed`, and applies them to the others.
     ///
-    /// This completes even if the caller is cancelled, as it is when its HSM is deleted: a commit
+    /// This completes even if the caller is cancelled, as it is when its HSM is deleted. A commit
     /// that the other HSMs never received would leave them stale and unable to write.
     pub(super) async fn commit(
         self: &Arc<Self>,
@@ -164,14 +168,14 @@ impl Replicator {
             return Err(HsmError::Lagging);
         }
         if changes.previous != state.versions.sequence {
-            // It was overtaken, and gives what is left of them with the next.
+            // Another HSM committed first. This one proposes the remaining changes again.
             return Ok(CommitOutcome::Running);
         }
         let sequence = changes.sequence;
         match self.store(&kms, &state, hsm, &changes).await {
             Ok(()) => {}
             Err(failure) if is_known_uncommitted(&failure) => {
-                tracing::warn!(%failure, hsm, "a change of an HSM was not stored");
+                tracing::warn!(%failure, hsm, "cannot store an HSM's change");
                 change_feed.call(&Abandon { sequence }).await?;
                 drop((state, kms));
                 if changes.is_zeroized {
@@ -180,7 +184,7 @@ impl Replicator {
                 return Ok(CommitOutcome::Running);
             }
             Err(failure) => {
-                // Perhaps it is stored. HSMs that start anew read what is.
+                // The outcome is unknown, so every HSM restarts and reloads the stored records.
                 for member in std::mem::take(&mut state.members).into_values() {
                     member.evicted.notify_one();
                 }
@@ -218,7 +222,7 @@ impl Replicator {
             let commit = state.versions.to_commit(kms, (record, hsm), changes)?;
             return kms.records.commit(commit).await;
         }
-        // The owner may be changing the cluster, too.
+        // Retry on conflict, because an API call may be changing the cluster too.
         commit(kms, || {
             let found = cluster(kms, &self.name)?.ok_or(Failure::Conflict)?;
             let commit = state
@@ -231,7 +235,7 @@ impl Replicator {
 }
 
 impl State {
-    /// Has every HSM but the one that made them take in `changes`, and ends those that do not.
+    /// Applies `changes` to every member except `origin`, and evicts the members that fail.
     async fn broadcast(&mut self, origin: &str, changes: HsmChanges) {
         let changes = Arc::new(changes);
         let mut pending = JoinSet::new();
@@ -249,7 +253,7 @@ impl State {
             };
             tracing::warn!(
                 hsm,
-                "an HSM did not take in what another one changed: it starts again"
+                "an HSM did not apply a replicated change; restarting it"
             );
             if let Some(member) = self.members.remove(&hsm) {
                 member.evicted.notify_one();
@@ -278,7 +282,7 @@ fn to_wire(record: &HsmRecord) -> StoredRecord<'_> {
     }
 }
 
-/// `records` in parts that fit into a message each.
+/// Splits `records` into batches that each fit in one message.
 fn batches(records: &[Stored<HsmRecord>]) -> Vec<&[Stored<HsmRecord>]> {
     let (mut batches, mut rest) = (Vec::new(), records);
     while !rest.is_empty() {
@@ -287,7 +291,7 @@ fn batches(records: &[Stored<HsmRecord>]) -> Vec<&[Stored<HsmRecord>]> {
             bytes += stored.record.value.len() + RECORD_HEADER_BYTES;
             bytes <= RECORDS_LENGTH_MAX
         });
-        // One alone always fits.
+        // A single record always fits.
         let (batch, remainder) = rest.split_at(fit.count().max(1));
         batches.push(batch);
         rest = remainder;

@@ -1,19 +1,20 @@
-//! The file that lists the HSMs, for a sealed server that cannot read its records. It is not
-//! authenticated and only decides which processes are started early: an HSM opens a cluster only
-//! if the store says so.
+//! The roster: a file that lists the HSMs, for a sealed server that cannot read its records.
+//!
+//! It is not authenticated, and only selects the processes to start early. An HSM opens a cluster
+//! only if the stored record allows it.
 
 use super::lifecycle::is_live;
 use crate::services::cloudhsm::quotas::HSMS_MAX;
 use crate::services::cloudhsm::records::HsmClusterRecord;
 use crate::storage::records::Stored;
 
-/// Its name in the data folder.
+/// The file's name in the data folder.
 pub(crate) const FILE: &str = "hsm.roster";
-/// A line has 36 bytes.
+/// The size limit of the file. Each line has 36 bytes.
 pub(crate) const BYTES_MAX: u64 = 1 << 20;
 const HEADER: &str = "strongroom-hsms 1\n";
 
-/// Lists the HSMs that are to run. The text is empty if there are none.
+/// Lists the HSMs that should run. The text is empty if there are none.
 pub(super) fn encode(clusters: &[Stored<HsmClusterRecord>]) -> String {
     let lines = clusters.iter().flat_map(|Stored { record, .. }| {
         let live = record.hsms.iter().filter(|hsm| is_live(hsm));

@@ -1,4 +1,4 @@
-//! Where applications of this machine find HSMs: a folder for each cluster, and in it a socket for each HSM.
+//! The Unix sockets for local clients: a folder per cluster, with a socket per HSM.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -12,33 +12,33 @@ use rustix::net::{
 
 use super::socket_access;
 
-/// Connections that may wait for an HSM while it starts.
+/// The number of connections that may be pending while an HSM starts.
 const BACKLOG: i32 = 64;
-/// What the socket of an HSM is called that answers nobody yet.
+/// The file extension of a socket that clients must not use yet.
 const UNPUBLISHED_EXTENSION: &str = "new";
-/// How the names of others end.
+/// The file extension that clients search for.
 const PUBLISHED_EXTENSION: &str = "sock";
 
-/// What the PKCS#11 library reads.
+/// The configuration file of the PKCS#11 library.
 const CONFIGURATION_FILE: &str = "pkcs11.toml";
-/// As AWS's guide calls it.
+/// The file name that the AWS CloudHSM User Guide uses.
 const TRUST_ANCHOR_FILE: &str = "customerCA.crt";
 const GROUP_READ: u32 = 0o040;
 
-/// A listening SOCK_SEQPACKET socket. Its file goes with it.
+/// A listening SOCK_SEQPACKET socket. Dropping it removes its file.
 pub(super) struct Socket {
     pub(super) listener: OwnedFd,
     path: PathBuf,
-    /// Where applications will find it.
+    /// The path once the socket is published.
     public_path: PathBuf,
     /// The folder in which new files get the right group.
     staging: PathBuf,
-    /// What tells its file from a later one there.
+    /// The device and inode, which distinguish this file from a later one at the same path.
     file_id: (u64, u64),
 }
 
 impl Socket {
-    /// Creates the hidden socket of an HSM, which the group of the folder `sockets` may use.
+    /// Creates the unpublished socket of an HSM, accessible to the group of the folder `sockets`.
     pub(super) fn for_hsm(sockets: &Path, cluster: &str, hsm: &str) -> io::Result<Self> {
         let staging = socket_access::prepare(sockets, cluster).map_err(|error| {
             let text = format!(
@@ -50,15 +50,15 @@ impl Socket {
         Self::bind_staged(staging, path(sockets, cluster, hsm))
     }
 
-    /// Creates a hidden socket without changing who may enter its folder.
+    /// Creates an unpublished socket without changing the permissions of its folder.
     pub(super) fn private(path: PathBuf) -> io::Result<Self> {
         let folder = path.parent().unwrap_or(Path::new(".")).to_owned();
         fs::create_dir_all(&folder)?;
         Self::bind_staged(folder, path)
     }
 
-    /// Applications find the socket at `path` once it is shown. An earlier server's socket stays
-    /// there until then, so that they keep trying to reconnect.
+    /// Binds a socket that [`Socket::publish`] later moves to `path`. The socket of a previous
+    /// server stays there until then, so that clients keep trying to reconnect.
     fn bind_staged(staging: PathBuf, path: PathBuf) -> io::Result<Self> {
         SocketAddrUnix::new(&path).map_err(|_| too_long(&path))?;
         let staged = staging
@@ -82,19 +82,20 @@ impl Socket {
         Ok(socket)
     }
 
-    /// Lets applications find it. Nothing changes for one that is shown already.
+    /// Moves the socket to the path where clients find it. Idempotent.
     pub(super) fn publish(&mut self) -> io::Result<()> {
         self.move_to(self.public_path.clone())
     }
 
-    /// Lets nobody find it, nor what an earlier server left: who did would wait for an answer in vain.
+    /// Withdraws this socket and any that a previous server left, so that clients do not wait for
+    /// an HSM that cannot answer.
     pub(super) fn unpublish(&mut self) -> io::Result<()> {
         self.move_to(self.public_path.with_extension(UNPUBLISHED_EXTENSION))?;
         self.reject_pending();
         remove(&self.public_path)
     }
 
-    /// Closes the connections that wait for the HSM, so that their clients fail at once.
+    /// Closes the pending connections, so that their clients fail at once.
     pub(super) fn reject_pending(&self) {
         let accept = |_| accept_with(&self.listener, SocketFlags::CLOEXEC).ok();
         (0..=BACKLOG).map_while(accept).for_each(drop);
@@ -140,7 +141,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // What is left is removed by the next one there, which may have begun already.
+        // A successor may already have replaced the file. It also cleans up if this fails.
         if file_id(&self.path).is_ok_and(|id| id == self.file_id) {
             let _ = fs::remove_file(&self.path);
         }
@@ -154,7 +155,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Removes the sockets that an earlier server left in the folders of clusters: nobody answers there before people unseal this one.
+/// Removes the sockets of a previous server. No HSM answers until operators unseal this one.
 pub(crate) fn remove_stale_sockets(folder: &Path) {
     let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let files = entries(folder).flat_map(|cluster| entries(&cluster.path()));
@@ -163,7 +164,7 @@ pub(crate) fn remove_stale_sockets(folder: &Path) {
             .extension()
             .is_some_and(|name| name == PUBLISHED_EXTENSION)
         {
-            // Applications that find it wait some seconds longer.
+            // A failure only makes clients wait a few seconds longer.
             let _removed = remove(&socket);
         }
     }
@@ -182,7 +183,7 @@ fn too_long(path: &Path) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text)
 }
 
-/// Removes the folder of a cluster that is gone.
+/// Removes the folder of a deleted cluster.
 pub(super) fn remove_cluster_folder(folder: &Path, cluster: &str) -> io::Result<()> {
     match fs::remove_dir_all(folder.join(cluster)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
@@ -190,7 +191,7 @@ pub(super) fn remove_cluster_folder(folder: &Path, cluster: &str) -> io::Result<
     }
 }
 
-/// Where the socket of an HSM is.
+/// Returns the path of an HSM's published socket.
 pub(super) fn path(folder: &Path, cluster: &str, hsm: &str) -> PathBuf {
     folder
         .join(cluster)

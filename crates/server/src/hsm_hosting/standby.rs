@@ -13,12 +13,12 @@ use super::sockets::Socket;
 use super::{HostContext, HsmError, roster};
 use crate::key_process::Client;
 
-/// The HSMs that wait for the server to open, by id. Applications cannot find their sockets.
+/// The HSMs that wait for the server to be unsealed, by id. Their sockets are unpublished.
 #[derive(Default)]
 pub(crate) struct Standby(Mutex<BTreeMap<String, (Socket, Process)>>);
 
 impl Standby {
-    /// Starts the HSMs of `roster` that do not run yet, and returns the status of those that run.
+    /// Starts any HSM of `roster` that is not running, and returns the status of each running HSM.
     pub(crate) async fn start(
         &self,
         context: &dyn HostContext,
@@ -62,7 +62,7 @@ impl Standby {
             .map(|(_, process)| process.control.clone())
     }
 
-    /// Hands a waiting HSM over to the open server.
+    /// Hands a waiting HSM over to the unsealed server.
     pub(super) fn take(&self, hsm: &str) -> Option<(Socket, Process)> {
         self.lock().remove(hsm)
     }

@@ -1,5 +1,5 @@
-//! One HSM, from its start to its end: it is unsealed, opens its cluster or makes it, takes what is stored, and then has its changes
-//! stored. It starts again whenever it ends.
+//! Supervises one HSM: starts and unseals it, opens or creates its cluster, loads the stored
+//! records, and commits its changes. Restarts the HSM if it exits.
 
 use std::convert::Infallible;
 use std::io;
@@ -31,30 +31,31 @@ use crate::services::cloudhsm::certificates;
 use crate::services::cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord, HsmStage};
 use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
-/// The pause before an HSM that ended is started again: at first, and at most.
+/// The bounds of the exponential backoff between restarts.
 const RESTART_DELAY_MIN: Duration = Duration::from_millis(200);
 const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
-/// How often a cluster without a certificate is looked at, beside being told.
+/// The poll interval for the cluster certificate when no notification arrives.
 const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How often an HSM is asked what it is busy with.
+/// The interval between samples of an HSM's usage.
 const METRICS_INTERVAL: Duration = Duration::from_secs(60);
 const NO_WAIT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 0,
 };
 
-/// An HSM that is to run.
+/// The supervisor of one HSM.
 pub(super) struct Supervisor {
     pub(super) kms_handle: Weak<Kms>,
     pub(super) context: Weak<dyn HostContext>,
     pub(super) replicator: Arc<Replicator>,
-    /// Notified when the store says something else of the cluster.
+    /// Notified when the cluster's record may have changed.
     pub(super) changed: Arc<Notify>,
-    /// `hsm-…`.
+    /// The HSM's id, `hsm-…`.
     pub(super) id: String,
-    /// What applications see as the name of the token.
+    /// The PKCS#11 token label.
     pub(super) label: String,
-    /// Of a development server's own: the PIN of its first users. It starts when somebody connects.
+    /// The PIN of the initial users. Set only for a development server's built-in HSM, which starts
+    /// on demand.
     pub(super) development_pin: Option<Arc<Secret<String>>>,
 }
 
@@ -65,7 +66,8 @@ pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
 }
 
 impl Supervisor {
-    /// Has the HSM run until it wiped itself, is not wanted any more, or the records are closed.
+    /// Keeps the HSM running until it is zeroized or deleted, or the server is sealed.
+    ///
     /// `standby` is its first process, if that was started while the server was sealed.
     pub(super) async fn supervise(self, mut socket: Socket, mut standby: Option<Process>) {
         let mut delay = RESTART_DELAY_MIN;
@@ -86,14 +88,14 @@ impl Supervisor {
                 Err(HsmError::Sealed | HsmError::Retired) => return self.request_reconcile(),
                 Ok(CommitOutcome::Running) => {}
                 Err(error) => {
-                    tracing::error!(hsm = self.id, %error, "an HSM ended; starting it again");
+                    tracing::error!(hsm = self.id, %error, "an HSM stopped; restarting it");
                     if let Some(kms) = self.kms_handle.upgrade() {
                         record_failure(&kms, &self.id, &error);
                     }
                     self.record_usage(None);
                 }
             }
-            // Clients wait for the restart of an HSM that crashed, but not for one that cannot start.
+            // Clients wait for an HSM that crashed, but not for one that cannot start.
             tokio::select! {
                 () = tokio::time::sleep(delay) => {}
                 never = reject_connections(&socket), if !was_serving => match never {},
@@ -133,7 +135,7 @@ impl Supervisor {
         self.kms_handle.upgrade().ok_or(HsmError::Sealed)
     }
 
-    /// Reads the cluster. Fails with [`HsmError::Gone`] if this HSM was zeroized or deleted.
+    /// Reads the cluster. Fails with [`HsmError::Retired`] if this HSM was zeroized or deleted.
     fn own_cluster(&self) -> Result<HsmClusterRecord, HsmError> {
         let stored = cluster(&*self.kms()?, &self.replicator.name)?.map(|stored| stored.record);
         stored
@@ -198,7 +200,10 @@ impl Supervisor {
         sealed.unseal(socket).await
     }
 
-    /// Opens the cluster, or makes it: its seal is durable before it has anything else. No two HSMs make one.
+    /// Opens the cluster, or creates it on the first start.
+    ///
+    /// The cluster's seal is stored before any record. The replicator's lock prevents two HSMs from
+    /// both creating one.
     async fn open_cluster(&self, control: &Client) -> Result<(), HsmError> {
         let opening = async {
             let kms = self.kms()?;
@@ -225,7 +230,7 @@ impl Supervisor {
         self.replicator.exclusively(opening).await
     }
 
-    /// Makes the users that a development server begins with.
+    /// Creates the initial users of the built-in HSM, unless its cluster already has records.
     async fn create_initial_users(&self, control: &Client) -> Result<(), HsmError> {
         let Some(pin) = &self.development_pin else {
             return Ok(());
@@ -242,8 +247,7 @@ impl Supervisor {
         Ok(kms.records.commit(commit).await?)
     }
 
-    /// Waits until the owner has given the cluster its certificate, and returns that of its authority. A development server's own
-    /// needs none.
+    /// Waits for InitializeCluster, and returns the trust anchor. The built-in HSM needs none.
     async fn wait_for_certificate(&self) -> Result<Option<Vec<u8>>, HsmError> {
         if self.development_pin.is_some() {
             return Ok(None);
@@ -257,12 +261,12 @@ impl Supervisor {
             }
             HsmRegistry::of(&kms).set_state(&self.id, RunState::Uninitialized);
             drop(kms);
-            // Whoever changed it before anybody listened is found by the next look.
+            // The timeout covers a change whose notification was missed.
             let _ = timeout(CERTIFICATE_POLL_INTERVAL, changed).await;
         }
     }
 
-    /// Has stored what the HSM wants to keep, until it ends.
+    /// Commits the HSM's changes until it exits or is zeroized.
     async fn commit_changes(&self, process: &Process) -> Result<CommitOutcome, HsmError> {
         let change_feed = &process.change_feed;
         loop {
@@ -279,7 +283,7 @@ impl Supervisor {
         }
     }
 
-    /// Measures each minute what the HSM is busy with.
+    /// Samples the HSM's usage once a minute.
     async fn collect_metrics(&self, control: &Client) -> Infallible {
         loop {
             let usage = control.call(&GetUsage {}).await;
@@ -309,9 +313,9 @@ async fn reject_connections(socket: &Socket) -> Infallible {
     std::future::pending().await
 }
 
-/// Completes when a connection waits at `listener`: who connects is the HSM's to accept.
+/// Waits until a connection is pending on `listener`, and leaves it for the HSM to accept.
 async fn wait_for_connection(listener: &OwnedFd) -> io::Result<()> {
-    // What is asked of it is true of every socket.
+    // Only readiness is used, which works the same for every type of socket.
     let socket = std::os::unix::net::UnixDatagram::from(listener.try_clone()?);
     let socket = UnixDatagram::from_std(socket)?;
     loop {

@@ -1,5 +1,5 @@
-//! Unseals an HSM with secrets from `[seal]`, from operators, or from both. Operators can always
-//! unseal it, also while the configured source hangs or fails.
+//! Unseals an HSM with secrets from `[seal]` (auto-unseal), from operators, or from both. Operators
+//! can always unseal it, even while the configured source hangs or fails.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -27,7 +27,7 @@ pub(super) struct SealedHsm<'h> {
     pub(super) registry: Arc<HsmRegistry>,
 }
 
-/// The result of an automatic attempt.
+/// The result of an auto-unseal attempt.
 enum Attempt {
     Opened,
     /// No source is configured, or it has too few shares.

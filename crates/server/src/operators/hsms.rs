@@ -1,4 +1,4 @@
-//! HSMs for applications as operators see them: how each is, and the secrets that unseal those that wait for people.
+//! Operator commands for HSMs: list their states, and pass unseal secrets to them.
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
@@ -16,7 +16,7 @@ pub struct HsmAnswer {
     /// `idle`, `starting`, `sealed`, `uninitialized`, `serving`, `failing` or `zeroized`;
     /// `standby` if it is unsealed and the server is not open yet.
     pub state: String,
-    /// The key to which unseal secrets must be sealed, in hexadecimal, if it waits for some.
+    /// The key to encrypt unseal secrets to, in hexadecimal, if the HSM is waiting for them.
     pub exchange_key: Option<String>,
 }
 

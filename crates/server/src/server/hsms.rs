@@ -1,4 +1,4 @@
-//! What HSMs for applications need of the server: processes, the domain's seal, and the secrets that unseal it.
+//! The server's side of HSM hosting: processes, the domain's seal, and unseal secrets.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::BorrowedFd;
@@ -11,9 +11,9 @@ use crate::hsm_hosting::{FetchSecrets, HostContext, roster};
 use crate::key_process::Launched;
 use crate::services::cloudhsm::certificates;
 
-/// The certificate that those of all HSMs lead to.
+/// The root certificate of all HSMs.
 const ROOT_FILE: &str = "hsm-root.crt";
-/// It has about 600 bytes.
+/// The certificate has about 600 bytes.
 const ROOT_BYTES_MAX: u64 = 16 * 1024;
 
 impl Server {
@@ -35,7 +35,7 @@ impl Server {
             .folder
             .read_file(roster::FILE, roster::BYTES_MAX)
             .unwrap_or_else(|error| {
-                tracing::warn!(%error, file = roster::FILE, "the list of HSMs cannot be read");
+                tracing::warn!(%error, file = roster::FILE, "cannot read the HSM roster");
                 None
             });
         String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
@@ -75,7 +75,7 @@ impl HostContext for Server {
     }
 
     fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()> {
-        // Its signature is another one each time, and nothing else.
+        // Each HSM issues it again, and only the signature differs.
         if self.folder.read_file(ROOT_FILE, ROOT_BYTES_MAX)?.is_some() {
             return Ok(());
         }

@@ -1,5 +1,7 @@
-//! CloudHSM: clusters of HSMs, and their backups, as their owners manage them. What is decided here stands in the store; `clusters`
-//! makes it so. What HSMs do for their users is none of this service's business.
+//! The AWS CloudHSM management API: clusters, HSMs and backups.
+//!
+//! Operations only update records, and `hsm_hosting` reconciles the running HSMs with them. The
+//! users and keys inside an HSM are outside this API.
 
 use strongroom_aws::cloudhsm::{self as wire, ClusterId};
 use strongroom_aws::error::{CloudHsmException, Refusal};
@@ -41,7 +43,7 @@ const CLUSTERS_LOCK: LockClass = LockClass("cloudhsm:clusters");
 /// The resource type of most operations, in the API reference.
 const RESOURCE: &str = "the cluster or backup";
 
-/// CloudHSM.
+/// The description of the service.
 pub(crate) static SERVICE: Service = Service {
     name: "cloudhsm",
     title: "CloudHSM",
@@ -83,31 +85,31 @@ table! {
     "UntagResource" each_protocol::<tags::UntagResource>, Named(RESOURCE) ["cloudhsm:UntagResource"], Mutation;
 }
 
-/// What users of AWS would notice, by operation. An empty list is the goal.
+/// The known differences from AWS, by operation.
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateCluster",
-        "HSMs are processes of this server, and there is no network around them: any well-formed subnet id is taken, each for an Availability Zone of its own. hsm1.medium is made as hsm2m.medium. Mode FIPS is recorded, but restricts no algorithm.",
+        "HSMs are processes of this server, without a VPC. Any well-formed subnet id is accepted, and each gets its own Availability Zone. hsm1.medium is created as hsm2m.medium. Mode FIPS is recorded, but restricts no algorithm.",
     ),
     (
         "CreateHsm",
-        "Where people unseal the server, a new HSM starts with the next `strongroom unseal`. Its IP addresses only name it.",
+        "Without auto-unseal, a new HSM starts with the next `strongroom unseal`. Its IP addresses identify it, but are not reachable.",
     ),
-    ("ModifyCluster", "HsmType can only be what it is."),
+    ("ModifyCluster", "HsmType cannot be changed."),
     (
         "PutResourcePolicy",
         "The policy applies to other accounts only, and needs no resource share of AWS RAM.",
     ),
 ];
 
-/// What its callers may have at most, in the order of documents.
+/// The fixed limits, in the order of the API reference.
 const LIMITS: &[Limit] = &[Limit(
     "tags of a cluster or backup",
     Most::Count(&tags::TAGS_MAX),
     "CloudHsmResourceLimitExceededException",
 )];
 
-/// The only target of an operation on one cluster.
+/// Returns the targets of an operation on one cluster.
 fn cluster_target(id: &ClusterId) -> Vec<Target<'_>> {
     vec![authorization::target(id.as_str())]
 }
@@ -116,7 +118,7 @@ fn invalid(text: impl Into<String>) -> Refusal {
     Refusal::new(CloudHsmException::InvalidRequest, text)
 }
 
-/// Where something of the caller's account is in the Region called.
+/// Returns the name of a cluster or backup in the caller's account and Region.
 fn name(call: &Call<'_>, id: &str) -> ResourceName {
     ResourceName {
         account: call.caller.account,
@@ -125,13 +127,13 @@ fn name(call: &Call<'_>, id: &str) -> ResourceName {
     }
 }
 
-/// The cluster with this id. Errors: CloudHsmResourceNotFoundException.
+/// Reads the caller's cluster. Errors: CloudHsmResourceNotFoundException.
 fn cluster(call: &Call<'_>, id: &str) -> Result<Stored<HsmClusterRecord>, Failure> {
     let stored = call.kms.records.hsm_cluster(&name(call, id))?;
     stored.ok_or_else(|| not_found("Cluster", id))
 }
 
-/// The backup with this id. Errors: CloudHsmResourceNotFoundException.
+/// Reads the caller's backup. Errors: CloudHsmResourceNotFoundException.
 fn backup(call: &Call<'_>, id: &str) -> Result<Stored<HsmBackupRecord>, Failure> {
     let stored = call.kms.records.hsm_backup(&name(call, id))?;
     stored.ok_or_else(|| not_found("Backup", id))

@@ -9,7 +9,7 @@ use crate::services::cloudhsm::records::HsmHeadRecord;
 use crate::workbench::Bench;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// More than fit into a part.
+/// Enough records for more than one part.
 const RECORDS: u64 = 300;
 
 pub(in crate::hsm_hosting) async fn fill(bench: &Bench, storage_id: &[u8; 16]) {
@@ -70,7 +70,7 @@ async fn restore_copies_every_record_of_a_backup() {
     };
     let changes = Changes::default()
         .put_hsm_cluster(Expect::Absent, &restored)
-        // An attempt before broke off.
+        // Left by an interrupted attempt.
         .put_hsm_record(&restored.storage_id, Expect::Absent, &leftover);
     kms.records.commit(changes).await.unwrap();
     assert!(restore(kms, &restored).await.is_ok());

@@ -3,7 +3,7 @@ use strongroom_store::Expect;
 use super::*;
 use crate::workbench::Bench;
 
-/// Stores a cluster with these HSMs, which run.
+/// Stores an initialized cluster whose HSMs have started.
 pub(in crate::hsm_hosting) async fn store_cluster(bench: &Bench, hsms: &[&str]) -> ResourceName {
     let hsm = |id: &&str| HostedHsmRecord {
         id: (*id).to_owned(),

@@ -30,7 +30,7 @@ async fn call(bench: &Bench, region: &str, operation: &str, input: Value) -> Val
         .unwrap()
 }
 
-/// Lets `days` pass, and checks the states of the backups from the oldest to the newest.
+/// Advances the clock by `days`, and checks the states of the backups from oldest to newest.
 async fn check(bench: &Bench, days: u32, expected: &[&str]) {
     bench.run(DAY * days).await;
     enforce(&bench.kms).await.unwrap();

@@ -1,4 +1,5 @@
-//! DescribeBackups, CopyBackupToRegion, DeleteBackup, RestoreBackup, ModifyBackupAttributes. The service makes backups by itself.
+//! DescribeBackups, CopyBackupToRegion, DeleteBackup, RestoreBackup and ModifyBackupAttributes. The
+//! API has no operation to create a backup: `hsm_hosting` does that.
 
 use strongroom_aws::cloudhsm::{
     BackupId, BackupState, Backups, CopyBackupToRegionRequest, CopyBackupToRegionResponse,
@@ -28,7 +29,7 @@ use crate::storage::entities::compile;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// Backups of an answer, if nothing is asked for.
+/// The default for MaxResults.
 const PAGE_SIZE: usize = 50;
 const FILTERS: &[&str] = &[
     "backupIds",
@@ -42,7 +43,7 @@ fn targets(id: &BackupId) -> Vec<Target<'_>> {
     vec![authorization::target(id.as_str())]
 }
 
-/// Refuses a backup that was deleted. Errors: CloudHsmInvalidRequestException.
+/// Refuses a backup that is pending deletion. Errors: CloudHsmInvalidRequestException.
 pub(super) fn require_ready(record: &HsmBackupRecord) -> Result<(), Refusal> {
     require(record, BackupState::Ready)
 }
@@ -56,7 +57,7 @@ fn require(record: &HsmBackupRecord, expected: BackupState) -> Result<(), Refusa
     Err(invalid(text))
 }
 
-/// AWS CloudHSM API, DescribeBackups: the newest first, if nothing else is asked for.
+/// AWS CloudHSM API, DescribeBackups. The default order is newest first.
 pub(in crate::services) struct DescribeBackups;
 
 impl Operation for DescribeBackups {
@@ -108,7 +109,7 @@ fn all(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
     Ok(own.into_iter().map(|stored| stored.record).collect())
 }
 
-/// The backups in the Region called that other accounts share with the caller.
+/// Returns the backups in the Region called that other accounts share with the caller.
 fn shared(call: &Call<'_>) -> Result<Vec<HsmBackupRecord>, Failure> {
     let requester = Requester::of_call(call)?;
     let mut all = Vec::new();
@@ -146,7 +147,7 @@ fn is_match(input: &DescribeBackupsRequest, record: &HsmBackupRecord) -> bool {
         })
 }
 
-/// AWS CloudHSM API, CopyBackupToRegion. The copy lasts until somebody deletes it.
+/// AWS CloudHSM API, CopyBackupToRegion. The copy never expires.
 pub(in crate::services) struct CopyBackupToRegion;
 
 impl Operation for CopyBackupToRegion {
@@ -212,7 +213,7 @@ impl Operation for CopyBackupToRegion {
     }
 }
 
-/// Changes a backup in this state, and returns it as it is then.
+/// Applies `edit` to a backup, commits it, and returns the response for the result.
 async fn update_backup<O: Operation>(
     request: Authorized<'_, O>,
     mut stored: Stored<HsmBackupRecord>,
@@ -227,7 +228,7 @@ async fn update_backup<O: Operation>(
     Ok(response)
 }
 
-/// AWS CloudHSM API, DeleteBackup. It is gone after seven days.
+/// AWS CloudHSM API, DeleteBackup. The backup is purged after seven days.
 pub(in crate::services) struct DeleteBackup;
 
 impl Operation for DeleteBackup {
@@ -256,7 +257,7 @@ impl Operation for DeleteBackup {
     }
 }
 
-/// AWS CloudHSM API, RestoreBackup: takes a deletion back.
+/// AWS CloudHSM API, RestoreBackup. Cancels a pending deletion.
 pub(in crate::services) struct RestoreBackup;
 
 impl Operation for RestoreBackup {

@@ -1,4 +1,4 @@
-//! Certificates in PEM, and whether an owner's certificate is one of a cluster's key.
+//! PEM encoding, and validation of the certificates passed to InitializeCluster.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -13,17 +13,17 @@ use super::invalid;
 
 /// RFC 7468 §2.
 const LINE: usize = 64;
-/// What a certificate begins and ends with in PEM.
+/// The PEM label of a certificate.
 const CERTIFICATE: &str = "CERTIFICATE";
-/// The same of a request (RFC 7468 §7).
+/// The PEM label of a certificate signing request (RFC 7468 §7).
 const REQUEST: &str = "CERTIFICATE REQUEST";
 
-/// A certificate in PEM.
+/// Encodes a certificate in PEM.
 pub(crate) fn certificate(der: &[u8]) -> String {
     pem(CERTIFICATE, der)
 }
 
-/// A request for a certificate in PEM.
+/// Encodes a certificate signing request in PEM.
 pub(super) fn request(der: &[u8]) -> String {
     pem(REQUEST, der)
 }
@@ -36,15 +36,17 @@ fn pem(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{text}-----END {label}-----\n")
 }
 
-/// What an owner gives a cluster, in DER.
+/// A cluster certificate and its trust anchor, in DER.
 #[derive(Debug)]
 pub(super) struct ClusterChain {
     pub(super) certificate: Vec<u8>,
     pub(super) trust_anchor: Vec<u8>,
 }
 
-/// Reads what an owner signed, and with what. Errors: CloudHsmInvalidRequestException when it is no certificate of `key`, a
-/// SubjectPublicKeyInfo, or not signed by that authority (AWS CloudHSM API, InitializeCluster).
+/// Checks that `certificate` certifies `key`, a SubjectPublicKeyInfo, and is signed by the
+/// self-signed `trust_anchor` (AWS CloudHSM API, InitializeCluster).
+///
+/// Errors: CloudHsmInvalidRequestException.
 pub(super) fn check(
     certificate: &str,
     trust_anchor: &str,
@@ -68,7 +70,7 @@ pub(super) fn check(
     Ok(chain)
 }
 
-/// The only certificate of a text.
+/// Decodes the parameter `name`, which must contain exactly one certificate.
 fn read(name: &str, pem: &str) -> Result<Vec<u8>, Refusal> {
     let mut all = CertificateDer::pem_slice_iter(pem.as_bytes());
     match (all.next(), all.next()) {

@@ -30,11 +30,11 @@ use crate::failure::{Failure, refuse_with};
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
-/// More than there can be.
+/// A read limit above the highest possible cluster quota.
 pub(super) const LISTED_MAX: usize = 500;
-/// Clusters of an answer, if nothing is asked for.
+/// The default for MaxResults.
 const PAGE_SIZE: usize = 25;
-/// The type that there is, and the one of older tutorials, which is taken as that.
+/// The only HSM type, and the type in older tutorials, which is accepted as an alias.
 const HSM_TYPE: &str = "hsm2m.medium";
 const LEGACY_HSM_TYPE: &str = "hsm1.medium";
 /// AWS CloudHSM API, BackupRetentionPolicy.
@@ -42,7 +42,7 @@ const RETENTION_DAYS_DEFAULT: u16 = 90;
 const RETENTION_DAYS: std::ops::RangeInclusive<u16> = 7..=379;
 const FILTERS: &[&str] = &["clusterIds", "vpcIds", "states"];
 
-/// AWS CloudHSM API, CreateCluster. What a backup has is copied when this has answered.
+/// AWS CloudHSM API, CreateCluster. A source backup is restored after the call returns.
 pub(in crate::services) struct CreateCluster;
 
 impl Operation for CreateCluster {
@@ -54,7 +54,7 @@ impl Operation for CreateCluster {
             Some(backup) => authorization::target(backup.as_str()),
             None => Target::Account,
         }];
-        // Tags that a cluster is made with need the permission to add them.
+        // Tagging on creation needs the permission for TagResource.
         if input.tag_list.is_some() {
             targets.push(Target::Account);
         }
@@ -100,7 +100,7 @@ impl Operation for CreateCluster {
     }
 }
 
-/// Refuses one cluster too many. Errors: CloudHsmServiceException.
+/// Checks that the account may create another cluster. Errors: CloudHsmServiceException.
 fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     let all = call.kms.records.all_hsm_clusters()?;
     let own = all
@@ -117,17 +117,18 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     Err(refuse_with(CloudHsmException::Service, text))
 }
 
-/// The clusters of the caller's account in the Region called.
+/// Returns the clusters in the caller's account and Region.
 fn clusters(call: &Call<'_>) -> Result<Vec<HsmClusterRecord>, Failure> {
     let (account, region) = (&call.caller.account, &call.region);
     let listed = (call.kms.records).list_hsm_clusters(account, region, LISTED_MAX)?;
     let mut clusters = listed.records;
-    // That of a development server belongs to nobody.
+    // The built-in cluster of a development server belongs to no account.
     clusters.retain(|cluster| cluster.id.contains('-'));
     Ok(clusters)
 }
 
-/// The backup that a cluster is made of. Another account's was decided on by the policy that shares it.
+/// Reads the source backup of a new cluster. Authorization has already evaluated the resource
+/// policy of another account's backup.
 fn source(
     call: &Call<'_>,
     reference: &str,
@@ -174,7 +175,7 @@ fn new_cluster(
         },
         is_dualstack: input.network_type == Some(NetworkType::Dualstack),
         subnets: subnets(&call.region, &input.subnet_ids),
-        // It was checked.
+        // `check` has validated the policy.
         retention_days: retention.ok().flatten().unwrap_or(RETENTION_DAYS_DEFAULT),
         source_backup: source.as_ref().map(|source| source.id.clone()),
         tags: tags::records(input.tag_list.as_ref()),
@@ -184,7 +185,7 @@ fn new_cluster(
     }
 }
 
-/// Each subnet has a zone of its own, in the order of the request.
+/// Assigns each subnet its own Availability Zone, in the order of the request.
 fn subnets(region: &Region, ids: &SubnetIds) -> Vec<SubnetRecord> {
     let zones = ('a'..='z').map(|letter| format!("{region}{letter}"));
     let ids = ids.0.iter().map(|id| id.as_str().to_owned());
@@ -199,7 +200,7 @@ fn check_type(hsm_type: &HsmType) -> Result<(), Refusal> {
     }
 }
 
-/// How long backups are kept, if that is given. Errors: CloudHsmInvalidRequestException.
+/// Returns the retention period, if there is a policy. Errors: CloudHsmInvalidRequestException.
 fn retention_days(policy: Option<&BackupRetentionPolicy>) -> Result<Option<u16>, Refusal> {
     let Some(policy) = policy else {
         return Ok(None);
@@ -272,7 +273,7 @@ impl Operation for DescribeClusters {
     }
 }
 
-/// AWS CloudHSM API, InitializeCluster. The HSMs answer applications as soon as they have the certificate.
+/// AWS CloudHSM API, InitializeCluster. The HSMs start to serve once they have the certificate.
 pub(in crate::services) struct InitializeCluster;
 
 impl Operation for InitializeCluster {
@@ -291,7 +292,7 @@ impl Operation for InitializeCluster {
         let identity = stored.record.identity.as_mut();
         let identity = identity.filter(|_| state == ClusterState::Uninitialized);
         let identity = identity.ok_or_else(|| {
-            let expected = "UNINITIALIZED, and one HSM at least";
+            let expected = "UNINITIALIZED and at least one HSM";
             invalid(text::wrong_state(
                 &stored.record.id,
                 state.as_str(),
@@ -315,7 +316,7 @@ impl Operation for InitializeCluster {
     }
 }
 
-/// AWS CloudHSM API, ModifyCluster. There is one type of HSMs, so it is only confirmed.
+/// AWS CloudHSM API, ModifyCluster. There is only one HSM type, so HsmType is only validated.
 pub(in crate::services) struct ModifyCluster;
 
 impl Operation for ModifyCluster {
@@ -368,7 +369,7 @@ impl Operation for ModifyCluster {
     }
 }
 
-/// AWS CloudHSM API, DeleteCluster. Its backups stay.
+/// AWS CloudHSM API, DeleteCluster. The cluster's backups are retained.
 pub(in crate::services) struct DeleteCluster;
 
 impl Operation for DeleteCluster {

@@ -21,10 +21,10 @@ use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::storage::repository::Changes;
 
-/// The first addresses of a subnet are EC2's own (Amazon VPC User Guide, "Subnet sizing").
+/// The usable host numbers. AWS reserves the others (Amazon VPC User Guide, "Subnet sizing").
 const ADDRESSES: std::ops::RangeInclusive<u8> = 4..=254;
 
-/// AWS CloudHSM API, CreateHsm. The HSM starts when this has answered.
+/// AWS CloudHSM API, CreateHsm. The HSM starts after the call returns.
 pub(in crate::services) struct CreateHsm;
 
 impl Operation for CreateHsm {
@@ -69,8 +69,8 @@ impl Operation for CreateHsm {
     }
 }
 
-/// Refuses one HSM too many. All Regions count together, because they share one machine.
-/// Errors: CloudHsmServiceException.
+/// Checks that the account and the server may have another HSM. All Regions count together, because
+/// they share one machine. Errors: CloudHsmServiceException.
 fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     let (mut of_account, mut of_server) = (0, 0);
     for stored in call.kms.records.all_hsm_clusters()? {
@@ -92,9 +92,9 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
     Err(refuse_with(CloudHsmException::Service, text))
 }
 
-/// Refuses a cluster that can have no more HSMs. Errors: CloudHsmInvalidRequestException.
+/// Refuses a cluster that is zeroized or being deleted. Errors: CloudHsmInvalidRequestException.
 fn require_accepts_hsms(call: &Call<'_>, record: &HsmClusterRecord) -> Result<(), Failure> {
-    // An HSM of a cluster that is still being restored starts as soon as it is.
+    // An HSM that is added during a restore starts when the restore completes.
     if matches!(
         record.stage,
         ClusterStage::Available | ClusterStage::Restoring
@@ -143,7 +143,8 @@ fn free_address((number, _): (usize, &SubnetRecord), in_use: &BTreeSet<&str>) ->
     addresses.find(|address| !in_use.contains(address.as_str()))
 }
 
-/// AWS CloudHSM API, DeleteHsm. The cluster is backed up first, so that no key goes with its last HSM.
+/// AWS CloudHSM API, DeleteHsm. The cluster is backed up first, so that deleting its last HSM loses
+/// no key.
 pub(in crate::services) struct DeleteHsm;
 
 impl Operation for DeleteHsm {
@@ -188,7 +189,7 @@ impl Operation for DeleteHsm {
     }
 }
 
-/// What an HSM is named by: its id, its network interface or the address of that.
+/// Returns the parameters that can select an HSM: HsmId, EniId and EniIp.
 fn selectors(input: &DeleteHsmRequest) -> [Option<&str>; 3] {
     [
         input.hsm_id.as_ref().map(|id| id.as_str()),

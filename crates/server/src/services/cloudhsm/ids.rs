@@ -1,8 +1,8 @@
-//! The ids of clusters, HSMs and backups, as AWS CloudHSM makes them.
+//! Generates the ids of clusters, HSMs and backups in the format of AWS CloudHSM.
 
 use strongroom_base::Env;
 
-/// What an id is of.
+/// The type of resource that an id names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdKind {
     /// A cluster.
@@ -15,10 +15,10 @@ pub(crate) enum IdKind {
 
 /// Base 32 (RFC 4648 §6), in lower case.
 const ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
-/// 55 random bits: there are few of a kind in an account and Region.
+/// 55 random bits are enough, because an account has few of these resources in a Region.
 const LENGTH: usize = 11;
 
-/// A new id.
+/// Returns a random id.
 pub(crate) fn new(env: &Env, kind: IdKind) -> String {
     let kind = match kind {
         IdKind::Cluster => "cluster",

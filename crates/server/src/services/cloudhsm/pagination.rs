@@ -1,4 +1,4 @@
-//! Lists in parts, and filters of them.
+//! Pagination and filters for the list operations.
 
 use strongroom_aws::cloudhsm::{Filters, NextToken};
 use strongroom_aws::error::Refusal;
@@ -12,13 +12,13 @@ use crate::storage::records::Millis;
 /// AWS CloudHSM API, Filters.
 const FILTERS_MAX: usize = 30;
 
-/// Some items of a list, and the token that goes on after them, if it does.
+/// One page of a list, and the token for the next page if there is one.
 pub(super) struct Page<T> {
     pub(super) items: Vec<T>,
     pub(super) next: Option<NextToken>,
 }
 
-/// The order of a list.
+/// The sort order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
     Ascending,
@@ -27,7 +27,7 @@ pub(super) enum Order {
 
 /// A request for one page.
 pub(super) struct Paging<'r> {
-    /// Names the list. The token of another list is refused.
+    /// Identifies the list, so that a token from another list is refused.
     pub(super) list: &'r str,
     pub(super) order: Order,
     pub(super) token: Option<&'r NextToken>,
@@ -77,7 +77,7 @@ pub(super) fn by_creation(created: Millis, id: &str) -> String {
     format!("{:019}-{id}", created.0)
 }
 
-/// Refuses filters that an operation does not have. Errors: CloudHsmInvalidRequestException.
+/// Refuses unsupported filters. Errors: CloudHsmInvalidRequestException.
 pub(super) fn check(filters: Option<&Filters>, supported: &[&str]) -> Result<(), Refusal> {
     let Some(Filters(filters)) = filters else {
         return Ok(());
@@ -94,7 +94,7 @@ pub(super) fn check(filters: Option<&Filters>, supported: &[&str]) -> Result<(),
     }
 }
 
-/// Whether the filter `name` is absent, empty, or has a value that `matches`.
+/// Returns whether the filter `name` is absent, is empty, or has a value that `matches`.
 pub(super) fn filter_matches(
     filters: Option<&Filters>,
     name: &str,

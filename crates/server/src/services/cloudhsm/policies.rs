@@ -1,4 +1,5 @@
-//! PutResourcePolicy, GetResourcePolicy, DeleteResourcePolicy: which other accounts a backup is for.
+//! PutResourcePolicy, GetResourcePolicy and DeleteResourcePolicy, which share a backup with other
+//! accounts.
 
 use strongroom_aws::cloudhsm::{
     CloudHsmArn, DeleteResourcePolicyRequest, DeleteResourcePolicyResponse,
@@ -25,7 +26,7 @@ fn targets(arn: Option<&CloudHsmArn>) -> Vec<Target<'_>> {
     vec![authorization::target(arn)]
 }
 
-/// Refuses what is no backup. Errors: CloudHsmInvalidRequestException.
+/// Requires the ARN of a backup. Errors: CloudHsmInvalidRequestException.
 fn check(arn: Option<&CloudHsmArn>) -> Result<(), Refusal> {
     match arn {
         Some(arn) if arn.as_str().contains(":backup/") => Ok(()),
@@ -34,7 +35,8 @@ fn check(arn: Option<&CloudHsmArn>) -> Result<(), Refusal> {
     }
 }
 
-/// The backup with this ARN, if it is the caller's and in the Region called. Errors: CloudHsmResourceNotFoundException.
+/// Reads a backup in the caller's account and Region by ARN. Errors:
+/// CloudHsmResourceNotFoundException.
 fn backup(call: &Call<'_>, arn: Option<&CloudHsmArn>) -> Result<Stored<HsmBackupRecord>, Failure> {
     let arn = arn.map_or("", |arn| arn.as_str());
     let stored = super::backup(call, arn.rsplit('/').next().unwrap_or_default())?;
@@ -106,7 +108,7 @@ impl Operation for GetResourcePolicy {
     }
 }
 
-/// AWS CloudHSM API, DeleteResourcePolicy: answers with the policy that there was.
+/// AWS CloudHSM API, DeleteResourcePolicy. Returns the deleted policy.
 pub(in crate::services) struct DeleteResourcePolicy;
 
 impl Operation for DeleteResourcePolicy {

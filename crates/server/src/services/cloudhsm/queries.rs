@@ -1,5 +1,5 @@
-//! Clusters of HSMs, what they keep, and their backups, in the store. HSMs read what they keep when they start, and have it in their
-//! own memory then: not cached here.
+//! Reads and writes the records of CloudHSM. Nothing is cached: an HSM loads its records when it
+//! starts, and keeps them in its own memory.
 
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
@@ -12,10 +12,10 @@ use crate::storage::records::{Record, Stored};
 use crate::storage::repository::{Changes, Repository};
 use crate::storage::scan::Listed;
 
-/// Records per read.
+/// The number of records per read.
 const PAGE_SIZE: usize = 200;
 
-/// Where a cluster of HSMs or a backup is.
+/// The full name of a cluster or backup.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ResourceName {
     /// The owning account.
@@ -27,7 +27,7 @@ pub(crate) struct ResourceName {
 }
 
 impl ResourceName {
-    /// Where the cluster of `record` is.
+    /// Returns the name of a cluster.
     pub(crate) fn of_cluster(record: &HsmClusterRecord) -> Self {
         Self {
             account: record.account,
@@ -36,7 +36,7 @@ impl ResourceName {
         }
     }
 
-    /// Where the backup of `record` is.
+    /// Returns the name of a backup.
     pub(crate) fn of_backup(record: &HsmBackupRecord) -> Self {
         Self {
             account: record.account,
@@ -45,7 +45,8 @@ impl ResourceName {
         }
     }
 
-    /// Its ARN (Service Authorization Reference, AWS CloudHSM): ids begin with what they are.
+    /// Returns the ARN (Service Authorization Reference, AWS CloudHSM). The prefix of the id is the
+    /// resource type.
     pub(crate) fn arn(&self) -> String {
         let Self {
             account,
@@ -56,7 +57,7 @@ impl ResourceName {
         format!("arn:{partition}:cloudhsm:{region}:{account}:{kind}/{id}")
     }
 
-    /// What an ARN names.
+    /// Parses an ARN. Returns `None` unless it is spelled as [`ResourceName::arn`] spells it.
     pub(crate) fn of_arn(arn: &str) -> Option<Self> {
         let mut parts = arn.splitn(6, ':').skip(3);
         let (region, account, resource) = (parts.next()?, parts.next()?, parts.next()?);
@@ -78,7 +79,7 @@ impl ResourceName {
 }
 
 impl Repository {
-    /// The cluster, if there is one.
+    /// Reads a cluster.
     pub(crate) fn hsm_cluster(
         &self,
         name: &ResourceName,
@@ -91,7 +92,7 @@ impl Repository {
         self.read_all_pages(Table::HsmClusters, &[])
     }
 
-    /// Clusters of an account in a Region.
+    /// Returns up to `limit` clusters of an account in a Region.
     pub(crate) fn list_hsm_clusters(
         &self,
         account: &AccountId,
@@ -102,7 +103,7 @@ impl Repository {
         self.list(Table::HsmClusters, &leading, None, limit)
     }
 
-    /// The backup, if there is one.
+    /// Reads a backup.
     pub(crate) fn hsm_backup(
         &self,
         name: &ResourceName,
@@ -141,7 +142,7 @@ impl Repository {
         }
     }
 
-    /// A part of what backups with this content have; nothing after the last.
+    /// Reads one part of a backup's content. Returns `None` after the last part.
     pub(crate) fn hsm_backup_part(
         &self,
         content: &[u8; 16],
@@ -150,7 +151,7 @@ impl Repository {
         self.read(&part_store_name(content, part))
     }
 
-    /// The head of a cluster's records; nothing before the first change.
+    /// Reads the head of a cluster. Returns `None` before the first commit.
     pub(crate) fn hsm_head(
         &self,
         storage_id: &[u8; 16],
@@ -158,7 +159,7 @@ impl Repository {
         self.read(&head_store_name(storage_id))
     }
 
-    /// What the HSMs of a cluster keep.
+    /// Returns one page of a cluster's records.
     pub(crate) fn list_hsm_records(
         &self,
         storage_id: &[u8; 16],
@@ -194,7 +195,7 @@ impl Changes {
         self.delete(name, backup.version)
     }
 
-    /// Writes a part of what a backup has.
+    /// Writes one part of a backup's content.
     pub(crate) fn create_hsm_backup_part(
         self,
         content: &[u8; 16],
@@ -204,7 +205,7 @@ impl Changes {
         self.put(part_store_name(content, part), Expect::Absent, record)
     }
 
-    /// Deletes a part of what a backup has.
+    /// Deletes one part of a backup's content.
     pub(crate) fn delete_hsm_backup_part(
         self,
         content: &[u8; 16],

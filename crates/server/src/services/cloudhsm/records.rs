@@ -1,5 +1,5 @@
-//! The stored form of clusters of HSMs, of what they keep, and of their backups. Users, objects and keys are sealed by the HSMs, and
-//! opaque here.
+//! The stored form of clusters, their HSMs' records, and backups. The HSMs seal users and objects,
+//! so those are opaque here.
 
 use std::time::Duration;
 
@@ -11,127 +11,127 @@ use crate::storage::records::{Millis, TagRecord, records, text};
 /// A cluster of HSMs.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmClusterRecord {
-    /// The account it belongs to.
+    /// The owning account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The Region it is in.
+    /// The Region.
     #[cbor(n(1), with = "text")]
     pub region: Region,
-    /// `cluster-…`; of a development server the name of its own cluster.
+    /// `cluster-…`, or `development` for a development server's built-in cluster.
     #[n(2)]
     pub id: String,
-    /// When it was made.
+    /// The creation time.
     #[n(3)]
     pub created: Millis,
-    /// Random; what its HSMs keep is stored under it.
+    /// The random prefix under which the HSMs' records are stored.
     #[cbor(n(4), with = "minicbor::bytes")]
     pub storage_id: [u8; 16],
-    /// Where it is in its life.
+    /// The lifecycle stage.
     #[n(5)]
     pub stage: ClusterStage,
-    /// What makes it this cluster; nothing before its first HSM started, and after its last one was wiped.
+    /// The seal and certificates. Absent before the first HSM starts, and after zeroization.
     #[n(6)]
     pub identity: Option<HsmIdentityRecord>,
-    /// Its HSMs, in the order they were made.
+    /// The HSMs, in order of creation.
     #[n(7)]
     pub hsms: Vec<HostedHsmRecord>,
-    /// `hsm2m.medium`, or another.
+    /// The HSM type, such as `hsm2m.medium`.
     #[n(8)]
     pub hsm_type: String,
-    /// Whether it was made in the mode FIPS.
+    /// Whether the mode is FIPS.
     #[n(9)]
     pub is_fips: bool,
-    /// Whether its addresses are of both kinds.
+    /// Whether HSMs have an IPv6 address as well as an IPv4 address.
     #[n(10)]
     pub is_dualstack: bool,
-    /// The subnets that it may have HSMs in, each in a zone of its own.
+    /// The subnets for HSMs, one per Availability Zone.
     #[n(11)]
     pub subnets: Vec<SubnetRecord>,
-    /// How long its backups are kept.
+    /// The retention period of its backups.
     #[n(12)]
     pub retention_days: u16,
-    /// The backup that it was made of.
+    /// The id of the backup that it was created from.
     #[n(13)]
     pub source_backup: Option<String>,
-    /// Its tags, in the order they were added.
+    /// The tags, in the order they were added.
     #[n(14)]
     pub tags: Vec<TagRecord>,
-    /// Its last backup.
+    /// The most recent backup.
     #[n(15)]
     pub last_backup: Option<LastBackupRecord>,
-    /// What it is still to be given of a backup.
+    /// The backup content to copy while the stage is [`ClusterStage::Restoring`].
     #[n(16)]
     pub restoring: Option<BackupContentRecord>,
 }
 
-/// The last backup of a cluster.
+/// The most recent backup of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct LastBackupRecord {
     /// `backup-…`.
     #[n(0)]
     pub id: String,
-    /// When it was made.
+    /// The creation time.
     #[n(1)]
     pub time: Millis,
-    /// How many changes there were.
+    /// The sequence number of the last commit that it covers.
     #[n(2)]
     pub sequence: u64,
 }
 
-/// What HSMs kept when their cluster was backed up.
+/// A reference to the records in a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct BackupContentRecord {
-    /// Unique; the parts are stored under it, for all copies once.
+    /// The unique prefix under which the parts are stored. Copies of a backup share the parts.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub id: [u8; 16],
-    /// How many parts there are.
+    /// The number of parts.
     #[n(1)]
     pub parts: u32,
-    /// The head of all of it.
+    /// The cluster's head at the time of the backup.
     #[n(2)]
     pub head: HsmHeadRecord,
 }
 
-/// Where a cluster is in its life.
+/// The lifecycle stage of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub(crate) enum ClusterStage {
-    /// There.
+    /// Its HSMs may run.
     #[n(1)]
     Available,
-    /// What a backup has is still being copied.
+    /// A backup is being copied into it.
     #[n(2)]
     Restoring,
-    /// What it kept is being deleted.
+    /// Its records are being deleted.
     #[n(3)]
     Deleting,
-    /// Its last HSM wiped itself: nobody has its keys.
+    /// Its last HSM zeroized itself, so its keys are lost.
     #[n(4)]
     Zeroized,
 }
 
-/// What a cluster and all its backups have in common. Certificates are in DER.
+/// The cryptographic identity that a cluster shares with its backups. Certificates are in DER.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmIdentityRecord {
-    /// The cluster's root key, as only an HSM of this domain opens it.
+    /// The cluster's root key, sealed so that only an HSM of this domain can open it.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub seal: Vec<u8>,
-    /// What applications know the HSMs by, a SubjectPublicKeyInfo.
+    /// The SubjectPublicKeyInfo by which clients authenticate the HSMs.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub public_key: Vec<u8>,
-    /// The request for the cluster's certificate.
+    /// The certificate signing request for that key.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub csr: Vec<u8>,
     /// The certificate of the first HSM.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub hsm_certificate: Vec<u8>,
-    /// The certificate of the key that signed it.
+    /// The certificate of the issuer of `hsm_certificate`.
     #[cbor(n(4), with = "minicbor::bytes")]
     pub hardware_certificate: Vec<u8>,
-    /// The cluster's certificate, which its owner signed; empty before.
+    /// The cluster certificate, signed by the owner. Empty before InitializeCluster.
     #[cbor(n(5), with = "minicbor::bytes")]
     pub certificate: Vec<u8>,
-    /// The certificate of its owner's authority; empty before.
+    /// The owner's CA certificate. Empty before InitializeCluster.
     #[cbor(n(6), with = "minicbor::bytes")]
     pub trust_anchor: Vec<u8>,
 }
@@ -142,42 +142,42 @@ pub(crate) struct HostedHsmRecord {
     /// `hsm-…`.
     #[n(0)]
     pub id: String,
-    /// Its zone.
+    /// The Availability Zone.
     #[n(1)]
     pub zone: String,
-    /// Its subnet.
+    /// The subnet id.
     #[n(2)]
     pub subnet: String,
-    /// The name of its network interface.
+    /// The id of the network interface, `eni-…`.
     #[n(3)]
     pub interface: String,
-    /// The address of that.
+    /// The IPv4 address of the network interface.
     #[n(4)]
     pub address: String,
-    /// Where it is in its life.
+    /// The lifecycle stage.
     #[n(5)]
     pub stage: HsmStage,
 }
 
-/// Where an HSM is in its life.
+/// The lifecycle stage of an HSM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub(crate) enum HsmStage {
     /// It has never run.
     #[n(1)]
     New,
-    /// It runs whenever the server is open.
+    /// It has started before, and runs whenever the server is unsealed.
     #[n(2)]
     Started,
-    /// It is to end, and be forgotten.
+    /// DeleteHsm was called. It is stopped, and removed once the cluster is backed up.
     #[n(3)]
     Deleting,
-    /// It wiped itself, and never starts again.
+    /// It zeroized itself, and never starts again.
     #[n(4)]
     Zeroized,
 }
 
-/// A subnet, and the zone that it stands for.
+/// A subnet and its Availability Zone.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct SubnetRecord {
     /// `us-east-1a`.
@@ -188,49 +188,49 @@ pub(crate) struct SubnetRecord {
     pub id: String,
 }
 
-/// A backup of a cluster, without what its HSMs keep.
+/// The metadata of a backup. The records are in [`HsmBackupPartRecord`]s.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmBackupRecord {
-    /// The account it belongs to.
+    /// The owning account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The Region it is in.
+    /// The Region.
     #[cbor(n(1), with = "text")]
     pub region: Region,
     /// `backup-…`.
     #[n(2)]
     pub id: String,
-    /// The cluster.
+    /// The id of the cluster that was backed up.
     #[n(3)]
     pub cluster: String,
-    /// When it was made.
+    /// The creation time.
     #[n(4)]
     pub created: Millis,
-    /// What the HSMs kept.
+    /// The backed-up records.
     #[n(5)]
     pub content: BackupContentRecord,
-    /// What made it that cluster.
+    /// The identity of the cluster.
     #[n(6)]
     pub identity: HsmIdentityRecord,
-    /// `hsm2m.medium`, or another.
+    /// The HSM type, such as `hsm2m.medium`.
     #[n(7)]
     pub hsm_type: String,
-    /// Whether the cluster was made in the mode FIPS.
+    /// Whether the cluster's mode was FIPS.
     #[n(8)]
     pub is_fips: bool,
-    /// How long it lasts, where its cluster does not say so any more; for ever if it is a copy.
+    /// The retention period once the cluster is deleted. Absent for a copy, which never expires.
     #[n(9)]
     pub retention_days: Option<u16>,
-    /// Whether somebody said that it never ends.
+    /// Whether the owner exempted it from retention.
     #[n(10)]
     pub never_expires: bool,
-    /// When it is gone, if it was deleted.
+    /// The end of the recovery window, if the backup is pending deletion.
     #[n(11)]
     pub purge_at: Option<Millis>,
-    /// What it is a copy of.
+    /// The source, if this is a copy from another Region.
     #[n(12)]
     pub source: Option<BackupSourceRecord>,
-    /// Its tags, in the order they were added.
+    /// The tags, in the order they were added.
     #[n(13)]
     pub tags: Vec<TagRecord>,
     /// The resource policy that shares it, with users and roles replaced by their unique ids.
@@ -254,13 +254,13 @@ impl HsmBackupRecord {
     }
 }
 
-/// What a backup is a copy of.
+/// The source of a copied backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct BackupSourceRecord {
     /// The Region.
     #[cbor(n(0), with = "text")]
     pub region: Region,
-    /// The backup there.
+    /// The id of the backup in that Region.
     #[n(1)]
     pub backup: String,
     /// When it was copied.
@@ -268,7 +268,7 @@ pub(crate) struct BackupSourceRecord {
     pub copied: Millis,
 }
 
-/// Some of what the HSMs of a cluster kept when it was backed up.
+/// One part of the records in a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmBackupPartRecord {
     /// The records.
@@ -279,7 +279,7 @@ pub(crate) struct HsmBackupPartRecord {
 /// An object, a user or another record of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmRecord {
-    /// Its number.
+    /// The id that the HSM assigned.
     #[n(0)]
     pub number: u64,
     /// Its sealed content.
@@ -287,13 +287,13 @@ pub(crate) struct HsmRecord {
     pub value: Vec<u8>,
 }
 
-/// What tells which records a cluster has, all of them and none but them.
+/// The head of a cluster, with which an HSM verifies that no record is missing, stale or added.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmHeadRecord {
-    /// How many changes there were.
+    /// The sequence number of the last commit that it covers.
     #[n(0)]
     pub sequence: u64,
-    /// The head, authenticated by the cluster.
+    /// The head, authenticated with the cluster's key.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub head: Vec<u8>,
 }

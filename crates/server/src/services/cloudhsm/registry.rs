@@ -1,5 +1,5 @@
-//! What everybody may know of the HSMs that run here: how each of them is, and which wait for a secret that unseals them. Who changes
-//! what is stored of them wakes those who start and end them.
+//! The run-time state of hosted HSMs, shared by the API, the operator commands and `hsm_hosting`.
+//! It also carries requests to the reconciler, and unseal secrets to HSMs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,29 +12,29 @@ use crate::key_process::failures::Failures;
 use crate::key_process::{CallError, Client};
 use crate::kms::Kms;
 
-/// How an HSM is.
+/// The state of an HSM's process.
 #[derive(Clone, Debug)]
 pub(crate) enum RunState {
     /// It starts when an application connects.
     Idle,
-    /// It will soon be something else.
+    /// It is starting.
     Starting,
-    /// It waits for the secret that `[seal]` names, and accepts one from operators meanwhile.
+    /// It waits for auto-unseal, and accepts secrets from operators in the meantime.
     Fetching(UnsealEndpoint),
-    /// It waits for operators.
+    /// It waits for operators to unseal it.
     Sealed(UnsealEndpoint),
-    /// It waits for its cluster's certificate.
+    /// It waits for InitializeCluster.
     Uninitialized,
-    /// It answers applications.
+    /// It serves applications.
     Serving,
-    /// It could not be started, for this reason; it is tried again.
+    /// It failed for this reason, and will be restarted.
     Failing(String),
     /// It erased its keys and does not start again.
     Zeroized,
 }
 
 impl RunState {
-    /// Every value of [`Condition::name`].
+    /// Every value of [`RunState::name`].
     pub(crate) const NAMES: [&str; 7] = [
         "idle",
         "starting",
@@ -45,7 +45,7 @@ impl RunState {
         "zeroized",
     ];
 
-    /// Returns the recipient of unseal secrets, if the HSM accepts any.
+    /// Returns the endpoint for unseal secrets, if the HSM accepts any.
     pub(crate) fn unseal_endpoint(&self) -> Option<&UnsealEndpoint> {
         match self {
             Self::Fetching(endpoint) | Self::Sealed(endpoint) => Some(endpoint),
@@ -86,29 +86,29 @@ pub(crate) struct HsmEntry {
     pub(crate) client: Option<Client>,
 }
 
-/// An HSM that unseal secrets can be given to.
+/// A handle for sending unseal secrets to a sealed HSM.
 #[derive(Clone, Debug)]
 pub(crate) struct UnsealEndpoint {
-    /// What the secrets are boxed to.
+    /// The public key to encrypt the secrets to.
     pub(crate) exchange_key: [u8; 32],
     requests: mpsc::Sender<UnsealRequest>,
 }
 
-/// An unseal secret in a box, and who wants to know what came of it.
+/// An encrypted unseal secret, and the channel for the result.
 pub(crate) struct UnsealRequest {
     pub(crate) encrypted_secret: Vec<u8>,
     pub(crate) reply: oneshot::Sender<Result<UnsealProgress, CallError>>,
 }
 
-/// Somebody who waits for a backup of a cluster that is to be made now.
+/// An operator's request for an immediate backup.
 pub(crate) struct BackupRequest {
-    /// The cluster.
+    /// The id of the cluster.
     pub(crate) cluster: String,
-    /// Takes the id of the backup or the reason why there is none; dropped for an unknown cluster.
+    /// Receives the backup's id or an error message. Dropped if the cluster is unknown.
     pub(crate) reply: oneshot::Sender<Result<String, String>>,
 }
 
-/// The HSMs, by id.
+/// The hosted HSMs, by id.
 #[derive(Default)]
 pub(crate) struct HsmRegistry {
     entries: Mutex<BTreeMap<String, HsmEntry>>,
@@ -125,17 +125,18 @@ impl HsmRegistry {
         kms.extensions.get()
     }
 
-    /// Says that what is stored of clusters has changed.
+    /// Asks the reconciler for another pass, after a change to the stored clusters.
     pub(crate) fn request_reconcile(&self) {
         self.reconcile.notify_one();
     }
 
-    /// Completes when [`HsmRegistry::wake`] was called since the last time.
+    /// Waits for [`HsmRegistry::request_reconcile`]. A request made since the last call is not
+    /// lost.
     pub(crate) async fn reconcile_requested(&self) {
         self.reconcile.notified().await;
     }
 
-    /// Has a cluster backed up now, and returns the id of the backup or the reason why there is none.
+    /// Backs up a cluster at once. Returns the backup's id, or an error message for the operator.
     pub(crate) async fn back_up(&self, cluster: &str) -> Result<String, String> {
         let (reply, result) = oneshot::channel();
         let cluster = cluster.to_owned();
@@ -146,24 +147,24 @@ impl HsmRegistry {
         result.await.unwrap_or_else(|_| Err(unknown.to_owned()))
     }
 
-    /// The backups that are to be made now.
+    /// Removes and returns the pending backup requests.
     pub(crate) fn take_backup_requests(&self) -> Vec<BackupRequest> {
         std::mem::take(&mut *self.backup_requests())
     }
 
-    /// How an HSM is, if it runs or ought to.
+    /// Returns the state of a registered HSM.
     pub(crate) fn state(&self, id: &str) -> Option<RunState> {
         Some(self.entries().get(id)?.state.clone())
     }
 
-    /// How all of them are.
+    /// Returns a snapshot of all HSMs.
     pub(crate) fn all(&self) -> Vec<(String, HsmEntry)> {
         let entries = self.entries();
         let all = entries.iter();
         all.map(|(id, entry)| (id.clone(), entry.clone())).collect()
     }
 
-    /// Adds an HSM of `cluster` in this condition, unless it is known.
+    /// Adds an HSM of `cluster`, unless it is already registered.
     pub(crate) fn register(&self, id: &str, cluster: &str, state: RunState) {
         self.entries()
             .entry(id.to_owned())
@@ -175,14 +176,14 @@ impl HsmRegistry {
             });
     }
 
-    /// Records a failure that does not change the condition of an HSM.
+    /// Records a failure that does not change the state of an HSM.
     pub(crate) fn record_failure(&self, id: &str, explanation: String) {
         if let Some(entry) = self.entries().get_mut(id) {
             entry.failures.record(explanation);
         }
     }
 
-    /// Sets the condition of a registered HSM, and records it if it is a failure.
+    /// Sets the state of a registered HSM, and counts a failure if the state is `Failing`.
     pub(crate) fn set_state(&self, id: &str, state: RunState) {
         if let Some(entry) = self.entries().get_mut(id) {
             if let RunState::Failing(explanation) = &state {
@@ -199,7 +200,7 @@ impl HsmRegistry {
         }
     }
 
-    /// Says that an HSM is gone.
+    /// Removes a deleted HSM.
     pub(crate) fn remove(&self, id: &str) {
         self.entries().remove(id);
     }
@@ -216,7 +217,7 @@ impl HsmRegistry {
 }
 
 impl UnsealEndpoint {
-    /// Creates the recipient for a sealed process, and the channel on which its secrets arrive.
+    /// Creates the endpoint for a sealed process, and the channel on which its secrets arrive.
     pub(crate) fn new(status: &Status) -> (Self, mpsc::Receiver<UnsealRequest>) {
         let (requests, receiver) = mpsc::channel(1);
         let exchange_key = status.exchange_key;
@@ -229,7 +230,7 @@ impl UnsealEndpoint {
         )
     }
 
-    /// Gives the HSM an unseal secret. `None` when it does not wait for one any more.
+    /// Sends an unseal secret. Returns `None` if the HSM has stopped waiting for one.
     pub(crate) async fn submit(
         &self,
         encrypted_secret: Vec<u8>,

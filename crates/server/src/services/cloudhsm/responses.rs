@@ -1,4 +1,4 @@
-//! What owners see of clusters, HSMs and backups.
+//! Converts stored clusters, HSMs and backups to the shapes of the API.
 
 use std::net::Ipv6Addr;
 
@@ -20,14 +20,13 @@ use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::TagRecord;
 
-/// The digits of ids of EC2.
+/// The number of hexadecimal digits in an EC2 resource id.
 const EC2_ID_DIGITS: usize = 17;
-const HSM_ZEROIZED: &str = "It wiped itself, and never starts again.";
-const CLUSTER_ZEROIZED: &str =
-    "All its HSMs wiped themselves: its keys are gone. Backups can be restored into a new cluster.";
-const HSM_SEALED: &str = "It waits for `strongroom unseal`.";
+const HSM_ZEROIZED: &str = "The HSM zeroized itself and cannot be restarted.";
+const CLUSTER_ZEROIZED: &str = "All HSMs zeroized themselves, and the cluster's keys are lost. Restore a backup into a new cluster.";
+const HSM_SEALED: &str = "The HSM is sealed. Run `strongroom unseal`.";
 
-/// A cluster, in the state that it is in.
+/// Describes a cluster.
 pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, Failure> {
     let state = state(kms, record)?;
     let message = (state == ClusterState::Degraded).then(|| CLUSTER_ZEROIZED.into());
@@ -67,7 +66,7 @@ pub(super) fn cluster(kms: &Kms, record: &HsmClusterRecord) -> Result<Cluster, F
     })
 }
 
-/// The state of a cluster.
+/// Derives the state of a cluster from its records and its running HSMs.
 pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState, Failure> {
     let has_certificate =
         (record.identity.as_ref()).is_some_and(|identity| !identity.certificate.is_empty());
@@ -76,7 +75,7 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
         ClusterStage::Deleting => ClusterState::DeleteInProgress,
         ClusterStage::Zeroized => ClusterState::Degraded,
         ClusterStage::Available if !has_certificate => ClusterState::Uninitialized,
-        // Its first record is its first user: somebody has activated it.
+        // Activation creates the first record, which is the admin.
         ClusterStage::Available => {
             let first = kms.records.list_hsm_records(&record.storage_id, None, 1)?;
             match first.records.is_empty() {
@@ -88,7 +87,7 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
     })
 }
 
-/// Whether one of its HSMs answers applications, if it has any.
+/// Returns whether at least one HSM serves applications, or the cluster has no HSMs.
 fn is_serving(kms: &Kms, record: &HsmClusterRecord) -> bool {
     let mut states = record
         .hsms
@@ -97,7 +96,8 @@ fn is_serving(kms: &Kms, record: &HsmClusterRecord) -> bool {
     record.hsms.is_empty() || states.any(|item| matches!(item, Some(RunState::Serving)))
 }
 
-/// AWS CloudHSM API, Certificates: before a cluster is initialized what proves it, then its own certificate.
+/// AWS CloudHSM API, Certificates: the CSR and the hardware chain before initialization, and the
+/// cluster certificate afterwards.
 fn cluster_certificates(identity: &HsmIdentityRecord) -> Certificates {
     if !identity.certificate.is_empty() {
         let certificate = certificates::certificate(&identity.certificate);
@@ -116,7 +116,7 @@ fn cluster_certificates(identity: &HsmIdentityRecord) -> Certificates {
     }
 }
 
-/// An HSM, in the state that it is in.
+/// Describes an HSM.
 pub(super) fn hsm(kms: &Kms, cluster: &HsmClusterRecord, record: &HostedHsmRecord) -> Hsm {
     let (state, message) = hsm_state(kms, record);
     Hsm {
@@ -159,7 +159,7 @@ fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) 
     }
 }
 
-/// A backup.
+/// Describes a backup.
 pub(super) fn backup(record: &HsmBackupRecord) -> Backup {
     let source = record.source.as_ref();
     Backup {
@@ -180,7 +180,7 @@ pub(super) fn backup(record: &HsmBackupRecord) -> Backup {
     }
 }
 
-/// The state of a backup.
+/// Returns the state of a backup.
 pub(super) fn backup_state(record: &HsmBackupRecord) -> BackupState {
     match record.purge_at {
         Some(_) => BackupState::PendingDeletion,
@@ -195,13 +195,13 @@ fn mode(is_fips: bool) -> ClusterMode {
     }
 }
 
-/// Tags, if there are any: a list of them has one at least.
+/// Returns `None` if there are no tags, because a TagList must not be empty.
 fn tags(records: &[TagRecord]) -> Option<TagList> {
     let tags = records.iter().map(tag).collect::<Vec<_>>();
     (!tags.is_empty()).then_some(TagList(tags))
 }
 
-/// A tag.
+/// Converts a stored tag.
 pub(super) fn tag(record: &TagRecord) -> Tag {
     Tag {
         key: record.key.as_str().into(),
@@ -209,12 +209,12 @@ pub(super) fn tag(record: &TagRecord) -> Tag {
     }
 }
 
-/// The VPC of a cluster: there is none, so it is one for each account and Region.
+/// Returns a placeholder VPC id, which is the same for all clusters of an account in a Region.
 pub(super) fn vpc(record: &HsmClusterRecord) -> String {
     ec2_id("vpc", &[record.account.as_str(), record.region.as_str()])
 }
 
-/// An id as EC2 has them, always the same for the same things.
+/// Derives a stable id in the format of EC2 from `inputs`.
 pub(super) fn ec2_id(kind: &str, inputs: &[&str]) -> String {
     let parts: Vec<&[u8]> = inputs.iter().map(|part| part.as_bytes()).collect();
     let digits = hex::encode(&sha256(&parts));

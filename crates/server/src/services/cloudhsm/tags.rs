@@ -1,4 +1,4 @@
-//! TagResource, UntagResource, ListTags, of clusters and backups.
+//! TagResource, UntagResource and ListTags, for clusters and backups.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::failure::{Failure, refuse_with};
 use crate::storage::records::{Stored, TagRecord};
 use crate::storage::repository::Changes;
 
-/// The most tags of a cluster or backup (AWS CloudHSM API, TagList).
+/// The maximum number of tags on a cluster or backup (AWS CloudHSM API, TagList).
 pub(super) const TAGS_MAX: usize = 50;
 
 /// Fills in aws:RequestTag and aws:TagKeys.
@@ -28,7 +28,7 @@ pub(super) fn condition_keys<'i>(tags: Option<&'i TagList>, keys: &mut Keys<'i>)
     keys.request_tag_texts(tags.map(|tag| (tag.key.as_str(), tag.value.as_str())));
 }
 
-/// Refuses tags that nothing may have. Errors: CloudHsmTagException.
+/// Refuses duplicate and reserved tag keys. Errors: CloudHsmTagException.
 pub(super) fn check(tags: Option<&TagList>) -> Result<(), Refusal> {
     let tags = tags.map_or(&[][..], |tags| &tags.0);
     let keys: BTreeSet<&str> = tags.iter().map(|tag| tag.key.as_str()).collect();
@@ -43,7 +43,7 @@ fn is_reserved(key: &str) -> bool {
     prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:"))
 }
 
-/// Tags as they are stored.
+/// Converts tags to their stored form.
 pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
     let tags = tags.into_iter().flat_map(|tags| &tags.0);
     let records = tags.map(|tag| TagRecord {
@@ -57,7 +57,7 @@ fn targets(id: &ResourceId) -> Vec<Target<'_>> {
     vec![authorization::target(id.as_str())]
 }
 
-/// What has tags.
+/// A cluster or a backup.
 enum TaggedResource {
     Cluster(Stored<HsmClusterRecord>),
     Backup(Stored<HsmBackupRecord>),
@@ -93,7 +93,7 @@ impl TaggedResource {
     }
 }
 
-/// AWS CloudHSM API, TagResource. A tag whose key is there gets the new value.
+/// AWS CloudHSM API, TagResource. An existing key gets the new value.
 pub(in crate::services) struct TagResource;
 
 impl Operation for TagResource {

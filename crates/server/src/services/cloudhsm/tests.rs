@@ -38,7 +38,7 @@ impl Bench {
         stored["Clusters"][0].clone()
     }
 
-    /// A backup as the server makes them, of a cluster that is gone.
+    /// Stores a backup of a deleted cluster.
     async fn store_backup(&self) {
         let identity = HsmIdentityRecord {
             seal: vec![1],

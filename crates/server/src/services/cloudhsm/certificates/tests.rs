@@ -46,12 +46,12 @@ fn the_certificate_must_match_the_cluster_key_and_the_trust_anchor() {
         (
             &twice,
             &own.pem,
-            "SignedCert is not one certificate in PEM.",
+            "SignedCert must contain exactly one PEM certificate.",
         ),
         (
             &valid,
             &"x".to_owned(),
-            "TrustAnchor is not one certificate in PEM.",
+            "TrustAnchor must contain exactly one PEM certificate.",
         ),
     ] {
         let refusal = check(certificate, ca, &public).unwrap_err();
