@@ -1,4 +1,4 @@
-//! The header of a symmetric ciphertext, whose layout `docs/design/key-process.md` draws. The key process writes it; the service reads
+//! The header of a symmetric ciphertext, whose layout `docs/reference/formats.md` draws. The key process writes it; the service reads
 //! from it which material a ciphertext was made with.
 
 use crate::key::MaterialId;

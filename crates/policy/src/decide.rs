@@ -1,4 +1,4 @@
-//! The one decision about a request (docs/design/authorization.md, "The decision"). Every error on the way
+//! The one decision about a request (docs/design/authorization.md, "Policy evaluation"). Every error on the way
 //! means no.
 
 use crate::case::{CallerKind, Case, GrantMatch, ResourcePolicy, Word};

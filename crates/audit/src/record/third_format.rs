@@ -1,4 +1,4 @@
-//! Format 3: ids as bytes, then items in a fixed order (docs/design/audit.md, "Format of a record"). What is written here names nothing in a
+//! Format 3: ids as bytes, then items in a fixed order (docs/reference/formats.md, "Audit record"). What is written here names nothing in a
 //! dictionary, and what names something is not read here.
 
 use strongroom_base::UnixMillis;

@@ -1,5 +1,5 @@
 //! The symmetric ciphertext: derived keys, a commitment, AES-256-GCM. Its layout is drawn in
-//! `docs/design/key-process.md`.
+//! `docs/reference/formats.md`.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;

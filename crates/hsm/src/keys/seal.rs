@@ -1,5 +1,5 @@
 //! `hsm.seal`: the root key under the unseal secret, the ring under the root key. Its layout is
-//! drawn in `docs/design/key-process.md`; this module never sees a file.
+//! drawn in `docs/reference/formats.md`; this module never sees a file.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;

@@ -14,8 +14,8 @@ use strongroom_base::UnixMillis;
 use crate::audit::log::segments;
 use crate::storage::records::LogPositionRecord as Position;
 
-/// Payloads whose first byte has this bit say something of the log, not of a call (docs/design/audit.md,
-/// "Format of the log").
+/// Payloads whose first byte has this bit say something of the log, not of a call (docs/reference/formats.md,
+/// "Audit log segment").
 const NO_RECORD: u8 = 0x80;
 
 /// How much earlier than what it tells of a segment may seem to have been written.

@@ -94,7 +94,7 @@ fn is_public_key(name: &str) -> bool {
     id.is_some_and(|id| hex::decode_lower::<16>(id).is_some())
 }
 
-/// Whose `hsm.seal` it is (docs/design/key-process.md).
+/// Whose `hsm.seal` it is (docs/reference/formats.md).
 fn domain_of(seal: &[u8]) -> Option<[u8; 16]> {
     const BEFORE: usize = b"SRSEAL".len() + 2;
     seal.get(BEFORE..)?.first_chunk().copied()

@@ -281,7 +281,7 @@ fn needs<'r>(
         if told.kind == Kind::Changes {
             needs.sequence = needs.sequence.max(commits.of_request[&told.request]);
         }
-        // docs/design/audit.md, Writing: reads are answered when their records are written, not when they are synced.
+        // docs/design/audit.md, Durability: reads are answered when their records are written, not when they are synced.
         if told.kind == Kind::Changes || told.account == STRICT || draw == Draw::Everything {
             needs.records.insert(&told.request);
         }

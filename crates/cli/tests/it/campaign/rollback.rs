@@ -437,7 +437,7 @@ impl Attacker<'_> {
         copy_folder(&self.history.present, &self.target);
         let path = self.target.join("anchor");
         let mut bytes = fs::read(&path).unwrap();
-        // A statement's epoch and sequence stand at 26 (docs/design/anchor.md).
+        // A statement's epoch and sequence stand at 26 (docs/reference/formats.md).
         let age = |slot: usize| bytes[slot * SLOT + 26..slot * SLOT + 38].to_vec();
         let newest = usize::from(age(1) > age(0));
         bytes[newest * SLOT..(newest + 1) * SLOT].fill(0);

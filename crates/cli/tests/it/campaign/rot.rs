@@ -231,7 +231,7 @@ fn judge_quickly(case: &Case<'_>, seals: &mut Seals) -> Result<Fate, String> {
         return Ok(Fate::Refused);
     };
     let right = &case.origin.recorded;
-    // What looks like the torn end of a crash is said to be one; docs/design/audit.md, Verifying: that a log was cut is
+    // What looks like the torn end of a crash is said to be one; docs/design/audit.md, Verification: that a log was cut is
     // found with a checkpoint that was kept.
     match right.starts_with(&found) {
         true if found.len() == right.len() => Ok(Fate::Harmless),
@@ -286,7 +286,7 @@ fn judge_served(case: &Case<'_>, _: &mut Seals) -> Result<Fate, String> {
     }
 }
 
-/// A server that serves nothing has a store and an anchor that do not fit: docs/design/anchor.md, The start.
+/// A server that serves nothing has a store and an anchor that do not fit: docs/design/anchor.md, Startup check.
 fn sealed(file: &Path) -> Result<Fate, String> {
     (is_store(file) || file == Path::new(ANCHOR_FILE))
         .then_some(Fate::Refused)
