@@ -13,7 +13,7 @@ HERE = "unset AWS_ENDPOINT_URL AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY"
 
 
 def test_the_first_screen(tmp_path: pathlib.Path) -> None:
-    install, start, encrypt, more, others, copy = blocks("README.md")
+    copy, install, start, encrypt, more, others = blocks("README.md")
     assert install.startswith("cargo install")
     assert copy.startswith("cargo run")
     read_back = "aws s3 cp s3://orders/note - | cmp - note; strongroom decrypt note.encrypted --output - | cmp - note"
