@@ -1,4 +1,5 @@
-//! Functions that do two things with the same data (PKCS#11 3.1 §5.17): the plaintext is also digested, signed or verified.
+//! Dual-function operations (§5.17), which also digest, sign or verify the plaintext of an
+//! encryption or decryption.
 
 use cryptoki_sys::CKR_OPERATION_NOT_INITIALIZED;
 
@@ -9,7 +10,7 @@ use crate::output::Output;
 use crate::sessions::Session;
 use crate::signatures::{self, Task};
 
-/// What else becomes of the plaintext.
+/// The second operation that receives the plaintext.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Besides {
     Digest,
@@ -18,7 +19,7 @@ pub(crate) enum Besides {
 }
 
 impl Besides {
-    /// Nothing is encrypted whose other operation has not begun.
+    /// Called first, so that the cipher does not advance without its companion.
     fn require(self, session: &Session) -> Outcome<()> {
         let operations = session.operations();
         let is_begun = match self {
@@ -41,10 +42,10 @@ impl Besides {
     }
 }
 
-/// C_DigestEncryptUpdate and C_SignEncryptUpdate.
+/// Implements C_DigestEncryptUpdate and C_SignEncryptUpdate.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED` unless both operations are active, or an error of either update.
 pub(crate) fn encrypt(
     session: &Session,
     besides: Besides,
@@ -54,16 +55,16 @@ pub(crate) fn encrypt(
     besides.require(session)?;
     crypt::update(session, Direction::Encrypt, data, out)?;
     match out.room {
-        // Only the length was asked.
+        // A length query consumes no input.
         None => Ok(()),
         Some(_) => besides.take(session, data),
     }
 }
 
-/// C_DecryptDigestUpdate and C_DecryptVerifyUpdate.
+/// Implements C_DecryptDigestUpdate and C_DecryptVerifyUpdate.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED` unless both operations are active, or an error of either update.
 pub(crate) fn decrypt(
     session: &Session,
     besides: Besides,

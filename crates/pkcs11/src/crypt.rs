@@ -1,4 +1,7 @@
-//! Encryption and decryption (PKCS#11 3.1 §5.8 and §5.9).
+//! Encryption and decryption (§5.8, §5.10).
+//!
+//! After `C_*Init`, every function returns `CKR_OPERATION_NOT_INITIALIZED` if no operation is
+//! active, and `CKR_BUFFER_TOO_SMALL` if its output does not fit.
 
 mod under_way;
 
@@ -16,7 +19,7 @@ use crate::sessions::{Operations, Session};
 /// A generated AES-GCM IV.
 pub(crate) type Iv = [u8; GCM_IV_BYTES];
 
-/// What becomes of the data.
+/// Whether an operation encrypts or decrypts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {
     Encrypt,
@@ -32,10 +35,10 @@ impl Operations {
     }
 }
 
-/// C_EncryptInit and C_DecryptInit.
+/// Implements C_EncryptInit and C_DecryptInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE`, `CKR_MECHANISM_INVALID`, or an error of [`Key::for_use`].
 pub(crate) fn begin(
     session: &Session,
     direction: Direction,
@@ -57,10 +60,10 @@ pub(crate) fn begin(
     Ok(())
 }
 
-/// C_EncryptInit for AES-GCM with a generated IV, which is passed to `deliver`.
+/// Implements C_EncryptInit for AES-GCM with a generated IV, which is passed to `deliver`.
 ///
 /// # Errors
-/// Those of [`begin`] and of `deliver`.
+/// Those of [`init`] and of `deliver`.
 pub(crate) fn begin_with_new_iv(
     session: &Session,
     mechanism: Mechanism,
@@ -75,10 +78,11 @@ pub(crate) fn begin_with_new_iv(
     })
 }
 
-/// C_Encrypt and C_Decrypt.
+/// Implements C_Encrypt and C_Decrypt.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` in a multi-part operation. For bad input, `CKR_DATA_LEN_RANGE`,
+/// `CKR_DATA_INVALID` or their `CKR_ENCRYPTED_DATA_*` counterparts.
 pub(crate) fn crypt(
     session: &Session,
     direction: Direction,
@@ -91,10 +95,11 @@ pub(crate) fn crypt(
     })
 }
 
-/// C_EncryptUpdate and C_DecryptUpdate.
+/// Implements C_EncryptUpdate and C_DecryptUpdate.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_FUNCTION_NOT_SUPPORTED` for a single-part mechanism, or `CKR_OPERATION_ACTIVE` if the final
+/// part is waiting to be retrieved.
 pub(crate) fn update(
     session: &Session,
     direction: Direction,
@@ -107,10 +112,11 @@ pub(crate) fn update(
     })
 }
 
-/// C_EncryptFinal and C_DecryptFinal.
+/// Implements C_EncryptFinal and C_DecryptFinal.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` or `CKR_ENCRYPTED_DATA_LEN_RANGE` for an incomplete block, or
+/// `CKR_ENCRYPTED_DATA_INVALID` for bad padding or a wrong tag.
 pub(crate) fn finish(session: &Session, direction: Direction, out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     go_on(operations.crypt(direction), &session.slot, |crypt, slot| {

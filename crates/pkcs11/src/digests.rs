@@ -1,4 +1,4 @@
-//! Digests (PKCS#11 3.1 §5.10): in here, as data need no key.
+//! Message digests (§5.12). They need no key, so they are computed in the library.
 
 use cryptoki_sys::{CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED};
 use strongroom_base::Secret;
@@ -13,7 +13,7 @@ use crate::objects;
 use crate::output::Output;
 use crate::sessions::Session;
 
-/// A digest under way.
+/// An active digest operation.
 pub(crate) struct Digesting {
     hasher: ResumableHasher,
     algorithm: mechanism::Hash,
@@ -43,7 +43,7 @@ impl Digesting {
     }
 }
 
-/// A hash function in the terms of the crypto crate.
+/// Converts a hash function of the wire protocol to that of the crypto crate.
 pub(crate) fn hash(hash: mechanism::Hash) -> Hash {
     match hash {
         mechanism::Hash::Sha1 => Hash::Sha1,
@@ -58,10 +58,10 @@ pub(crate) fn hash(hash: mechanism::Hash) -> Hash {
     }
 }
 
-/// C_DigestInit.
+/// Implements C_DigestInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` or `CKR_MECHANISM_INVALID`.
 pub(crate) fn begin(session: &Session, mechanism: &Mechanism) -> Outcome<()> {
     let mut operations = session.operations();
     if operations.digest.is_some() {
@@ -79,10 +79,11 @@ pub(crate) fn begin(session: &Session, mechanism: &Mechanism) -> Outcome<()> {
     Ok(())
 }
 
-/// C_Digest.
+/// Implements C_Digest.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED`, `CKR_BUFFER_TOO_SMALL`, or `CKR_OPERATION_ACTIVE` after
+/// C_DigestUpdate.
 pub(crate) fn digest(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     let digest = operations.digest.as_mut();
@@ -98,7 +99,7 @@ pub(crate) fn digest(session: &Session, data: &[u8], out: &mut Output<'_>) -> Ou
     end(operations.digest.take(), out)
 }
 
-/// C_DigestUpdate.
+/// Implements C_DigestUpdate.
 ///
 /// # Errors
 /// `CKR_OPERATION_NOT_INITIALIZED`.
@@ -111,10 +112,11 @@ pub(crate) fn update(session: &Session, data: &[u8]) -> Outcome<()> {
     Ok(())
 }
 
-/// C_DigestKey: a secret key that its owner may see is as good as data; others do not leave the HSM for that.
+/// Implements C_DigestKey. The digest is computed in the library, so the key's value must be
+/// readable.
 ///
 /// # Errors
-/// `CKR_KEY_INDIGESTIBLE`, and others as the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED`, `CKR_KEY_HANDLE_INVALID` or `CKR_KEY_INDIGESTIBLE`.
 pub(crate) fn update_with_key(session: &Session, key: u64) -> Outcome<()> {
     let mut operations = session.operations();
     let digest = operations.digest.as_mut();
@@ -132,10 +134,10 @@ pub(crate) fn update_with_key(session: &Session, key: u64) -> Outcome<()> {
     }
 }
 
-/// C_DigestFinal.
+/// Implements C_DigestFinal.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED` or `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn finish(session: &Session, out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     let digest = operations.digest.as_ref();

@@ -1,4 +1,4 @@
-//! What a function returns when it does not succeed (PKCS#11 3.1 §5.1).
+//! Error return values (§5.1).
 
 use cryptoki_sys::{CK_RV, CKR_DEVICE_ERROR, CKR_FUNCTION_REJECTED};
 use strongroom_hsm_api::error::{ErrorCode, VENDOR_DEFINED};
@@ -8,11 +8,12 @@ use strongroom_hsm_client::ClientError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rv(pub(crate) CK_RV);
 
-/// What a function gives.
+/// A result whose error is a PKCS#11 return value.
 pub(crate) type Outcome<T> = Result<T, Rv>;
 
 impl From<ErrorCode> for Rv {
-    /// The numbers are the same, but for those who must be asked elsewhere: an admin's or approver's part has no function here.
+    /// The HSM uses the PKCS#11 values. Its vendor-defined errors ask for an admin or for quorum
+    /// approval, neither of which PKCS#11 can express.
     fn from(refusal: ErrorCode) -> Self {
         match refusal.number() {
             VENDOR_DEFINED.. => Self(CKR_FUNCTION_REJECTED),

@@ -1,7 +1,7 @@
-//! Where callers written in C come in. The only folder of this crate with `unsafe` in it: it checks pointers and lengths, and
-//! calls safe functions.
+//! The C boundary, and the only module of this crate with `unsafe` code. It converts pointers and
+//! lengths to Rust types and calls the safe implementations in `functions`.
 
-// First: the others use its macros.
+// Declared first, because the other modules use its macros.
 #[macro_use]
 mod declare;
 

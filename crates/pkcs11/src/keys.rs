@@ -1,4 +1,9 @@
-//! Key management (PKCS#11 3.1 §5.18): keys are made, wrapped, unwrapped and derived in the HSM.
+//! Key management (§5.18): generation, wrapping, unwrapping, derivation and encapsulation, all of
+//! which run in the HSM.
+//!
+//! Every function returns `CKR_MECHANISM_INVALID` if the mechanism does not support it. Those that
+//! create a key also return the errors of [`template::encode`], and `CKR_SESSION_READ_ONLY` for a
+//! token key in a read-only session.
 
 use cryptoki_sys::{
     CKR_DEVICE_ERROR, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID, CKR_WRAPPED_KEY_LEN_RANGE,
@@ -35,10 +40,7 @@ impl Template {
     }
 }
 
-/// C_GenerateKey.
-///
-/// # Errors
-/// As the standard has them.
+/// Implements C_GenerateKey.
 pub(crate) fn generate(
     session: &Session,
     mechanism: &Mechanism,
@@ -54,10 +56,7 @@ pub(crate) fn generate(
     Ok(session.made(&made))
 }
 
-/// C_GenerateKeyPair: the public key, then the private one.
-///
-/// # Errors
-/// As the standard has them.
+/// Implements C_GenerateKeyPair. Returns the handles of the public and the private key.
 pub(crate) fn generate_pair(
     session: &Session,
     mechanism: &Mechanism,
@@ -76,10 +75,7 @@ pub(crate) fn generate_pair(
     Ok((session.made(&made.public), session.made(&made.private)))
 }
 
-/// C_WrapKey. Asked for the length alone, the HSM wraps too: only it knows how long the key is.
-///
-/// # Errors
-/// As the standard has them.
+/// Implements C_WrapKey. A length query wraps the key too, because only the HSM knows its length.
 pub(crate) fn wrap(
     session: &Session,
     mechanism: &Mechanism,
@@ -96,10 +92,11 @@ pub(crate) fn wrap(
     Ok(wrapped.data)
 }
 
-/// C_WrapKey with AES-GCM and an IV from the HSM. Returns the IV, except for a length query.
+/// Implements C_WrapKey for AES-GCM with an IV from the HSM. Returns the IV, except for a length
+/// query.
 ///
 /// # Errors
-/// Those of [`wrap`], and `CKR_BUFFER_TOO_SMALL`.
+/// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn wrap_with_new_iv(
     session: &Session,
     mechanism: &Mechanism,
@@ -116,10 +113,10 @@ pub(crate) fn wrap_with_new_iv(
     Ok(out.room.is_some().then_some(*iv))
 }
 
-/// C_UnwrapKey.
+/// Implements C_UnwrapKey.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_WRAPPED_KEY_LEN_RANGE`, or `CKR_USER_NOT_LOGGED_IN` if a context-specific login is missing.
 pub(crate) fn unwrap(
     session: &Session,
     mechanism: &Mechanism,
@@ -141,10 +138,11 @@ pub(crate) fn unwrap(
     Ok(session.made(&made))
 }
 
-/// C_DeriveKey.
+/// Implements C_DeriveKey.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_MECHANISM_PARAM_INVALID`, or `CKR_USER_NOT_LOGGED_IN` if a context-specific login is
+/// missing.
 pub(crate) fn derive(
     session: &Session,
     mechanism: &Mechanism,
@@ -166,10 +164,10 @@ pub(crate) fn derive(
     Ok(session.made(&made))
 }
 
-/// C_EncapsulateKey (3.2 §5.18.8). Asked for the length alone, it makes no key.
+/// Implements C_EncapsulateKey (3.2 §5.18.8). A length query creates no key and returns `None`.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn encapsulate(
     session: &Session,
     mechanism: &Mechanism,
@@ -183,7 +181,7 @@ pub(crate) fn encapsulate(
     }
     let key = session.slot.attributes(public)?;
     let set = Attributes::from_encoded(&key).number(cka::PARAMETER_SET);
-    // FIPS 203 table 3.
+    // Ciphertext sizes from FIPS 203, table 3.
     let length = match set {
         Some(1) => 768,
         Some(2) => 1088,
@@ -202,10 +200,10 @@ pub(crate) fn encapsulate(
     Ok(Some(session.made(&made.key)))
 }
 
-/// C_DecapsulateKey (3.2 §5.18.9).
+/// Implements C_DecapsulateKey (3.2 §5.18.9).
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_WRAPPED_KEY_LEN_RANGE`, or `CKR_USER_NOT_LOGGED_IN` if a context-specific login is missing.
 pub(crate) fn decapsulate(
     session: &Session,
     mechanism: &Mechanism,

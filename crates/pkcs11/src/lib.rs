@@ -1,5 +1,10 @@
-//! The PKCS#11 library (`libstrongroom_pkcs11.so`), by the chapters of the standard. Whatever needs no key happens in here:
-//! sessions, digests, public keys, padding, and what objects look like. It starts no threads, and no panic leaves it.
+//! The PKCS#11 library, `libstrongroom_pkcs11.so`.
+//!
+//! Sessions, digests, public-key operations, padding and attribute conversion run in the
+//! application's process. Everything that needs a secret or private key runs in the HSM. The
+//! library starts no threads, and no panic crosses the C boundary.
+//!
+//! Section numbers refer to PKCS#11 3.1 unless another version is named.
 
 mod ffi;
 

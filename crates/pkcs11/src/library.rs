@@ -1,5 +1,4 @@
-//! The library between C_Initialize and C_Finalize: its slots and sessions. A child of fork() has none before it initializes
-//! the library itself.
+//! The slots and sessions that exist between C_Initialize and C_Finalize.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,10 +16,11 @@ use crate::ffi::fork;
 use crate::sessions::Session;
 use crate::slots::Slot;
 
-/// The most sessions of an application.
+/// The maximum number of sessions per application.
 pub(crate) const SESSIONS_MAX: usize = 1024;
 
-/// Lock-free, as a lock could be held by a thread that a fork() left behind.
+/// Lock-free, because a child of fork() could inherit a lock from a thread that does not exist
+/// there.
 static CURRENT: ArcSwapOption<Library> = ArcSwapOption::const_empty();
 
 /// An initialized library.
@@ -30,22 +30,22 @@ pub(crate) struct Library {
     next_session: AtomicU64,
 }
 
-/// C_Initialize, after its arguments were checked.
+/// Implements C_Initialize, except for its argument checks.
 ///
 /// # Errors
-/// `CKR_CRYPTOKI_ALREADY_INITIALIZED`, or `CKR_GENERAL_ERROR` when the file with the clusters cannot be read.
+/// `CKR_CRYPTOKI_ALREADY_INITIALIZED`, or `CKR_GENERAL_ERROR` if the configuration is unusable.
 pub(crate) fn initialize() -> Outcome<()> {
     if fork::is_own_process() && CURRENT.load().is_some() {
         return Err(Rv(CKR_CRYPTOKI_ALREADY_INITIALIZED));
     }
     let library = Library::new()?;
     fork::own_process().map_err(|_| Rv(CKR_GENERAL_ERROR))?;
-    // What the parent had is its own: its connections would be shared otherwise.
+    // In a child of fork() this replaces the parent's state, whose connections must not be shared.
     CURRENT.store(Some(Arc::new(library)));
     Ok(())
 }
 
-/// C_Finalize.
+/// Implements C_Finalize.
 ///
 /// # Errors
 /// `CKR_CRYPTOKI_NOT_INITIALIZED`.
@@ -58,19 +58,19 @@ pub(crate) fn finalize() -> Outcome<()> {
     Ok(())
 }
 
-/// The library, if this process initialized it.
+/// Returns the library state.
 ///
 /// # Errors
-/// `CKR_CRYPTOKI_NOT_INITIALIZED`.
+/// `CKR_CRYPTOKI_NOT_INITIALIZED` unless this process has called C_Initialize.
 pub(crate) fn current() -> Outcome<Arc<Library>> {
     let library = CURRENT.load_full().filter(|_| fork::is_own_process());
     library.ok_or(Rv(CKR_CRYPTOKI_NOT_INITIALIZED))
 }
 
-/// A session of the library.
+/// Looks up a session of the current library.
 ///
 /// # Errors
-/// `CKR_CRYPTOKI_NOT_INITIALIZED`, `CKR_SESSION_HANDLE_INVALID`.
+/// `CKR_CRYPTOKI_NOT_INITIALIZED` or `CKR_SESSION_HANDLE_INVALID`.
 pub(crate) fn session(handle: CK_SESSION_HANDLE) -> Outcome<Arc<Session>> {
     current()?.session(handle)
 }
@@ -91,12 +91,12 @@ impl Library {
         })
     }
 
-    /// All slots, by their numbers.
+    /// Returns all slots, indexed by ID.
     pub(crate) fn slots(&self) -> &[Arc<Slot>] {
         &self.slots
     }
 
-    /// The slot of a number.
+    /// Looks up a slot.
     ///
     /// # Errors
     /// `CKR_SLOT_ID_INVALID`.
@@ -107,7 +107,7 @@ impl Library {
         slot.ok_or(Rv(CKR_SLOT_ID_INVALID))
     }
 
-    /// The session of a handle.
+    /// Looks up a session.
     ///
     /// # Errors
     /// `CKR_SESSION_HANDLE_INVALID`.
@@ -117,10 +117,10 @@ impl Library {
         session.ok_or(Rv(CKR_SESSION_HANDLE_INVALID))
     }
 
-    /// Keeps a new session.
+    /// Stores a new session and returns its handle.
     ///
     /// # Errors
-    /// `CKR_SESSION_COUNT`.
+    /// `CKR_SESSION_COUNT` if [`SESSIONS_MAX`] sessions are open.
     pub(crate) fn keep(&self, session: Session) -> Outcome<CK_SESSION_HANDLE> {
         let handle = self.next_session.fetch_add(1, Ordering::Relaxed);
         let mut sessions = self
@@ -134,7 +134,7 @@ impl Library {
         Ok(handle)
     }
 
-    /// Takes a session out.
+    /// Removes a session and returns it.
     ///
     /// # Errors
     /// `CKR_SESSION_HANDLE_INVALID`.
@@ -147,7 +147,7 @@ impl Library {
         session.ok_or(Rv(CKR_SESSION_HANDLE_INVALID))
     }
 
-    /// Takes all sessions of a slot out.
+    /// Removes all sessions of a slot and returns them.
     pub(crate) fn take_all(&self, slot: &Slot) -> Vec<Arc<Session>> {
         let mut sessions = self
             .sessions
@@ -157,7 +157,7 @@ impl Library {
         of_slot.map(|(_, session)| session).collect()
     }
 
-    /// How many sessions a slot has, and how many of them can write.
+    /// Returns a slot's number of sessions and of read/write sessions.
     pub(crate) fn count(&self, slot: &Slot) -> (usize, usize) {
         let sessions = self.sessions.read().unwrap_or_else(PoisonError::into_inner);
         let of_slot = || {
@@ -170,7 +170,7 @@ impl Library {
     }
 }
 
-/// Tells whoever started the program why there is no token: the interface has no words for it.
+/// Prints the cause of a failed C_Initialize, which a return value cannot convey.
 #[allow(
     clippy::print_stderr,
     reason = "a library without configuration has no other way to say so"
@@ -179,7 +179,7 @@ fn complain(error: &dyn std::error::Error) {
     eprintln!("strongroom: {error}");
 }
 
-/// Holds a lock, whatever happened to who held it before.
+/// Locks a mutex, ignoring poisoning: a panic fails only the call in which it occurs.
 pub(crate) fn hold<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

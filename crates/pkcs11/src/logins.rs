@@ -1,5 +1,5 @@
-//! Logging in and PINs (PKCS#11 3.1 §5.6.8). A PIN is `name:password`; a plain one belongs to the user `user`, or to `admin`
-//! for the security officer.
+//! Login and PIN management (§5.5, §5.6.8). A PIN has the form `name:password`. A PIN without a
+//! colon is the password of `user`, or of `admin` for the security officer.
 
 use cryptoki_sys::{
     CK_USER_TYPE, CKR_ARGUMENTS_BAD, CKR_FUNCTION_NOT_SUPPORTED, CKR_PIN_INCORRECT,
@@ -17,7 +17,7 @@ use crate::sessions::Session;
 use crate::slots::Slot;
 use crate::slots::login_state::default_name;
 
-/// Who logs in, and how that is proven.
+/// The parts of a PIN.
 struct Credentials<'p> {
     role: Role,
     name: &'p str,
@@ -29,7 +29,7 @@ impl<'p> Credentials<'p> {
         Self::parse(role, pin, default_name(role))
     }
 
-    /// Splits `pin`. Without a name in it, it is the password of `name`.
+    /// Splits `pin` at its first colon. Without one, it is the password of `name`.
     fn parse(role: Role, pin: &'p [u8], name: &'p str) -> Outcome<Self> {
         let colon = pin.iter().position(|byte| *byte == b':');
         let parts = colon.and_then(|colon| pin.split_at_checked(colon));
@@ -48,10 +48,12 @@ impl<'p> Credentials<'p> {
     }
 }
 
-/// C_Login, and C_LoginUser with a name.
+/// Implements C_Login, and C_LoginUser if `name` is given.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_USER_TYPE_INVALID`, `CKR_USER_ALREADY_LOGGED_IN`, `CKR_USER_ANOTHER_ALREADY_LOGGED_IN`,
+/// `CKR_PIN_INCORRECT`, `CKR_PIN_LOCKED`, or `CKR_SESSION_READ_ONLY_EXISTS` for the security
+/// officer while a read-only session is open.
 pub(crate) fn log_in(
     session: &Session,
     user_type: CK_USER_TYPE,
@@ -98,7 +100,7 @@ pub(crate) fn log_in(
     Ok(())
 }
 
-/// A context-specific login, which is always that of the logged-in user.
+/// Performs a context-specific login, which must name the logged-in user.
 fn log_in_again(session: &Session, pin: &[u8], name: Option<&[u8]>) -> Outcome<()> {
     let login = hold(&session.slot.login).clone();
     let own = login.name(Role::CryptoUser);
@@ -108,14 +110,14 @@ fn log_in_again(session: &Session, pin: &[u8], name: Option<&[u8]>) -> Outcome<(
         return Err(Rv(CKR_PIN_INCORRECT));
     }
     let outcome = reauthentication::log_in(session, password).map_err(login_error);
-    // The standard ends the login of a user who is locked here.
+    // The standard logs a user out who becomes locked by a context-specific login.
     if outcome == Err(Rv(CKR_PIN_LOCKED)) {
         let _logged_out = session.slot.log_out();
     }
     outcome
 }
 
-/// A malformed PIN is simply wrong: the standard has the other codes for new PINs only.
+/// Reports a malformed PIN as incorrect: the standard reserves the other values for new PINs.
 fn login_error(error: Rv) -> Rv {
     match error {
         Rv(CKR_PIN_INVALID | CKR_PIN_LEN_RANGE) => Rv(CKR_PIN_INCORRECT),
@@ -123,10 +125,11 @@ fn login_error(error: Rv) -> Rv {
     }
 }
 
-/// C_InitToken: ends all objects and crypto users, and names the token anew. Only an HSM for development lets anybody do so.
+/// Implements C_InitToken: deletes all objects and crypto users, and sets the token's label.
 ///
 /// # Errors
-/// As the standard has them; `CKR_FUNCTION_NOT_SUPPORTED` of others.
+/// `CKR_SESSION_EXISTS`, `CKR_PIN_INCORRECT`, `CKR_PIN_LOCKED`, or `CKR_FUNCTION_NOT_SUPPORTED`
+/// unless the HSM belongs to a development server.
 pub(crate) fn init_token(slot: &Slot, pin: &[u8], label: &[u8]) -> Outcome<()> {
     let library = current()?;
     if library.count(slot).0 > 0 {
@@ -150,10 +153,11 @@ pub(crate) fn init_token(slot: &Slot, pin: &[u8], label: &[u8]) -> Outcome<()> {
     initialized
 }
 
-/// C_InitPIN: the security officer gives a crypto user its PIN, and makes the user if there is none.
+/// Implements C_InitPIN: sets a crypto user's PIN, and creates the user if necessary.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SESSION_READ_ONLY`, `CKR_PIN_INVALID`, `CKR_PIN_LEN_RANGE`, or `CKR_USER_NOT_LOGGED_IN`
+/// unless the security officer is logged in.
 pub(crate) fn init_pin(session: &Session, pin: &[u8]) -> Outcome<()> {
     session.require_writing(true)?;
     if session.slot.current_role() != Some(Role::Admin) {
@@ -166,7 +170,7 @@ pub(crate) fn init_pin(session: &Session, pin: &[u8]) -> Outcome<()> {
         current: &[],
         password: new.password,
     });
-    // So the HSM says that there is no such user.
+    // The HSM reports an unknown user as `ArgumentsBad`.
     if changed != Err(ErrorCode::ArgumentsBad.into()) {
         return changed;
     }
@@ -177,17 +181,19 @@ pub(crate) fn init_pin(session: &Session, pin: &[u8]) -> Outcome<()> {
     })
 }
 
-/// C_SetPIN: who is logged in changes its own PIN; without a login, the crypto user of the old one does.
+/// Implements C_SetPIN for the logged-in user or, without a login, for the crypto user that `old`
+/// names.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SESSION_READ_ONLY`, `CKR_PIN_INCORRECT`, `CKR_PIN_LOCKED`, `CKR_PIN_INVALID` or
+/// `CKR_PIN_LEN_RANGE`.
 pub(crate) fn set_pin(session: &Session, old: &[u8], new: &[u8]) -> Outcome<()> {
     session.require_writing(true)?;
     let login = session.slot.current_role();
     let role = login.unwrap_or(Role::CryptoUser);
     let own = login.map(|role| hold(&session.slot.login).name(role).to_owned());
     let present = Credentials::parse(role, old, own.as_deref().unwrap_or(default_name(role)))?;
-    // Both may be written with the name, or the new one without.
+    // The new PIN may repeat the user name or omit it.
     let new = Credentials::of(role, new)?;
     if login.is_none() {
         log_in(session, CKU_USER, old, None)?;
@@ -199,10 +205,10 @@ pub(crate) fn set_pin(session: &Session, old: &[u8], new: &[u8]) -> Outcome<()> 
         password: new.password,
     });
     if login.is_none() {
-        // The new password ended the login already.
+        // End the temporary login. After a successful change, the HSM has already done so.
         let _logged_out = session.slot.log_out();
     } else if changed.is_ok() {
-        // The same for a login that shall go on.
+        // The change ended the login in the HSM, so log in again with the new password.
         let _logged_out = session.slot.log_out();
         let name = Some(present.name.as_bytes());
         let user_type = match role {

@@ -1,5 +1,6 @@
-//! Recently seen attributes, which save a busy key a round trip in `C_*Init`. The cache only lets
-//! calls proceed that the HSM then authorizes; no value or refusal is ever returned from it.
+//! Recently fetched attributes, which save a round trip in `C_*Init` for a frequently used key. A
+//! cache hit only lets a call proceed to the HSM, which authorizes it. Attribute values and errors
+//! never come from the cache.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,5 @@
-//! Objects (PKCS#11 3.1 §5.7): made, found, read and changed. Attributes are always read from the
-//! HSM, because other applications change them.
+//! Object management (§5.7). Attributes are always read from the HSM, because other applications
+//! may change them.
 
 use std::collections::VecDeque;
 
@@ -19,7 +19,7 @@ use crate::profiles;
 use crate::sessions::Session;
 use crate::templates::{self, Attribute, Shown};
 
-/// A search under way.
+/// An active object search.
 pub(crate) struct Finding {
     template: Secret<Vec<u8>>,
     found: VecDeque<u64>,
@@ -27,10 +27,10 @@ pub(crate) struct Finding {
     has_more: bool,
 }
 
-/// C_CreateObject.
+/// Implements C_CreateObject.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SESSION_READ_ONLY`, or an error of [`template::encode`].
 pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Outcome<u64> {
     let template = templates::encode(template)?;
     let template = Attributes::from_encoded(template.expose());
@@ -40,10 +40,10 @@ pub(crate) fn create(session: &Session, template: &[Attribute<'_>]) -> Outcome<u
     Ok(session.made(&made))
 }
 
-/// C_CopyObject.
+/// Implements C_CopyObject.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OBJECT_HANDLE_INVALID`, `CKR_SESSION_READ_ONLY`, or an error of [`template::encode`].
 pub(crate) fn copy(session: &Session, object: u64, template: &[Attribute<'_>]) -> Outcome<u64> {
     let template = templates::encode(template)?;
     let template = Attributes::from_encoded(template.expose());
@@ -57,10 +57,10 @@ pub(crate) fn copy(session: &Session, object: u64, template: &[Attribute<'_>]) -
     Ok(session.made(&made))
 }
 
-/// C_DestroyObject.
+/// Implements C_DestroyObject.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OBJECT_HANDLE_INVALID` or `CKR_SESSION_READ_ONLY`.
 pub(crate) fn destroy(session: &Session, object: u64) -> Outcome<()> {
     require_writable(session, object)?;
     session.slot.call(&api::DestroyObject { object })?;
@@ -79,18 +79,18 @@ fn require_writable(session: &Session, object: u64) -> Outcome<()> {
     session.require_writing(Attributes::from_encoded(&attributes).flag(cka::TOKEN) == Some(true))
 }
 
-/// C_GetObjectSize.
+/// Implements C_GetObjectSize. The size is that of the encoded attributes.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OBJECT_HANDLE_INVALID`.
 pub(crate) fn size(session: &Session, object: u64) -> Outcome<CK_ULONG> {
     Ok(ulong(session.slot.attributes(object)?.len()))
 }
 
-/// C_SetAttributeValue.
+/// Implements C_SetAttributeValue.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OBJECT_HANDLE_INVALID`, `CKR_SESSION_READ_ONLY`, or an error of [`template::encode`].
 pub(crate) fn set_attributes(
     session: &Session,
     object: u64,
@@ -106,10 +106,11 @@ pub(crate) fn set_attributes(
     Ok(())
 }
 
-/// C_GetAttributeValue: returns the value or the error for each attribute (§5.7.5).
+/// Implements C_GetAttributeValue (§5.7.5). Each attribute yields its value,
+/// `CKR_ATTRIBUTE_SENSITIVE` or `CKR_ATTRIBUTE_TYPE_INVALID`.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OBJECT_HANDLE_INVALID`.
 pub(crate) fn get_attributes(
     session: &Session,
     object: u64,
@@ -136,7 +137,7 @@ pub(crate) fn get_attributes(
     Ok(values.collect())
 }
 
-/// The value of an attribute that was never set.
+/// Returns the value of an attribute that was never set.
 fn default_of(object: u64, attributes: Attributes<'_>, number: u32) -> Option<Vec<u8>> {
     if number == cka::CHECK_VALUE && attributes.number(cka::CLASS) == Some(class::CERTIFICATE) {
         let mut digest = Hash::Sha1.digest(attributes.get(cka::VALUE).unwrap_or_default());
@@ -146,7 +147,8 @@ fn default_of(object: u64, attributes: Attributes<'_>, number: u32) -> Option<Ve
     attributes.default_of(object, number)
 }
 
-/// Key material: asked from the HSM only if it may be shown, and once.
+/// Returns the secret attributes of an extractable, non-sensitive key. They are fetched once and
+/// cached in `secret`.
 fn reveal<'s>(
     session: &Session,
     key: u64,
@@ -166,10 +168,11 @@ fn reveal<'s>(
     }
 }
 
-/// The bytes of a secret key, for C_DigestKey.
+/// Returns the value of a secret key, for C_DigestKey.
 ///
 /// # Errors
-/// `CKR_KEY_HANDLE_INVALID`, or `CKR_KEY_INDIGESTIBLE` for a key that may not be shown.
+/// `CKR_KEY_HANDLE_INVALID`, or `CKR_KEY_INDIGESTIBLE` unless it is an extractable, non-sensitive
+/// secret key.
 pub(crate) fn reveal_secret(session: &Session, key: u64) -> Outcome<Secret<Vec<u8>>> {
     let attributes = session.slot.attributes(key).map_err(|error| match error {
         Rv(CKR_OBJECT_HANDLE_INVALID) => Rv(CKR_KEY_HANDLE_INVALID),
@@ -206,16 +209,16 @@ fn is_secret(number: u32, attributes: Attributes<'_>) -> bool {
     is_hidden && is_material
 }
 
-/// C_FindObjectsInit.
+/// Implements C_FindObjectsInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` if the session is already searching.
 pub(crate) fn find(session: &Session, template: &[Attribute<'_>]) -> Outcome<()> {
     let mut operations = session.operations();
     if operations.finding.is_some() {
         return Err(Rv(CKR_OPERATION_ACTIVE));
     }
-    // An object cannot have what nobody knows: nothing is found then.
+    // A template with an unknown attribute or a malformed value matches no object.
     let template = templates::encode(template);
     let is_possible = template.is_ok();
     let template = template.unwrap_or_else(|_| Vec::new().into());
@@ -226,13 +229,13 @@ pub(crate) fn find(session: &Session, template: &[Attribute<'_>]) -> Outcome<()>
         has_more: is_possible && profiles.is_none(),
         found: profiles.unwrap_or_default().into(),
     };
-    // Now, so that errors come from here.
+    // Fetch the first page at once, so that C_FindObjectsInit reports any error.
     finding.go_on(session)?;
     operations.finding = Some(finding);
     Ok(())
 }
 
-/// C_FindObjects: fills `out` from its beginning, and tells how many there were.
+/// Implements C_FindObjects. Returns the number of handles written to `out`.
 ///
 /// # Errors
 /// `CKR_OPERATION_NOT_INITIALIZED`.
@@ -254,7 +257,7 @@ pub(crate) fn next(session: &Session, out: &mut [CK_ULONG]) -> Outcome<usize> {
     Ok(count)
 }
 
-/// C_FindObjectsFinal.
+/// Implements C_FindObjectsFinal.
 ///
 /// # Errors
 /// `CKR_OPERATION_NOT_INITIALIZED`.

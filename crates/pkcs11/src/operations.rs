@@ -1,4 +1,5 @@
-//! What all operations with a key have in common: the key, and how a session goes on with them.
+//! The state of active operations, from `C_*Init` to the final call. Operations use a slot but know
+//! nothing about sessions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,24 +16,24 @@ use crate::failure::{Outcome, Rv};
 use crate::library::hold;
 use crate::slots::Slot;
 
-/// An operation that the HSM may have, too.
+/// An operation that uses a key and may have state in the HSM.
 pub(crate) trait Operation {
-    /// Ends it in the HSM.
+    /// Releases the operation's state in the HSM.
     fn cancel(self, slot: &Slot);
 
-    /// The key that it uses.
+    /// Returns the operation's key.
     fn key(&self) -> &Key;
 }
 
 /// An `Option` of any kind of operation.
 pub(crate) trait MaybeOperation {
-    /// The key, if an operation is active.
+    /// Returns the key, if an operation is active.
     fn key(&self) -> Option<&Key>;
 
-    /// Ends the operation here and in the HSM.
+    /// Terminates the operation, in the HSM too.
     fn cancel(&mut self, slot: &Slot);
 
-    /// Ends an operation that the HSM no longer has.
+    /// Drops an operation that the HSM has already terminated.
     fn discard(&mut self);
 }
 
@@ -52,16 +53,17 @@ impl<O: Operation> MaybeOperation for Option<O> {
     }
 }
 
-/// What becomes of an operation after a call.
+/// The status of an operation after a successful call.
 pub(crate) enum Next {
     Stays,
     Ends,
 }
 
-/// Goes on with the operation in `place`. Every error but too little room ends it (§5.8.2 and §5.13.2).
+/// Runs one call of the `active` operation. Every error except `CKR_BUFFER_TOO_SMALL` terminates
+/// the operation (§5.8.2, §5.13.2).
 ///
 /// # Errors
-/// `CKR_OPERATION_NOT_INITIALIZED` where there is none, and those of `work`.
+/// `CKR_OPERATION_NOT_INITIALIZED` if there is no operation, or the error of `call`.
 pub(crate) fn go_on<O: Operation>(
     place: &mut Option<O>,
     slot: &Slot,
@@ -83,7 +85,7 @@ pub(crate) fn go_on<O: Operation>(
     }
 }
 
-/// A key as it was when an operation began.
+/// A key with the attributes that it had when the operation was initialized.
 #[derive(Clone)]
 pub(crate) struct Key {
     pub(crate) handle: u64,
@@ -93,11 +95,13 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// A key that may be used so: `permits` is the attribute that says it.
+    /// Looks up a key for use with `mechanism`. `usage` is the attribute that must permit the
+    /// operation, such as CKA_SIGN.
     ///
     /// # Errors
     /// `CKR_KEY_HANDLE_INVALID`, `CKR_KEY_FUNCTION_NOT_PERMITTED`, `CKR_KEY_TYPE_INCONSISTENT`,
-    /// `CKR_MECHANISM_INVALID`, `CKR_USER_NOT_LOGGED_IN`.
+    /// `CKR_USER_NOT_LOGGED_IN`, or `CKR_MECHANISM_INVALID` if CKA_ALLOWED_MECHANISMS excludes the
+    /// mechanism.
     pub(crate) fn for_use(
         slot: &Slot,
         handle: u64,

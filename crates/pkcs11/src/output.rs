@@ -1,19 +1,19 @@
-//! Where a function puts what it makes (PKCS#11 3.1 §5.2): callers ask for the length first, or offer too little room, and
-//! neither may cost them anything.
+//! Output buffers (§5.2). A length query or a buffer that is too small must leave the operation
+//! unchanged, so that the caller can repeat the call.
 
 use cryptoki_sys::{CK_ULONG, CKR_BUFFER_TOO_SMALL};
 
 use crate::failure::{Outcome, Rv};
 
-/// The room that a caller offers.
+/// A caller's output buffer for bytes.
 pub(crate) struct Output<'o> {
-    /// Nothing when only the length is asked.
+    /// `None` in a length query.
     pub(crate) room: Option<&'o mut [u8]>,
     pub(crate) length: &'o mut CK_ULONG,
 }
 
 impl Output<'_> {
-    /// Whether only the length is asked; then it is `length` at most.
+    /// Returns whether the call is a length query, and if so reports `length` as an upper bound.
     pub(crate) fn is_question(&mut self, length: usize) -> bool {
         if self.room.is_some() {
             return false;
@@ -22,13 +22,14 @@ impl Output<'_> {
         true
     }
 
-    /// Whether `length` bytes may be made now. Says how many they are if not.
+    /// Returns whether `length` bytes can be written. If not, reports the required length.
     ///
     /// # Errors
-    /// `CKR_BUFFER_TOO_SMALL` when there is room for fewer.
+    /// `CKR_BUFFER_TOO_SMALL` if there is a buffer and it is shorter than `length`.
     pub(crate) fn takes(&mut self, length: usize) -> Outcome<bool> {
         let Some(room) = &self.room else {
-            // Who is told that there is nothing comes back without room, which is this question again.
+            // Never report zero: some callers would then pass a null buffer, which is another
+            // length query.
             *self.length = ulong(length.max(1));
             return Ok(false);
         };
@@ -39,10 +40,10 @@ impl Output<'_> {
         Ok(true)
     }
 
-    /// Gives `data` to the caller.
+    /// Copies `data` to the buffer, or answers a length query.
     ///
     /// # Errors
-    /// As of [`Output::takes`].
+    /// `CKR_BUFFER_TOO_SMALL` if `data` does not fit.
     pub(crate) fn put(&mut self, data: &[u8]) -> Outcome<()> {
         if !self.takes(data.len())? {
             return Ok(());
@@ -59,7 +60,7 @@ impl Output<'_> {
     }
 }
 
-/// A length as the interface has it.
+/// Converts a length to `CK_ULONG`, saturating.
 pub(crate) fn ulong(length: usize) -> CK_ULONG {
     CK_ULONG::try_from(length).unwrap_or(CK_ULONG::MAX)
 }

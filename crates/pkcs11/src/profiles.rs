@@ -1,14 +1,15 @@
-//! Profile objects (PKCS#11 3.1 §4.7): which profiles of the standard the library follows. No HSM has them, and only who looks for
-//! this class finds them: programs that list everything look for keys and certificates.
+//! Profile objects, which name the PKCS#11 profiles that the library conforms to. They exist only
+//! in the library, and only a search for `CKO_PROFILE` finds them: programs that list all objects
+//! expect keys and certificates.
 
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 
 /// `CKP_BASELINE_PROVIDER` and `CKP_EXTENDED_PROVIDER`.
 const PROFILES: [u64; 2] = [1, 2];
-/// No handle of an HSM is as great.
+/// Larger than any handle that an HSM assigns.
 const FIRST_HANDLE: u64 = 1 << 62;
 
-/// What the object of this handle looks like, if it is a profile.
+/// Returns the encoded attributes if `handle` is a profile object.
 pub(crate) fn attributes(handle: u64) -> Option<Vec<u8>> {
     let profile = handle.checked_sub(FIRST_HANDLE)?;
     let profile = PROFILES.into_iter().find(|known| *known == profile)?;
@@ -27,7 +28,8 @@ pub(crate) fn attributes(handle: u64) -> Option<Vec<u8>> {
     Some(set.encode())
 }
 
-/// The handles of those that have all of `template`; nothing if it is not about profiles.
+/// Returns the profile objects that match `template`, or `None` if it does not select
+/// `CKO_PROFILE`.
 pub(crate) fn find(template: Attributes<'_>) -> Option<Vec<u64>> {
     if template.number(cka::CLASS) != Some(class::PROFILE) {
         return None;

@@ -1,5 +1,4 @@
-//! What needs a public key alone: signatures are verified and data encrypted without asking the HSM. The attributes of a key
-//! say all about it.
+//! Public-key operations. They need only the key's attributes, so they run in the library.
 
 use cryptoki_sys::{
     CKR_DATA_INVALID, CKR_DATA_LEN_RANGE, CKR_KEY_TYPE_INCONSISTENT, CKR_MECHANISM_PARAM_INVALID,
@@ -19,7 +18,7 @@ use crate::ffi::parameters::Mechanism;
 const WRONG_KEY: Rv = Rv(CKR_KEY_TYPE_INCONSISTENT);
 const WRONG_PARAMETER: Rv = Rv(CKR_MECHANISM_PARAM_INVALID);
 
-/// The length of the modulus of an RSA key, in bytes; 0 of others.
+/// Returns the length of an RSA key's modulus in bytes, or 0 for other keys.
 pub(crate) fn modulus_bytes(key: Attributes<'_>) -> usize {
     // An imported modulus may have leading zeros.
     let modulus = key.get(cka::MODULUS).unwrap_or_default();
@@ -41,7 +40,7 @@ fn ml_dsa_level(key: Attributes<'_>) -> Outcome<MlDsaLevel> {
     }
 }
 
-/// The length of a signature or MAC that a key makes with a mechanism.
+/// Returns the length of a signature or MAC in bytes.
 ///
 /// # Errors
 /// `CKR_KEY_TYPE_INCONSISTENT`.
@@ -57,10 +56,12 @@ pub(crate) fn signature_bytes(mechanism: &Mechanism, key: Attributes<'_>) -> Out
     }
 }
 
-/// Verifies a signature over what the mechanism works on: a digest, if it has a hash.
+/// Verifies a signature. `input` is the digest if the mechanism includes a hash function, and the
+/// message otherwise.
 ///
 /// # Errors
-/// `CKR_SIGNATURE_INVALID`, and those about key and parameters.
+/// `CKR_SIGNATURE_INVALID`, `CKR_KEY_TYPE_INCONSISTENT`, `CKR_MECHANISM_PARAM_INVALID`, or
+/// `CKR_DATA_LEN_RANGE` for a HashML-DSA digest of the wrong length.
 pub(crate) fn verify(
     mechanism: &Mechanism,
     key: Attributes<'_>,
@@ -151,10 +152,11 @@ fn verify_ml_dsa(
     verified.map_err(|Unauthentic| Rv(CKR_SIGNATURE_INVALID))
 }
 
-/// Encrypts to a public key.
+/// Encrypts with an RSA public key.
 ///
 /// # Errors
-/// `CKR_DATA_LEN_RANGE`, and those about key and parameters.
+/// `CKR_DATA_LEN_RANGE`, `CKR_DATA_INVALID`, `CKR_KEY_TYPE_INCONSISTENT` or
+/// `CKR_MECHANISM_PARAM_INVALID`.
 pub(crate) fn encrypt(
     mechanism: &Mechanism,
     key: Attributes<'_>,
@@ -179,10 +181,10 @@ pub(crate) fn encrypt(
     Ok(encrypted.into())
 }
 
-/// What an RSA signature was made of, with its padding.
+/// Recovers the padded message from an RSA signature.
 ///
 /// # Errors
-/// `CKR_SIGNATURE_INVALID`, `CKR_KEY_TYPE_INCONSISTENT`.
+/// `CKR_SIGNATURE_INVALID` or `CKR_KEY_TYPE_INCONSISTENT`.
 pub(crate) fn open(key: Attributes<'_>, signature: &[u8]) -> Outcome<Vec<u8>> {
     let opened = rsa_key(key)?.encrypt(rsa::Encryption::Raw, signature);
     opened.map_err(|_| Rv(CKR_SIGNATURE_INVALID))
@@ -194,7 +196,7 @@ fn rsa_key(key: Attributes<'_>) -> Outcome<rsa::PublicKey> {
     made.map_err(|_| WRONG_KEY)
 }
 
-/// The raw point of a key. CKA_EC_POINT is ambiguous, because it may lack its OCTET STRING.
+/// Returns the raw point of a key. CKA_EC_POINT is ambiguous, because it may lack its OCTET STRING.
 fn point(key: Attributes<'_>) -> Outcome<&[u8]> {
     let spki = key.get(cka::PUBLIC_KEY_INFO).ok_or(WRONG_KEY)?;
     der::subject_public_key(spki).map_err(|_| WRONG_KEY)

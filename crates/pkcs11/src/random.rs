@@ -1,4 +1,4 @@
-//! Random numbers (PKCS#11 3.1 §5.19): those of the HSM.
+//! Random number generation (§5.19), with the HSM's generator.
 
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::kdf::x963;
@@ -9,18 +9,15 @@ use crate::sessions::Session;
 
 const SEED_BYTES: usize = 32;
 
-/// C_SeedRandom. The seed never reaches the HSM: a stream derived from it is XORed into this
-/// session's random bytes, so a poor seed weakens nothing.
+/// Implements C_SeedRandom. The seed never reaches the HSM: a stream derived from it is XORed into
+/// this session's random bytes, so a poor seed cannot weaken them.
 pub(crate) fn seed(session: &Session, seed: &[u8]) {
     let state = &mut session.operations().seed;
     let previous = state.as_ref().map_or(&[][..], |state| state.expose());
     *state = Some(x963(Hash::Sha256, previous, seed, SEED_BYTES));
 }
 
-/// C_GenerateRandom.
-///
-/// # Errors
-/// As the HSM says.
+/// Implements C_GenerateRandom.
 pub(crate) fn fill(session: &Session, out: &mut [u8]) -> Outcome<()> {
     for part in out.chunks_mut(RANDOM_LENGTH_MAX) {
         let length = u16::try_from(part.len()).unwrap_or(u16::MAX);

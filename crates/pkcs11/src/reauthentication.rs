@@ -1,5 +1,6 @@
 //! C_Login with CKU_CONTEXT_SPECIFIC, for keys with CKA_ALWAYS_AUTHENTICATE. The HSM grants the
-//! application one use of the key. Only the session and operation that logged in can send that use.
+//! application one use of the key. The library reserves that use for the session and operation that
+//! logged in.
 
 use cryptoki_sys::{
     CKR_OBJECT_HANDLE_INVALID, CKR_OPERATION_NOT_INITIALIZED, CKR_USER_NOT_LOGGED_IN,
@@ -13,7 +14,7 @@ use crate::sessions::Session;
 /// Authorizes the operation that is waiting for the password.
 ///
 /// # Errors
-/// `CKR_OPERATION_NOT_INITIALIZED` if there is none, and the errors of a login.
+/// `CKR_OPERATION_NOT_INITIALIZED` if there is none, `CKR_PIN_INCORRECT` or `CKR_PIN_LOCKED`.
 pub(crate) fn log_in(session: &Session, password: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let guarded = operations.keys().filter(|key| key.always_authenticates());
@@ -31,8 +32,8 @@ pub(crate) fn log_in(session: &Session, password: &[u8]) -> Outcome<()> {
     Ok(())
 }
 
-/// Sends a command that uses `key` and has no `C_*Init`. If the key demands the password, the
-/// caller can log in for that key and repeat the call.
+/// Sends a command that uses `key` and has no `C_*Init`. If the key requires a context-specific
+/// login, the call fails, and the caller can log in and repeat it.
 pub(crate) fn call<'a, C: Command<'a>>(
     session: &Session,
     key: u64,
@@ -56,7 +57,7 @@ fn always_authenticates(session: &Session, key: u64) -> Outcome<bool> {
         Ok(attributes) => {
             Ok(Attributes::from_encoded(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true))
         }
-        // The command itself has a more specific error.
+        // The command itself returns a more specific error.
         Err(Rv(CKR_OBJECT_HANDLE_INVALID)) => Ok(false),
         Err(error) => Err(error),
     }

@@ -1,4 +1,4 @@
-//! Signatures that show what was signed (PKCS#11 3.1 §5.14 and §5.16): of RSA, without a hash.
+//! Signatures with message recovery (§5.13, §5.15), for RSA mechanisms without a hash function.
 
 use cryptoki_sys::{
     CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_SIGNATURE_INVALID, CKR_SIGNATURE_LEN_RANGE,
@@ -15,7 +15,7 @@ use crate::sessions::Session;
 use crate::signatures::{Signing, Task};
 use crate::slots::Slot;
 
-/// The verification of a signature that is not known yet.
+/// An active verification with message recovery.
 pub(crate) struct Recovering {
     mechanism: Mechanism,
     key: Key,
@@ -29,10 +29,11 @@ impl Operation for Recovering {
     fn cancel(self, _: &Slot) {}
 }
 
-/// C_SignRecoverInit and C_VerifyRecoverInit.
+/// Implements C_SignRecoverInit and C_VerifyRecoverInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE`, an error of [`Key::for_use`], or `CKR_MECHANISM_INVALID` unless the
+/// mechanism is CKM_RSA_PKCS or CKM_RSA_X_509.
 pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u64) -> Outcome<()> {
     let is_active = match task {
         Task::Sign => session.operations().recoverable_signature.is_some(),
@@ -61,10 +62,10 @@ pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u6
     Ok(())
 }
 
-/// C_SignRecover. The HSM also wants a key that may sign.
+/// Implements C_SignRecover. The HSM also requires the key to have CKA_SIGN.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED`, `CKR_DATA_LEN_RANGE` or `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.recoverable_signature;
@@ -73,10 +74,11 @@ pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outc
     })
 }
 
-/// C_VerifyRecover.
+/// Implements C_VerifyRecover.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_NOT_INITIALIZED`, `CKR_SIGNATURE_LEN_RANGE`, `CKR_SIGNATURE_INVALID` or
+/// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn recover(session: &Session, signature: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     go_on(&mut operations.recovery, &session.slot, |verifying, _| {
@@ -98,7 +100,8 @@ pub(crate) fn recover(session: &Session, signature: &[u8], out: &mut Output<'_>)
     })
 }
 
-/// What is in a block of type 1 (RFC 8017 §9.2, step 5): 0, 1, at least eight times 255, 0, and the data.
+/// Removes the padding `00 01 FF..FF 00`, which has at least eight `FF` bytes (RFC 8017 §9.2, step
+/// 5).
 fn unpadded(block: &[u8]) -> Option<&[u8]> {
     let padded = block.strip_prefix(&[0, 1])?;
     let end = padded.iter().position(|byte| *byte != 0xff)?;

@@ -12,11 +12,11 @@ use crate::digests::Digesting;
 use crate::failure::{Outcome, Rv};
 use crate::sessions::{self, Session};
 
-/// Returns the session's state behind a checksum.
+/// Serializes the session's digest operation, preceded by a checksum.
 ///
 /// # Errors
-/// `CKR_STATE_UNSAVEABLE` during an operation with a key, and `CKR_OPERATION_NOT_INITIALIZED`
-/// without any operation.
+/// `CKR_STATE_UNSAVEABLE` during an operation with a key, or `CKR_OPERATION_NOT_INITIALIZED` if no
+/// operation is active.
 pub(crate) fn save(session: &Session) -> Outcome<Secret<Vec<u8>>> {
     let mut operations = session.operations();
     if operations.keys().next().is_some() {

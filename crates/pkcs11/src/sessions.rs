@@ -1,4 +1,4 @@
-//! Sessions (PKCS#11 3.1 §5.6): they are the library's own. The HSM knows applications, and no sessions.
+//! Sessions (§5.6). They exist only in the library: the HSM tracks applications, not sessions.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -26,14 +26,14 @@ use crate::signatures::Signing;
 use crate::signatures::known::Known;
 use crate::slots::Slot;
 
-/// A session.
+/// An open session.
 pub(crate) struct Session {
     pub(crate) slot: Arc<Slot>,
     pub(crate) can_write: bool,
     operations: Mutex<Operations>,
 }
 
-/// What a session has under way: at most one of each kind.
+/// The mutable state of a session, including at most one active operation of each kind.
 #[derive(Default)]
 pub(crate) struct Operations {
     pub(crate) finding: Option<Finding>,
@@ -43,14 +43,13 @@ pub(crate) struct Operations {
     pub(crate) signature: Option<Signing>,
     pub(crate) verification: Option<Signing>,
     pub(crate) known_signature: Option<Known>,
-    /// A signature that will show its data.
     pub(crate) recoverable_signature: Option<Signing>,
     pub(crate) recovery: Option<Recovering>,
     pub(crate) encrypted_messages: Option<encrypted::Messages>,
     pub(crate) decrypted_messages: Option<encrypted::Messages>,
     pub(crate) signed_messages: Option<signed::Messages>,
     pub(crate) verified_messages: Option<signed::Messages>,
-    /// Session objects that were made in it, and end with it.
+    /// The session objects created in this session, which are destroyed when it closes.
     pub(crate) objects: Vec<u64>,
     /// The key whose last use failed for lack of a context-specific login.
     pub(crate) refused_key: Option<u64>,
@@ -63,14 +62,14 @@ pub(crate) struct Operations {
 }
 
 impl Operations {
-    /// The keys of the active operations.
+    /// Returns the keys of the active operations.
     pub(crate) fn keys(&mut self) -> impl Iterator<Item = &Key> {
         self.keyed()
             .into_iter()
             .filter_map(|(_, operation)| MaybeOperation::key(operation))
     }
 
-    /// Every kind of operation that has a key, with its flag for C_SessionCancel.
+    /// Returns every kind of operation that uses a key, with its flag for C_SessionCancel.
     fn keyed(&mut self) -> [(CK_FLAGS, &mut dyn MaybeOperation); 11] {
         [
             (CKF_ENCRYPT, &mut self.encryption),
@@ -100,7 +99,7 @@ impl Operations {
 }
 
 impl Session {
-    /// Locks the active operations, after ending those of an earlier login.
+    /// Locks the session's state, after discarding the operations of an earlier login.
     pub(crate) fn operations(&self) -> MutexGuard<'_, Operations> {
         let mut operations = hold(&self.operations);
         let logouts = self.slot.logouts();
@@ -110,10 +109,10 @@ impl Session {
         operations
     }
 
-    /// Refuses what would last, in a session that cannot write.
+    /// Checks that the session may create, change or destroy an object.
     ///
     /// # Errors
-    /// `CKR_SESSION_READ_ONLY`.
+    /// `CKR_SESSION_READ_ONLY` for a token object in a read-only session.
     pub(crate) fn require_writing(&self, lasts: bool) -> Outcome<()> {
         if lasts && !self.can_write {
             return Err(Rv(CKR_SESSION_READ_ONLY));
@@ -121,10 +120,10 @@ impl Session {
         Ok(())
     }
 
-    /// Remembers an object that was made in this session.
+    /// Records an object that this session has created, and returns its handle.
     pub(crate) fn made(&self, object: &api::Object) -> u64 {
         self.slot.cache.insert(object);
-        // The reply decides: another key's template may have made this a token object.
+        // Go by the reply: another key's unwrap or derive template may have set CKA_TOKEN.
         if Attributes::from_encoded(&object.attributes).flag(cka::TOKEN) != Some(true) {
             self.operations().objects.push(object.handle);
         }
@@ -136,12 +135,12 @@ impl Session {
         let objects = std::mem::take(&mut self.operations().objects);
         for object in objects {
             self.slot.cache.remove(object);
-            // It may be gone, or the HSM.
+            // The object may already be gone, or the HSM unreachable.
             let _ended = self.slot.call(&api::DestroyObject { object });
         }
     }
 
-    /// C_GetSessionInfo.
+    /// Implements C_GetSessionInfo.
     pub(crate) fn info(&self) -> CK_SESSION_INFO {
         let login = self.slot.current_role();
         let state: CK_STATE = match (login, self.can_write) {
@@ -161,10 +160,12 @@ impl Session {
     }
 }
 
-/// C_OpenSession.
+/// Implements C_OpenSession.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SLOT_ID_INVALID`, `CKR_SESSION_PARALLEL_NOT_SUPPORTED`, `CKR_TOKEN_NOT_PRESENT`,
+/// `CKR_SESSION_COUNT`, or `CKR_SESSION_READ_WRITE_SO_EXISTS` for a read-only session while the
+/// security officer is logged in.
 pub(crate) fn open(slot: CK_SLOT_ID, flags: CK_FLAGS) -> Outcome<CK_SESSION_HANDLE> {
     let library = current()?;
     let slot = library.slot(slot)?;
@@ -184,7 +185,7 @@ pub(crate) fn open(slot: CK_SLOT_ID, flags: CK_FLAGS) -> Outcome<CK_SESSION_HAND
     })
 }
 
-/// C_CloseSession. With the last session of a slot, the application is logged out (§5.6.2).
+/// Implements C_CloseSession. Closing a slot's last session logs the application out (§5.6.2).
 ///
 /// # Errors
 /// `CKR_SESSION_HANDLE_INVALID`.
@@ -198,7 +199,7 @@ pub(crate) fn close(handle: CK_SESSION_HANDLE) -> Outcome<()> {
     Ok(())
 }
 
-/// C_CloseAllSessions.
+/// Implements C_CloseAllSessions.
 ///
 /// # Errors
 /// `CKR_SLOT_ID_INVALID`.
@@ -213,11 +214,11 @@ pub(crate) fn close_all(slot: CK_SLOT_ID) -> Outcome<()> {
 }
 
 fn log_out_quietly(slot: &Slot) {
-    // Closing succeeds without a login, and without an HSM.
+    // Closing succeeds even if nobody is logged in or the HSM is unreachable.
     let _logged_out = slot.log_out();
 }
 
-/// C_SessionCancel (3.0 §5.6.9). Returns whether one of the selected operations was active.
+/// Implements C_SessionCancel. Returns whether one of the selected operations was active.
 pub(crate) fn cancel(session: &Session, flags: CK_FLAGS) -> bool {
     let mut operations = session.operations();
     let mut was_active = flags & CKF_FIND_OBJECTS != 0 && operations.finding.take().is_some();
@@ -231,10 +232,10 @@ pub(crate) fn cancel(session: &Session, flags: CK_FLAGS) -> bool {
     was_active
 }
 
-/// `C_*Init` with a null mechanism, which terminates the active operation (3.0 §5.8.1).
+/// Implements `C_*Init` with a null mechanism, which terminates the active operation (§5.8.1).
 ///
 /// # Errors
-/// `CKR_ARGUMENTS_BAD` if there is none, as in version 2.40.
+/// `CKR_ARGUMENTS_BAD` if none is active, as in version 2.40.
 pub(crate) fn terminate(session: &Session, operation: CK_FLAGS) -> Outcome<()> {
     cancel(session, operation)
         .then_some(())

@@ -1,4 +1,7 @@
-//! Signatures and MACs (PKCS#11 3.1 §5.13 and §5.15).
+//! Signatures and MACs (§5.13, §5.15).
+//!
+//! After `C_*Init`, every function returns `CKR_OPERATION_NOT_INITIALIZED` if no operation is
+//! active.
 
 pub(crate) mod known;
 mod under_way;
@@ -15,7 +18,7 @@ use crate::output::Output;
 use crate::public_keys;
 use crate::sessions::{Operations, Session};
 
-/// Whether a signature is made or verified.
+/// Whether an operation signs or verifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Task {
     Sign,
@@ -31,10 +34,11 @@ impl Operations {
     }
 }
 
-/// C_SignInit and C_VerifyInit.
+/// Implements C_SignInit and C_VerifyInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` if the session is already signing or verifying, respectively, or an error
+/// of [`key_for`].
 pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u64) -> Outcome<()> {
     if session.operations().signing(task).is_some() {
         return Err(Rv(CKR_OPERATION_ACTIVE));
@@ -44,10 +48,11 @@ pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u6
     Ok(())
 }
 
-/// The key, if it may be used with the mechanism.
+/// Looks up a key and checks that it can sign or verify with the mechanism.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_MECHANISM_INVALID`, an error of [`Key::for_use`], or `CKR_MECHANISM_PARAM_INVALID` for
+/// deterministic ML-DSA signing or a PSS salt that is too long for the key.
 pub(crate) fn key_for(
     session: &Session,
     task: Task,
@@ -72,10 +77,10 @@ pub(crate) fn key_for(
     Ok(key)
 }
 
-/// C_SignUpdate and C_VerifyUpdate.
+/// Implements C_SignUpdate and C_VerifyUpdate.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` if the input is too long for a mechanism that cannot stream it.
 pub(crate) fn update(session: &Session, task: Task, data: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     go_on(operations.signing(task), &session.slot, |signing, slot| {
@@ -83,10 +88,10 @@ pub(crate) fn update(session: &Session, task: Task, data: &[u8]) -> Outcome<()> 
     })
 }
 
-/// C_Sign.
+/// Implements C_Sign.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` after C_SignUpdate, `CKR_DATA_LEN_RANGE` or `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     go_on(&mut operations.signature, &session.slot, |signing, slot| {
@@ -94,10 +99,10 @@ pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outc
     })
 }
 
-/// C_SignFinal.
+/// Implements C_SignFinal.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` or `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn finish(session: &Session, out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     go_on(&mut operations.signature, &session.slot, |signing, slot| {
@@ -105,10 +110,11 @@ pub(crate) fn finish(session: &Session, out: &mut Output<'_>) -> Outcome<()> {
     })
 }
 
-/// C_Verify.
+/// Implements C_Verify.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` after C_VerifyUpdate, `CKR_DATA_LEN_RANGE`, `CKR_SIGNATURE_LEN_RANGE` or
+/// `CKR_SIGNATURE_INVALID`.
 pub(crate) fn verify(session: &Session, data: &[u8], signature: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.verification;
@@ -117,10 +123,10 @@ pub(crate) fn verify(session: &Session, data: &[u8], signature: &[u8]) -> Outcom
     })
 }
 
-/// C_VerifyFinal.
+/// Implements C_VerifyFinal.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SIGNATURE_LEN_RANGE` or `CKR_SIGNATURE_INVALID`.
 pub(crate) fn finish_verifying(session: &Session, signature: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.verification;

@@ -1,4 +1,5 @@
-//! Slots and tokens (PKCS#11 3.1 §5.5): each cluster is a slot whose token is there while its HSM answers.
+//! Slots (§5.5). Each configured cluster is a slot, and its token is present while an HSM of the
+//! cluster is reachable.
 
 pub(crate) mod login_state;
 
@@ -29,7 +30,7 @@ const MANUFACTURER: &str = "Strongroom";
 const MODEL: &str = "Software HSM";
 pub(crate) const VERSION: CK_VERSION = CK_VERSION { major: 0, minor: 1 };
 
-/// A slot.
+/// The connection to one cluster, with the application's login and cached objects.
 pub(crate) struct Slot {
     pub(crate) id: CK_SLOT_ID,
     name: String,
@@ -41,10 +42,10 @@ pub(crate) struct Slot {
 }
 
 impl Slot {
-    /// The slot of a cluster. Nothing is connected yet.
+    /// Creates the slot for a cluster, without connecting to it.
     ///
     /// # Errors
-    /// `CKR_GENERAL_ERROR` when there can be no connection at all.
+    /// `CKR_GENERAL_ERROR` if no client can be built from the cluster's configuration.
     pub(crate) fn new(id: CK_SLOT_ID, cluster: &Cluster) -> Outcome<Self> {
         Ok(Self {
             id,
@@ -57,23 +58,23 @@ impl Slot {
         })
     }
 
-    /// Has the HSM carry out a command.
+    /// Sends a command to the HSM and waits for the reply.
     ///
     /// # Errors
-    /// As the HSM says.
+    /// The HSM's error, or `CKR_DEVICE_ERROR` if it is unreachable.
     pub(crate) fn call<'a, C: Command<'a>>(&self, command: &C) -> Outcome<C::Reply> {
         Ok(self.hsm.call(command)?)
     }
 
-    /// The HSM, to log in and out.
+    /// Returns the HSM client, for logging in and out.
     pub(crate) fn hsm(&self) -> &Hsm {
         &self.hsm
     }
 
-    /// What the HSM says about itself.
+    /// Returns the HSM's description of itself, which is cached after the first call.
     ///
     /// # Errors
-    /// `CKR_TOKEN_NOT_PRESENT` while it does not answer.
+    /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
     pub(crate) fn greeting(&self) -> Outcome<Arc<Greeting>> {
         if let Some(greeting) = &*hold(&self.greeting) {
             return Ok(Arc::clone(greeting));
@@ -105,21 +106,21 @@ impl Slot {
         Ok(fetched.attributes.into())
     }
 
-    /// Asks the HSM again what it is.
+    /// Discards the cached description of the HSM.
     pub(crate) fn forget_greeting(&self) {
         *hold(&self.greeting) = None;
     }
 
-    /// Ends all connections.
+    /// Ends the login and closes all connections.
     pub(crate) fn forget(&self) {
         self.end_login(&mut hold(&self.login));
         self.hsm.reset();
     }
 
-    /// C_GetSlotInfo.
+    /// Implements C_GetSlotInfo.
     pub(crate) fn info(&self) -> CK_SLOT_INFO {
-        // §3.2 allows only a removable slot to be empty. Others are spared the polling that this
-        // flag causes in applications.
+        // §3.2 allows only a removable slot to be empty. The flag makes applications poll, so it is
+        // set only while the token is absent.
         let flags = match self.greeting() {
             Ok(_) => CKF_TOKEN_PRESENT,
             Err(_) => CKF_REMOVABLE_DEVICE,
@@ -133,10 +134,10 @@ impl Slot {
         }
     }
 
-    /// C_GetTokenInfo.
+    /// Implements C_GetTokenInfo.
     ///
     /// # Errors
-    /// `CKR_TOKEN_NOT_PRESENT`.
+    /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
     pub(crate) fn token_info(&self, library: &Library) -> Outcome<CK_TOKEN_INFO> {
         let greeting = self.greeting()?;
         let state = self.token_state().map_err(|_| {
@@ -167,7 +168,7 @@ impl Slot {
             ulSessionCount: ulong(sessions),
             ulMaxRwSessionCount: ulong(SESSIONS_MAX),
             ulRwSessionCount: ulong(writing),
-            // With the name of a user before it.
+            // A PIN may have the form `name:password`.
             ulMaxPinLen: ulong(USER_NAME_LENGTH_MAX + 1 + PASSWORD_LENGTH_MAX),
             ulMinPinLen: ulong(shortest),
             ulTotalPublicMemory: unknown,
@@ -181,10 +182,10 @@ impl Slot {
     }
 }
 
-/// `text`, with spaces after it, as the interface has texts.
+/// Converts `text` to a blank-padded PKCS#11 string field, truncating it if necessary.
 pub(crate) fn padded<const N: usize>(text: &str) -> [u8; N] {
     let mut out = [b' '; N];
-    // Never half a character.
+    // Truncate at a character boundary.
     let fitting = text.char_indices().map(|(at, one)| at + one.len_utf8());
     let length = fitting.take_while(|end| *end <= N).last().unwrap_or(0);
     for (place, byte) in out.iter_mut().zip(text.bytes().take(length)) {
@@ -193,7 +194,7 @@ pub(crate) fn padded<const N: usize>(text: &str) -> [u8; N] {
     out
 }
 
-/// C_GetSlotList.
+/// Implements C_GetSlotList.
 ///
 /// # Errors
 /// `CKR_BUFFER_TOO_SMALL`.
@@ -204,7 +205,7 @@ pub(crate) fn list(library: &Library, only_present: bool, out: &mut Numbers<'_>)
     out.put(&ids)
 }
 
-/// C_GetMechanismList.
+/// Implements C_GetMechanismList.
 ///
 /// # Errors
 /// `CKR_BUFFER_TOO_SMALL`.
@@ -214,10 +215,10 @@ pub(crate) fn mechanisms(out: &mut Numbers<'_>) -> Outcome<()> {
     out.put(&all)
 }
 
-/// C_GetMechanismInfo.
+/// Implements C_GetMechanismInfo.
 ///
 /// # Errors
-/// `CKR_MECHANISM_INVALID`.
+/// `CKR_MECHANISM_INVALID` if the mechanism is not supported.
 pub(crate) fn mechanism_info(number: CK_MECHANISM_TYPE) -> Outcome<CK_MECHANISM_INFO> {
     let found = u32::try_from(number).ok().and_then(mechanism::find);
     let found = found.ok_or(Rv(CKR_MECHANISM_INVALID))?;
@@ -229,17 +230,17 @@ pub(crate) fn mechanism_info(number: CK_MECHANISM_TYPE) -> Outcome<CK_MECHANISM_
     })
 }
 
-/// Where a function puts a list of numbers, as [`Output`](crate::output::Output) is for bytes.
+/// A caller's output buffer for a list of `CK_ULONG` values.
 pub(crate) struct Numbers<'o> {
     pub(crate) room: Option<&'o mut [CK_ULONG]>,
     pub(crate) count: &'o mut CK_ULONG,
 }
 
 impl Numbers<'_> {
-    /// Gives all of `numbers`, or says how many they are.
+    /// Copies `values` to the buffer, or answers a length query.
     ///
     /// # Errors
-    /// `CKR_BUFFER_TOO_SMALL`.
+    /// `CKR_BUFFER_TOO_SMALL` if they do not fit.
     pub(crate) fn put(&mut self, numbers: &[CK_ULONG]) -> Outcome<()> {
         *self.count = ulong(numbers.len());
         let Some(room) = &mut self.room else {

@@ -1,5 +1,5 @@
-//! Templates and attributes between the interface, which has the machine's numbers, and the HSM, which has one form for all
-//! machines.
+//! Converts attributes between the caller's representation, which has native `CK_ULONG` values, and
+//! the HSM's portable wire format.
 
 use cryptoki_sys::{
     CK_ATTRIBUTE_TYPE, CK_ULONG, CKR_ATTRIBUTE_TYPE_INVALID, CKR_ATTRIBUTE_VALUE_INVALID,
@@ -11,22 +11,23 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, Kind}
 
 use crate::failure::{Outcome, Rv};
 
-/// An attribute as a caller gives it.
+/// An attribute of a caller's template.
 pub(crate) struct Attribute<'a> {
     pub(crate) number: CK_ATTRIBUTE_TYPE,
     pub(crate) value: Value<'a>,
 }
 
-/// Its value.
+/// The value of an [`Attribute`].
 pub(crate) enum Value<'a> {
     Bytes(&'a [u8]),
     Template(Vec<Attribute<'a>>),
 }
 
-/// A template as the HSM takes it; it may hold key material.
+/// Encodes a template for the HSM. The result may contain key material.
 ///
 /// # Errors
-/// `CKR_ATTRIBUTE_TYPE_INVALID`, `CKR_ATTRIBUTE_VALUE_INVALID`, `CKR_TEMPLATE_INCONSISTENT`.
+/// `CKR_ATTRIBUTE_TYPE_INVALID`, `CKR_ATTRIBUTE_VALUE_INVALID`, `CKR_TEMPLATE_INCONSISTENT` if an
+/// attribute has two values, or `CKR_DEVICE_MEMORY` if the template is too large.
 pub(crate) fn encode(template: &[Attribute<'_>]) -> Outcome<Secret<Vec<u8>>> {
     let mut set = AttributeSet::default();
     for attribute in template {

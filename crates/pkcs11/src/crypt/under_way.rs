@@ -1,5 +1,5 @@
-//! Data on their way to the HSM and back: in one message where they fit into it. Padding and blocks that are not whole yet stay
-//! here, and public keys need no HSM at all.
+//! An encryption or decryption. Input that fits into one command takes one round trip to the HSM;
+//! longer input is streamed. Padding, incomplete blocks and public keys are handled in the library.
 
 use cryptoki_sys::{
     CKR_DATA_LEN_RANGE, CKR_DEVICE_ERROR, CKR_ENCRYPTED_DATA_INVALID, CKR_ENCRYPTED_DATA_LEN_RANGE,
@@ -21,22 +21,22 @@ use crate::public_keys;
 use crate::slots::Slot;
 
 const BLOCK_BYTES: usize = 16;
-/// The most data of a message, in whole blocks.
+/// The most data per command, rounded down to whole blocks.
 const PIECE_BYTES: usize = DATA_LENGTH_MAX / BLOCK_BYTES * BLOCK_BYTES;
 
-/// An encryption or decryption under way.
+/// An active encryption or decryption.
 pub(crate) struct Crypt {
     direction: Direction,
     mechanism: Mechanism,
     key: Key,
-    /// Data that the HSM does not have yet.
+    /// Input that has not been sent to the HSM yet.
     pending: Secret<Vec<u8>>,
-    /// What was decrypted and is not verified yet.
+    /// AES-GCM plaintext that is withheld until the tag has been verified.
     unverified: Secret<Vec<u8>>,
-    /// The HSM's number of the operation, once there is one.
+    /// The operation's ID in the HSM, once it has been started there.
     operation: Option<u32>,
     is_begun: bool,
-    /// The last part, if the caller had no room for it.
+    /// The final part, if it did not fit the caller's buffer.
     last: Option<Secret<Vec<u8>>>,
     /// A ciphertext and its plaintext that did not fit the caller's buffer. Decrypting again would
     /// need another context-specific login.
@@ -50,14 +50,14 @@ impl Operation for Crypt {
 
     fn cancel(self, slot: &Slot) {
         if let Some(operation) = self.operation {
-            // It ends with the application at the latest.
+            // If this fails, the HSM drops the operation when the application disconnects.
             let _cancelled = slot.call(&api::CancelOperation { operation });
         }
     }
 }
 
 impl Crypt {
-    /// One that has no data yet.
+    /// Creates an operation without contacting the HSM.
     pub(crate) fn new(direction: Direction, mechanism: Mechanism, key: Key) -> Self {
         Self {
             direction,
@@ -72,8 +72,8 @@ impl Crypt {
         }
     }
 
-    /// Begins an encryption in the HSM at once if its key protection rules might refuse it, so that
-    /// the refusal comes from C_EncryptInit.
+    /// Starts an encryption in the HSM at once if its key protection rules might refuse it, so that
+    /// the error comes from C_EncryptInit.
     pub(super) fn begin_if_guarded(&mut self, slot: &Slot) -> Outcome<()> {
         let attributes = self.key.attributes();
         let sets = |number| attributes.flag(number) == Some(true);
@@ -117,7 +117,7 @@ impl Crypt {
         Iv::try_from(first.data.expose().as_slice()).map_err(|_| Rv(CKR_DEVICE_ERROR))
     }
 
-    /// All data in one call.
+    /// Encrypts or decrypts a single-part message.
     pub(super) fn whole(
         &mut self,
         slot: &Slot,
@@ -143,7 +143,7 @@ impl Crypt {
         delivered.map(|()| Next::Ends)
     }
 
-    /// A part of the data.
+    /// Processes one part of a multi-part message.
     pub(crate) fn part(&mut self, slot: &Slot, data: &[u8], out: &mut Output<'_>) -> Outcome<Next> {
         if self.last.is_some() {
             return Err(Rv(CKR_OPERATION_ACTIVE));
@@ -179,7 +179,7 @@ impl Crypt {
         Ok(Next::Stays)
     }
 
-    /// What is left after the last part.
+    /// Finishes a multi-part message and writes the remaining output.
     pub(crate) fn finish(&mut self, slot: &Slot, out: &mut Output<'_>) -> Outcome<Next> {
         let last = match self.last.take() {
             Some(last) => last,
@@ -206,7 +206,7 @@ impl Crypt {
         self.mechanism.row.family
     }
 
-    /// The length of the result of `length` bytes; for decryption the longest that is possible.
+    /// Returns the output length for `length` bytes of input; for decryption, an upper bound.
     fn length_of(&self, length: usize) -> usize {
         let encrypts = self.direction == Direction::Encrypt;
         match self.family() {
@@ -221,7 +221,7 @@ impl Crypt {
         }
     }
 
-    /// The length of the last part; for decryption an upper bound.
+    /// Returns the length of the final part; for decryption, an upper bound.
     fn final_length(&self) -> usize {
         match (self.direction, self.family()) {
             (_, Family::AesCbcPad) => BLOCK_BYTES,
@@ -230,7 +230,7 @@ impl Crypt {
         }
     }
 
-    /// The length of an IV in front of the ciphertext that has yet to be written or read.
+    /// Returns the length of an IV in front of the ciphertext that has yet to be written or read.
     fn prefix_bytes(&self) -> usize {
         match (self.mechanism.parameter(), self.operation) {
             (Ok(Parameter::GcmPrefixed { .. }), None) => GCM_IV_BYTES,
@@ -247,12 +247,12 @@ impl Crypt {
         }
     }
 
-    /// Whether what is decrypted must not be shown before the tag was compared.
+    /// Returns whether plaintext must be withheld until the tag has been verified.
     fn is_verified_first(&self) -> bool {
         self.direction == Direction::Decrypt && self.family() == Family::AesGcm
     }
 
-    /// What becomes of `data`, which are all there are.
+    /// Returns the output for a complete message.
     pub(crate) fn at_once(&mut self, slot: &Slot, data: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         if self.key.is_public() {
             return public_keys::encrypt(&self.mechanism, self.key.attributes(), data);
@@ -295,7 +295,7 @@ impl Crypt {
         }
     }
 
-    /// The same for data that do not fit into a message; they are padded.
+    /// Streams a complete message to the HSM. Plaintext must already be padded.
     fn in_pieces(&mut self, slot: &Slot, mut data: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         let encrypts = self.direction == Direction::Encrypt;
         if !encrypts && self.prefix_bytes() > 0 {
@@ -322,7 +322,8 @@ impl Crypt {
         }
     }
 
-    /// How many of the bytes that there will be can be processed: whole blocks, without what may be the last of all.
+    /// Returns how many pending bytes can be sent after `more` are added. Incomplete blocks, and
+    /// bytes that may turn out to be padding or the tag, are held back.
     fn ready(&self, more: usize) -> Outcome<usize> {
         let total = self.pending.expose().len() + more;
         let decrypts = self.direction == Direction::Decrypt;
@@ -332,7 +333,7 @@ impl Crypt {
             Family::AesEcb | Family::AesCbc | Family::AesCbcPad => Ok(blocks(total)),
             Family::AesGcm if decrypts => Ok(total.saturating_sub(self.tag_bytes())),
             Family::AesCtr | Family::AesGcm => Ok(total),
-            // The standard has them in one part only.
+            // The standard defines the other mechanisms as single-part only.
             _ => Err(Rv(CKR_FUNCTION_NOT_SUPPORTED)),
         }
     }
@@ -374,12 +375,12 @@ impl Crypt {
         Ok(ended.data)
     }
 
-    /// How many bytes came and were not shown yet.
+    /// Returns the number of input bytes whose output has not been returned yet.
     pub(crate) fn kept(&self) -> usize {
         self.pending.expose().len() + self.unverified.expose().len()
     }
 
-    /// What the end of the message adds to it: padding, or a tag.
+    /// Processes the pending input and the padding or tag, and returns the final part.
     pub(crate) fn last_part(&mut self, slot: &Slot) -> Outcome<Secret<Vec<u8>>> {
         let pending = std::mem::replace(&mut self.pending, Vec::new().into());
         let pending = pending.expose();

@@ -1,5 +1,6 @@
-//! Pointers and lengths of callers as slices. That they point to what the standard says is the caller's promise, and the safety
-//! condition of every function here.
+//! Converts a caller's pointers and lengths to references. Null pointers and impossible lengths
+//! return `CKR_ARGUMENTS_BAD`. The standard makes the caller responsible for all other validity,
+//! which is the safety condition of every function here.
 
 use std::slice;
 
@@ -15,58 +16,59 @@ use crate::output::{Output, ulong};
 use crate::slots::Numbers;
 use crate::templates::{Attribute, Shown, Value};
 
-/// The most attributes of a template.
+/// The maximum number of attributes in a template.
 const ATTRIBUTES_MAX: usize = 256;
 const BAD: Rv = Rv(CKR_ARGUMENTS_BAD);
 
-/// A length as the machine has it; no slice is longer than `isize::MAX`.
+/// Converts a length to `usize`. No slice can be longer than `isize::MAX`.
 fn length(length: CK_ULONG) -> Outcome<usize> {
     let length = usize::try_from(length).map_err(|_| BAD)?;
     isize::try_from(length).map_err(|_| BAD)?;
     Ok(length)
 }
 
-/// The bytes that a caller gives. Null goes with no length alone.
+/// Borrows an input buffer. A null pointer is accepted only with a length of zero.
 ///
 /// # Safety
-/// `start` is null or points to `count` bytes, which nobody changes before the function returns.
+/// `start` is null or points to `count` bytes that are not modified during `'a`.
 pub(crate) unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Outcome<&'a [u8]> {
     let count = length(count)?;
     match (start.is_null(), count) {
         (_, 0) => Ok(&[]),
         (true, _) => Err(BAD),
-        // SAFETY: not null, and the caller vouches for the rest.
+        // SAFETY: `start` is not null, and the caller guarantees the rest.
         (false, _) => Ok(unsafe { slice::from_raw_parts(start, count) }),
     }
 }
 
-/// The room for bytes that a caller gives.
+/// Borrows an output array. A null pointer is accepted only with a length of zero.
 ///
 /// # Safety
-/// `start` is null or points to `count` bytes that are the function's alone before it returns.
+/// `start` is null or points to `count` elements that nothing else accesses during `'a`.
 pub(crate) unsafe fn room<'a, T>(start: *mut T, count: CK_ULONG) -> Outcome<&'a mut [T]> {
     let count = length(count)?;
     match (start.is_null(), count) {
         (_, 0) => Ok(&mut []),
         (true, _) => Err(BAD),
-        // SAFETY: not null, and the caller vouches for the rest.
+        // SAFETY: `start` is not null, and the caller guarantees the rest.
         (false, _) => Ok(unsafe { slice::from_raw_parts_mut(start, count) }),
     }
 }
 
-/// The place of one value that a caller wants.
+/// Borrows a single output value.
 ///
 /// # Safety
-/// `place` is null or points to a value that is the function's alone before it returns.
+/// `pointer` is null or points to a value that nothing else accesses during `'a`.
 pub(crate) unsafe fn place<'a, T>(place: *mut T) -> Outcome<&'a mut T> {
-    // SAFETY: the caller vouches for it, if it is not null.
+    // SAFETY: the caller guarantees that a non-null pointer is valid.
     unsafe { place.as_mut() }.ok_or(BAD)
 }
 
-/// The room for a result, or the question for its length (§5.2).
+/// Borrows an output buffer and its length. A null buffer is a length query (§5.2).
 ///
 /// # Safety
-/// `length` is null or points to a number, and `start` is null or points to so many bytes; both are the function's alone.
+/// `length` is null or points to a number, and `start` is null or points to that many bytes.
+/// Nothing else accesses either during `'a`.
 pub(crate) unsafe fn output<'a>(start: *mut CK_BYTE, length: *mut CK_ULONG) -> Outcome<Output<'a>> {
     // SAFETY: forwards this function's own contract.
     let length = unsafe { place(length) }?;
@@ -78,10 +80,10 @@ pub(crate) unsafe fn output<'a>(start: *mut CK_BYTE, length: *mut CK_ULONG) -> O
     Ok(Output { room, length })
 }
 
-/// The same for numbers.
+/// Borrows an output list and its length. A null list is a length query (§5.2).
 ///
 /// # Safety
-/// As of [`output`], with numbers in place of bytes.
+/// As for [`output`], with `CK_ULONG` elements.
 pub(crate) unsafe fn numbers<'a>(
     start: *mut CK_ULONG,
     count: *mut CK_ULONG,
@@ -96,11 +98,11 @@ pub(crate) unsafe fn numbers<'a>(
     Ok(Numbers { room, count })
 }
 
-/// The attributes that a caller gives.
+/// Borrows a template.
 ///
 /// # Safety
-/// `start` is null or points to `count` attributes, and the value of each is null or points to as many bytes as it says;
-/// nobody changes them before the function returns.
+/// `start` is null or points to `count` attributes, each of whose values is null or valid for its
+/// stated length. None of them is modified during `'a`.
 pub(crate) unsafe fn template<'a>(
     start: *const CK_ATTRIBUTE,
     count: CK_ULONG,
@@ -112,7 +114,7 @@ pub(crate) unsafe fn template<'a>(
 /// Reads a template in which `depth` more levels may be nested.
 ///
 /// # Safety
-/// As of [`template`].
+/// As for [`read_template`].
 unsafe fn nested<'a>(
     start: *const CK_ATTRIBUTE,
     count: CK_ULONG,
@@ -123,7 +125,7 @@ unsafe fn nested<'a>(
     }
     let mut template = Vec::new();
     for index in 0..length(count)? {
-        // SAFETY: within the attributes that the caller gives, and copied whatever its alignment is.
+        // SAFETY: the index is within the caller's array, and the read needs no alignment.
         let attribute = unsafe { start.wrapping_add(index).read_unaligned() };
         // SAFETY: forwards this function's own contract.
         let value = unsafe { value(&attribute, depth) }?;
@@ -136,7 +138,7 @@ unsafe fn nested<'a>(
 }
 
 /// # Safety
-/// As of [`template`], for one attribute.
+/// As for [`read_template`], for one attribute.
 unsafe fn value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Outcome<Value<'a>> {
     let invalid = |_| Rv(CKR_ATTRIBUTE_VALUE_INVALID);
     let kind = u32::try_from(attribute.type_).ok().and_then(cka::kind);
@@ -145,7 +147,7 @@ unsafe fn value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Outcome<Value<'a>> {
         let size = CK_ULONG::try_from(size_of::<CK_ATTRIBUTE>()).map_err(|_| BAD)?;
         let depth = depth.checked_sub(1).filter(|_| length.is_multiple_of(size));
         let depth = depth.ok_or(Rv(CKR_ATTRIBUTE_VALUE_INVALID))?;
-        // SAFETY: the value of such an attribute is a list of attributes, says the standard.
+        // SAFETY: the standard defines the value of such an attribute as an array of attributes.
         let inner = unsafe { nested(start.cast(), length / size, depth) };
         return inner.map(Value::Template).map_err(invalid);
     }
@@ -189,12 +191,12 @@ pub(crate) unsafe fn put_attribute(
         Shown::Template(entries) => {
             for (index, (number, value)) in entries.into_iter().enumerate() {
                 let place = start.cast::<CK_ATTRIBUTE>().wrapping_add(index);
-                // SAFETY: within the buffer, and copied regardless of its alignment.
+                // SAFETY: the entry is within the buffer, and the read needs no alignment.
                 let mut entry = unsafe { place.read_unaligned() };
                 entry.type_ = number.into();
                 // SAFETY: forwards this function's own contract.
                 outcome = outcome.and(unsafe { put_attribute(&mut entry, Ok(value)) });
-                // SAFETY: the place that was just read.
+                // SAFETY: this is the entry that was just read.
                 unsafe { place.write_unaligned(entry) };
             }
         }

@@ -1,4 +1,4 @@
-//! How functions of the interface are declared.
+//! Macros that define the exported functions, and the error handling that they share.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -9,8 +9,8 @@ use cryptoki_sys::{
 use crate::failure::{Outcome, Rv};
 use crate::{library, sessions};
 
-/// Runs a function of the interface. A panic would be undefined behaviour in the caller's language: it ends here, and costs
-/// the caller this one call.
+/// Runs the body of an exported function. A panic must not unwind into C, so it fails this one call
+/// with `CKR_GENERAL_ERROR`.
 pub(super) fn guarded(work: impl FnOnce() -> Outcome<()>) -> CK_RV {
     match catch_unwind(AssertUnwindSafe(work)) {
         Ok(Ok(())) => CKR_OK,
@@ -19,7 +19,7 @@ pub(super) fn guarded(work: impl FnOnce() -> Outcome<()>) -> CK_RV {
     }
 }
 
-/// Ends an operation whose call failed on its arguments, as every other error does (§5.8.2).
+/// Terminates the operation after `CKR_ARGUMENTS_BAD`, as after any other error (§5.8.2).
 pub(super) fn end_on_bad_arguments(
     rv: CK_RV,
     handle: CK_SESSION_HANDLE,
@@ -36,7 +36,8 @@ pub(super) fn end_on_bad_arguments(
     })
 }
 
-/// Declares functions of the interface. `continues(session, flag)` names the active operation.
+/// Defines exported functions. `continues(session, flag)` names the active operation that bad
+/// arguments terminate.
 macro_rules! functions {
     ($($(#[$meta:meta])* fn $name:ident($($argument:ident: $type:ty),* $(,)?) $(continues($handle:ident, $flag:expr))? { $($body:tt)* })*) => {$(
         $(#[$meta])*
@@ -49,7 +50,7 @@ macro_rules! functions {
     )*};
 }
 
-/// Declares functions that this library does not have: they must be there all the same.
+/// Defines unsupported functions, for which the standard requires stubs.
 macro_rules! unsupported {
     ($($name:ident($($type:ty),*);)*) => {$(
         /// Not supported.
@@ -60,10 +61,10 @@ macro_rules! unsupported {
     )*};
 }
 
-/// Reads an argument: `vouched!(bytes(start, length))`.
+/// Dereferences an argument of an exported function: `from_c!(bytes(start, length))`.
 macro_rules! vouched {
     ($($call:tt)*) => {
-        // SAFETY: the caller of the function vouches for its arguments, by the standard.
+        // SAFETY: the standard requires the caller to pass valid arguments.
         unsafe { $($call)* }
     };
 }

@@ -1,4 +1,4 @@
-//! Tells a child of fork() from its parent: by a page that the kernel wipes in the child.
+//! Detects fork() with a flag in a page that the kernel zeroes in the child (`MADV_WIPEONFORK`).
 
 use std::io;
 use std::ptr::{NonNull, null_mut};
@@ -9,19 +9,19 @@ use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap_anonymous};
 
 const PAGE_BYTES: usize = 4096;
 
-/// The page, mapped once and never unmapped.
+/// The flag. Its page is mapped once and never unmapped.
 static MARK: OnceLock<&'static AtomicU8> = OnceLock::new();
 
-/// Whether [`own_process`] was called in this very process.
+/// Returns whether [`mark_process`] was called in this process, as opposed to an ancestor.
 pub(crate) fn is_own_process() -> bool {
     MARK.get()
         .is_some_and(|mark| mark.load(Ordering::Relaxed) != 0)
 }
 
-/// Remembers this process.
+/// Sets the flag for this process.
 ///
 /// # Errors
-/// When the kernel gives no such page.
+/// Fails if the kernel cannot map the page or does not support `MADV_WIPEONFORK`.
 pub(crate) fn own_process() -> io::Result<()> {
     let mark = match MARK.get() {
         Some(mark) => mark,
@@ -36,11 +36,11 @@ pub(crate) fn own_process() -> io::Result<()> {
 
 fn map_mark() -> io::Result<&'static AtomicU8> {
     let (access, flags) = (ProtFlags::READ | ProtFlags::WRITE, MapFlags::PRIVATE);
-    // SAFETY: a new mapping, where the kernel has room.
+    // SAFETY: the kernel chooses the address, so no existing mapping is replaced.
     let page = unsafe { mmap_anonymous(null_mut(), PAGE_BYTES, access, flags) }?;
-    // SAFETY: the page was just mapped, and nobody uses it yet.
+    // SAFETY: the page was just mapped and is not in use yet.
     unsafe { madvise(page, PAGE_BYTES, Advice::LinuxWipeOnFork) }?;
     let mark = NonNull::new(page.cast::<AtomicU8>()).ok_or(io::ErrorKind::OutOfMemory)?;
-    // SAFETY: the page is zero, readable and writable, aligned to more than a byte, and never unmapped.
+    // SAFETY: the page is zeroed, readable, writable, aligned and never unmapped.
     Ok(unsafe { mark.as_ref() })
 }

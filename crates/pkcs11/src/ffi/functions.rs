@@ -1,4 +1,4 @@
-//! The functions of the interface (PKCS#11 3.1 §5, and 3.2 for encapsulation), in the order of the standard.
+//! The exported `C_*` functions, grouped by the sections of the standard (§5).
 #![allow(
     non_snake_case,
     reason = "these are the names that applications look for"
@@ -36,7 +36,7 @@ functions! {
         library::initialize()
     }
 
-    /// Ends its use.
+    /// Closes all connections and releases the library's state.
     fn C_Finalize(reserved: *mut c_void) {
         if !reserved.is_null() {
             return Err(Rv(CKR_ARGUMENTS_BAD));
@@ -44,7 +44,7 @@ functions! {
         library::finalize()
     }
 
-    /// Tells what library this is.
+    /// Returns the library's name and version.
     fn C_GetInfo(info: *mut CK_INFO) {
         let info = vouched!(place(info))?;
         current()?;
@@ -58,26 +58,26 @@ functions! {
         Ok(())
     }
 
-    /// Gives the functions of version 2.40. Works before C_Initialize.
+    /// Returns the function list of version 2.40. Works before C_Initialize.
     fn C_GetFunctionList(list: *mut *mut CK_FUNCTION_LIST) {
         *vouched!(place(list))? = lists::functions();
         Ok(())
     }
 
-    /// Lists slots.
+    /// Lists the slots, one per configured cluster.
     fn C_GetSlotList(only_present: CK_BBOOL, list: *mut CK_SLOT_ID, count: *mut CK_ULONG) {
         let mut out = vouched!(numbers(list, count))?;
         slots::list(&*current()?, only_present != 0, &mut out)
     }
 
-    /// Describes a slot.
+    /// Returns information about a slot.
     fn C_GetSlotInfo(slot: CK_SLOT_ID, info: *mut CK_SLOT_INFO) {
         let info = vouched!(place(info))?;
         *info = current()?.slot(slot)?.info();
         Ok(())
     }
 
-    /// Describes a token.
+    /// Returns information about a token.
     fn C_GetTokenInfo(slot: CK_SLOT_ID, info: *mut CK_TOKEN_INFO) {
         let info = vouched!(place(info))?;
         let library = current()?;
@@ -85,14 +85,14 @@ functions! {
         Ok(())
     }
 
-    /// Lists mechanisms.
+    /// Lists the supported mechanisms.
     fn C_GetMechanismList(slot: CK_SLOT_ID, list: *mut CK_MECHANISM_TYPE, count: *mut CK_ULONG) {
         let mut out = vouched!(numbers(list, count))?;
         current()?.slot(slot)?;
         slots::mechanisms(&mut out)
     }
 
-    /// Describes a mechanism.
+    /// Returns a mechanism's key sizes and flags.
     fn C_GetMechanismInfo(slot: CK_SLOT_ID, mechanism: CK_MECHANISM_TYPE, info: *mut CK_MECHANISM_INFO) {
         let info = vouched!(place(info))?;
         current()?.slot(slot)?;
@@ -100,7 +100,7 @@ functions! {
         Ok(())
     }
 
-    /// Gives a crypto user its PIN.
+    /// Sets a crypto user's PIN, and creates the user if necessary.
     fn C_InitPIN(handle: CK_SESSION_HANDLE, pin: *mut CK_UTF8CHAR, length: CK_ULONG) {
         let pin = vouched!(bytes(pin, length))?;
         logins::init_pin(&*session(handle)?, pin)
@@ -119,7 +119,7 @@ functions! {
         logins::set_pin(&*session(handle)?, old, new)
     }
 
-    /// Opens a session. Nobody is notified of anything.
+    /// Opens a session. The notification callback is never called.
     fn C_OpenSession(
         slot: CK_SLOT_ID,
         flags: CK_FLAGS,
@@ -142,27 +142,27 @@ functions! {
         sessions::close_all(slot)
     }
 
-    /// Describes a session.
+    /// Returns information about a session.
     fn C_GetSessionInfo(handle: CK_SESSION_HANDLE, info: *mut CK_SESSION_INFO) {
         let info = vouched!(place(info))?;
         *info = session(handle)?.info();
         Ok(())
     }
 
-    /// Ends operations of a session (3.0).
+    /// Terminates the active operations that `flags` selects (3.0).
     fn C_SessionCancel(handle: CK_SESSION_HANDLE, flags: CK_FLAGS) {
         sessions::cancel(&*session(handle)?, flags);
         Ok(())
     }
 
-    /// Logs in.
+    /// Logs the application in to the session's token.
     fn C_Login(handle: CK_SESSION_HANDLE, user: CK_USER_TYPE, pin: *mut CK_UTF8CHAR, length: CK_ULONG) {
         require_pin(pin)?;
         let pin = vouched!(bytes(pin, length))?;
         logins::log_in(&*session(handle)?, user, pin, None)
     }
 
-    /// Logs in as a user of a name (3.0).
+    /// Logs in with a separate user name (3.0).
     fn C_LoginUser(
         handle: CK_SESSION_HANDLE,
         user: CK_USER_TYPE,
@@ -178,12 +178,12 @@ functions! {
         logins::log_in(&*session(handle)?, user, pin, name)
     }
 
-    /// Logs out.
+    /// Logs the application out of the session's token.
     fn C_Logout(handle: CK_SESSION_HANDLE) {
         session(handle)?.slot.log_out()
     }
 
-    /// Makes an object.
+    /// Creates an object.
     fn C_CreateObject(
         handle: CK_SESSION_HANDLE,
         attributes: *mut CK_ATTRIBUTE,
@@ -210,19 +210,19 @@ functions! {
         Ok(())
     }
 
-    /// Ends an object.
+    /// Destroys an object.
     fn C_DestroyObject(handle: CK_SESSION_HANDLE, object: CK_OBJECT_HANDLE) {
         objects::destroy(&*session(handle)?, object)
     }
 
-    /// Tells how large an object is.
+    /// Returns the approximate size of an object in bytes.
     fn C_GetObjectSize(handle: CK_SESSION_HANDLE, object: CK_OBJECT_HANDLE, size: *mut CK_ULONG) {
         let size = vouched!(place(size))?;
         *size = objects::size(&*session(handle)?, object)?;
         Ok(())
     }
 
-    /// Reads attributes.
+    /// Reads attributes of an object.
     fn C_GetAttributeValue(
         handle: CK_SESSION_HANDLE,
         object: CK_OBJECT_HANDLE,
@@ -239,7 +239,7 @@ functions! {
         outcome
     }
 
-    /// Changes attributes.
+    /// Changes attributes of an object.
     fn C_SetAttributeValue(
         handle: CK_SESSION_HANDLE,
         object: CK_OBJECT_HANDLE,
@@ -250,13 +250,13 @@ functions! {
         objects::set_attributes(&*session(handle)?, object, &attributes)
     }
 
-    /// Begins to look for objects.
+    /// Initializes a search for objects that match a template.
     fn C_FindObjectsInit(handle: CK_SESSION_HANDLE, attributes: *mut CK_ATTRIBUTE, count: CK_ULONG) {
         let attributes = vouched!(template(attributes, count))?;
         objects::find(&*session(handle)?, &attributes)
     }
 
-    /// Gives the next objects.
+    /// Returns the next matching objects.
     fn C_FindObjects(
         handle: CK_SESSION_HANDLE,
         found: *mut CK_OBJECT_HANDLE,
@@ -269,12 +269,12 @@ functions! {
         Ok(())
     }
 
-    /// Ends the search.
+    /// Finishes a search.
     fn C_FindObjectsFinal(handle: CK_SESSION_HANDLE) {
         objects::end_finding(&*session(handle)?)
     }
 
-    /// Begins to encrypt.
+    /// Initializes an encryption.
     fn C_EncryptInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -288,7 +288,7 @@ functions! {
         }
     }
 
-    /// Encrypts all data.
+    /// Encrypts single-part data.
     fn C_Encrypt(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -301,7 +301,7 @@ functions! {
         crypt::crypt(&*session(handle)?, Direction::Encrypt, data.expose(), &mut out)
     }
 
-    /// Encrypts a part.
+    /// Continues a multi-part encryption.
     fn C_EncryptUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -314,13 +314,13 @@ functions! {
         crypt::update(&*session(handle)?, Direction::Encrypt, data.expose(), &mut out)
     }
 
-    /// Encrypts the last part.
+    /// Finishes a multi-part encryption.
     fn C_EncryptFinal(handle: CK_SESSION_HANDLE, result: *mut CK_BYTE, length: *mut CK_ULONG) continues(handle, CKF_ENCRYPT) {
         let mut out = vouched!(output(result, length))?;
         crypt::finish(&*session(handle)?, Direction::Encrypt, &mut out)
     }
 
-    /// Begins to decrypt.
+    /// Initializes a decryption.
     fn C_DecryptInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -330,7 +330,7 @@ functions! {
         crypt::begin(&session, Direction::Decrypt, mechanism, key)
     }
 
-    /// Decrypts all data.
+    /// Decrypts single-part data.
     fn C_Decrypt(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -343,7 +343,7 @@ functions! {
         crypt::crypt(&*session(handle)?, Direction::Decrypt, data.expose(), &mut out)
     }
 
-    /// Decrypts a part.
+    /// Continues a multi-part decryption.
     fn C_DecryptUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -356,13 +356,13 @@ functions! {
         crypt::update(&*session(handle)?, Direction::Decrypt, data.expose(), &mut out)
     }
 
-    /// Decrypts the last part.
+    /// Finishes a multi-part decryption.
     fn C_DecryptFinal(handle: CK_SESSION_HANDLE, result: *mut CK_BYTE, length: *mut CK_ULONG) continues(handle, CKF_DECRYPT) {
         let mut out = vouched!(output(result, length))?;
         crypt::finish(&*session(handle)?, Direction::Decrypt, &mut out)
     }
 
-    /// Begins a digest.
+    /// Initializes a digest operation.
     fn C_DigestInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -372,7 +372,7 @@ functions! {
         digests::begin(&session, &mechanism)
     }
 
-    /// Digests all data.
+    /// Digests single-part data.
     fn C_Digest(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -385,24 +385,24 @@ functions! {
         digests::digest(&*session(handle)?, data, &mut out)
     }
 
-    /// Digests a part.
+    /// Continues a multi-part digest.
     fn C_DigestUpdate(handle: CK_SESSION_HANDLE, data: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_DIGEST) {
         let data = vouched!(bytes(data, length))?;
         digests::update(&*session(handle)?, data)
     }
 
-    /// Digests a key.
+    /// Adds the value of a secret key to a multi-part digest.
     fn C_DigestKey(handle: CK_SESSION_HANDLE, key: CK_OBJECT_HANDLE) {
         digests::update_with_key(&*session(handle)?, key)
     }
 
-    /// Gives the digest.
+    /// Finishes a multi-part digest.
     fn C_DigestFinal(handle: CK_SESSION_HANDLE, result: *mut CK_BYTE, length: *mut CK_ULONG) continues(handle, CKF_DIGEST) {
         let mut out = vouched!(output(result, length))?;
         digests::finish(&*session(handle)?, &mut out)
     }
 
-    /// Begins to sign.
+    /// Initializes a signing operation.
     fn C_SignInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -412,7 +412,7 @@ functions! {
         signatures::begin(&session, Task::Sign, mechanism, key)
     }
 
-    /// Signs all data.
+    /// Signs single-part data.
     fn C_Sign(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -425,19 +425,19 @@ functions! {
         signatures::sign(&*session(handle)?, data.expose(), &mut out)
     }
 
-    /// Signs a part.
+    /// Continues a multi-part signing operation.
     fn C_SignUpdate(handle: CK_SESSION_HANDLE, data: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_SIGN) {
         let data = vouched!(bytes(data, length))?;
         signatures::update(&*session(handle)?, Task::Sign, data)
     }
 
-    /// Gives the signature.
+    /// Finishes a multi-part signing operation and returns the signature.
     fn C_SignFinal(handle: CK_SESSION_HANDLE, result: *mut CK_BYTE, length: *mut CK_ULONG) continues(handle, CKF_SIGN) {
         let mut out = vouched!(output(result, length))?;
         signatures::finish(&*session(handle)?, &mut out)
     }
 
-    /// Begins to verify.
+    /// Initializes a verification.
     fn C_VerifyInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -447,7 +447,7 @@ functions! {
         signatures::begin(&session, Task::Verify, mechanism, key)
     }
 
-    /// Verifies a signature over all data.
+    /// Verifies the signature of single-part data.
     fn C_Verify(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -460,19 +460,19 @@ functions! {
         signatures::verify(&*session(handle)?, data, signature)
     }
 
-    /// Takes a part of what was signed.
+    /// Continues a multi-part verification.
     fn C_VerifyUpdate(handle: CK_SESSION_HANDLE, data: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_VERIFY) {
         let data = vouched!(bytes(data, length))?;
         signatures::update(&*session(handle)?, Task::Verify, data)
     }
 
-    /// Verifies a signature over all parts.
+    /// Finishes a multi-part verification by checking the signature.
     fn C_VerifyFinal(handle: CK_SESSION_HANDLE, signature: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_VERIFY) {
         let signature = vouched!(bytes(signature, length))?;
         signatures::finish_verifying(&*session(handle)?, signature)
     }
 
-    /// Makes a secret key.
+    /// Generates a secret key.
     fn C_GenerateKey(
         handle: CK_SESSION_HANDLE,
         mechanism: *mut CK_MECHANISM,
@@ -488,7 +488,7 @@ functions! {
         Ok(())
     }
 
-    /// Makes a key pair.
+    /// Generates a key pair.
     fn C_GenerateKeyPair(
         handle: CK_SESSION_HANDLE,
         mechanism: *mut CK_MECHANISM,
@@ -573,25 +573,25 @@ functions! {
         Ok(())
     }
 
-    /// Gives random bytes.
+    /// Generates random bytes.
     fn C_GenerateRandom(handle: CK_SESSION_HANDLE, out: *mut CK_BYTE, length: CK_ULONG) {
         let out = vouched!(room(out, length))?;
         random::fill(&*session(handle)?, out)
     }
 
-    /// Left over from parallel functions (§5.20).
+    /// A legacy function that always fails (§5.20).
     fn C_GetFunctionStatus(handle: CK_SESSION_HANDLE) {
         session(handle)?;
         Err(Rv(CKR_FUNCTION_NOT_PARALLEL))
     }
 
-    /// Left over from parallel functions (§5.20).
+    /// A legacy function that always fails (§5.20).
     fn C_CancelFunction(handle: CK_SESSION_HANDLE) {
         session(handle)?;
         Err(Rv(CKR_FUNCTION_NOT_PARALLEL))
     }
 
-    /// Tells that no slot has changed; it does not wait for one.
+    /// Reports that no slot event has occurred. Blocking is not supported.
     fn C_WaitForSlotEvent(flags: CK_FLAGS, _slot: *mut CK_SLOT_ID, _reserved: *mut c_void) {
         current()?;
         match flags & CKF_DONT_BLOCK {
@@ -600,7 +600,7 @@ functions! {
         }
     }
 
-    /// Lists the versions of the interface (3.0). Works before C_Initialize.
+    /// Lists the supported interfaces (3.0). Works before C_Initialize.
     fn C_GetInterfaceList(list: *mut CK_INTERFACE, count: *mut CK_ULONG) {
         let count = vouched!(place(count))?;
         let all = lists::interfaces();
@@ -615,7 +615,7 @@ functions! {
         Ok(())
     }
 
-    /// Gives one version of the interface (3.0). Works before C_Initialize.
+    /// Returns an interface by name and version (3.0). Works before C_Initialize.
     fn C_GetInterface(
         name: *mut CK_UTF8CHAR,
         version: *mut CK_VERSION,
@@ -630,7 +630,7 @@ functions! {
         Ok(())
     }
 
-    /// Makes a key and what restores it (3.2).
+    /// Generates a shared secret key and its KEM ciphertext (3.2).
     fn C_EncapsulateKey(
         handle: CK_SESSION_HANDLE,
         mechanism: *mut CK_MECHANISM,
@@ -652,7 +652,7 @@ functions! {
         Ok(())
     }
 
-    /// Restores a key (3.2).
+    /// Recovers a shared secret key from a KEM ciphertext (3.2).
     fn C_DecapsulateKey(
         handle: CK_SESSION_HANDLE,
         mechanism: *mut CK_MECHANISM,
@@ -672,17 +672,17 @@ functions! {
         Ok(())
     }
 
-    /// Initializes a token anew (§5.5.7).
+    /// Reinitializes the token of a development server (§5.5.7).
     fn C_InitToken(slot: CK_SLOT_ID, pin: *mut CK_UTF8CHAR, length: CK_ULONG, label: *mut CK_UTF8CHAR) {
         require_pin(pin)?;
         let pin = vouched!(bytes(pin, length))?;
-        // Blanks fill it up to 32 bytes.
+        // The label is padded with blanks to 32 bytes.
         let label = vouched!(bytes(label, 32))?;
         let library = current()?;
         logins::init_token(library.slot(slot)?, pin, label)
     }
 
-    /// Saves the state of a digest (§5.6.5).
+    /// Saves the state of a digest operation.
     fn C_GetOperationState(handle: CK_SESSION_HANDLE, state: *mut CK_BYTE, length: *mut CK_ULONG) {
         let saved = saved_state::save(&*session(handle)?)?;
         vouched!(output(state, length))?.put(saved.expose())
@@ -701,7 +701,7 @@ functions! {
         saved_state::restore(&session, state, [encryption, authentication])
     }
 
-    /// Begins a signature that shows its data (§5.14).
+    /// Initializes a signing operation with message recovery.
     fn C_SignRecoverInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -711,7 +711,7 @@ functions! {
         recovery::begin(&session, Task::Sign, mechanism, key)
     }
 
-    /// Signs them.
+    /// Signs data that can be recovered from the signature.
     fn C_SignRecover(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -724,7 +724,7 @@ functions! {
         recovery::sign(&*session(handle)?, data.expose(), &mut out)
     }
 
-    /// Begins to verify such a signature (§5.16).
+    /// Initializes a verification with message recovery.
     fn C_VerifyRecoverInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -734,7 +734,7 @@ functions! {
         recovery::begin(&session, Task::Verify, mechanism, key)
     }
 
-    /// Verifies it, and gives the data.
+    /// Verifies a signature and returns the signed data.
     fn C_VerifyRecover(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -747,7 +747,7 @@ functions! {
         recovery::recover(&*session(handle)?, data.expose(), &mut out)
     }
 
-    /// Encrypts a part, and digests it (§5.17).
+    /// Encrypts a part and digests the plaintext.
     fn C_DigestEncryptUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -760,7 +760,7 @@ functions! {
         both::encrypt(&*session(handle)?, Besides::Digest, data.expose(), &mut out)
     }
 
-    /// Decrypts a part, and digests what comes out.
+    /// Decrypts a part and digests the plaintext.
     fn C_DecryptDigestUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -773,7 +773,7 @@ functions! {
         both::decrypt(&*session(handle)?, Besides::Digest, data.expose(), &mut out)
     }
 
-    /// Encrypts a part, and signs it.
+    /// Encrypts a part and adds the plaintext to a signing operation.
     fn C_SignEncryptUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -786,7 +786,7 @@ functions! {
         both::encrypt(&*session(handle)?, Besides::Sign, data.expose(), &mut out)
     }
 
-    /// Decrypts a part, and verifies what comes out.
+    /// Decrypts a part and adds the plaintext to a verification.
     fn C_DecryptVerifyUpdate(
         handle: CK_SESSION_HANDLE,
         data: *mut CK_BYTE,
@@ -809,7 +809,7 @@ unsupported! {
     C_UnwrapKeyAuthenticated(CK_SESSION_HANDLE, *mut CK_MECHANISM, CK_OBJECT_HANDLE, *mut CK_BYTE, CK_ULONG, *mut CK_ATTRIBUTE, CK_ULONG, *mut CK_BYTE, CK_ULONG, *mut CK_OBJECT_HANDLE);
 }
 
-/// §5.6.8: none means that the token has its own keys for PINs to be typed on, which no HSM here has.
+/// Rejects a null PIN, which selects a protected authentication path such as a PIN pad (§5.6.8).
 fn require_pin(pin: *mut CK_UTF8CHAR) -> Outcome<()> {
     if pin.is_null() {
         return Err(Rv(CKR_ARGUMENTS_BAD));
@@ -817,12 +817,13 @@ fn require_pin(pin: *mut CK_UTF8CHAR) -> Outcome<()> {
     Ok(())
 }
 
-/// Data whose place the result may take (§5.2).
+/// Copies input, because the caller may pass the same buffer for the output (§5.2).
 pub(super) fn copied(data: &[u8]) -> Secret<Vec<u8>> {
     data.to_vec().into()
 }
 
-/// §5.4.1: this library uses the locks of the operating system, or none, and never the caller's.
+/// Validates the locking arguments (§5.4.1). The library always uses the operating system's locks,
+/// never the caller's.
 fn check_arguments(arguments: &CK_C_INITIALIZE_ARGS) -> Outcome<()> {
     let given = [
         arguments.CreateMutex.is_some(),

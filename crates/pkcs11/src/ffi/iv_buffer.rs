@@ -12,7 +12,7 @@ use super::parameters::read;
 use crate::crypt::Iv;
 use crate::failure::{Outcome, Rv};
 
-/// The most buffers whose last IV is remembered.
+/// The maximum number of buffers whose last IV is remembered.
 const BUFFERS_MAX: usize = 65_536;
 const BUCKET_LENGTH: usize = 16;
 
@@ -36,8 +36,9 @@ pub(super) struct IvBuffer {
 }
 
 impl IvBuffer {
-    /// Returns the buffer if the mechanism asks for an IV. A buffer that still holds the IV last
-    /// written to it asks again, or a program that zeroes it only once would repeat its nonce.
+    /// Returns the buffer if the mechanism requests an IV. A buffer that still holds the IV last
+    /// written to it is a request too; otherwise a program that zeroes it only once would repeat
+    /// its nonce.
     ///
     /// # Safety
     /// `mechanism` is null or valid with its parameter for as long as the result is used.
@@ -62,7 +63,7 @@ impl IvBuffer {
     /// # Errors
     /// `CKR_MECHANISM_PARAM_INVALID` if the buffer is in read-only memory.
     pub(super) fn write(self, iv: Iv) -> Outcome<()> {
-        // Zeros may well be a constant. The kernel reports EFAULT where a store would crash.
+        // The zeros may be a constant. The kernel reports EFAULT where a store would crash.
         // SAFETY: writes at most the 12 bytes of the buffer.
         let probed = unsafe { libc::syscall(libc::SYS_getrandom, self.start, GCM_IV_BYTES, 0) };
         if usize::try_from(probed) != Ok(GCM_IV_BYTES) {

@@ -1,4 +1,5 @@
-//! The functions as lists (PKCS#11 3.1 §5.4), which is how most applications find them: for version 2.40, 3.0 and 3.2.
+//! The function lists of versions 2.40, 3.0 and 3.2 (§5.4), through which most applications call
+//! the library.
 
 use std::ffi::{CStr, c_char};
 use std::ptr;
@@ -11,7 +12,7 @@ use cryptoki_sys::{
 use super::functions::*;
 use super::message_functions::*;
 
-/// The version that C_GetInfo names: what every application knows.
+/// The version that C_GetInfo reports, because every application accepts it.
 pub(crate) const VERSION_2_40: CK_VERSION = CK_VERSION {
     major: 2,
     minor: 40,
@@ -21,7 +22,7 @@ const VERSION_3_2: CK_VERSION = CK_VERSION { major: 3, minor: 2 };
 /// The name of the standard interface.
 const NAME: &CStr = c"PKCS 11";
 
-/// A list of functions of this type. Each version has all functions of the one before.
+/// Builds a function list from the functions of version 2.40 and `$more`.
 macro_rules! list {
     ($type:ident, $version:expr, [$($more:ident),* $(,)?]) => {
         $type {
@@ -175,13 +176,13 @@ static FUNCTIONS_3_2: CK_FUNCTION_LIST_3_2 = list!(
     ]
 );
 
-/// The interfaces, which nothing changes.
+/// A wrapper that lets the interfaces, which contain raw pointers, be static.
 struct Interfaces([CK_INTERFACE; 3]);
 
 // SAFETY: the pointers are to statics that are never written.
 unsafe impl Sync for Interfaces {}
 
-/// The newest first: who asks for any version gets that.
+/// Newest first, because the first is the default.
 static INTERFACES: Interfaces = Interfaces([
     interface(ptr::from_ref(&FUNCTIONS_3_2).cast()),
     interface(ptr::from_ref(&FUNCTIONS_3_0).cast()),
@@ -198,18 +199,18 @@ const fn interface(functions: *const std::ffi::c_void) -> CK_INTERFACE {
     }
 }
 
-/// The functions of version 2.40. The interface has no word for what may only be read.
+/// Returns the function list of version 2.40. It is read-only, but the C API has no `const`.
 pub(super) fn functions() -> *mut CK_FUNCTION_LIST {
     ptr::from_ref(&FUNCTIONS_2_40).cast_mut()
 }
 
-/// All interfaces.
+/// Returns all interfaces.
 pub(super) fn interfaces() -> &'static [CK_INTERFACE] {
     &INTERFACES.0
 }
 
-/// The interface of this version, or the newest. None works in a child of fork() that does not initialize it, which is what
-/// every flag there is asks for.
+/// Returns the interface of `version`, or the newest. None matches any `flags`: the only one
+/// defined is `CKF_INTERFACE_FORK_SAFE`, and a child of fork() must call C_Initialize again.
 pub(super) fn find(version: Option<&CK_VERSION>, flags: CK_FLAGS) -> Option<*mut CK_INTERFACE> {
     let mut all = INTERFACES.0.iter().zip(VERSIONS);
     let found = all.find(|(_, has)| {
@@ -219,10 +220,10 @@ pub(super) fn find(version: Option<&CK_VERSION>, flags: CK_FLAGS) -> Option<*mut
     Some(ptr::from_ref(interface).cast_mut())
 }
 
-/// Whether this is the name of the standard interface.
+/// Returns whether `name` is that of the standard interface.
 ///
 /// # Safety
-/// `name` points to a text that ends with a zero.
+/// `name` points to a null-terminated string.
 pub(super) unsafe fn is_name(name: *const CK_UTF8CHAR) -> bool {
     // SAFETY: forwards this function's own contract.
     NAME == unsafe { CStr::from_ptr(name.cast::<c_char>()) }

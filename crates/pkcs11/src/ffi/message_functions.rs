@@ -1,4 +1,5 @@
-//! The functions for many messages under one key (PKCS#11 3.0), and for signatures that are known before the data (3.2).
+//! The functions for many messages under one key (PKCS#11 3.0), and for signatures that are known
+//! before the data (3.2).
 #![allow(
     non_snake_case,
     reason = "these are the names that applications look for"
@@ -25,7 +26,7 @@ use crate::sessions;
 use crate::signatures::{Task, known};
 
 functions! {
-    /// Begins to encrypt messages.
+    /// Initializes message-based encryption.
     fn C_MessageEncryptInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -35,7 +36,7 @@ functions! {
         encrypted::begin(&session, Direction::Encrypt, mechanism, key)
     }
 
-    /// Encrypts a message.
+    /// Encrypts a single-part message.
     fn C_EncryptMessage(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -55,7 +56,7 @@ functions! {
         encrypted::whole(&session, direction, &mut parameters, associated, data.expose(), &mut out)
     }
 
-    /// Begins a message that is encrypted in parts.
+    /// Begins encrypting a multi-part message.
     fn C_EncryptMessageBegin(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -68,7 +69,7 @@ functions! {
         encrypted::begin_one(&*session(handle)?, Direction::Encrypt, &mut parameters, associated)
     }
 
-    /// Encrypts a part.
+    /// Encrypts the next part of a message.
     fn C_EncryptMessageNext(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -86,12 +87,12 @@ functions! {
         encrypted::next(&session, direction, &mut parameters, data.expose(), part(flags), &mut out)
     }
 
-    /// Ends the encryption of messages.
+    /// Finishes message-based encryption.
     fn C_MessageEncryptFinal(handle: CK_SESSION_HANDLE) {
         encrypted::end(&*session(handle)?, Direction::Encrypt)
     }
 
-    /// Begins to decrypt messages.
+    /// Initializes message-based decryption.
     fn C_MessageDecryptInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -101,7 +102,7 @@ functions! {
         encrypted::begin(&session, Direction::Decrypt, mechanism, key)
     }
 
-    /// Decrypts a message.
+    /// Decrypts a single-part message.
     fn C_DecryptMessage(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -121,7 +122,7 @@ functions! {
         encrypted::whole(&session, direction, &mut parameters, associated, data.expose(), &mut out)
     }
 
-    /// Begins a message that is decrypted in parts.
+    /// Begins decrypting a multi-part message.
     fn C_DecryptMessageBegin(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -134,7 +135,7 @@ functions! {
         encrypted::begin_one(&*session(handle)?, Direction::Decrypt, &mut parameters, associated)
     }
 
-    /// Takes a part; the last one gives all data.
+    /// Decrypts the next part of a message. All plaintext is returned with the last part.
     fn C_DecryptMessageNext(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -152,12 +153,12 @@ functions! {
         encrypted::next(&session, direction, &mut parameters, data.expose(), part(flags), &mut out)
     }
 
-    /// Ends the decryption of messages.
+    /// Finishes message-based decryption.
     fn C_MessageDecryptFinal(handle: CK_SESSION_HANDLE) {
         encrypted::end(&*session(handle)?, Direction::Decrypt)
     }
 
-    /// Begins to sign messages.
+    /// Initializes message-based signing.
     fn C_MessageSignInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -167,7 +168,7 @@ functions! {
         signed::begin(&session, Task::Sign, mechanism, key)
     }
 
-    /// Signs a message.
+    /// Signs a single-part message.
     fn C_SignMessage(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -183,13 +184,13 @@ functions! {
         signed::sign(&*session(handle)?, data.expose(), &mut out)
     }
 
-    /// Begins a message that is signed in parts.
+    /// Begins signing a multi-part message.
     fn C_SignMessageBegin(handle: CK_SESSION_HANDLE, parameter: *mut c_void, parameter_length: CK_ULONG) {
         require_none(parameter, parameter_length)?;
         signed::begin_one(&*session(handle)?, Task::Sign)
     }
 
-    /// Takes a part; who asks for the signature gives the last one.
+    /// Adds the next part of a message. A non-null `result_length` marks the last part.
     fn C_SignMessageNext(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -209,12 +210,12 @@ functions! {
         signed::sign_last(&session, data.expose(), &mut out)
     }
 
-    /// Ends the signing of messages.
+    /// Finishes message-based signing.
     fn C_MessageSignFinal(handle: CK_SESSION_HANDLE) {
         signed::end(&*session(handle)?, Task::Sign)
     }
 
-    /// Begins to verify messages.
+    /// Initializes message-based verification.
     fn C_MessageVerifyInit(handle: CK_SESSION_HANDLE, mechanism: *mut CK_MECHANISM, key: CK_OBJECT_HANDLE) {
         let session = session(handle)?;
         if mechanism.is_null() {
@@ -224,7 +225,7 @@ functions! {
         signed::begin(&session, Task::Verify, mechanism, key)
     }
 
-    /// Verifies the signature of a message.
+    /// Verifies the signature of a single-part message.
     fn C_VerifyMessage(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -240,13 +241,13 @@ functions! {
         signed::verify(&*session(handle)?, data, signature)
     }
 
-    /// Begins a message that is verified in parts.
+    /// Begins verifying a multi-part message.
     fn C_VerifyMessageBegin(handle: CK_SESSION_HANDLE, parameter: *mut c_void, parameter_length: CK_ULONG) {
         require_none(parameter, parameter_length)?;
         signed::begin_one(&*session(handle)?, Task::Verify)
     }
 
-    /// Takes a part; the last one comes with the signature.
+    /// Adds the next part of a message. A non-null `signature` marks the last part.
     fn C_VerifyMessageNext(
         handle: CK_SESSION_HANDLE,
         parameter: *mut c_void,
@@ -266,12 +267,12 @@ functions! {
         signed::verify_last(&session, data, signature)
     }
 
-    /// Ends the verification of messages.
+    /// Finishes message-based verification.
     fn C_MessageVerifyFinal(handle: CK_SESSION_HANDLE) {
         signed::end(&*session(handle)?, Task::Verify)
     }
 
-    /// Begins to verify a signature that is known already.
+    /// Initializes the verification of a signature that is supplied before the data (3.2).
     fn C_VerifySignatureInit(
         handle: CK_SESSION_HANDLE,
         mechanism: *mut CK_MECHANISM,
@@ -288,19 +289,19 @@ functions! {
         known::begin(&session, mechanism, key, signature)
     }
 
-    /// Verifies it over all data.
+    /// Verifies that signature over single-part data (3.2).
     fn C_VerifySignature(handle: CK_SESSION_HANDLE, data: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_VERIFY) {
         let data = vouched!(bytes(data, length))?;
         known::verify(&*session(handle)?, data)
     }
 
-    /// Takes a part of what was signed.
+    /// Adds a part to the data for that signature (3.2).
     fn C_VerifySignatureUpdate(handle: CK_SESSION_HANDLE, data: *mut CK_BYTE, length: CK_ULONG) continues(handle, CKF_VERIFY) {
         let data = vouched!(bytes(data, length))?;
         known::update(&*session(handle)?, data)
     }
 
-    /// Verifies it over all parts.
+    /// Verifies that signature over all parts (3.2).
     fn C_VerifySignatureFinal(handle: CK_SESSION_HANDLE) {
         known::finish(&*session(handle)?)
     }
@@ -313,7 +314,7 @@ fn part(flags: CK_FLAGS) -> Part {
     }
 }
 
-/// No mechanism here has parameters for a single message that is signed.
+/// Rejects per-message parameters, which no supported signature mechanism has.
 fn require_none(parameter: *mut c_void, length: CK_ULONG) -> Outcome<()> {
     if parameter.is_null() && length == 0 {
         return Ok(());
@@ -321,11 +322,12 @@ fn require_none(parameter: *mut c_void, length: CK_ULONG) -> Outcome<()> {
     Err(Rv(CKR_MECHANISM_PARAM_INVALID))
 }
 
-/// The parameters of a message of AES-GCM.
+/// Borrows the parameters of an AES-GCM message.
 ///
 /// # Safety
-/// `parameter` is null or points to `length` bytes, which are a `CK_GCM_MESSAGE_PARAMS` if they are as many; its IV and tag are
-/// null or as long as it says, and the function's alone before it returns.
+/// `parameter` is null or points to `length` bytes, which are a `CK_GCM_MESSAGE_PARAMS` if that is
+/// its size. Its IV and tag are null or valid for their stated lengths, and nothing else accesses
+/// them during `'a`.
 unsafe fn gcm<'a>(parameter: *mut c_void, length: CK_ULONG) -> Outcome<Parameters<'a>> {
     let invalid = Rv(CKR_MECHANISM_PARAM_INVALID);
     let is_whole = usize::try_from(length) == Ok(size_of::<CK_GCM_MESSAGE_PARAMS>());
@@ -333,7 +335,8 @@ unsafe fn gcm<'a>(parameter: *mut c_void, length: CK_ULONG) -> Outcome<Parameter
         return Err(invalid);
     }
     let given = parameter.cast::<CK_GCM_MESSAGE_PARAMS>();
-    // SAFETY: not null, and as long; the caller vouches for the rest. It is copied whatever its alignment is.
+    // SAFETY: the pointer is not null, the size matches, and the read needs no alignment. The
+    // caller guarantees the rest.
     let given = unsafe { given.read_unaligned() };
     let source = match given.ivGenerator {
         CKG_NO_GENERATE => IvSource::Caller,
@@ -341,7 +344,7 @@ unsafe fn gcm<'a>(parameter: *mut c_void, length: CK_ULONG) -> Outcome<Parameter
             let fixed_bytes = usize::try_from(given.ulIvFixedBits / 8).map_err(|_| invalid)?;
             IvSource::Random { fixed_bytes }
         }
-        // Two sessions with one key would count the same.
+        // Counter-based IVs would repeat across sessions that share a key.
         _ => return Err(invalid),
     };
     if !given.ulTagBits.is_multiple_of(8) {

@@ -1,4 +1,5 @@
-//! The parameters of mechanisms (PKCS#11 3.1 §6), read once when an operation begins: callers may free them afterwards.
+//! Reads mechanisms and their parameters (§6). Parameters are copied during `C_*Init`, because the
+//! caller may free them afterwards.
 
 mod counter_kdf;
 
@@ -23,7 +24,7 @@ use super::arguments;
 use crate::failure::{Outcome, Rv};
 
 const INVALID: Rv = Rv(CKR_MECHANISM_PARAM_INVALID);
-/// The most bytes of parameters and data that fit into one frame beside the other fields.
+/// The maximum size of parameters plus data that fits into one frame with the other fields.
 const PAYLOAD_BYTES_MAX: usize = 65_500;
 /// RFC 3394 §2.2.3.1 and RFC 5649 §3: the only initial values of AES key wrap that are supported.
 const KEY_WRAP_IV: &[u8] = &[0xa6; 8];
@@ -33,32 +34,32 @@ const PADDED_KEY_WRAP_IV: &[u8] = &[0xa6, 0x59, 0x59, 0xa6];
 #[derive(Clone)]
 pub(crate) struct Mechanism {
     pub(crate) row: &'static mechanism::Mechanism,
-    /// As the HSM takes them.
+    /// The parameters in the HSM's wire format.
     parameter: Arc<Secret<Vec<u8>>>,
-    /// Whether it must give the same signature each time. The HSM's never do.
+    /// Whether the caller requires deterministic ML-DSA signatures. The HSM's are always hedged.
     pub(crate) must_repeat: bool,
     /// Whether a counter KDF has `CK_SP800_108_DKM_LENGTH_SUM_OF_SEGMENTS`.
     pub(crate) counts_segments: bool,
 }
 
 impl Mechanism {
-    /// The mechanism that a caller gives.
+    /// Reads a mechanism with its parameters.
     ///
     /// # Errors
-    /// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID`, `CKR_MECHANISM_PARAM_INVALID`.
+    /// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID` or `CKR_MECHANISM_PARAM_INVALID`.
     ///
     /// # Safety
-    /// `given` is null or points to a mechanism, whose parameter is null or what the standard has for it; nobody changes it
-    /// before the function returns.
+    /// `raw` is null or points to a mechanism whose parameter is null or the structure that the
+    /// standard defines for it. Neither is modified during the call.
     pub(crate) unsafe fn read(given: *const CK_MECHANISM) -> Outcome<Self> {
-        // SAFETY: the caller vouches for it, if it is not null.
+        // SAFETY: the caller guarantees that a non-null pointer is valid.
         let given = unsafe { given.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
         let row = find(given.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
         // SAFETY: forwards this function's own contract.
         let parameter = unsafe { parameter(row, given) }?;
         let can_repeat = matches!(row.family, Family::MlDsa | Family::HashMlDsa);
         let must_repeat = can_repeat && given.ulParameterLen > 0 && {
-            // SAFETY: what was read is a structure that begins with this number.
+            // SAFETY: both structures that were accepted above begin with this field.
             let hedged = unsafe { given.pParameter.cast::<CK_HEDGE_TYPE>().read_unaligned() };
             hedged == CKH_DETERMINISTIC_REQUIRED
         };
@@ -84,20 +85,20 @@ impl Mechanism {
         Ok(self)
     }
 
-    /// Whether the parameters and `data` fit into one command.
+    /// Returns whether the parameters and `data` fit into one command.
     pub(crate) fn fits_with(&self, data: &[u8]) -> bool {
         self.parameter.expose().len() + data.len() <= PAYLOAD_BYTES_MAX
     }
 
-    /// The mechanism for many messages, each of which brings its own parameters.
+    /// Reads the mechanism of a message-based cipher, whose parameters come with each message.
     ///
     /// # Errors
-    /// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID`.
+    /// `CKR_ARGUMENTS_BAD` or `CKR_MECHANISM_INVALID`.
     ///
     /// # Safety
-    /// `given` is null or points to a mechanism.
+    /// `raw` is null or points to a mechanism.
     pub(crate) unsafe fn of_messages(given: *const CK_MECHANISM) -> Outcome<Self> {
-        // SAFETY: the caller vouches for it, if it is not null.
+        // SAFETY: the caller guarantees that a non-null pointer is valid.
         let given = unsafe { given.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
         let row = find(given.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
         let parameter = encode(&Parameter::None).into();
@@ -109,7 +110,7 @@ impl Mechanism {
         })
     }
 
-    /// The same mechanism with these AES-GCM parameters. Without an IV, the HSM generates one.
+    /// Returns this mechanism with other AES-GCM parameters. Without an IV, the HSM generates one.
     ///
     /// # Errors
     /// `CKR_MECHANISM_PARAM_INVALID` if they are out of range.
@@ -151,15 +152,12 @@ impl Mechanism {
         }
     }
 
-    /// Its parameters.
-    ///
-    /// # Errors
-    /// None: they were encoded here.
+    /// Decodes the parameters. This cannot fail in practice, because the library encoded them.
     pub(crate) fn parameter(&self) -> Outcome<Parameter<'_>> {
         decode(self.parameter.expose()).map_err(|_| INVALID)
     }
 
-    /// Refuses a mechanism that cannot be used so.
+    /// Checks that the mechanism supports one of `uses`.
     ///
     /// # Errors
     /// `CKR_MECHANISM_INVALID`.
@@ -172,7 +170,7 @@ impl Mechanism {
 }
 
 /// # Safety
-/// As of [`arguments::bytes`].
+/// As for [`arguments::bytes`].
 unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Outcome<&'a [u8]> {
     // SAFETY: forwards this function's own contract.
     bounded(unsafe { arguments::bytes(start, count) }?)
@@ -190,7 +188,7 @@ fn find(number: CK_MECHANISM_TYPE) -> Option<&'static mechanism::Mechanism> {
 }
 
 /// # Safety
-/// As of [`Mechanism::read`].
+/// As for [`read_mechanism`].
 unsafe fn parameter(row: &mechanism::Mechanism, given: &CK_MECHANISM) -> Outcome<Secret<Vec<u8>>> {
     if given.ulParameterLen == 0 {
         return match row.family {
@@ -214,7 +212,7 @@ unsafe fn parameter(row: &mechanism::Mechanism, given: &CK_MECHANISM) -> Outcome
 }
 
 /// # Safety
-/// As of [`Mechanism::read`].
+/// As for [`read_mechanism`].
 unsafe fn given_parameter(
     row: &mechanism::Mechanism,
     given: &CK_MECHANISM,
@@ -305,7 +303,7 @@ unsafe fn given_parameter(
         Family::RsaAesWrap => {
             // SAFETY: forwards this function's own contract.
             let given = unsafe { read::<CK_RSA_AES_KEY_WRAP_PARAMS>(given) }?;
-            // SAFETY: the caller vouches for it, if it is not null.
+            // SAFETY: the caller guarantees that a non-null pointer is valid.
             let inner = unsafe { given.pOAEPParams.as_ref() }.ok_or(INVALID)?;
             Parameter::RsaAes {
                 key_bits: small(given.ulAESKeyBits)?,
@@ -360,26 +358,27 @@ unsafe fn given_parameter(
     Ok(encode(&parameter).into())
 }
 
-/// A copy of the parameters of a mechanism that has them in a structure.
+/// Copies a mechanism's parameter structure.
 ///
 /// # Safety
-/// As of [`Mechanism::read`]; `T` is the structure that the standard has for the mechanism.
+/// As for [`read_mechanism`], and `T` is the structure that the standard defines for the mechanism.
 pub(super) unsafe fn read<T: Copy>(given: &CK_MECHANISM) -> Outcome<T> {
     // SAFETY: forwards this function's own contract.
     unsafe { read_sized(given.pParameter.cast(), given.ulParameterLen) }
 }
 
 /// # Safety
-/// `start` is null or points to `length` bytes, which are a `T` if they are as many.
+/// `start` is null or points to `length` bytes, which are a valid `T` if that is its size.
 unsafe fn read_sized<T: Copy>(start: *const CK_BYTE, length: CK_ULONG) -> Outcome<T> {
     if start.is_null() || usize::try_from(length) != Ok(size_of::<T>()) {
         return Err(INVALID);
     }
-    // SAFETY: not null, and as long; the caller vouches for the rest. It is copied whatever its alignment is.
+    // SAFETY: `start` is not null, the size matches, and the read needs no alignment. The caller
+    // guarantees the rest.
     Ok(unsafe { start.cast::<T>().read_unaligned() })
 }
 
-/// Those of AES-GCM as some headers of version 2.40 have them: without the length of the IV in bits.
+/// `CK_GCM_PARAMS` without `ulIvBits`, as some headers of version 2.40 define it.
 #[repr(C)]
 #[derive(Clone, Copy)]
 struct ShorterGcm {
@@ -391,7 +390,7 @@ struct ShorterGcm {
 }
 
 /// # Safety
-/// As of [`Mechanism::read`].
+/// As for [`read_mechanism`].
 unsafe fn read_gcm(given: &CK_MECHANISM) -> Outcome<CK_GCM_PARAMS> {
     if usize::try_from(given.ulParameterLen) != Ok(size_of::<ShorterGcm>()) {
         // SAFETY: forwards this function's own contract.
@@ -410,7 +409,7 @@ unsafe fn read_gcm(given: &CK_MECHANISM) -> Outcome<CK_GCM_PARAMS> {
 }
 
 /// # Safety
-/// The label is null or as long as it says.
+/// The label is null or valid for its stated length.
 unsafe fn oaep<'a>(given: &CK_RSA_PKCS_OAEP_PARAMS) -> Outcome<Oaep<'a>> {
     if given.source != CKZ_DATA_SPECIFIED && given.ulSourceDataLen != 0 {
         return Err(INVALID);
@@ -424,7 +423,7 @@ unsafe fn oaep<'a>(given: &CK_RSA_PKCS_OAEP_PARAMS) -> Outcome<Oaep<'a>> {
 }
 
 /// # Safety
-/// As of [`Mechanism::read`].
+/// As for [`read_mechanism`].
 unsafe fn hkdf<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a>> {
     // SAFETY: forwards this function's own contract.
     let given = unsafe { read::<CK_HKDF_PARAMS>(given) }?;

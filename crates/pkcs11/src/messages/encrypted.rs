@@ -1,4 +1,9 @@
-//! Messages of AES-GCM. The tag lies beside the data; nothing that was decrypted is shown before it was compared.
+//! Message-based encryption and decryption with AES-GCM (§5.9, §5.11). The key is chosen once, and
+//! each message has its own IV and a detached tag. An error terminates only the current message. No
+//! plaintext is returned before its tag has been verified.
+//!
+//! After `C_*Init`, every function returns `CKR_OPERATION_NOT_INITIALIZED` if no operation is
+//! active.
 
 use cryptoki_sys::{
     CKR_AEAD_DECRYPT_FAILED, CKR_ENCRYPTED_DATA_INVALID, CKR_MECHANISM_PARAM_INVALID,
@@ -17,10 +22,10 @@ use crate::output::Output;
 use crate::sessions::{Operations, Session};
 use crate::slots::Slot;
 
-/// The least bytes of a random IV (SP 800-38D §8.2.2).
+/// The minimum length of the random part of an IV (SP 800-38D §8.2.2).
 const RANDOM_BYTES_MIN: usize = 12;
 
-/// What was chosen for all messages, and the message under way if it comes in parts.
+/// An active message-based encryption or decryption, with its current multi-part message.
 pub(crate) struct Messages {
     direction: Direction,
     mechanism: Mechanism,
@@ -28,24 +33,24 @@ pub(crate) struct Messages {
     current: Option<Crypt>,
 }
 
-/// The parameters of a message (`CK_GCM_MESSAGE_PARAMS`), which are also where results go.
+/// A message's `CK_GCM_MESSAGE_PARAMS`. Encryption writes the tag and a generated IV to them.
 pub(crate) struct Parameters<'p> {
     pub(crate) iv: &'p mut [u8],
     pub(crate) source: IvSource,
     pub(crate) tag: &'p mut [u8],
 }
 
-/// Where the IV of an encrypted message comes from.
+/// The source of a message's IV during encryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IvSource {
     Caller,
-    /// It is random, but for so many bytes at its beginning.
+    /// Generated, except for the first `fixed_bytes`.
     Random {
         fixed_bytes: usize,
     },
 }
 
-/// Whether more of a message comes.
+/// Whether a part ends its message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     Middle,
@@ -73,10 +78,10 @@ impl Operations {
     }
 }
 
-/// C_MessageEncryptInit and C_MessageDecryptInit.
+/// Implements C_MessageEncryptInit and C_MessageDecryptInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE`, `CKR_MECHANISM_INVALID`, or an error of [`Key::for_use`].
 pub(crate) fn begin(
     session: &Session,
     direction: Direction,
@@ -101,10 +106,11 @@ pub(crate) fn begin(
     Ok(())
 }
 
-/// C_EncryptMessage and C_DecryptMessage.
+/// Implements C_EncryptMessage and C_DecryptMessage.
 ///
 /// # Errors
-/// As the standard has them; `CKR_AEAD_DECRYPT_FAILED` for another tag.
+/// `CKR_OPERATION_ACTIVE` during a multi-part message, `CKR_MECHANISM_PARAM_INVALID`,
+/// `CKR_BUFFER_TOO_SMALL`, or `CKR_AEAD_DECRYPT_FAILED` for a wrong tag.
 pub(crate) fn whole(
     session: &Session,
     direction: Direction,
@@ -138,10 +144,10 @@ pub(crate) fn whole(
     }
 }
 
-/// C_EncryptMessageBegin and C_DecryptMessageBegin.
+/// Implements C_EncryptMessageBegin and C_DecryptMessageBegin.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` during a multi-part message, or `CKR_MECHANISM_PARAM_INVALID`.
 pub(crate) fn begin_one(
     session: &Session,
     direction: Direction,
@@ -157,10 +163,12 @@ pub(crate) fn begin_one(
     Ok(())
 }
 
-/// C_EncryptMessageNext and C_DecryptMessageNext. What was decrypted comes with the last part.
+/// Implements C_EncryptMessageNext and C_DecryptMessageNext. Decryption returns all plaintext with
+/// the last part.
 ///
 /// # Errors
-/// As of [`whole`].
+/// `CKR_MECHANISM_PARAM_INVALID`, `CKR_BUFFER_TOO_SMALL`, or `CKR_AEAD_DECRYPT_FAILED` for a wrong
+/// tag.
 pub(crate) fn next(
     session: &Session,
     direction: Direction,
@@ -195,10 +203,7 @@ pub(crate) fn next(
     })
 }
 
-/// C_MessageEncryptFinal and C_MessageDecryptFinal.
-///
-/// # Errors
-/// `CKR_OPERATION_NOT_INITIALIZED`.
+/// Implements C_MessageEncryptFinal and C_MessageDecryptFinal.
 pub(crate) fn end(session: &Session, direction: Direction) -> Outcome<()> {
     let ended = session.operations().messages(direction).take();
     let ended = ended.ok_or(Rv(CKR_OPERATION_NOT_INITIALIZED))?;
@@ -211,7 +216,7 @@ fn under_way(operations: &mut Operations, direction: Direction) -> Outcome<&mut 
     messages.ok_or(Rv(CKR_OPERATION_NOT_INITIALIZED))
 }
 
-/// As the functions for messages name it.
+/// Translates a failed authentication to the return value of the message-based functions.
 fn undecrypted(error: Rv) -> Rv {
     match error {
         Rv(CKR_ENCRYPTED_DATA_INVALID) => Rv(CKR_AEAD_DECRYPT_FAILED),
@@ -220,7 +225,7 @@ fn undecrypted(error: Rv) -> Rv {
 }
 
 impl Messages {
-    /// A new message.
+    /// Creates the operation for one message, generating its IV if requested.
     fn message(
         &self,
         slot: &Slot,

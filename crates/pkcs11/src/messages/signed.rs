@@ -1,4 +1,8 @@
-//! Messages that are signed or verified one after the other, each by itself.
+//! Message-based signing and verification (§5.14, §5.16). The key and mechanism are chosen once for
+//! many messages. An error terminates only the current message.
+//!
+//! After `C_*Init`, every function returns `CKR_OPERATION_NOT_INITIALIZED` if no operation is
+//! active.
 
 use cryptoki_sys::{CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED};
 
@@ -10,7 +14,7 @@ use crate::sessions::{Operations, Session};
 use crate::signatures::{Signing, Task, key_for};
 use crate::slots::Slot;
 
-/// What was chosen for all messages, and the message under way if it comes in parts.
+/// An active message-based signing or verification, with its current multi-part message.
 pub(crate) struct Messages {
     task: Task,
     mechanism: Mechanism,
@@ -39,10 +43,10 @@ impl Operations {
     }
 }
 
-/// C_MessageSignInit and C_MessageVerifyInit.
+/// Implements C_MessageSignInit and C_MessageVerifyInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE`, or an error of [`key_for`].
 pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u64) -> Outcome<()> {
     if session.operations().signed(task).is_some() {
         return Err(Rv(CKR_OPERATION_ACTIVE));
@@ -57,10 +61,11 @@ pub(crate) fn begin(session: &Session, task: Task, mechanism: Mechanism, key: u6
     Ok(())
 }
 
-/// C_SignMessage.
+/// Implements C_SignMessage.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` during a multi-part message, `CKR_DATA_LEN_RANGE` or
+/// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     let message = under_way(&mut operations, Task::Sign)?.message()?;
@@ -69,10 +74,11 @@ pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outc
     })
 }
 
-/// C_VerifyMessage.
+/// Implements C_VerifyMessage.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` during a multi-part message, `CKR_SIGNATURE_LEN_RANGE` or
+/// `CKR_SIGNATURE_INVALID`.
 pub(crate) fn verify(session: &Session, data: &[u8], signature: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let message = under_way(&mut operations, Task::Verify)?.message()?;
@@ -81,10 +87,10 @@ pub(crate) fn verify(session: &Session, data: &[u8], signature: &[u8]) -> Outcom
     })
 }
 
-/// C_SignMessageBegin and C_VerifyMessageBegin.
+/// Implements C_SignMessageBegin and C_VerifyMessageBegin.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` during a multi-part message.
 pub(crate) fn begin_one(session: &Session, task: Task) -> Outcome<()> {
     let mut operations = session.operations();
     let messages = under_way(&mut operations, task)?;
@@ -92,10 +98,10 @@ pub(crate) fn begin_one(session: &Session, task: Task) -> Outcome<()> {
     Ok(())
 }
 
-/// C_SignMessageNext and C_VerifyMessageNext without a signature.
+/// Implements C_SignMessageNext and C_VerifyMessageNext for any part but the last.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` if the input is too long for a mechanism that cannot stream it.
 pub(crate) fn next(session: &Session, task: Task, data: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let messages = under_way(&mut operations, task)?;
@@ -104,10 +110,10 @@ pub(crate) fn next(session: &Session, task: Task, data: &[u8]) -> Outcome<()> {
     })
 }
 
-/// C_SignMessageNext with the last part.
+/// Implements C_SignMessageNext for the last part.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` or `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn sign_last(session: &Session, data: &[u8], out: &mut Output<'_>) -> Outcome<()> {
     let mut operations = session.operations();
     let messages = under_way(&mut operations, Task::Sign)?;
@@ -120,10 +126,10 @@ pub(crate) fn sign_last(session: &Session, data: &[u8], out: &mut Output<'_>) ->
     })
 }
 
-/// C_VerifyMessageNext with the last part.
+/// Implements C_VerifyMessageNext for the last part.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SIGNATURE_LEN_RANGE` or `CKR_SIGNATURE_INVALID`.
 pub(crate) fn verify_last(session: &Session, data: &[u8], signature: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let messages = under_way(&mut operations, Task::Verify)?;
@@ -133,10 +139,7 @@ pub(crate) fn verify_last(session: &Session, data: &[u8], signature: &[u8]) -> O
     })
 }
 
-/// C_MessageSignFinal and C_MessageVerifyFinal.
-///
-/// # Errors
-/// `CKR_OPERATION_NOT_INITIALIZED`.
+/// Implements C_MessageSignFinal and C_MessageVerifyFinal.
 pub(crate) fn end(session: &Session, task: Task) -> Outcome<()> {
     let ended = session.operations().signed(task).take();
     let ended = ended.ok_or(Rv(CKR_OPERATION_NOT_INITIALIZED))?;
@@ -150,7 +153,10 @@ fn under_way(operations: &mut Operations, task: Task) -> Outcome<&mut Messages> 
 }
 
 impl Messages {
-    /// A new message, where none is under way.
+    /// Creates the operation for one message.
+    ///
+    /// # Errors
+    /// `CKR_OPERATION_ACTIVE` during a multi-part message.
     fn message(&self) -> Outcome<Signing> {
         if self.current.is_some() {
             return Err(Rv(CKR_OPERATION_ACTIVE));

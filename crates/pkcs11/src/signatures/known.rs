@@ -1,4 +1,7 @@
-//! Signatures that are known before the data (PKCS#11 3.2, C_VerifySignature and its kin).
+//! The C_VerifySignature functions of PKCS#11 3.2, which take the signature before the data.
+//!
+//! After `C_*Init`, every function returns `CKR_OPERATION_NOT_INITIALIZED` if no operation is
+//! active.
 
 use cryptoki_sys::CKR_OPERATION_ACTIVE;
 
@@ -9,7 +12,7 @@ use crate::operations::{Key, Operation, go_on};
 use crate::sessions::Session;
 use crate::slots::Slot;
 
-/// A signature, and what it shall be of.
+/// A verification whose signature was supplied at initialization.
 pub(crate) struct Known {
     signature: Vec<u8>,
     signing: Signing,
@@ -25,10 +28,10 @@ impl Operation for Known {
     }
 }
 
-/// C_VerifySignatureInit.
+/// Implements C_VerifySignatureInit.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE`, or an error of [`key_for`].
 pub(crate) fn begin(
     session: &Session,
     mechanism: Mechanism,
@@ -46,10 +49,11 @@ pub(crate) fn begin(
     Ok(())
 }
 
-/// C_VerifySignature.
+/// Implements C_VerifySignature.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_OPERATION_ACTIVE` after C_VerifySignatureUpdate, `CKR_SIGNATURE_LEN_RANGE` or
+/// `CKR_SIGNATURE_INVALID`.
 pub(crate) fn verify(session: &Session, data: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.known_signature;
@@ -58,10 +62,10 @@ pub(crate) fn verify(session: &Session, data: &[u8]) -> Outcome<()> {
     })
 }
 
-/// C_VerifySignatureUpdate.
+/// Implements C_VerifySignatureUpdate.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_DATA_LEN_RANGE` if the input is too long for a mechanism that cannot stream it.
 pub(crate) fn update(session: &Session, data: &[u8]) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.known_signature;
@@ -70,10 +74,10 @@ pub(crate) fn update(session: &Session, data: &[u8]) -> Outcome<()> {
     })
 }
 
-/// C_VerifySignatureFinal.
+/// Implements C_VerifySignatureFinal.
 ///
 /// # Errors
-/// As the standard has them.
+/// `CKR_SIGNATURE_LEN_RANGE` or `CKR_SIGNATURE_INVALID`.
 pub(crate) fn finish(session: &Session) -> Outcome<()> {
     let mut operations = session.operations();
     let place = &mut operations.known_signature;

@@ -1,4 +1,5 @@
-//! What is signed or verified, on its way. Digests are made here, and signatures verified: both need no key that is secret.
+//! Signing and verification. Hashing and public-key verification need no secret, so they run in the
+//! library.
 
 use cryptoki_sys::{
     CKR_DATA_LEN_RANGE, CKR_OPERATION_ACTIVE, CKR_OPERATION_NOT_INITIALIZED,
@@ -18,7 +19,7 @@ use crate::output::Output;
 use crate::public_keys;
 use crate::slots::Slot;
 
-/// A signature or MAC under way.
+/// An active signature or MAC operation.
 pub(crate) struct Signing {
     task: Task,
     mechanism: Mechanism,
@@ -27,13 +28,13 @@ pub(crate) struct Signing {
     is_begun: bool,
 }
 
-/// What is signed, as far as it is known.
+/// The input received so far.
 enum Data {
-    /// Its digest.
+    /// Hashed as it arrives.
     Digest(Hasher),
-    /// All of it.
+    /// Buffered in the library.
     Whole(Secret<Vec<u8>>),
-    /// The HSM has it, in an operation of this number.
+    /// Streamed to the HSM's operation with this ID.
     Sent(u32),
 }
 
@@ -44,14 +45,14 @@ impl Operation for Signing {
 
     fn cancel(self, slot: &Slot) {
         if let Data::Sent(operation) = self.data {
-            // It ends with the application at the latest.
+            // If this fails, the HSM drops the operation when the application disconnects.
             let _cancelled = slot.call(&api::CancelOperation { operation });
         }
     }
 }
 
 impl Signing {
-    /// One that has no data yet.
+    /// Creates an operation without contacting the HSM.
     pub(crate) fn new(task: Task, mechanism: Mechanism, key: Key) -> Self {
         let data = match (mechanism.row.family, mechanism.row.hash) {
             (Family::Hmac, _) | (_, None) => Data::Whole(Vec::new().into()),
@@ -66,14 +67,14 @@ impl Signing {
         }
     }
 
-    /// A part of the data.
+    /// Adds one part of a multi-part message.
     pub(crate) fn part(&mut self, slot: &Slot, data: &[u8]) -> Outcome<Next> {
         self.is_begun = true;
         self.take(slot, data)?;
         Ok(Next::Stays)
     }
 
-    /// Signs all data in one call.
+    /// Signs a single-part message.
     pub(crate) fn whole(
         &mut self,
         slot: &Slot,
@@ -91,7 +92,7 @@ impl Signing {
         Ok(Next::Ends)
     }
 
-    /// Signs what came in parts.
+    /// Signs the parts added so far.
     pub(crate) fn finish(&mut self, slot: &Slot, out: &mut Output<'_>) -> Outcome<Next> {
         if !out.takes(self.length()?)? {
             return Ok(Next::Stays);
@@ -100,7 +101,7 @@ impl Signing {
         Ok(Next::Ends)
     }
 
-    /// Verifies a signature over all data in one call.
+    /// Verifies the signature of a single-part message.
     pub(crate) fn compare_whole(
         &mut self,
         slot: &Slot,
@@ -114,12 +115,12 @@ impl Signing {
         self.compare(slot, signature)
     }
 
-    /// Verifies a signature over what came in parts.
+    /// Verifies the signature of the parts added so far.
     pub(crate) fn compare(&mut self, slot: &Slot, signature: &[u8]) -> Outcome<Next> {
         self.verify(slot, signature).map(|()| Next::Ends)
     }
 
-    /// Whether the HSM accepts the data in several commands.
+    /// Returns whether the HSM accepts the input in several commands.
     fn can_stream(&self) -> bool {
         matches!(
             self.mechanism.row.family,
@@ -127,7 +128,7 @@ impl Signing {
         )
     }
 
-    /// The length of a signature.
+    /// Returns the length of the signature in bytes.
     pub(crate) fn length(&self) -> Outcome<usize> {
         public_keys::signature_bytes(&self.mechanism, self.key.attributes())
     }
@@ -143,7 +144,7 @@ impl Signing {
                 whole.expose_mut().extend_from_slice(data);
                 return Ok(());
             }
-            // Whoever verifies needs no message for it.
+            // Public-key verification is local, so the size limit of a command does not apply.
             Data::Whole(whole) if self.key.is_public() => {
                 whole.expose_mut().extend_from_slice(data);
                 return Ok(());
@@ -158,7 +159,8 @@ impl Signing {
         Ok(())
     }
 
-    /// The operation in the HSM, which gets what was kept here.
+    /// Returns the ID of the HSM's operation. The first call starts it and sends the buffered
+    /// input.
     fn operation(&mut self, slot: &Slot) -> Outcome<u32> {
         let whole = match &self.data {
             Data::Sent(operation) => return Ok(*operation),
@@ -181,7 +183,8 @@ impl Signing {
         sent.map(|_| operation)
     }
 
-    /// What the mechanism works on, and the number of the operation if the HSM has it.
+    /// Takes the digest or buffered message. Returns the HSM's operation ID as `Err` if the input
+    /// was streamed.
     fn input(&mut self) -> Result<Secret<Vec<u8>>, u32> {
         let nothing = Data::Whole(Vec::new().into());
         match std::mem::replace(&mut self.data, nothing) {

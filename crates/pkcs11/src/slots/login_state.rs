@@ -23,7 +23,7 @@ pub(crate) struct LoginState {
     admin: Option<String>,
 }
 
-/// The user that a PIN without a name belongs to.
+/// Returns the user name that applies to a PIN without one.
 pub(crate) fn default_name(role: Role) -> &'static str {
     match role {
         Role::Admin => "admin",
@@ -32,7 +32,7 @@ pub(crate) fn default_name(role: Role) -> &'static str {
 }
 
 impl LoginState {
-    /// The user who last tried to log in with this role.
+    /// Returns the user who last tried to log in with this role.
     pub(crate) fn name(&self, role: Role) -> &str {
         let name = match role {
             Role::Admin => &self.admin,
@@ -57,7 +57,8 @@ impl Slot {
         hold(&self.login).role
     }
 
-    /// Fetches the token's state and revalidates the login. An older HSM reports none.
+    /// Fetches the token's state and revalidates the login. Returns `None` if the HSM predates that
+    /// command.
     pub(super) fn token_state(&self) -> Outcome<Option<TokenState>> {
         let (before, logouts) = {
             let login = hold(&self.login);
@@ -73,7 +74,7 @@ impl Slot {
         };
         if before.role.is_some() && state.role.0.is_empty() {
             let mut login = hold(&self.login);
-            // The reply says nothing about a login that another thread has made since.
+            // The reply does not apply to a login that another thread has made in the meantime.
             if self.logouts() == logouts {
                 self.end_login(&mut login);
             }
@@ -90,7 +91,7 @@ impl Slot {
         Ok(logged_out?)
     }
 
-    /// The number of logins that have ended.
+    /// Returns the number of logins that have ended.
     pub(crate) fn logouts(&self) -> u64 {
         self.logouts.load(Ordering::Acquire)
     }
@@ -102,7 +103,7 @@ impl Slot {
     }
 }
 
-/// The token flags that report wrong PINs.
+/// Returns the token flags that report failed login attempts.
 pub(super) fn pin_flags(state: &TokenState) -> CK_FLAGS {
     let flags = |attempts, [low, final_try, locked]: [CK_FLAGS; 3]| match ATTEMPTS_MAX
         .saturating_sub(attempts)

@@ -1,5 +1,5 @@
 //! The parameters of the SP 800-108 counter KDF, in the layouts of PKCS#11 3 and of AWS CloudHSM
-//! (include/cloudhsm_pkcs11_vendor_defs.h). The size of the structure tells them apart.
+//! (include/cloudhsm_pkcs11_vendor_defs.h). They are distinguished by the size of the structure.
 
 use cryptoki_sys::{
     CK_BYTE, CK_MECHANISM, CK_MECHANISM_TYPE, CK_PRF_DATA_PARAM, CK_SP800_108_BYTE_ARRAY,
@@ -22,7 +22,7 @@ const CONTEXT: CK_ULONG = 6;
 const LENGTH: CK_ULONG = 7;
 const BYTES: CK_ULONG = 8;
 
-/// CloudHSM's structure, which is the beginning of the standard's.
+/// CloudHSM's structure, which is a prefix of the standard's.
 #[repr(C)]
 #[derive(Clone, Copy)]
 struct Header {
@@ -52,7 +52,7 @@ pub(super) unsafe fn parameter<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a
         return Err(INVALID);
     }
     let parts: Vec<_> = (0..small::<usize>(header.count)?)
-        // SAFETY: within the caller's array, and copied regardless of its alignment.
+        // SAFETY: the index is within the caller's array, and the read needs no alignment.
         .map(|index| unsafe { header.parts.wrapping_add(index).read_unaligned() })
         .collect();
     let read_part = match standard {
@@ -73,13 +73,13 @@ pub(super) unsafe fn parameter<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a
     Ok(Parameter::CounterKdf { hash, input })
 }
 
-/// Whether the length field is to count whole PRF outputs instead of the key's bits.
+/// Returns whether the length field counts whole PRF outputs instead of the key's bits.
 ///
 /// # Errors
 /// `CKR_MECHANISM_PARAM_INVALID` for an unknown method. Zero, an unset field, counts the key.
 ///
 /// # Safety
-/// [`parameter`] has accepted `given`.
+/// [`parameter`] has accepted `raw`.
 pub(super) unsafe fn counts_segments(given: &CK_MECHANISM) -> Outcome<bool> {
     // SAFETY: forwards this function's own contract.
     let standard = unsafe { read::<CK_SP800_108_KDF_PARAMS>(given) };
@@ -88,7 +88,7 @@ pub(super) unsafe fn counts_segments(given: &CK_MECHANISM) -> Outcome<bool> {
     };
     let mut counts = false;
     for index in 0..small::<usize>(standard.ulNumberOfDataParams)? {
-        // SAFETY: within the caller's array, and copied regardless of its alignment.
+        // SAFETY: the index is within the caller's array, and the read needs no alignment.
         let part = unsafe { standard.pDataParams.wrapping_add(index).read_unaligned() };
         if part.type_ != CK_SP800_108_DKM_LENGTH {
             continue;
@@ -123,7 +123,7 @@ fn arrange(mut parts: Vec<(CK_ULONG, KdfInput<'_>)>) -> Outcome<Vec<KdfInput<'_>
 }
 
 /// # Safety
-/// The value is null or as long as it says.
+/// The value is null or valid for its stated length.
 unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
     let (start, length) = (part.pValue.cast::<CK_BYTE>(), part.ulValueLen);
     match part.type_ {
@@ -152,7 +152,7 @@ unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
 /// Reads CloudHSM's structures under the standard's type numbers.
 ///
 /// # Safety
-/// The value is null or as long as it says.
+/// The value is null or valid for its stated length.
 unsafe fn renumbered_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
     let type_ = match part.type_ {
         CK_SP800_108_ITERATION_VARIABLE => COUNTER,
@@ -165,7 +165,7 @@ unsafe fn renumbered_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>>
 }
 
 /// # Safety
-/// The value is null or as long as it says.
+/// The value is null or valid for its stated length.
 unsafe fn cloudhsm_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
     let (start, length) = (part.pValue.cast::<CK_BYTE>(), part.ulValueLen);
     match part.type_ {
