@@ -3,12 +3,12 @@
 
 // Declared first, because the other modules use its macros.
 #[macro_use]
-mod declare;
+mod macros;
 
-pub(crate) mod arguments;
-pub(crate) mod fork;
-pub(crate) mod functions;
+mod arguments;
+pub(crate) mod exports;
+mod fork;
+mod instance;
+mod interfaces;
 mod iv_buffer;
-mod lists;
-pub(crate) mod message_functions;
-pub(crate) mod parameters;
+mod parameters;

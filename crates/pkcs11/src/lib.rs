@@ -6,30 +6,23 @@
 //!
 //! Section numbers refer to PKCS#11 3.1 unless another version is named.
 
+// Each group of modules uses only the groups after it.
 mod ffi;
 
-mod both;
-mod crypt;
-mod digests;
-mod failure;
-mod keys;
-mod library;
-mod logins;
-mod messages;
-mod object_cache;
-mod objects;
-mod operations;
-mod output;
-mod profiles;
-mod public_keys;
-mod random;
-mod reauthentication;
-mod recovery;
-mod saved_state;
-mod sessions;
-mod signatures;
-mod slots;
-mod templates;
+mod functions;
 
-pub use ffi::functions::*;
-pub use ffi::message_functions::*;
+mod library;
+mod session;
+
+mod operation;
+
+mod public_key;
+mod slot;
+
+mod error;
+mod mechanism;
+mod output;
+mod sync;
+mod template;
+
+pub use ffi::exports::*;

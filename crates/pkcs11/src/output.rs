@@ -3,19 +3,19 @@
 
 use cryptoki_sys::{CK_ULONG, CKR_BUFFER_TOO_SMALL};
 
-use crate::failure::{Outcome, Rv};
+use crate::error::{Result, Rv};
 
 /// A caller's output buffer for bytes.
 pub(crate) struct Output<'o> {
     /// `None` in a length query.
-    pub(crate) room: Option<&'o mut [u8]>,
+    pub(crate) buffer: Option<&'o mut [u8]>,
     pub(crate) length: &'o mut CK_ULONG,
 }
 
 impl Output<'_> {
     /// Returns whether the call is a length query, and if so reports `length` as an upper bound.
-    pub(crate) fn is_question(&mut self, length: usize) -> bool {
-        if self.room.is_some() {
+    pub(crate) fn is_length_query(&mut self, length: usize) -> bool {
+        if self.buffer.is_some() {
             return false;
         }
         *self.length = ulong(length.max(1));
@@ -26,14 +26,14 @@ impl Output<'_> {
     ///
     /// # Errors
     /// `CKR_BUFFER_TOO_SMALL` if there is a buffer and it is shorter than `length`.
-    pub(crate) fn takes(&mut self, length: usize) -> Outcome<bool> {
-        let Some(room) = &self.room else {
+    pub(crate) fn reserve(&mut self, length: usize) -> Result<bool> {
+        let Some(buffer) = &self.buffer else {
             // Never report zero: some callers would then pass a null buffer, which is another
             // length query.
             *self.length = ulong(length.max(1));
             return Ok(false);
         };
-        if room.len() < length {
+        if buffer.len() < length {
             *self.length = ulong(length);
             return Err(Rv(CKR_BUFFER_TOO_SMALL));
         }
@@ -44,16 +44,16 @@ impl Output<'_> {
     ///
     /// # Errors
     /// `CKR_BUFFER_TOO_SMALL` if `data` does not fit.
-    pub(crate) fn put(&mut self, data: &[u8]) -> Outcome<()> {
-        if !self.takes(data.len())? {
+    pub(crate) fn write(&mut self, data: &[u8]) -> Result<()> {
+        if !self.reserve(data.len())? {
             return Ok(());
         }
-        let place = self
-            .room
+        let target = self
+            .buffer
             .as_mut()
-            .and_then(|room| room.get_mut(..data.len()));
-        if let Some(place) = place {
-            place.copy_from_slice(data);
+            .and_then(|buffer| buffer.get_mut(..data.len()));
+        if let Some(target) = target {
+            target.copy_from_slice(data);
         }
         *self.length = ulong(data.len());
         Ok(())
@@ -63,4 +63,41 @@ impl Output<'_> {
 /// Converts a length to `CK_ULONG`, saturating.
 pub(crate) fn ulong(length: usize) -> CK_ULONG {
     CK_ULONG::try_from(length).unwrap_or(CK_ULONG::MAX)
+}
+
+/// A caller's output buffer for a list of `CK_ULONG` values.
+pub(crate) struct ListOutput<'o> {
+    pub(crate) buffer: Option<&'o mut [CK_ULONG]>,
+    pub(crate) count: &'o mut CK_ULONG,
+}
+
+impl ListOutput<'_> {
+    /// Copies `values` to the buffer, or answers a length query.
+    ///
+    /// # Errors
+    /// `CKR_BUFFER_TOO_SMALL` if they do not fit.
+    pub(crate) fn write(&mut self, values: &[CK_ULONG]) -> Result<()> {
+        *self.count = ulong(values.len());
+        let Some(buffer) = &mut self.buffer else {
+            return Ok(());
+        };
+        let target = buffer.get_mut(..values.len());
+        let target = target.ok_or(Rv(CKR_BUFFER_TOO_SMALL))?;
+        target.copy_from_slice(values);
+        Ok(())
+    }
+}
+
+/// Converts `text` to a blank-padded PKCS#11 string field, truncating it if necessary.
+pub(crate) fn padded<const N: usize>(text: &str) -> [u8; N] {
+    let mut out = [b' '; N];
+    // Truncate at a character boundary.
+    let ends = text
+        .char_indices()
+        .map(|(at, character)| at + character.len_utf8());
+    let length = ends.take_while(|end| *end <= N).last().unwrap_or(0);
+    for (target, byte) in out.iter_mut().zip(text.bytes().take(length)) {
+        *target = byte;
+    }
+    out
 }

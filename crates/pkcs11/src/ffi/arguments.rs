@@ -5,23 +5,22 @@
 use std::slice;
 
 use cryptoki_sys::{
-    CK_ATTRIBUTE, CK_BYTE, CK_ULONG, CK_UNAVAILABLE_INFORMATION, CKR_ARGUMENTS_BAD,
+    CK_ATTRIBUTE, CK_BYTE, CK_ULONG, CK_UNAVAILABLE_INFORMATION, CK_UTF8CHAR, CKR_ARGUMENTS_BAD,
     CKR_ATTRIBUTE_VALUE_INVALID, CKR_BUFFER_TOO_SMALL,
 };
+use strongroom_base::Secret;
 use strongroom_hsm_api::attribute::{self as cka, Kind};
 
-use crate::failure::{Outcome, Rv};
-
-use crate::output::{Output, ulong};
-use crate::slots::Numbers;
-use crate::templates::{Attribute, Shown, Value};
+use crate::error::{Result, Rv};
+use crate::output::{ListOutput, Output, ulong};
+use crate::template::{Attribute, NativeValue, Value};
 
 /// The maximum number of attributes in a template.
 const ATTRIBUTES_MAX: usize = 256;
 const BAD: Rv = Rv(CKR_ARGUMENTS_BAD);
 
 /// Converts a length to `usize`. No slice can be longer than `isize::MAX`.
-fn length(length: CK_ULONG) -> Outcome<usize> {
+fn length(length: CK_ULONG) -> Result<usize> {
     let length = usize::try_from(length).map_err(|_| BAD)?;
     isize::try_from(length).map_err(|_| BAD)?;
     Ok(length)
@@ -31,7 +30,7 @@ fn length(length: CK_ULONG) -> Outcome<usize> {
 ///
 /// # Safety
 /// `start` is null or points to `count` bytes that are not modified during `'a`.
-pub(crate) unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Outcome<&'a [u8]> {
+pub(crate) unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Result<&'a [u8]> {
     let count = length(count)?;
     match (start.is_null(), count) {
         (_, 0) => Ok(&[]),
@@ -45,7 +44,7 @@ pub(crate) unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Outcom
 ///
 /// # Safety
 /// `start` is null or points to `count` elements that nothing else accesses during `'a`.
-pub(crate) unsafe fn room<'a, T>(start: *mut T, count: CK_ULONG) -> Outcome<&'a mut [T]> {
+pub(crate) unsafe fn slice_mut<'a, T>(start: *mut T, count: CK_ULONG) -> Result<&'a mut [T]> {
     let count = length(count)?;
     match (start.is_null(), count) {
         (_, 0) => Ok(&mut []),
@@ -59,9 +58,9 @@ pub(crate) unsafe fn room<'a, T>(start: *mut T, count: CK_ULONG) -> Outcome<&'a 
 ///
 /// # Safety
 /// `pointer` is null or points to a value that nothing else accesses during `'a`.
-pub(crate) unsafe fn place<'a, T>(place: *mut T) -> Outcome<&'a mut T> {
+pub(crate) unsafe fn value_mut<'a, T>(pointer: *mut T) -> Result<&'a mut T> {
     // SAFETY: the caller guarantees that a non-null pointer is valid.
-    unsafe { place.as_mut() }.ok_or(BAD)
+    unsafe { pointer.as_mut() }.ok_or(BAD)
 }
 
 /// Borrows an output buffer and its length. A null buffer is a length query (§5.2).
@@ -69,33 +68,33 @@ pub(crate) unsafe fn place<'a, T>(place: *mut T) -> Outcome<&'a mut T> {
 /// # Safety
 /// `length` is null or points to a number, and `start` is null or points to that many bytes.
 /// Nothing else accesses either during `'a`.
-pub(crate) unsafe fn output<'a>(start: *mut CK_BYTE, length: *mut CK_ULONG) -> Outcome<Output<'a>> {
+pub(crate) unsafe fn output<'a>(start: *mut CK_BYTE, length: *mut CK_ULONG) -> Result<Output<'a>> {
     // SAFETY: forwards this function's own contract.
-    let length = unsafe { place(length) }?;
-    let room = match start.is_null() {
+    let length = unsafe { value_mut(length) }?;
+    let buffer = match start.is_null() {
         true => None,
         // SAFETY: forwards this function's own contract.
-        false => Some(unsafe { room(start, *length) }?),
+        false => Some(unsafe { slice_mut(start, *length) }?),
     };
-    Ok(Output { room, length })
+    Ok(Output { buffer, length })
 }
 
 /// Borrows an output list and its length. A null list is a length query (§5.2).
 ///
 /// # Safety
 /// As for [`output`], with `CK_ULONG` elements.
-pub(crate) unsafe fn numbers<'a>(
+pub(crate) unsafe fn list_output<'a>(
     start: *mut CK_ULONG,
     count: *mut CK_ULONG,
-) -> Outcome<Numbers<'a>> {
+) -> Result<ListOutput<'a>> {
     // SAFETY: forwards this function's own contract.
-    let count = unsafe { place(count) }?;
-    let room = match start.is_null() {
+    let count = unsafe { value_mut(count) }?;
+    let buffer = match start.is_null() {
         true => None,
         // SAFETY: forwards this function's own contract.
-        false => Some(unsafe { room(start, *count) }?),
+        false => Some(unsafe { slice_mut(start, *count) }?),
     };
-    Ok(Numbers { room, count })
+    Ok(ListOutput { buffer, count })
 }
 
 /// Borrows a template.
@@ -103,23 +102,23 @@ pub(crate) unsafe fn numbers<'a>(
 /// # Safety
 /// `start` is null or points to `count` attributes, each of whose values is null or valid for its
 /// stated length. None of them is modified during `'a`.
-pub(crate) unsafe fn template<'a>(
+pub(crate) unsafe fn read_template<'a>(
     start: *const CK_ATTRIBUTE,
     count: CK_ULONG,
-) -> Outcome<Vec<Attribute<'a>>> {
+) -> Result<Vec<Attribute<'a>>> {
     // SAFETY: forwards this function's own contract.
-    unsafe { nested(start, count, 1) }
+    unsafe { read_nested(start, count, 1) }
 }
 
 /// Reads a template in which `depth` more levels may be nested.
 ///
 /// # Safety
 /// As for [`read_template`].
-unsafe fn nested<'a>(
+unsafe fn read_nested<'a>(
     start: *const CK_ATTRIBUTE,
     count: CK_ULONG,
     depth: u8,
-) -> Outcome<Vec<Attribute<'a>>> {
+) -> Result<Vec<Attribute<'a>>> {
     if length(count)? > ATTRIBUTES_MAX || start.is_null() && count != 0 {
         return Err(BAD);
     }
@@ -128,7 +127,7 @@ unsafe fn nested<'a>(
         // SAFETY: the index is within the caller's array, and the read needs no alignment.
         let attribute = unsafe { start.wrapping_add(index).read_unaligned() };
         // SAFETY: forwards this function's own contract.
-        let value = unsafe { value(&attribute, depth) }?;
+        let value = unsafe { read_value(&attribute, depth) }?;
         template.push(Attribute {
             number: attribute.type_,
             value,
@@ -139,7 +138,7 @@ unsafe fn nested<'a>(
 
 /// # Safety
 /// As for [`read_template`], for one attribute.
-unsafe fn value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Outcome<Value<'a>> {
+unsafe fn read_value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Result<Value<'a>> {
     let invalid = |_| Rv(CKR_ATTRIBUTE_VALUE_INVALID);
     let kind = u32::try_from(attribute.type_).ok().and_then(cka::kind);
     let (start, length) = (attribute.pValue, attribute.ulValueLen);
@@ -148,7 +147,7 @@ unsafe fn value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Outcome<Value<'a>> {
         let depth = depth.checked_sub(1).filter(|_| length.is_multiple_of(size));
         let depth = depth.ok_or(Rv(CKR_ATTRIBUTE_VALUE_INVALID))?;
         // SAFETY: the standard defines the value of such an attribute as an array of attributes.
-        let inner = unsafe { nested(start.cast(), length / size, depth) };
+        let inner = unsafe { read_nested(start.cast(), length / size, depth) };
         return inner.map(Value::Template).map_err(invalid);
     }
     // SAFETY: forwards this function's own contract.
@@ -161,45 +160,58 @@ unsafe fn value<'a>(attribute: &CK_ATTRIBUTE, depth: u8) -> Outcome<Value<'a>> {
 /// # Safety
 /// The attribute's value is null or a writable buffer of the stated length. For a template, the
 /// same holds for each attribute in that buffer.
-pub(crate) unsafe fn put_attribute(
+pub(crate) unsafe fn write_attribute(
     attribute: &mut CK_ATTRIBUTE,
-    value: Outcome<Shown>,
-) -> Outcome<()> {
-    let offered = std::mem::replace(&mut attribute.ulValueLen, CK_UNAVAILABLE_INFORMATION);
+    value: Result<NativeValue>,
+) -> Result<()> {
+    let capacity = std::mem::replace(&mut attribute.ulValueLen, CK_UNAVAILABLE_INFORMATION);
     // A length that an earlier call marked unavailable means an empty buffer.
-    let offered = if offered == CK_UNAVAILABLE_INFORMATION {
+    let capacity = if capacity == CK_UNAVAILABLE_INFORMATION {
         0
     } else {
-        offered
+        capacity
     };
     let (start, value) = (attribute.pValue, value?);
     let needed = ulong(match &value {
-        Shown::Bytes(bytes) => bytes.expose().len(),
-        Shown::Template(entries) => entries.len() * size_of::<CK_ATTRIBUTE>(),
+        NativeValue::Bytes(bytes) => bytes.expose().len(),
+        NativeValue::Template(entries) => entries.len() * size_of::<CK_ATTRIBUTE>(),
     });
-    if !start.is_null() && offered < needed {
+    if !start.is_null() && capacity < needed {
         return Err(Rv(CKR_BUFFER_TOO_SMALL));
     }
     attribute.ulValueLen = needed;
-    let mut outcome = Ok(());
+    let mut result = Ok(());
     match value {
         _ if start.is_null() => {}
-        Shown::Bytes(bytes) => {
+        NativeValue::Bytes(bytes) => {
             // SAFETY: the buffer has at least `needed` bytes.
-            unsafe { room(start.cast(), needed) }?.copy_from_slice(bytes.expose())
+            unsafe { slice_mut(start.cast(), needed) }?.copy_from_slice(bytes.expose())
         }
-        Shown::Template(entries) => {
+        NativeValue::Template(entries) => {
             for (index, (number, value)) in entries.into_iter().enumerate() {
-                let place = start.cast::<CK_ATTRIBUTE>().wrapping_add(index);
+                let pointer = start.cast::<CK_ATTRIBUTE>().wrapping_add(index);
                 // SAFETY: the entry is within the buffer, and the read needs no alignment.
-                let mut entry = unsafe { place.read_unaligned() };
+                let mut entry = unsafe { pointer.read_unaligned() };
                 entry.type_ = number.into();
                 // SAFETY: forwards this function's own contract.
-                outcome = outcome.and(unsafe { put_attribute(&mut entry, Ok(value)) });
+                result = result.and(unsafe { write_attribute(&mut entry, Ok(value)) });
                 // SAFETY: this is the entry that was just read.
-                unsafe { place.write_unaligned(entry) };
+                unsafe { pointer.write_unaligned(entry) };
             }
         }
     }
-    outcome
+    result
+}
+
+/// Copies input, because the caller may pass the same buffer for the output (§5.2).
+pub(crate) fn copy_input(data: &[u8]) -> Secret<Vec<u8>> {
+    data.to_vec().into()
+}
+
+/// Rejects a null PIN, which selects a protected authentication path such as a PIN pad (§5.6.8).
+pub(crate) fn require_pin(pin: *mut CK_UTF8CHAR) -> Result<()> {
+    if pin.is_null() {
+        return Err(Rv(CKR_ARGUMENTS_BAD));
+    }
+    Ok(())
 }

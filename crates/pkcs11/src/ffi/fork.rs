@@ -13,7 +13,7 @@ const PAGE_BYTES: usize = 4096;
 static MARK: OnceLock<&'static AtomicU8> = OnceLock::new();
 
 /// Returns whether [`mark_process`] was called in this process, as opposed to an ancestor.
-pub(crate) fn is_own_process() -> bool {
+pub(crate) fn is_marked_process() -> bool {
     MARK.get()
         .is_some_and(|mark| mark.load(Ordering::Relaxed) != 0)
 }
@@ -22,7 +22,7 @@ pub(crate) fn is_own_process() -> bool {
 ///
 /// # Errors
 /// Fails if the kernel cannot map the page or does not support `MADV_WIPEONFORK`.
-pub(crate) fn own_process() -> io::Result<()> {
+pub(crate) fn mark_process() -> io::Result<()> {
     let mark = match MARK.get() {
         Some(mark) => mark,
         None => {

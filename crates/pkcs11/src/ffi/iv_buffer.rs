@@ -9,8 +9,8 @@ use cryptoki_sys::{CK_GCM_PARAMS, CK_MECHANISM, CKM_AES_GCM, CKR_MECHANISM_PARAM
 use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
 
 use super::parameters::read;
-use crate::crypt::Iv;
-use crate::failure::{Outcome, Rv};
+use crate::error::{Result, Rv};
+use crate::mechanism::Iv;
 
 /// The maximum number of buffers whose last IV is remembered.
 const BUFFERS_MAX: usize = 65_536;
@@ -18,14 +18,14 @@ const BUCKET_LENGTH: usize = 16;
 
 /// The last IV of each buffer. Like the buffers, it outlives C_Finalize and fork(), so it is static
 /// and has no lock.
-static WRITTEN: [Written; BUFFERS_MAX] = [const {
-    Written {
+static LAST_IVS: [Entry; BUFFERS_MAX] = [const {
+    Entry {
         address: AtomicUsize::new(0),
         iv_hash: AtomicU64::new(0),
     }
 }; BUFFERS_MAX];
 
-struct Written {
+struct Entry {
     address: AtomicUsize,
     iv_hash: AtomicU64,
 }
@@ -42,16 +42,15 @@ impl IvBuffer {
     ///
     /// # Safety
     /// `mechanism` is null or valid with its parameter for as long as the result is used.
-    pub(super) unsafe fn of(mechanism: *const CK_MECHANISM) -> Option<Self> {
+    pub(super) unsafe fn requested_by(mechanism: *const CK_MECHANISM) -> Option<Self> {
         // SAFETY: forwards this function's own contract.
-        let mechanism =
-            unsafe { mechanism.as_ref() }.filter(|given| given.mechanism == CKM_AES_GCM)?;
+        let mechanism = unsafe { mechanism.as_ref() }.filter(|raw| raw.mechanism == CKM_AES_GCM)?;
         // SAFETY: this is the mechanism's structure. The one without `ulIvBits` fails by its size.
-        let given = unsafe { read::<CK_GCM_PARAMS>(mechanism) }.ok()?;
-        if given.ulIvBits != 0 || usize::try_from(given.ulIvLen) != Ok(GCM_IV_BYTES) {
+        let raw = unsafe { read::<CK_GCM_PARAMS>(mechanism) }.ok()?;
+        if raw.ulIvBits != 0 || usize::try_from(raw.ulIvLen) != Ok(GCM_IV_BYTES) {
             return None;
         }
-        let start = given.pIv.cast::<Iv>();
+        let start = raw.pIv.cast::<Iv>();
         // SAFETY: null, or 12 bytes as `ulIvLen` says.
         let content = unsafe { start.as_ref() }?;
         let is_request = *content == Iv::default() || was_written(start.addr(), content);
@@ -62,7 +61,7 @@ impl IvBuffer {
     ///
     /// # Errors
     /// `CKR_MECHANISM_PARAM_INVALID` if the buffer is in read-only memory.
-    pub(super) fn write(self, iv: Iv) -> Outcome<()> {
+    pub(super) fn write(self, iv: Iv) -> Result<()> {
         // The zeros may be a constant. The kernel reports EFAULT where a store would crash.
         // SAFETY: writes at most the 12 bytes of the buffer.
         let probed = unsafe { libc::syscall(libc::SYS_getrandom, self.start, GCM_IV_BYTES, 0) };
@@ -98,9 +97,12 @@ fn remember(address: usize, iv: &Iv) {
     }
 }
 
-fn bucket(address: usize) -> &'static [Written] {
+fn bucket(address: usize) -> &'static [Entry] {
     let index = usize::try_from(hash(address)).unwrap_or(0) % (BUFFERS_MAX / BUCKET_LENGTH);
-    WRITTEN.chunks(BUCKET_LENGTH).nth(index).unwrap_or_default()
+    LAST_IVS
+        .chunks(BUCKET_LENGTH)
+        .nth(index)
+        .unwrap_or_default()
 }
 
 fn hash(value: impl Hash) -> u64 {

@@ -3,8 +3,6 @@
 
 mod counter_kdf;
 
-use std::sync::Arc;
-
 use cryptoki_sys::{
     CK_AES_CBC_ENCRYPT_DATA_PARAMS, CK_AES_CTR_PARAMS, CK_BYTE, CK_ECDH1_DERIVE_PARAMS,
     CK_EDDSA_PARAMS, CK_GCM_PARAMS, CK_HASH_SIGN_ADDITIONAL_CONTEXT, CK_HEDGE_TYPE, CK_HKDF_PARAMS,
@@ -18,169 +16,67 @@ use cryptoki_sys::{
 };
 use strongroom_base::Secret;
 use strongroom_hsm_api::mechanism::{self, Family, Hash, Oaep, Parameter};
-use strongroom_hsm_api::wire::{decode, encode};
+use strongroom_hsm_api::wire::encode;
 
-use super::arguments;
-use crate::failure::{Outcome, Rv};
+use crate::error::{Result, Rv};
+use crate::ffi::arguments;
+use crate::mechanism::{Mechanism, bounded};
 
 const INVALID: Rv = Rv(CKR_MECHANISM_PARAM_INVALID);
-/// The maximum size of parameters plus data that fits into one frame with the other fields.
-const PAYLOAD_BYTES_MAX: usize = 65_500;
 /// RFC 3394 §2.2.3.1 and RFC 5649 §3: the only initial values of AES key wrap that are supported.
 const KEY_WRAP_IV: &[u8] = &[0xa6; 8];
 const PADDED_KEY_WRAP_IV: &[u8] = &[0xa6, 0x59, 0x59, 0xa6];
 
-/// A mechanism with its parameters.
-#[derive(Clone)]
-pub(crate) struct Mechanism {
-    pub(crate) row: &'static mechanism::Mechanism,
-    /// The parameters in the HSM's wire format.
-    parameter: Arc<Secret<Vec<u8>>>,
-    /// Whether the caller requires deterministic ML-DSA signatures. The HSM's are always hedged.
-    pub(crate) must_repeat: bool,
-    /// Whether a counter KDF has `CK_SP800_108_DKM_LENGTH_SUM_OF_SEGMENTS`.
-    pub(crate) counts_segments: bool,
+/// Reads a mechanism with its parameters.
+///
+/// # Errors
+/// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID` or `CKR_MECHANISM_PARAM_INVALID`.
+///
+/// # Safety
+/// `raw` is null or points to a mechanism whose parameter is null or the structure that the
+/// standard defines for it. Neither is modified during the call.
+pub(crate) unsafe fn read_mechanism(raw: *const CK_MECHANISM) -> Result<Mechanism> {
+    // SAFETY: the caller guarantees that a non-null pointer is valid.
+    let raw = unsafe { raw.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
+    let info = find(raw.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
+    // SAFETY: forwards this function's own contract.
+    let parameter = unsafe { parameter(info, raw) }?;
+    let is_ml_dsa = matches!(info.family, Family::MlDsa | Family::HashMlDsa);
+    let is_deterministic = is_ml_dsa && raw.ulParameterLen > 0 && {
+        // SAFETY: both structures that were accepted above begin with this field.
+        let hedge_variant = unsafe { raw.pParameter.cast::<CK_HEDGE_TYPE>().read_unaligned() };
+        hedge_variant == CKH_DETERMINISTIC_REQUIRED
+    };
+    let counts_segments = match info.family {
+        // SAFETY: the parameter was accepted above.
+        Family::CounterKdf => unsafe { counter_kdf::counts_segments(raw) }?,
+        _ => false,
+    };
+    let mut mechanism = Mechanism::new(info, parameter)?;
+    mechanism.is_deterministic = is_deterministic;
+    mechanism.counts_segments = counts_segments;
+    Ok(mechanism)
 }
 
-impl Mechanism {
-    /// Reads a mechanism with its parameters.
-    ///
-    /// # Errors
-    /// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID` or `CKR_MECHANISM_PARAM_INVALID`.
-    ///
-    /// # Safety
-    /// `raw` is null or points to a mechanism whose parameter is null or the structure that the
-    /// standard defines for it. Neither is modified during the call.
-    pub(crate) unsafe fn read(given: *const CK_MECHANISM) -> Outcome<Self> {
-        // SAFETY: the caller guarantees that a non-null pointer is valid.
-        let given = unsafe { given.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
-        let row = find(given.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
-        // SAFETY: forwards this function's own contract.
-        let parameter = unsafe { parameter(row, given) }?;
-        let can_repeat = matches!(row.family, Family::MlDsa | Family::HashMlDsa);
-        let must_repeat = can_repeat && given.ulParameterLen > 0 && {
-            // SAFETY: both structures that were accepted above begin with this field.
-            let hedged = unsafe { given.pParameter.cast::<CK_HEDGE_TYPE>().read_unaligned() };
-            hedged == CKH_DETERMINISTIC_REQUIRED
-        };
-        let counts_segments = match row.family {
-            // SAFETY: the parameter was accepted above.
-            Family::CounterKdf => unsafe { counter_kdf::counts_segments(given) }?,
-            _ => false,
-        };
-        Self {
-            row,
-            parameter: Arc::new(parameter),
-            must_repeat,
-            counts_segments,
-        }
-        .validated()
-    }
-
-    fn validated(self) -> Outcome<Self> {
-        if !self.fits_with(&[]) {
-            return Err(INVALID);
-        }
-        self.row.check_parameter(&self.parameter()?)?;
-        Ok(self)
-    }
-
-    /// Returns whether the parameters and `data` fit into one command.
-    pub(crate) fn fits_with(&self, data: &[u8]) -> bool {
-        self.parameter.expose().len() + data.len() <= PAYLOAD_BYTES_MAX
-    }
-
-    /// Reads the mechanism of a message-based cipher, whose parameters come with each message.
-    ///
-    /// # Errors
-    /// `CKR_ARGUMENTS_BAD` or `CKR_MECHANISM_INVALID`.
-    ///
-    /// # Safety
-    /// `raw` is null or points to a mechanism.
-    pub(crate) unsafe fn of_messages(given: *const CK_MECHANISM) -> Outcome<Self> {
-        // SAFETY: the caller guarantees that a non-null pointer is valid.
-        let given = unsafe { given.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
-        let row = find(given.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
-        let parameter = encode(&Parameter::None).into();
-        Ok(Self {
-            row,
-            parameter: Arc::new(parameter),
-            must_repeat: false,
-            counts_segments: false,
-        })
-    }
-
-    /// Returns this mechanism with other AES-GCM parameters. Without an IV, the HSM generates one.
-    ///
-    /// # Errors
-    /// `CKR_MECHANISM_PARAM_INVALID` if they are out of range.
-    pub(crate) fn with_gcm(
-        &self,
-        iv: Option<&[u8]>,
-        associated: &[u8],
-        tag_bits: u8,
-    ) -> Outcome<Self> {
-        let associated = bounded(associated)?;
-        let parameter = match iv {
-            Some(iv) => Parameter::Gcm {
-                iv: bounded(iv)?,
-                associated,
-                tag_bits,
-            },
-            None => Parameter::GcmPrefixed {
-                associated,
-                tag_bits,
-            },
-        };
-        let parameter = Arc::new(encode(&parameter).into());
-        Self { parameter, ..*self }.validated()
-    }
-
-    /// Replaces the IV of AES-GCM parameters, like [`Self::with_gcm`].
-    pub(crate) fn with_iv(&self, iv: Option<&[u8]>) -> Outcome<Self> {
-        match self.parameter()? {
-            Parameter::Gcm {
-                associated,
-                tag_bits,
-                ..
-            }
-            | Parameter::GcmPrefixed {
-                associated,
-                tag_bits,
-            } => self.with_gcm(iv, associated, tag_bits),
-            _ => Err(INVALID),
-        }
-    }
-
-    /// Decodes the parameters. This cannot fail in practice, because the library encoded them.
-    pub(crate) fn parameter(&self) -> Outcome<Parameter<'_>> {
-        decode(self.parameter.expose()).map_err(|_| INVALID)
-    }
-
-    /// Checks that the mechanism supports one of `uses`.
-    ///
-    /// # Errors
-    /// `CKR_MECHANISM_INVALID`.
-    pub(crate) fn require(&self, uses: u32) -> Outcome<()> {
-        if self.row.uses & uses == 0 {
-            return Err(Rv(CKR_MECHANISM_INVALID));
-        }
-        Ok(())
-    }
+/// Reads the mechanism of a message-based cipher, whose parameters come with each message.
+///
+/// # Errors
+/// `CKR_ARGUMENTS_BAD` or `CKR_MECHANISM_INVALID`.
+///
+/// # Safety
+/// `raw` is null or points to a mechanism.
+pub(crate) unsafe fn read_message_mechanism(raw: *const CK_MECHANISM) -> Result<Mechanism> {
+    // SAFETY: the caller guarantees that a non-null pointer is valid.
+    let raw = unsafe { raw.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
+    let info = find(raw.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
+    Ok(Mechanism::without_parameter(info))
 }
 
 /// # Safety
 /// As for [`arguments::bytes`].
-unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Outcome<&'a [u8]> {
+unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Result<&'a [u8]> {
     // SAFETY: forwards this function's own contract.
     bounded(unsafe { arguments::bytes(start, count) }?)
-}
-
-/// Refuses a field that the wire format would truncate.
-fn bounded(field: &[u8]) -> Outcome<&[u8]> {
-    (field.len() <= PAYLOAD_BYTES_MAX)
-        .then_some(field)
-        .ok_or(INVALID)
 }
 
 fn find(number: CK_MECHANISM_TYPE) -> Option<&'static mechanism::Mechanism> {
@@ -189,10 +85,10 @@ fn find(number: CK_MECHANISM_TYPE) -> Option<&'static mechanism::Mechanism> {
 
 /// # Safety
 /// As for [`read_mechanism`].
-unsafe fn parameter(row: &mechanism::Mechanism, given: &CK_MECHANISM) -> Outcome<Secret<Vec<u8>>> {
-    if given.ulParameterLen == 0 {
-        return match row.family {
-            Family::HashMlDsa if row.hash.is_none() => Err(INVALID),
+unsafe fn parameter(info: &mechanism::Mechanism, raw: &CK_MECHANISM) -> Result<Secret<Vec<u8>>> {
+    if raw.ulParameterLen == 0 {
+        return match info.family {
+            Family::HashMlDsa if info.hash.is_none() => Err(INVALID),
             Family::AesCbc
             | Family::AesCbcPad
             | Family::AesCtr
@@ -208,151 +104,147 @@ unsafe fn parameter(row: &mechanism::Mechanism, given: &CK_MECHANISM) -> Outcome
         };
     }
     // SAFETY: forwards this function's own contract.
-    unsafe { given_parameter(row, given) }
+    unsafe { non_empty_parameter(info, raw) }
 }
 
 /// # Safety
 /// As for [`read_mechanism`].
-unsafe fn given_parameter(
-    row: &mechanism::Mechanism,
-    given: &CK_MECHANISM,
-) -> Outcome<Secret<Vec<u8>>> {
+unsafe fn non_empty_parameter(
+    info: &mechanism::Mechanism,
+    raw: &CK_MECHANISM,
+) -> Result<Secret<Vec<u8>>> {
     let cbc: CK_AES_CBC_ENCRYPT_DATA_PARAMS;
-    let parameter = match row.family {
+    let parameter = match info.family {
         Family::AesCbc | Family::AesCbcPad => {
             // SAFETY: forwards this function's own contract.
-            let iv = unsafe { bytes(given.pParameter.cast(), given.ulParameterLen) }?;
+            let iv = unsafe { bytes(raw.pParameter.cast(), raw.ulParameterLen) }?;
             Parameter::Iv(iv)
         }
         Family::AesCtr => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_AES_CTR_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_AES_CTR_PARAMS>(raw) }?;
             Parameter::Counter {
-                bits: small(given.ulCounterBits)?,
-                block: given.cb,
+                bits: narrow(raw.ulCounterBits)?,
+                block: raw.cb,
             }
         }
         Family::AesKeyWrap | Family::AesKeyWrapPkcs7 | Family::AesKeyWrapPadded => {
             // SAFETY: forwards this function's own contract.
-            let iv = unsafe { bytes(given.pParameter.cast(), given.ulParameterLen) }?;
-            match (row.family, iv) {
+            let iv = unsafe { bytes(raw.pParameter.cast(), raw.ulParameterLen) }?;
+            match (info.family, iv) {
                 (Family::AesKeyWrap | Family::AesKeyWrapPkcs7, KEY_WRAP_IV)
                 | (Family::AesKeyWrapPadded, PADDED_KEY_WRAP_IV) => Parameter::None,
                 _ => return Err(INVALID),
             }
         }
-        Family::AesGcm if row.number == mechanism::CLOUDHSM_AES_GCM => {
+        Family::AesGcm if info.number == mechanism::CLOUDHSM_AES_GCM => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read_gcm(given) }?;
-            let length = if given.pIv.is_null() {
-                0
-            } else {
-                given.ulIvLen
-            };
+            let raw = unsafe { read_gcm(raw) }?;
+            let length = if raw.pIv.is_null() { 0 } else { raw.ulIvLen };
             // SAFETY: forwards this function's own contract.
-            let unused = unsafe { bytes(given.pIv, length) }?;
+            let unused = unsafe { bytes(raw.pIv, length) }?;
             if unused.iter().any(|byte| *byte != 0) {
                 return Err(INVALID);
             }
             Parameter::GcmPrefixed {
                 // SAFETY: forwards this function's own contract.
-                associated: unsafe { bytes(given.pAAD, given.ulAADLen) }?,
-                tag_bits: small(given.ulTagBits)?,
+                associated: unsafe { bytes(raw.pAAD, raw.ulAADLen) }?,
+                tag_bits: narrow(raw.ulTagBits)?,
             }
         }
         Family::AesGcm => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read_gcm(given) }?;
+            let raw = unsafe { read_gcm(raw) }?;
             Parameter::Gcm {
                 // SAFETY: forwards this function's own contract.
-                iv: unsafe { bytes(given.pIv, given.ulIvLen) }?,
+                iv: unsafe { bytes(raw.pIv, raw.ulIvLen) }?,
                 // SAFETY: forwards this function's own contract.
-                associated: unsafe { bytes(given.pAAD, given.ulAADLen) }?,
-                tag_bits: small(given.ulTagBits)?,
+                associated: unsafe { bytes(raw.pAAD, raw.ulAADLen) }?,
+                tag_bits: narrow(raw.ulTagBits)?,
             }
         }
-        Family::AesDerive if row.number == mechanism::AES_ECB_ENCRYPT_DATA => {
+        Family::AesDerive if info.number == mechanism::AES_ECB_ENCRYPT_DATA => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_KEY_DERIVATION_STRING_DATA>(given) }?;
+            let raw = unsafe { read::<CK_KEY_DERIVATION_STRING_DATA>(raw) }?;
             // SAFETY: forwards this function's own contract.
-            let data = unsafe { bytes(given.pData, given.ulLen) }?;
+            let data = unsafe { bytes(raw.pData, raw.ulLen) }?;
             Parameter::EncryptData { iv: &[], data }
         }
         Family::AesDerive => {
             // SAFETY: forwards this function's own contract.
-            cbc = unsafe { read(given) }?;
+            cbc = unsafe { read(raw) }?;
             // SAFETY: forwards this function's own contract.
             let data = unsafe { bytes(cbc.pData, cbc.length) }?;
             Parameter::EncryptData { iv: &cbc.iv, data }
         }
         Family::RsaPss => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_RSA_PKCS_PSS_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_RSA_PKCS_PSS_PARAMS>(raw) }?;
             Parameter::Pss {
-                hash: hash(given.hashAlg)?,
-                mask: mask(given.mgf)?,
-                salt: small(given.sLen)?,
+                hash: hash(raw.hashAlg)?,
+                mask: mgf1_hash(raw.mgf)?,
+                salt: narrow(raw.sLen)?,
             }
         }
         Family::RsaOaep => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_RSA_PKCS_OAEP_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_RSA_PKCS_OAEP_PARAMS>(raw) }?;
             // SAFETY: forwards this function's own contract.
-            Parameter::Oaep(unsafe { oaep(&given) }?)
+            Parameter::Oaep(unsafe { oaep(&raw) }?)
         }
         Family::RsaAesWrap => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_RSA_AES_KEY_WRAP_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_RSA_AES_KEY_WRAP_PARAMS>(raw) }?;
             // SAFETY: the caller guarantees that a non-null pointer is valid.
-            let inner = unsafe { given.pOAEPParams.as_ref() }.ok_or(INVALID)?;
+            let inner = unsafe { raw.pOAEPParams.as_ref() }.ok_or(INVALID)?;
             Parameter::RsaAes {
-                key_bits: small(given.ulAESKeyBits)?,
+                key_bits: narrow(raw.ulAESKeyBits)?,
                 // SAFETY: forwards this function's own contract.
                 oaep: unsafe { oaep(inner) }?,
             }
         }
         Family::Ecdh => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_ECDH1_DERIVE_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_ECDH1_DERIVE_PARAMS>(raw) }?;
             Parameter::Agreement {
-                kdf: kdf(given.kdf)?,
+                kdf: kdf(raw.kdf)?,
                 // SAFETY: forwards this function's own contract.
-                shared: unsafe { bytes(given.pSharedData, given.ulSharedDataLen) }?,
+                shared: unsafe { bytes(raw.pSharedData, raw.ulSharedDataLen) }?,
                 // SAFETY: forwards this function's own contract.
-                public: unsafe { bytes(given.pPublicData, given.ulPublicDataLen) }?,
+                public: unsafe { bytes(raw.pPublicData, raw.ulPublicDataLen) }?,
             }
         }
         Family::Eddsa => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_EDDSA_PARAMS>(given) }?;
+            let raw = unsafe { read::<CK_EDDSA_PARAMS>(raw) }?;
             Parameter::Signature {
-                is_prehashed: given.phFlag != 0,
+                is_prehashed: raw.phFlag != 0,
                 // SAFETY: forwards this function's own contract.
-                context: unsafe { bytes(given.pContextData, given.ulContextDataLen) }?,
+                context: unsafe { bytes(raw.pContextData, raw.ulContextDataLen) }?,
             }
         }
-        Family::HashMlDsa if row.hash.is_none() => {
+        Family::HashMlDsa if info.hash.is_none() => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_HASH_SIGN_ADDITIONAL_CONTEXT>(given) }?;
+            let raw = unsafe { read::<CK_HASH_SIGN_ADDITIONAL_CONTEXT>(raw) }?;
             Parameter::Prehashed {
-                hash: hash(given.hash)?,
+                hash: hash(raw.hash)?,
                 // SAFETY: forwards this function's own contract.
-                context: unsafe { bytes(given.pContext, given.ulContextLen) }?,
+                context: unsafe { bytes(raw.pContext, raw.ulContextLen) }?,
             }
         }
         Family::MlDsa | Family::HashMlDsa => {
             // SAFETY: forwards this function's own contract.
-            let given = unsafe { read::<CK_SIGN_ADDITIONAL_CONTEXT>(given) }?;
+            let raw = unsafe { read::<CK_SIGN_ADDITIONAL_CONTEXT>(raw) }?;
             Parameter::Signature {
                 is_prehashed: false,
                 // SAFETY: forwards this function's own contract.
-                context: unsafe { bytes(given.pContext, given.ulContextLen) }?,
+                context: unsafe { bytes(raw.pContext, raw.ulContextLen) }?,
             }
         }
         // SAFETY: forwards this function's own contract.
-        Family::Hkdf => unsafe { hkdf(given) }?,
+        Family::Hkdf => unsafe { hkdf(raw) }?,
         // SAFETY: forwards this function's own contract.
-        Family::CounterKdf => unsafe { counter_kdf::parameter(given) }?,
+        Family::CounterKdf => unsafe { counter_kdf::parameter(raw) }?,
         _ => return Err(INVALID),
     };
     Ok(encode(&parameter).into())
@@ -362,14 +254,14 @@ unsafe fn given_parameter(
 ///
 /// # Safety
 /// As for [`read_mechanism`], and `T` is the structure that the standard defines for the mechanism.
-pub(super) unsafe fn read<T: Copy>(given: &CK_MECHANISM) -> Outcome<T> {
+pub(super) unsafe fn read<T: Copy>(raw: &CK_MECHANISM) -> Result<T> {
     // SAFETY: forwards this function's own contract.
-    unsafe { read_sized(given.pParameter.cast(), given.ulParameterLen) }
+    unsafe { read_sized(raw.pParameter.cast(), raw.ulParameterLen) }
 }
 
 /// # Safety
 /// `start` is null or points to `length` bytes, which are a valid `T` if that is its size.
-unsafe fn read_sized<T: Copy>(start: *const CK_BYTE, length: CK_ULONG) -> Outcome<T> {
+unsafe fn read_sized<T: Copy>(start: *const CK_BYTE, length: CK_ULONG) -> Result<T> {
     if start.is_null() || usize::try_from(length) != Ok(size_of::<T>()) {
         return Err(INVALID);
     }
@@ -381,7 +273,7 @@ unsafe fn read_sized<T: Copy>(start: *const CK_BYTE, length: CK_ULONG) -> Outcom
 /// `CK_GCM_PARAMS` without `ulIvBits`, as some headers of version 2.40 define it.
 #[repr(C)]
 #[derive(Clone, Copy)]
-struct ShorterGcm {
+struct LegacyGcmParams {
     iv: *mut CK_BYTE,
     iv_length: CK_ULONG,
     associated: *mut CK_BYTE,
@@ -391,72 +283,72 @@ struct ShorterGcm {
 
 /// # Safety
 /// As for [`read_mechanism`].
-unsafe fn read_gcm(given: &CK_MECHANISM) -> Outcome<CK_GCM_PARAMS> {
-    if usize::try_from(given.ulParameterLen) != Ok(size_of::<ShorterGcm>()) {
+unsafe fn read_gcm(raw: &CK_MECHANISM) -> Result<CK_GCM_PARAMS> {
+    if usize::try_from(raw.ulParameterLen) != Ok(size_of::<LegacyGcmParams>()) {
         // SAFETY: forwards this function's own contract.
-        return unsafe { read(given) };
+        return unsafe { read(raw) };
     }
     // SAFETY: forwards this function's own contract.
-    let shorter = unsafe { read::<ShorterGcm>(given) }?;
+    let legacy = unsafe { read::<LegacyGcmParams>(raw) }?;
     Ok(CK_GCM_PARAMS {
-        pIv: shorter.iv,
-        ulIvLen: shorter.iv_length,
+        pIv: legacy.iv,
+        ulIvLen: legacy.iv_length,
         ulIvBits: 0,
-        pAAD: shorter.associated,
-        ulAADLen: shorter.associated_length,
-        ulTagBits: shorter.tag_bits,
+        pAAD: legacy.associated,
+        ulAADLen: legacy.associated_length,
+        ulTagBits: legacy.tag_bits,
     })
 }
 
 /// # Safety
 /// The label is null or valid for its stated length.
-unsafe fn oaep<'a>(given: &CK_RSA_PKCS_OAEP_PARAMS) -> Outcome<Oaep<'a>> {
-    if given.source != CKZ_DATA_SPECIFIED && given.ulSourceDataLen != 0 {
+unsafe fn oaep<'a>(raw: &CK_RSA_PKCS_OAEP_PARAMS) -> Result<Oaep<'a>> {
+    if raw.source != CKZ_DATA_SPECIFIED && raw.ulSourceDataLen != 0 {
         return Err(INVALID);
     }
     Ok(Oaep {
-        hash: hash(given.hashAlg)?,
-        mask: mask(given.mgf)?,
+        hash: hash(raw.hashAlg)?,
+        mask: mgf1_hash(raw.mgf)?,
         // SAFETY: forwards this function's own contract.
-        label: unsafe { bytes(given.pSourceData.cast(), given.ulSourceDataLen) }?,
+        label: unsafe { bytes(raw.pSourceData.cast(), raw.ulSourceDataLen) }?,
     })
 }
 
 /// # Safety
 /// As for [`read_mechanism`].
-unsafe fn hkdf<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a>> {
+unsafe fn hkdf<'a>(raw: &CK_MECHANISM) -> Result<Parameter<'a>> {
     // SAFETY: forwards this function's own contract.
-    let given = unsafe { read::<CK_HKDF_PARAMS>(given) }?;
-    let (salt, salt_key) = match given.ulSaltType {
+    let raw = unsafe { read::<CK_HKDF_PARAMS>(raw) }?;
+    let (salt, salt_key) = match raw.ulSaltType {
         CKF_HKDF_SALT_NULL => (&[][..], 0),
         // SAFETY: forwards this function's own contract.
-        CKF_HKDF_SALT_DATA => (unsafe { bytes(given.pSalt, given.ulSaltLen) }?, 0),
-        CKF_HKDF_SALT_KEY if given.hSaltKey != 0 => (&[][..], given.hSaltKey),
+        CKF_HKDF_SALT_DATA => (unsafe { bytes(raw.pSalt, raw.ulSaltLen) }?, 0),
+        CKF_HKDF_SALT_KEY if raw.hSaltKey != 0 => (&[][..], raw.hSaltKey),
         // Only the extract step has a salt.
-        _ if given.bExtract == 0 => (&[][..], 0),
+        _ if raw.bExtract == 0 => (&[][..], 0),
         _ => return Err(INVALID),
     };
     Ok(Parameter::Hkdf {
-        extracts: given.bExtract != 0,
-        expands: given.bExpand != 0,
-        hash: hash(given.prfHashMechanism)?,
+        extracts: raw.bExtract != 0,
+        expands: raw.bExpand != 0,
+        hash: hash(raw.prfHashMechanism)?,
         salt,
         salt_key,
         // SAFETY: forwards this function's own contract.
-        info: unsafe { bytes(given.pInfo, given.ulInfoLen) }?,
+        info: unsafe { bytes(raw.pInfo, raw.ulInfoLen) }?,
     })
 }
 
-fn small<T: TryFrom<CK_ULONG>>(number: CK_ULONG) -> Outcome<T> {
+fn narrow<T: TryFrom<CK_ULONG>>(number: CK_ULONG) -> Result<T> {
     T::try_from(number).map_err(|_| INVALID)
 }
 
-fn hash(number: CK_MECHANISM_TYPE) -> Outcome<Hash> {
-    let row = find(number).filter(|row| row.family == Family::Digest);
-    row.and_then(|row| row.hash).ok_or(INVALID)
+fn hash(number: CK_MECHANISM_TYPE) -> Result<Hash> {
+    let info = find(number).filter(|info| info.family == Family::Digest);
+    info.and_then(|info| info.hash).ok_or(INVALID)
 }
 
-fn mask(number: CK_RSA_PKCS_MGF_TYPE) -> Outcome<Hash> {
+fn mgf1_hash(number: CK_RSA_PKCS_MGF_TYPE) -> Result<Hash> {
     match number {
         CKG_MGF1_SHA1 => Ok(Hash::Sha1),
         CKG_MGF1_SHA224 => Ok(Hash::Sha224),
@@ -471,7 +363,7 @@ fn mask(number: CK_RSA_PKCS_MGF_TYPE) -> Outcome<Hash> {
     }
 }
 
-fn kdf(number: CK_ULONG) -> Outcome<Option<Hash>> {
+fn kdf(number: CK_ULONG) -> Result<Option<Hash>> {
     match number {
         CKD_NULL => Ok(None),
         CKD_SHA1_KDF => Ok(Some(Hash::Sha1)),

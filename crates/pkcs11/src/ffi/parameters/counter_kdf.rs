@@ -10,8 +10,8 @@ use cryptoki_sys::{
 use strongroom_hsm_api::mechanism::{Family, KdfInput, Parameter};
 use strongroom_hsm_api::wire::List;
 
-use super::{INVALID, bytes, find, read, read_sized, small};
-use crate::failure::Outcome;
+use super::{INVALID, bytes, find, narrow, read, read_sized};
+use crate::error::Result;
 
 const PARTS_MAX: CK_ULONG = 32;
 
@@ -33,25 +33,25 @@ struct Header {
 
 /// # Safety
 /// The parameter is one of the two structures, and its pointers are null or valid.
-pub(super) unsafe fn parameter<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a>> {
+pub(super) unsafe fn parameter<'a>(raw: &CK_MECHANISM) -> Result<Parameter<'a>> {
     // SAFETY: forwards this function's own contract.
-    let standard = unsafe { read::<CK_SP800_108_KDF_PARAMS>(given) }.ok();
+    let standard = unsafe { read::<CK_SP800_108_KDF_PARAMS>(raw) }.ok();
     let header = match standard {
-        Some(given) if given.ulAdditionalDerivedKeys != 0 => return Err(INVALID),
-        Some(given) => Header {
-            prf: given.prfType,
-            count: given.ulNumberOfDataParams,
-            parts: given.pDataParams,
+        Some(raw) if raw.ulAdditionalDerivedKeys != 0 => return Err(INVALID),
+        Some(raw) => Header {
+            prf: raw.prfType,
+            count: raw.ulNumberOfDataParams,
+            parts: raw.pDataParams,
         },
         // SAFETY: forwards this function's own contract.
-        None => unsafe { read(given) }?,
+        None => unsafe { read(raw) }?,
     };
-    let prf = find(header.prf).filter(|row| matches!(row.family, Family::Hmac | Family::AesCmac));
+    let prf = find(header.prf).filter(|info| matches!(info.family, Family::Hmac | Family::AesCmac));
     let hash = prf.ok_or(INVALID)?.hash;
     if header.count > PARTS_MAX || header.parts.is_null() {
         return Err(INVALID);
     }
-    let parts: Vec<_> = (0..small::<usize>(header.count)?)
+    let parts: Vec<_> = (0..narrow::<usize>(header.count)?)
         // SAFETY: the index is within the caller's array, and the read needs no alignment.
         .map(|index| unsafe { header.parts.wrapping_add(index).read_unaligned() })
         .collect();
@@ -69,7 +69,7 @@ pub(super) unsafe fn parameter<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a
     let typed = parts
         .iter()
         .map(|part| Ok((part.type_, unsafe { read_part(part) }?)));
-    let input = List(arrange(typed.collect::<Outcome<_>>()?)?);
+    let input = List(arrange(typed.collect::<Result<_>>()?)?);
     Ok(Parameter::CounterKdf { hash, input })
 }
 
@@ -80,14 +80,14 @@ pub(super) unsafe fn parameter<'a>(given: &CK_MECHANISM) -> Outcome<Parameter<'a
 ///
 /// # Safety
 /// [`parameter`] has accepted `raw`.
-pub(super) unsafe fn counts_segments(given: &CK_MECHANISM) -> Outcome<bool> {
+pub(super) unsafe fn counts_segments(raw: &CK_MECHANISM) -> Result<bool> {
     // SAFETY: forwards this function's own contract.
-    let standard = unsafe { read::<CK_SP800_108_KDF_PARAMS>(given) };
+    let standard = unsafe { read::<CK_SP800_108_KDF_PARAMS>(raw) };
     let Ok(standard) = standard else {
         return Ok(false);
     };
     let mut counts = false;
-    for index in 0..small::<usize>(standard.ulNumberOfDataParams)? {
+    for index in 0..narrow::<usize>(standard.ulNumberOfDataParams)? {
         // SAFETY: the index is within the caller's array, and the read needs no alignment.
         let part = unsafe { standard.pDataParams.wrapping_add(index).read_unaligned() };
         if part.type_ != CK_SP800_108_DKM_LENGTH {
@@ -106,7 +106,7 @@ pub(super) unsafe fn counts_segments(given: &CK_MECHANISM) -> Outcome<bool> {
 }
 
 /// A label or context selects the fixed order of SP 800-108r1 §4.1.
-fn arrange(mut parts: Vec<(CK_ULONG, KdfInput<'_>)>) -> Outcome<Vec<KdfInput<'_>>> {
+fn arrange(mut parts: Vec<(CK_ULONG, KdfInput<'_>)>) -> Result<Vec<KdfInput<'_>>> {
     if parts
         .iter()
         .any(|(kind, _)| matches!(*kind, LABEL | CONTEXT))
@@ -124,14 +124,14 @@ fn arrange(mut parts: Vec<(CK_ULONG, KdfInput<'_>)>) -> Outcome<Vec<KdfInput<'_>
 
 /// # Safety
 /// The value is null or valid for its stated length.
-unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
+unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Result<KdfInput<'a>> {
     let (start, length) = (part.pValue.cast::<CK_BYTE>(), part.ulValueLen);
     match part.type_ {
         CK_SP800_108_ITERATION_VARIABLE => {
             // SAFETY: forwards this function's own contract.
             let format = unsafe { read_sized::<CK_SP800_108_COUNTER_FORMAT>(start, length) }?;
             Ok(KdfInput::Counter {
-                bits: small(format.ulWidthInBits)?,
+                bits: narrow(format.ulWidthInBits)?,
                 is_little_endian: format.bLittleEndian != 0,
             })
         }
@@ -139,7 +139,7 @@ unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
             // SAFETY: forwards this function's own contract.
             let format = unsafe { read_sized::<CK_SP800_108_DKM_LENGTH_FORMAT>(start, length) }?;
             Ok(KdfInput::Length {
-                bits: small(format.ulWidthInBits)?,
+                bits: narrow(format.ulWidthInBits)?,
                 is_little_endian: format.bLittleEndian != 0,
             })
         }
@@ -153,7 +153,7 @@ unsafe fn standard_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
 ///
 /// # Safety
 /// The value is null or valid for its stated length.
-unsafe fn renumbered_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
+unsafe fn renumbered_part<'a>(part: &CK_PRF_DATA_PARAM) -> Result<KdfInput<'a>> {
     let type_ = match part.type_ {
         CK_SP800_108_ITERATION_VARIABLE => COUNTER,
         CK_SP800_108_DKM_LENGTH => LENGTH,
@@ -166,18 +166,18 @@ unsafe fn renumbered_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>>
 
 /// # Safety
 /// The value is null or valid for its stated length.
-unsafe fn cloudhsm_part<'a>(part: &CK_PRF_DATA_PARAM) -> Outcome<KdfInput<'a>> {
+unsafe fn cloudhsm_part<'a>(part: &CK_PRF_DATA_PARAM) -> Result<KdfInput<'a>> {
     let (start, length) = (part.pValue.cast::<CK_BYTE>(), part.ulValueLen);
     match part.type_ {
         COUNTER => Ok(KdfInput::Counter {
             // SAFETY: forwards this function's own contract.
-            bits: small(unsafe { read_sized(start, length) }?)?,
+            bits: narrow(unsafe { read_sized(start, length) }?)?,
             is_little_endian: false,
         }),
         // SAFETY: forwards this function's own contract.
         LENGTH => match unsafe { read_sized::<[CK_ULONG; 2]>(start, length) }? {
             [CK_SP800_108_DKM_LENGTH_SUM_OF_KEYS, bits] => Ok(KdfInput::Length {
-                bits: small(bits)?,
+                bits: narrow(bits)?,
                 is_little_endian: false,
             }),
             _ => Err(INVALID),

@@ -1,0 +1,64 @@
+//! The process's library state, from C_Initialize to C_Finalize. A child of fork() has none until
+//! it calls C_Initialize itself.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use cryptoki_sys::{
+    CK_SESSION_HANDLE, CKR_CRYPTOKI_ALREADY_INITIALIZED, CKR_CRYPTOKI_NOT_INITIALIZED,
+    CKR_GENERAL_ERROR,
+};
+
+use crate::error::{Result, Rv};
+use crate::ffi::fork;
+use crate::library::Library;
+use crate::session::Session;
+
+/// Lock-free, because a child of fork() could inherit a lock from a thread that does not exist
+/// there.
+static CURRENT: ArcSwapOption<Library> = ArcSwapOption::const_empty();
+
+/// Implements C_Initialize, except for its argument checks.
+///
+/// # Errors
+/// `CKR_CRYPTOKI_ALREADY_INITIALIZED`, or `CKR_GENERAL_ERROR` if the configuration is unusable.
+pub(crate) fn initialize() -> Result<()> {
+    if fork::is_marked_process() && CURRENT.load().is_some() {
+        return Err(Rv(CKR_CRYPTOKI_ALREADY_INITIALIZED));
+    }
+    let library = Library::new()?;
+    fork::mark_process().map_err(|_| Rv(CKR_GENERAL_ERROR))?;
+    // In a child of fork() this replaces the parent's state, whose connections must not be shared.
+    CURRENT.store(Some(Arc::new(library)));
+    Ok(())
+}
+
+/// Implements C_Finalize.
+///
+/// # Errors
+/// `CKR_CRYPTOKI_NOT_INITIALIZED`.
+pub(crate) fn finalize() -> Result<()> {
+    let library = current()?;
+    CURRENT.store(None);
+    for slot in library.slots() {
+        slot.disconnect();
+    }
+    Ok(())
+}
+
+/// Returns the library state.
+///
+/// # Errors
+/// `CKR_CRYPTOKI_NOT_INITIALIZED` unless this process has called C_Initialize.
+pub(crate) fn current() -> Result<Arc<Library>> {
+    let library = CURRENT.load_full().filter(|_| fork::is_marked_process());
+    library.ok_or(Rv(CKR_CRYPTOKI_NOT_INITIALIZED))
+}
+
+/// Looks up a session of the current library.
+///
+/// # Errors
+/// `CKR_CRYPTOKI_NOT_INITIALIZED` or `CKR_SESSION_HANDLE_INVALID`.
+pub(crate) fn session(handle: CK_SESSION_HANDLE) -> Result<Arc<Session>> {
+    current()?.session(handle)
+}

@@ -1,0 +1,39 @@
+//! Random number generation (§5.19), with the HSM's generator.
+
+use strongroom_crypto::hash::Hash;
+use strongroom_crypto::kdf::x963;
+use strongroom_hsm_api::application::{self as api, RANDOM_LENGTH_MAX};
+
+use crate::error::Result;
+use crate::session::Session;
+
+const SEED_BYTES: usize = 32;
+
+/// Implements C_SeedRandom. The seed never reaches the HSM: a stream derived from it is XORed into
+/// this session's random bytes, so a poor seed cannot weaken them.
+pub(crate) fn seed(session: &Session, seed: &[u8]) {
+    let seed_state = &mut session.state().seed;
+    let previous = seed_state
+        .as_ref()
+        .map_or(&[][..], |seed_state| seed_state.expose());
+    *seed_state = Some(x963(Hash::Sha256, previous, seed, SEED_BYTES));
+}
+
+/// Implements C_GenerateRandom.
+pub(crate) fn generate(session: &Session, out: &mut [u8]) -> Result<()> {
+    for part in out.chunks_mut(RANDOM_LENGTH_MAX) {
+        let length = u16::try_from(part.len()).unwrap_or(u16::MAX);
+        let random = session.slot.call(&api::GenerateRandom { length })?;
+        for (target, byte) in part.iter_mut().zip(random.data.expose()) {
+            *target = *byte;
+        }
+        if let Some(seed_state) = &mut session.state().seed {
+            let stream = x963(Hash::Sha256, seed_state.expose(), b"output", part.len());
+            *seed_state = x963(Hash::Sha256, seed_state.expose(), b"state", SEED_BYTES);
+            for (target, byte) in part.iter_mut().zip(stream.expose()) {
+                *target ^= byte;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,146 @@
+//! Information about slots, tokens and mechanisms (§5.5).
+
+use cryptoki_sys::{
+    CK_FLAGS, CK_MECHANISM_INFO, CK_MECHANISM_TYPE, CK_SLOT_INFO, CK_TOKEN_INFO, CK_ULONG,
+    CK_UNAVAILABLE_INFORMATION, CK_VERSION, CKF_LOGIN_REQUIRED, CKF_REMOVABLE_DEVICE, CKF_RNG,
+    CKF_SO_PIN_COUNT_LOW, CKF_SO_PIN_FINAL_TRY, CKF_SO_PIN_LOCKED, CKF_TOKEN_INITIALIZED,
+    CKF_TOKEN_PRESENT, CKF_USER_PIN_COUNT_LOW, CKF_USER_PIN_FINAL_TRY, CKF_USER_PIN_INITIALIZED,
+    CKF_USER_PIN_LOCKED, CKR_MECHANISM_INVALID, CKR_TOKEN_NOT_PRESENT,
+};
+use strongroom_hsm_api::application::{
+    ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
+    TokenState, USER_NAME_LENGTH_MAX,
+};
+use strongroom_hsm_api::mechanism;
+
+use crate::error::{Result, Rv};
+use crate::library::{Library, SESSIONS_MAX};
+use crate::output::{ListOutput, padded, ulong};
+use crate::slot::Slot;
+
+const MANUFACTURER: &str = "Strongroom";
+const MODEL: &str = "Software HSM";
+pub(crate) const VERSION: CK_VERSION = CK_VERSION { major: 0, minor: 1 };
+
+/// Implements C_GetSlotList.
+///
+/// # Errors
+/// `CKR_BUFFER_TOO_SMALL`.
+pub(crate) fn list(library: &Library, token_present: bool, out: &mut ListOutput<'_>) -> Result<()> {
+    let slots = library.slots().iter();
+    let slots = slots.filter(|slot| !token_present || slot.greeting().is_ok());
+    let ids: Vec<CK_ULONG> = slots.map(|slot| slot.id).collect();
+    out.write(&ids)
+}
+
+/// Implements C_GetSlotInfo.
+pub(crate) fn slot_info(slot: &Slot) -> CK_SLOT_INFO {
+    // §3.2 allows only a removable slot to be empty. The flag makes applications poll, so it is
+    // set only while the token is absent.
+    let flags = match slot.greeting() {
+        Ok(_) => CKF_TOKEN_PRESENT,
+        Err(_) => CKF_REMOVABLE_DEVICE,
+    };
+    CK_SLOT_INFO {
+        slotDescription: padded(&format!("Cluster {}", slot.name)),
+        manufacturerID: padded(MANUFACTURER),
+        flags,
+        hardwareVersion: VERSION,
+        firmwareVersion: VERSION,
+    }
+}
+
+/// Implements C_GetTokenInfo.
+///
+/// # Errors
+/// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
+pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO> {
+    let greeting = slot.greeting()?;
+    let state = slot.token_state().map_err(|_| {
+        slot.invalidate_greeting();
+        Rv(CKR_TOKEN_NOT_PRESENT)
+    })?;
+    let (label, is_activated, pins) = match &state {
+        Some(state) => (&state.label, state.is_activated, pin_flags(state)),
+        None => (&greeting.label, greeting.is_activated, 0),
+    };
+    let initialized: CK_FLAGS = match is_activated {
+        true => CKF_TOKEN_INITIALIZED | CKF_USER_PIN_INITIALIZED,
+        false => 0,
+    };
+    let pin_length_min = match greeting.is_for_development {
+        true => PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
+        false => PASSWORD_LENGTH_MIN,
+    };
+    let (sessions, read_write) = library.session_counts(slot);
+    let unknown = CK_UNAVAILABLE_INFORMATION;
+    Ok(CK_TOKEN_INFO {
+        label: padded(label),
+        manufacturerID: padded(MANUFACTURER),
+        model: padded(MODEL),
+        serialNumber: padded(&greeting.serial),
+        flags: CKF_RNG | CKF_LOGIN_REQUIRED | initialized | pins,
+        ulMaxSessionCount: ulong(SESSIONS_MAX),
+        ulSessionCount: ulong(sessions),
+        ulMaxRwSessionCount: ulong(SESSIONS_MAX),
+        ulRwSessionCount: ulong(read_write),
+        // A PIN may have the form `name:password`.
+        ulMaxPinLen: ulong(USER_NAME_LENGTH_MAX + 1 + PASSWORD_LENGTH_MAX),
+        ulMinPinLen: ulong(pin_length_min),
+        ulTotalPublicMemory: unknown,
+        ulFreePublicMemory: unknown,
+        ulTotalPrivateMemory: unknown,
+        ulFreePrivateMemory: unknown,
+        hardwareVersion: VERSION,
+        firmwareVersion: VERSION,
+        utcTime: padded(""),
+    })
+}
+
+/// Implements C_GetMechanismList.
+///
+/// # Errors
+/// `CKR_BUFFER_TOO_SMALL`.
+pub(crate) fn mechanisms(out: &mut ListOutput<'_>) -> Result<()> {
+    let all = mechanism::TABLE.iter();
+    let all: Vec<CK_ULONG> = all.map(|mechanism| mechanism.number.into()).collect();
+    out.write(&all)
+}
+
+/// Implements C_GetMechanismInfo.
+///
+/// # Errors
+/// `CKR_MECHANISM_INVALID` if the mechanism is not supported.
+pub(crate) fn mechanism_info(number: CK_MECHANISM_TYPE) -> Result<CK_MECHANISM_INFO> {
+    let info = u32::try_from(number).ok().and_then(mechanism::find);
+    let info = info.ok_or(Rv(CKR_MECHANISM_INVALID))?;
+    let (min, max) = info.sizes;
+    Ok(CK_MECHANISM_INFO {
+        ulMinKeySize: min.into(),
+        ulMaxKeySize: max.into(),
+        flags: info.uses.into(),
+    })
+}
+
+/// Returns the token flags that report failed login attempts.
+fn pin_flags(state: &TokenState) -> CK_FLAGS {
+    let flags = |attempts, [low, final_try, locked]: [CK_FLAGS; 3]| match ATTEMPTS_MAX
+        .saturating_sub(attempts)
+    {
+        ATTEMPTS_MAX => 0,
+        1 => low | final_try,
+        0 => low | locked,
+        _ => low,
+    };
+    let user = [
+        CKF_USER_PIN_COUNT_LOW,
+        CKF_USER_PIN_FINAL_TRY,
+        CKF_USER_PIN_LOCKED,
+    ];
+    let admin = [
+        CKF_SO_PIN_COUNT_LOW,
+        CKF_SO_PIN_FINAL_TRY,
+        CKF_SO_PIN_LOCKED,
+    ];
+    flags(state.user_attempts, user) | flags(state.admin_attempts, admin)
+}

@@ -1,0 +1,106 @@
+//! Slots (§5.5). Each configured cluster is a slot, and its token is present while an HSM of the
+//! cluster is reachable.
+
+pub(crate) mod login_state;
+mod object_cache;
+pub(crate) mod profiles;
+
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
+
+use cryptoki_sys::{CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_TOKEN_NOT_PRESENT};
+use strongroom_hsm_api::application::{self as api, Command, Greeting};
+use strongroom_hsm_client::{ClientError, Cluster, Hsm};
+
+use self::login_state::LoginState;
+use self::object_cache::ObjectCache;
+use crate::error::{Result, Rv};
+use crate::sync::lock;
+
+/// The connection to one cluster, with the application's login and cached objects.
+pub(crate) struct Slot {
+    pub(crate) id: CK_SLOT_ID,
+    pub(crate) name: String,
+    hsm: Hsm,
+    greeting: Mutex<Option<Arc<Greeting>>>,
+    pub(crate) login: Mutex<LoginState>,
+    logouts: AtomicU64,
+    pub(crate) cache: ObjectCache,
+}
+
+impl Slot {
+    /// Creates the slot for a cluster, without connecting to it.
+    ///
+    /// # Errors
+    /// `CKR_GENERAL_ERROR` if no client can be built from the cluster's configuration.
+    pub(crate) fn new(id: CK_SLOT_ID, cluster: &Cluster) -> Result<Self> {
+        Ok(Self {
+            id,
+            name: cluster.name.clone(),
+            hsm: Hsm::new(cluster).map_err(|_| Rv(CKR_GENERAL_ERROR))?,
+            greeting: Mutex::default(),
+            login: Mutex::default(),
+            logouts: AtomicU64::new(0),
+            cache: ObjectCache::default(),
+        })
+    }
+
+    /// Sends a command to the HSM and waits for the reply.
+    ///
+    /// # Errors
+    /// The HSM's error, or `CKR_DEVICE_ERROR` if it is unreachable.
+    pub(crate) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply> {
+        Ok(self.hsm.call(command)?)
+    }
+
+    /// Returns the HSM client, for logging in and out.
+    pub(crate) fn hsm(&self) -> &Hsm {
+        &self.hsm
+    }
+
+    /// Returns the HSM's description of itself, which is cached after the first call.
+    ///
+    /// # Errors
+    /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
+    pub(crate) fn greeting(&self) -> Result<Arc<Greeting>> {
+        if let Some(greeting) = &*lock(&self.greeting) {
+            return Ok(Arc::clone(greeting));
+        }
+        let greeting = match self.hsm.greet() {
+            Ok(greeting) => Arc::new(greeting),
+            Err(ClientError::Refused(code)) => return Err(code.into()),
+            Err(
+                ClientError::Unreachable | ClientError::TooFewHsms | ClientError::OutcomeUnknown,
+            ) => {
+                return Err(Rv(CKR_TOKEN_NOT_PRESENT));
+            }
+        };
+        *lock(&self.greeting) = Some(Arc::clone(&greeting));
+        Ok(greeting)
+    }
+
+    /// Fetches an object's current attributes.
+    ///
+    /// # Errors
+    /// `CKR_OBJECT_HANDLE_INVALID`.
+    pub(crate) fn attributes(&self, object: u64) -> Result<Arc<[u8]>> {
+        if let Some(attributes) = profiles::attributes(object) {
+            return Ok(attributes.into());
+        }
+        let fetched = self.call(&api::GetObject { object });
+        let fetched = fetched.inspect_err(|_| self.cache.remove(object))?;
+        self.cache.insert(&fetched);
+        Ok(fetched.attributes.into())
+    }
+
+    /// Discards the cached description of the HSM.
+    pub(crate) fn invalidate_greeting(&self) {
+        *lock(&self.greeting) = None;
+    }
+
+    /// Ends the login and closes all connections.
+    pub(crate) fn disconnect(&self) {
+        self.end_login(&mut lock(&self.login));
+        self.hsm.reset();
+    }
+}

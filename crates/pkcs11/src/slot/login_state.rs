@@ -1,0 +1,100 @@
+//! The library's view of a slot's login. The HSM ends a login without notice when the password
+//! changes or the user is deleted, so the view is revalidated before it is reported.
+
+use std::sync::atomic::Ordering;
+
+use strongroom_hsm_api::application::{GetTokenState, Role, TokenState};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_client::ClientError;
+
+use crate::error::Result;
+use crate::slot::Slot;
+use crate::sync::lock;
+
+/// The login of an application.
+#[derive(Clone, Default)]
+pub(crate) struct LoginState {
+    pub(crate) role: Option<Role>,
+    user: Option<String>,
+    admin: Option<String>,
+}
+
+/// Returns the user name that applies to a PIN without one.
+pub(crate) fn default_name(role: Role) -> &'static str {
+    match role {
+        Role::Admin => "admin",
+        Role::CryptoUser => "user",
+    }
+}
+
+impl LoginState {
+    /// Returns the user who last tried to log in with this role.
+    pub(crate) fn name(&self, role: Role) -> &str {
+        let name = match role {
+            Role::Admin => &self.admin,
+            Role::CryptoUser => &self.user,
+        };
+        name.as_deref().unwrap_or(default_name(role))
+    }
+
+    pub(crate) fn set_name(&mut self, role: Role, name: &str) {
+        match role {
+            Role::Admin => self.admin = Some(name.to_owned()),
+            Role::CryptoUser => self.user = Some(name.to_owned()),
+        }
+    }
+}
+
+impl Slot {
+    /// Returns the role that is logged in, or the last known one while no HSM answers.
+    pub(crate) fn current_role(&self) -> Option<Role> {
+        lock(&self.login).role?;
+        let _unreachable = self.token_state();
+        lock(&self.login).role
+    }
+
+    /// Fetches the token's state and revalidates the login. Returns `None` if the HSM predates that
+    /// command.
+    pub(crate) fn token_state(&self) -> Result<Option<TokenState>> {
+        let (before, logouts) = {
+            let login = lock(&self.login);
+            (login.clone(), self.logouts())
+        };
+        let state = self.hsm.call(&GetTokenState {
+            user: before.name(Role::CryptoUser).as_bytes(),
+            admin: before.name(Role::Admin).as_bytes(),
+        });
+        let state = match state {
+            Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => return Ok(None),
+            state => state?,
+        };
+        if before.role.is_some() && state.role.0.is_empty() {
+            let mut login = lock(&self.login);
+            // The reply does not apply to a login that another thread has made in the meantime.
+            if self.logouts() == logouts {
+                self.end_login(&mut login);
+            }
+        }
+        Ok(Some(state))
+    }
+
+    /// Logs out. The login ends even if no HSM answers, because its ticket is discarded.
+    pub(crate) fn log_out(&self) -> Result<()> {
+        let mut login = lock(&self.login);
+        login.role.ok_or(ErrorCode::UserNotLoggedIn)?;
+        let logged_out = self.hsm.log_out();
+        self.end_login(&mut login);
+        Ok(logged_out?)
+    }
+
+    /// Returns the number of logins that have ended.
+    pub(crate) fn logouts(&self) -> u64 {
+        self.logouts.load(Ordering::Acquire)
+    }
+
+    pub(super) fn end_login(&self, login: &mut LoginState) {
+        login.role = None;
+        self.cache.clear();
+        self.logouts.fetch_add(1, Ordering::Release);
+    }
+}
