@@ -1,6 +1,8 @@
-//! Plays the service of an HSM, for tests and for trying programs: `service FOLDER [PROGRAM]` starts an HSM for development,
-//! keeps its records in FOLDER, and writes there what the library needs. It ends when its standard input does. The HSM is
-//! PROGRAM, or this program again. It must never be part of a release.
+//! A minimal host for one HSM, for tests and for trying out PKCS#11 programs. Never ship it.
+//!
+//! `service FOLDER [PROGRAM]` starts a development HSM, stores its records in FOLDER and writes the
+//! library's configuration there. It exits when standard input is closed. The HSM process runs
+//! PROGRAM, or this program again.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -38,13 +40,13 @@ use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::wire::{List, decode, encode};
 use strongroom_hsm_client::{Configuration, Hsm};
 
-/// The secret arena, once this is the HSM.
+/// Becomes the secret arena when this program runs as the HSM.
 #[global_allocator]
 static HEAP: Heap = Heap::new();
 
 static CHANNEL: OnceLock<std::io::Stdin> = OnceLock::new();
 
-/// The key file of a server for development.
+/// The unseal secret.
 const KEY_FILE: [u8; 32] = [9; 32];
 const ADMIN_PASSWORD: &[u8] = b"admin-password";
 const USER_PASSWORD: &[u8] = b"1234";
@@ -53,7 +55,7 @@ fn main() {
     let arguments: Vec<String> = std::env::args().collect();
     match arguments.as_slice() {
         [_, first, count, role] if first == "hsm" && role == "partition" => {
-            be_hsm(count.parse().unwrap())
+            run_hsm(count.parse().unwrap())
         }
         [_, folder] => serve(Path::new(folder), &std::env::current_exe().unwrap()),
         [_, folder, program] => serve(Path::new(folder), Path::new(program)),
@@ -61,7 +63,7 @@ fn main() {
     }
 }
 
-fn be_hsm(count: usize) {
+fn run_hsm(count: usize) {
     let first = CHANNEL.get_or_init(std::io::stdin).as_fd();
     let channels = Channels::receive(first, count).unwrap();
     let Err(error) = process::run::<HsmProcess>(Start {
@@ -74,19 +76,19 @@ fn be_hsm(count: usize) {
 
 fn serve(folder: &Path, program: &Path) {
     fs::create_dir_all(folder.join("records")).unwrap();
-    let seal = kept(&folder.join("hsm.seal"), make_seal);
+    let seal = read_or_create(&folder.join("hsm.seal"), create_seal);
     let socket = folder.join("hsm.sock");
     let _absent = fs::remove_file(&socket);
-    let (mut child, asking, changing) = start(program, &socket);
+    let (mut child, control, change_socket) = start(program, &socket);
 
-    let status = call(&asking, &api::GetStatus {});
-    call(&asking, &api::LoadSeal { seal: &seal });
+    let status = call(&control, &api::GetStatus {});
+    call(&control, &api::LoadSeal { seal: &seal });
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &KEY_FILE).unwrap();
-    let progress = call(&asking, &api::Unseal { secret: &secret });
+    let progress = call(&control, &api::Unseal { secret: &secret });
     assert_eq!(progress.outcome, UnsealOutcome::Opened);
     let path = folder.join("cluster.seal");
     let opened = call(
-        &asking,
+        &control,
         &api::OpenCluster {
             seal: &fs::read(&path).unwrap_or_default(),
             label: b"development",
@@ -96,11 +98,11 @@ fn serve(folder: &Path, program: &Path) {
     if !opened.seal.is_empty() {
         fs::write(&path, &opened.seal).unwrap();
     }
-    load_records(folder, &asking);
+    load_records(folder, &control);
     let head = fs::read(folder.join("head")).unwrap_or_default();
     let certificate = &[];
     call(
-        &asking,
+        &control,
         &api::Serve {
             head: &head,
             certificate,
@@ -113,26 +115,26 @@ fn serve(folder: &Path, program: &Path) {
     let file = folder.join("pkcs11.toml");
     fs::write(&file, configuration).unwrap();
     let records = folder.to_owned();
-    std::thread::spawn(move || store_changes(&records, &changing));
-    make_users(&file);
+    std::thread::spawn(move || store_changes(&records, &change_socket));
+    create_users(&file);
 
     println!("export STRONGROOM_PKCS11={}", file.display());
-    let _ended = std::io::stdin().read_to_end(&mut Vec::new());
-    drop(asking);
-    let _ended = child.wait();
+    let _exited = std::io::stdin().read_to_end(&mut Vec::new());
+    drop(control);
+    let _exited = child.wait();
 }
 
-/// The content of a file, which is made if it is not there.
-fn kept(path: &PathBuf, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+/// Reads a file, or creates it with the result of `create`.
+fn read_or_create(path: &PathBuf, create: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
     fs::read(path).unwrap_or_else(|_| {
-        let made = make();
-        fs::write(path, &made).unwrap();
-        made
+        let content = create();
+        fs::write(path, &content).unwrap();
+        content
     })
 }
 
-/// An `hsm.seal`, as the key process of the KMS makes it.
-fn make_seal() -> Vec<u8> {
+/// Creates an `hsm.seal` as the KMS key process does.
+fn create_seal() -> Vec<u8> {
     let core = Core::new(Setup {
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
@@ -141,7 +143,7 @@ fn make_seal() -> Vec<u8> {
         protections: Box::new(Vec::new),
         self_tests_passed: Some(1),
     });
-    let ask = |number, body: &[u8]| {
+    let execute = |number, body: &[u8]| {
         let request = RequestFrame {
             id: 1,
             session: 0,
@@ -153,7 +155,7 @@ fn make_seal() -> Vec<u8> {
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
     let status: strongroom_hsm_api::status::Status =
-        decode(&ask(kms::GetStatus::NUMBER, &[])).unwrap();
+        decode(&execute(kms::GetStatus::NUMBER, &[])).unwrap();
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &KEY_FILE).unwrap();
     let initialize = kms::Initialize {
         kind: SealKind::KeyFile,
@@ -162,32 +164,33 @@ fn make_seal() -> Vec<u8> {
         secret: &secret,
         recipient: Recipient::generate().public(),
     };
-    let pending = ask(kms::Initialize::NUMBER, &encode(&initialize));
+    let pending = execute(kms::Initialize::NUMBER, &encode(&initialize));
     decode::<kms::PendingChange>(&pending).unwrap().seal
 }
 
-/// Starts the HSM: its standard input is the first socket, and two more come through it.
+/// Starts the HSM. Its standard input is the control socket, over which it receives the change
+/// socket and the listener.
 fn start(program: &Path, path: &Path) -> (Child, OwnedFd, OwnedFd) {
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
     let pair = || socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
-    let ((asking, asked), (changing, changed)) = (pair(), pair());
+    let ((control, hsm_control), (change_socket, hsm_change_socket)) = (pair(), pair());
     let listener = socket_with(family, kind, SocketFlags::CLOEXEC, None).unwrap();
     bind(&listener, &SocketAddrUnix::new(path).unwrap()).unwrap();
     listen(&listener, 64).unwrap();
     let child = Program::new(program)
         .args(["hsm", "3", "partition"])
         .env_clear()
-        .stdin(Stdio::from(asked))
+        .stdin(Stdio::from(hsm_control))
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    let sockets = [changed.as_fd(), listener.as_fd()];
+    let sockets = [hsm_change_socket.as_fd(), listener.as_fd()];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(2))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     assert!(ancillary.push(SendAncillaryMessage::ScmRights(&sockets)));
-    let word = [IoSlice::new(&[0])];
-    sendmsg(&asking, &word, &mut ancillary, SendFlags::empty()).unwrap();
-    (child, asking, changing)
+    let payload = [IoSlice::new(&[0])];
+    sendmsg(&control, &payload, &mut ancillary, SendFlags::empty()).unwrap();
+    (child, control, change_socket)
 }
 
 fn call<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> C::Reply {
@@ -199,7 +202,7 @@ fn call<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> C::Reply {
     let mut reply = vec![0; MESSAGE_LENGTH_MAX];
     let (_, length) = recv(socket, reply.as_mut_slice(), RecvFlags::empty()).unwrap();
     if length == 0 {
-        // The HSM ended, and so does whoever tends it.
+        // The HSM has exited.
         std::process::exit(1);
     }
     reply.truncate(length);
@@ -208,35 +211,35 @@ fn call<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> C::Reply {
     decode(frame.body).unwrap()
 }
 
-fn load_records(folder: &Path, asking: &OwnedFd) {
+fn load_records(folder: &Path, control: &OwnedFd) {
     for file in fs::read_dir(folder.join("records")).unwrap() {
         let file = file.unwrap();
         let name = file.file_name();
         let id = u64::from_str_radix(name.to_str().unwrap(), 16).unwrap();
         let value = fs::read(file.path()).unwrap();
         let records = List(vec![api::StoredRecord { id, value: &value }]);
-        call(asking, &api::LoadRecords { records });
+        call(control, &api::LoadRecords { records });
     }
 }
 
-fn store_changes(folder: &Path, changing: &OwnedFd) {
+fn store_changes(folder: &Path, change_socket: &OwnedFd) {
     let record = |id: u64| folder.join("records").join(format!("{id:016x}"));
     loop {
-        let changes = call(changing, &api::TakeChanges {});
+        let changes = call(change_socket, &api::TakeChanges {});
         for written in &changes.records.0 {
             fs::write(record(written.id), &written.value).unwrap();
         }
-        for ended in &changes.deleted.0 {
-            fs::remove_file(record(*ended)).unwrap();
+        for deleted in &changes.deleted.0 {
+            fs::remove_file(record(*deleted)).unwrap();
         }
         fs::write(folder.join("head"), &changes.head).unwrap();
         let sequence = changes.sequence;
-        call(changing, &api::Confirm { sequence });
+        call(change_socket, &api::Confirm { sequence });
     }
 }
 
-/// What a server for development does as a client of its own HSM.
-fn make_users(file: &Path) {
+/// Activates the cluster and creates the crypto user, as a development server does.
+fn create_users(file: &Path) {
     let configuration = Configuration::read(file).unwrap();
     let hsm = Hsm::new(configuration.clusters.first().unwrap()).unwrap();
     if hsm.greet().unwrap().is_activated {

@@ -1,19 +1,20 @@
-//! Return values that the standard names for calls in the wrong order, and with wrong arguments.
+//! The return values that the standard specifies for calls out of order and for bad arguments.
 
 use std::ptr::null_mut;
 
 use cryptoki_sys::*;
 use strongroom_pkcs11::*;
 
-use crate::caller::{
-    Service, attribute, find, given, log_in, make_aes, mechanism, of_user, open, place, result,
+use crate::support::{
+    Service, attribute, find, generate_aes, log_in, mechanism, open, output_attribute, raw_parts,
+    read_output, user_session,
 };
 
 const TRUE: CK_BBOOL = CK_TRUE;
 
 #[test]
-fn without_initialization_there_is_only_the_list_of_functions() {
-    let _turn = crate::caller::take_turn();
+fn only_the_function_lists_work_before_initialization() {
+    let _lock = crate::support::lock_library();
     let mut list = null_mut();
     assert_eq!(unsafe { C_GetFunctionList(&mut list) }, CKR_OK);
     let list = unsafe { &*list };
@@ -40,14 +41,14 @@ fn without_initialization_there_is_only_the_list_of_functions() {
     assert_eq!(functions.version.major, 3);
     assert!(functions.C_LoginUser.is_some());
     let other = c"Vendor NSS FIPS Interface".to_bytes_with_nul().as_ptr();
-    let answer = get(other, null_mut(), &mut interface, 0);
-    assert_eq!(answer, CKR_ARGUMENTS_BAD);
+    let rv = get(other, null_mut(), &mut interface, 0);
+    assert_eq!(rv, CKR_ARGUMENTS_BAD);
     let safe = get(name, null_mut(), &mut interface, CKF_INTERFACE_FORK_SAFE);
     assert_eq!(safe, CKR_ARGUMENTS_BAD);
 }
 
 #[test]
-fn sessions_and_logins_have_an_order() {
+fn sessions_and_logins_follow_the_state_model() {
     let _service = Service::start();
     assert_eq!(
         unsafe { C_Initialize(null_mut()) },
@@ -68,7 +69,7 @@ fn sessions_and_logins_have_an_order() {
     assert_eq!(log_in(reading, CKU_USER, "12345"), CKR_PIN_INCORRECT);
     assert_eq!(log_in(reading, 7, "1234"), CKR_USER_TYPE_INVALID);
     assert_eq!(unsafe { C_Logout(reading) }, CKR_USER_NOT_LOGGED_IN);
-    assert_eq!(make_aes(writing, &[]), Err(CKR_USER_NOT_LOGGED_IN));
+    assert_eq!(generate_aes(writing, &[]), Err(CKR_USER_NOT_LOGGED_IN));
     assert_eq!(log_in(reading, CKU_USER, "user:1234"), CKR_OK);
     assert_eq!(
         log_in(writing, CKU_USER, "1234"),
@@ -79,9 +80,12 @@ fn sessions_and_logins_have_an_order() {
         CKR_USER_ANOTHER_ALREADY_LOGGED_IN
     );
 
-    let lasting = [attribute(CKA_TOKEN, &TRUE)];
-    assert_eq!(make_aes(reading, &lasting), Err(CKR_SESSION_READ_ONLY));
-    assert!(make_aes(reading, &[]).is_ok(), "it does not last");
+    let token = [attribute(CKA_TOKEN, &TRUE)];
+    assert_eq!(generate_aes(reading, &token), Err(CKR_SESSION_READ_ONLY));
+    assert!(
+        generate_aes(reading, &[]).is_ok(),
+        "a session object is allowed"
+    );
     let mut info = unsafe { std::mem::zeroed::<CK_SESSION_INFO>() };
     assert_eq!(unsafe { C_GetSessionInfo(writing, &mut info) }, CKR_OK);
     assert_eq!(info.state, CKS_RW_USER_FUNCTIONS);
@@ -90,7 +94,10 @@ fn sessions_and_logins_have_an_order() {
         unsafe { C_CloseSession(reading) },
         CKR_SESSION_HANDLE_INVALID
     );
-    assert!(find(writing, &[]).is_empty(), "session objects ended");
+    assert!(
+        find(writing, &[]).is_empty(),
+        "session objects are destroyed"
+    );
     assert_eq!(unsafe { C_CloseAllSessions(0) }, CKR_OK);
     let again = open(0);
     assert_eq!(unsafe { C_Logout(again) }, CKR_USER_NOT_LOGGED_IN);
@@ -98,34 +105,34 @@ fn sessions_and_logins_have_an_order() {
 }
 
 #[test]
-fn attributes_are_read_one_by_one() {
+fn each_attribute_has_its_own_result() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let (label, id) = (b"a key".as_slice(), [1_u8, 2]);
     let named = [attribute(CKA_LABEL, label), attribute(CKA_ID, &id)];
-    let key = make_aes(session, &named).unwrap();
+    let key = generate_aes(session, &named).unwrap();
     assert_eq!(find(session, &named), [key]);
     assert!(find(session, &[attribute(CKA_LABEL, b"other".as_slice())]).is_empty());
 
-    let (mut room, mut class, mut small) = ([0_u8; 16], 0 as CK_ULONG, [0_u8; 1]);
-    let mut wanted = [
-        place(CKA_LABEL, &mut room),
-        place(CKA_CLASS, &mut class),
-        place(CKA_ID, &mut small),
-        place(CKA_MODULUS, &mut small),
+    let (mut buffer, mut class, mut small) = ([0_u8; 16], 0 as CK_ULONG, [0_u8; 1]);
+    let mut template = [
+        output_attribute(CKA_LABEL, &mut buffer),
+        output_attribute(CKA_CLASS, &mut class),
+        output_attribute(CKA_ID, &mut small),
+        output_attribute(CKA_MODULUS, &mut small),
     ];
-    let read = unsafe { C_GetAttributeValue(session, key, wanted.as_mut_ptr(), 4) };
+    let read = unsafe { C_GetAttributeValue(session, key, template.as_mut_ptr(), 4) };
     assert_eq!(read, CKR_ATTRIBUTE_TYPE_INVALID);
-    assert_eq!((&room[..5], wanted[0].ulValueLen), (label, 5));
+    assert_eq!((&buffer[..5], template[0].ulValueLen), (label, 5));
     assert_eq!(class, CKO_SECRET_KEY);
-    assert_eq!(wanted[2].ulValueLen, CK_UNAVAILABLE_INFORMATION);
-    assert_eq!(wanted[3].ulValueLen, CK_UNAVAILABLE_INFORMATION);
-    let read = unsafe { C_GetAttributeValue(session, key, &mut wanted[2], 1) };
+    assert_eq!(template[2].ulValueLen, CK_UNAVAILABLE_INFORMATION);
+    assert_eq!(template[3].ulValueLen, CK_UNAVAILABLE_INFORMATION);
+    let read = unsafe { C_GetAttributeValue(session, key, &mut template[2], 1) };
     assert_eq!(read, CKR_BUFFER_TOO_SMALL);
 
-    let lasting = make_aes(session, &[attribute(CKA_TOKEN, &TRUE)]).unwrap();
-    let mut value = place(CKA_VALUE, &mut room);
-    let read = unsafe { C_GetAttributeValue(session, lasting, &mut value, 1) };
+    let token = generate_aes(session, &[attribute(CKA_TOKEN, &TRUE)]).unwrap();
+    let mut value = output_attribute(CKA_VALUE, &mut buffer);
+    let read = unsafe { C_GetAttributeValue(session, token, &mut value, 1) };
     assert_eq!(read, CKR_ATTRIBUTE_SENSITIVE);
     let read = unsafe { C_GetAttributeValue(session, 12345, &mut value, 1) };
     assert_eq!(read, CKR_OBJECT_HANDLE_INVALID);
@@ -135,32 +142,35 @@ fn attributes_are_read_one_by_one() {
 }
 
 #[test]
-fn too_little_room_costs_nothing() {
+fn a_small_buffer_leaves_the_operation_active() {
     let _service = Service::start();
-    let session = of_user();
-    let key = make_aes(session, &[]).unwrap();
+    let session = user_session();
+    let key = generate_aes(session, &[]).unwrap();
     let mut ecb = mechanism(CKM_AES_ECB, &[] as &[u8]);
     assert_eq!(unsafe { C_EncryptInit(session, &mut ecb, key) }, CKR_OK);
     let active = unsafe { C_EncryptInit(session, &mut ecb, key) };
     assert_eq!(active, CKR_OPERATION_ACTIVE);
-    let (data, length) = given(&[0; 32]);
-    let (mut out, mut room) = ([0; 32], 31);
-    let encrypt = |out: &mut [u8; 32], room: &mut CK_ULONG| unsafe {
-        C_Encrypt(session, data, length, out.as_mut_ptr(), room)
+    let (data, length) = raw_parts(&[0; 32]);
+    let (mut out, mut out_length) = ([0; 32], 31);
+    let encrypt = |out: &mut [u8; 32], out_length: &mut CK_ULONG| unsafe {
+        C_Encrypt(session, data, length, out.as_mut_ptr(), out_length)
     };
-    assert_eq!(encrypt(&mut out, &mut room), CKR_BUFFER_TOO_SMALL);
-    assert_eq!(room, 32);
-    assert_eq!(encrypt(&mut out, &mut room), CKR_OK);
-    assert_eq!(encrypt(&mut out, &mut room), CKR_OPERATION_NOT_INITIALIZED);
+    assert_eq!(encrypt(&mut out, &mut out_length), CKR_BUFFER_TOO_SMALL);
+    assert_eq!(out_length, 32);
+    assert_eq!(encrypt(&mut out, &mut out_length), CKR_OK);
+    assert_eq!(
+        encrypt(&mut out, &mut out_length),
+        CKR_OPERATION_NOT_INITIALIZED
+    );
     assert_eq!(out[..16], out[16..]);
 }
 
 #[test]
-fn a_child_of_fork_begins_anew() {
+fn a_child_of_fork_must_initialize_again() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let parent = std::process::id();
-    // The child has one thread, and does what a forked worker of a server does.
+    // The child acts like a forked worker process of a server.
     let child = unsafe { fork() };
     if child == 0 {
         let mut info = unsafe { std::mem::zeroed::<CK_SESSION_INFO>() };
@@ -170,13 +180,16 @@ fn a_child_of_fork_begins_anew() {
         let logged_in = log_in(again, CKU_USER, "1234");
         let is_right = before == CKR_CRYPTOKI_NOT_INITIALIZED
             && (initialized, logged_in) == (CKR_OK, CKR_OK)
-            && make_aes(again, &[]).is_ok();
+            && generate_aes(again, &[]).is_ok();
         unsafe { _exit(i32::from(!is_right)) };
     }
     let mut status = -1;
     assert_eq!(unsafe { waitpid(child, &mut status, 0) }, child);
     assert_eq!((status, std::process::id()), (0, parent));
-    assert!(make_aes(session, &[]).is_ok(), "the parent goes on");
+    assert!(
+        generate_aes(session, &[]).is_ok(),
+        "the parent is unaffected"
+    );
 }
 
 unsafe extern "C" {
@@ -186,53 +199,57 @@ unsafe extern "C" {
 }
 
 #[test]
-fn what_a_session_made_ends_with_it_also_after_a_logout() {
+fn session_objects_are_destroyed_on_close_even_after_logout() {
     let _service = Service::start();
-    let (first, second) = (of_user(), open(CKF_RW_SESSION));
+    let (first, second) = (user_session(), open(CKF_RW_SESSION));
     let (class, public, label) = (CKO_DATA, CK_FALSE, b"of a session".as_slice());
     let mut template = [
         attribute(CKA_CLASS, &class),
         attribute(CKA_PRIVATE, &public),
         attribute(CKA_LABEL, label),
     ];
-    let mut made = 0;
-    let created = unsafe { C_CreateObject(first, template.as_mut_ptr(), 3, &mut made) };
+    let mut created = 0;
+    let created = unsafe { C_CreateObject(first, template.as_mut_ptr(), 3, &mut created) };
     assert_eq!(created, CKR_OK);
     assert_eq!(unsafe { C_Logout(first) }, CKR_OK);
-    assert_eq!(find(second, &template), [made]);
+    assert_eq!(find(second, &template), [created]);
     assert_eq!(unsafe { C_CloseSession(first) }, CKR_OK);
     assert_eq!(find(second, &template), []);
 }
 
 #[test]
-fn who_is_told_that_there_is_nothing_can_still_take_it() {
+fn a_length_query_never_reports_zero() {
     let _service = Service::start();
-    let session = of_user();
-    let key = make_aes(session, &[]).unwrap();
+    let session = user_session();
+    let key = generate_aes(session, &[]).unwrap();
     let iv = [1_u8; 16];
-    let mut how = mechanism(CKM_AES_CBC, &iv);
-    assert_eq!(unsafe { C_EncryptInit(session, &mut how, key) }, CKR_OK);
-    // Half a block gives nothing yet. Some applications make room for what they are told, and none is the question again.
-    let (half, length) = given(&[7; 8]);
+    let mut ck_mechanism = mechanism(CKM_AES_CBC, &iv);
+    assert_eq!(
+        unsafe { C_EncryptInit(session, &mut ck_mechanism, key) },
+        CKR_OK
+    );
+    // Half a block produces no output. Some applications allocate exactly the reported length, and
+    // for zero they would pass a null buffer, which is another length query.
+    let (half, length) = raw_parts(&[7; 8]);
     for expected in [0, 16] {
-        let mut room = 0;
-        let asked = unsafe { C_EncryptUpdate(session, half, length, null_mut(), &mut room) };
+        let mut out_length = 0;
+        let asked = unsafe { C_EncryptUpdate(session, half, length, null_mut(), &mut out_length) };
         assert_eq!(asked, CKR_OK);
-        let mut out = vec![0; usize::try_from(room).unwrap()];
+        let mut out = vec![0; usize::try_from(out_length).unwrap()];
         assert!(!out.is_empty());
         let updated =
-            unsafe { C_EncryptUpdate(session, half, length, out.as_mut_ptr(), &mut room) };
-        assert_eq!((updated, room), (CKR_OK, expected));
+            unsafe { C_EncryptUpdate(session, half, length, out.as_mut_ptr(), &mut out_length) };
+        assert_eq!((updated, out_length), (CKR_OK, expected));
     }
 }
 
 #[test]
-fn no_pin_at_all_is_no_attempt() {
+fn a_null_pin_is_not_a_login_attempt() {
     let _service = Service::start();
     let session = open(CKF_RW_SESSION);
     for _ in 0..6 {
-        let refused = unsafe { C_Login(session, CKU_USER, null_mut(), 0) };
-        assert_eq!(refused, CKR_ARGUMENTS_BAD);
+        let rv = unsafe { C_Login(session, CKU_USER, null_mut(), 0) };
+        assert_eq!(rv, CKR_ARGUMENTS_BAD);
     }
     assert_eq!(
         log_in(session, CKU_USER, "\u{1}\u{2}\u{3}\u{4}"),
@@ -241,8 +258,8 @@ fn no_pin_at_all_is_no_attempt() {
     assert_eq!(log_in(session, CKU_USER, "1234"), CKR_OK);
 }
 
-/// Two calls of one kind, each with data in and out.
-type InAndOut = unsafe extern "C" fn(
+/// A function with one input and one output buffer.
+type DataFunction = unsafe extern "C" fn(
     CK_SESSION_HANDLE,
     *mut CK_BYTE,
     CK_ULONG,
@@ -250,43 +267,47 @@ type InAndOut = unsafe extern "C" fn(
     *mut CK_ULONG,
 ) -> CK_RV;
 
-fn passed(call: InAndOut, session: CK_SESSION_HANDLE, data: &[u8]) -> Result<Vec<u8>, CK_RV> {
-    let (data, length) = given(data);
-    result(|out, room| unsafe { call(session, data, length, out, room) })
+fn call_with(
+    call: DataFunction,
+    session: CK_SESSION_HANDLE,
+    data: &[u8],
+) -> Result<Vec<u8>, CK_RV> {
+    let (data, length) = raw_parts(data);
+    read_output(|out, out_length| unsafe { call(session, data, length, out, out_length) })
 }
 
 #[test]
-fn two_things_happen_to_the_same_data() {
+fn dual_function_operations_digest_the_plaintext() {
     let _service = Service::start();
-    let session = of_user();
-    let key = make_aes(session, &[]).unwrap();
-    let (mut ctr, mut sha256) = (
+    let session = user_session();
+    let key = generate_aes(session, &[]).unwrap();
+    let (mut cbc, mut sha256) = (
         mechanism(CKM_AES_CBC, &[3_u8; 16]),
         mechanism(CKM_SHA256, &[] as &[u8]),
     );
     let (plain, digest) = ([7; 32], || {
-        result(|out, length| unsafe { C_DigestFinal(session, out, length) })
+        read_output(|out, length| unsafe { C_DigestFinal(session, out, length) })
     });
-    assert_eq!(unsafe { C_EncryptInit(session, &mut ctr, key) }, CKR_OK);
-    let alone = passed(C_DigestEncryptUpdate, session, &plain);
-    assert_eq!(alone, Err(CKR_OPERATION_NOT_INITIALIZED));
+    assert_eq!(unsafe { C_EncryptInit(session, &mut cbc, key) }, CKR_OK);
+    let without_digest = call_with(C_DigestEncryptUpdate, session, &plain);
+    assert_eq!(without_digest, Err(CKR_OPERATION_NOT_INITIALIZED));
     assert_eq!(unsafe { C_DigestInit(session, &mut sha256) }, CKR_OK);
-    let encrypted = passed(C_DigestEncryptUpdate, session, &plain).unwrap();
+    let encrypted = call_with(C_DigestEncryptUpdate, session, &plain).unwrap();
     let of_plain = digest().unwrap();
 
-    assert_eq!(unsafe { C_DecryptInit(session, &mut ctr, key) }, CKR_OK);
+    assert_eq!(unsafe { C_DecryptInit(session, &mut cbc, key) }, CKR_OK);
     assert_eq!(unsafe { C_DigestInit(session, &mut sha256) }, CKR_OK);
-    let decrypted = passed(C_DecryptDigestUpdate, session, &encrypted);
+    let decrypted = call_with(C_DecryptDigestUpdate, session, &encrypted);
     assert_eq!(decrypted, Ok(plain.to_vec()));
     assert_eq!(digest(), Ok(of_plain.clone()));
     assert_eq!(unsafe { C_DigestInit(session, &mut sha256) }, CKR_OK);
-    assert_eq!(passed(C_Digest, session, &plain), Ok(of_plain));
+    assert_eq!(call_with(C_Digest, session, &plain), Ok(of_plain));
 }
 
 #[test]
-fn signatures_show_what_was_signed() {
+fn verify_recover_returns_the_signed_data() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let (bits, exponent): (CK_ULONG, _) = (2048, [1_u8, 0, 1]);
     let mut public = [
         attribute(CKA_MODULUS_BITS, &bits),
@@ -299,7 +320,7 @@ fn signatures_show_what_was_signed() {
         mechanism(CKM_RSA_PKCS, &[] as &[u8]),
     );
     let mut keys = [0; 2];
-    let made = unsafe {
+    let created = unsafe {
         let [verifies, signs] = &mut keys;
         C_GenerateKeyPair(
             session,
@@ -312,16 +333,16 @@ fn signatures_show_what_was_signed() {
             signs,
         )
     };
-    assert_eq!(made, CKR_OK);
+    assert_eq!(created, CKR_OK);
     let begin = |mechanism: &mut _| unsafe { C_SignRecoverInit(session, mechanism, keys[1]) };
     let mut hashed = mechanism(CKM_SHA256_RSA_PKCS, &[] as &[u8]);
     assert_eq!(begin(&mut hashed), CKR_MECHANISM_INVALID);
     assert_eq!(begin(&mut pkcs), CKR_OK);
-    let signature = passed(C_SignRecover, session, b"a text").unwrap();
+    let signature = call_with(C_SignRecover, session, b"a text").unwrap();
     let recover = |signature: &[u8]| {
-        let begun = unsafe { C_VerifyRecoverInit(session, &mut pkcs.clone(), keys[0]) };
-        assert_eq!(begun, CKR_OK);
-        passed(C_VerifyRecover, session, signature)
+        let initialized = unsafe { C_VerifyRecoverInit(session, &mut pkcs.clone(), keys[0]) };
+        assert_eq!(initialized, CKR_OK);
+        call_with(C_VerifyRecover, session, signature)
     };
     assert_eq!(recover(&signature), Ok(b"a text".to_vec()));
     let mut changed = signature.clone();
@@ -331,15 +352,15 @@ fn signatures_show_what_was_signed() {
 }
 
 #[test]
-fn a_token_for_development_begins_anew() {
+fn init_token_resets_a_development_token() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     for _ in 0..5 {
-        make_aes(session, &[attribute(CKA_TOKEN, &TRUE)]).unwrap();
+        generate_aes(session, &[attribute(CKA_TOKEN, &TRUE)]).unwrap();
     }
     let label = *b"tests                           ";
     let init = |pin: &str| {
-        let (pin, length) = given(pin.as_bytes());
+        let (pin, length) = raw_parts(pin.as_bytes());
         unsafe { C_InitToken(0, pin, length, label.as_ptr().cast_mut()) }
     };
     assert_eq!(init("1234"), CKR_SESSION_EXISTS);
@@ -352,7 +373,7 @@ fn a_token_for_development_begins_anew() {
     let session = open(CKF_RW_SESSION);
     assert_eq!(log_in(session, CKU_USER, "1234"), CKR_PIN_INCORRECT);
     assert_eq!(log_in(session, CKU_SO, "admin-password"), CKR_OK);
-    let (pin, length) = given(b"4321");
+    let (pin, length) = raw_parts(b"4321");
     assert_eq!(unsafe { C_InitPIN(session, pin, length) }, CKR_OK);
     assert_eq!(unsafe { C_Logout(session) }, CKR_OK);
     assert_eq!(log_in(session, CKU_USER, "4321"), CKR_OK);
@@ -360,9 +381,9 @@ fn a_token_for_development_begins_anew() {
 }
 
 #[test]
-fn profiles_are_found_by_who_looks_for_them() {
+fn profiles_are_found_only_by_their_class() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let (class, profile) = (CKO_PROFILE, CKP_BASELINE_PROVIDER);
     assert_eq!(find(session, &[attribute(CKA_CLASS, &class)]).len(), 2);
     let found = find(
@@ -372,9 +393,9 @@ fn profiles_are_found_by_who_looks_for_them() {
             attribute(CKA_PROFILE_ID, &profile),
         ],
     );
-    let mut told: CK_ULONG = 0;
-    let mut wanted = place(CKA_PROFILE_ID, &mut told);
-    let read = unsafe { C_GetAttributeValue(session, found[0], &mut wanted, 1) };
-    assert_eq!((read, told), (CKR_OK, CKP_BASELINE_PROVIDER));
+    let mut profile_id: CK_ULONG = 0;
+    let mut template = output_attribute(CKA_PROFILE_ID, &mut profile_id);
+    let read = unsafe { C_GetAttributeValue(session, found[0], &mut template, 1) };
+    assert_eq!((read, profile_id), (CKR_OK, CKP_BASELINE_PROVIDER));
     assert!(find(session, &[]).is_empty());
 }

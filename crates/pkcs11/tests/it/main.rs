@@ -1,13 +1,13 @@
-//! The library as a program written in C uses it, against an HSM in its own process and jail.
+//! Calls the library as a C program would, against an HSM in its own sandboxed process.
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::undocumented_unsafe_blocks,
     clippy::multiple_unsafe_ops_per_block,
-    reason = "a test that plays a C program: all that it passes lives until the function returns"
+    reason = "these tests act as a C caller, and every argument outlives its call"
 )]
 
-mod caller;
+mod support;
 
 mod functions;
 mod mechanisms;

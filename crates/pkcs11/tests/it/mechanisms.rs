@@ -1,26 +1,29 @@
-//! Mechanisms through the whole way: library, channel, HSM. What needs no secret key is done by the library alone.
+//! End-to-end tests of mechanisms, both those that run in the HSM and those that run in the
+//! library.
 
 use std::ptr::null_mut;
 
 use cryptoki_sys::*;
 use strongroom_pkcs11::*;
 
-use crate::caller::{Service, attribute, given, make_aes, mechanism, of_user, result};
+use crate::support::{
+    Service, attribute, generate_aes, mechanism, raw_parts, read_output, user_session,
+};
 
 const TRUE: CK_BBOOL = CK_TRUE;
 
-pub(crate) fn make_pair(
+pub(crate) fn generate_pair(
     session: CK_SESSION_HANDLE,
     number: CK_MECHANISM_TYPE,
     public: &[CK_ATTRIBUTE],
 ) -> (CK_OBJECT_HANDLE, CK_OBJECT_HANDLE) {
     let (mut public, mut private) = (public.to_vec(), [attribute(CKA_SIGN, &TRUE)]);
-    let mut how = mechanism(number, &[] as &[u8]);
+    let mut ck_mechanism = mechanism(number, &[] as &[u8]);
     let (mut public_key, mut private_key) = (0, 0);
-    let made = unsafe {
+    let created = unsafe {
         C_GenerateKeyPair(
             session,
-            &mut how,
+            &mut ck_mechanism,
             public.as_mut_ptr(),
             public.len().try_into().unwrap(),
             private.as_mut_ptr(),
@@ -29,39 +32,49 @@ pub(crate) fn make_pair(
             &mut private_key,
         )
     };
-    assert_eq!(made, CKR_OK);
+    assert_eq!(created, CKR_OK);
     (public_key, private_key)
 }
 
-/// Signs in one part and in two, and verifies both in both ways.
+/// Signs in one part and in two, and checks that each signature verifies only for `data`.
 fn check_signatures(
     session: CK_SESSION_HANDLE,
-    mut how: CK_MECHANISM,
+    mut ck_mechanism: CK_MECHANISM,
     (verifying, signing): (CK_OBJECT_HANDLE, CK_OBJECT_HANDLE),
     data: &[u8],
 ) {
-    let number = how.mechanism;
-    let (start, length) = given(data);
-    assert_eq!(unsafe { C_SignInit(session, &mut how, signing) }, CKR_OK);
-    let one = result(|out, room| unsafe { C_Sign(session, start, length, out, room) });
+    let number = ck_mechanism.mechanism;
+    let (start, length) = raw_parts(data);
+    assert_eq!(
+        unsafe { C_SignInit(session, &mut ck_mechanism, signing) },
+        CKR_OK
+    );
+    let one =
+        read_output(|out, out_length| unsafe { C_Sign(session, start, length, out, out_length) });
     let (first, second) = data.split_at(data.len() / 2);
-    assert_eq!(unsafe { C_SignInit(session, &mut how, signing) }, CKR_OK);
-    for (start, length) in [given(first), given(second)] {
+    assert_eq!(
+        unsafe { C_SignInit(session, &mut ck_mechanism, signing) },
+        CKR_OK
+    );
+    for (start, length) in [raw_parts(first), raw_parts(second)] {
         let updated = unsafe { C_SignUpdate(session, start, length) };
         assert_eq!(updated, CKR_OK, "{number:#x}");
     }
-    let two = result(|out, room| unsafe { C_SignFinal(session, out, room) });
+    let two = read_output(|out, out_length| unsafe { C_SignFinal(session, out, out_length) });
     for signature in [one.unwrap(), two.unwrap()] {
-        let verify = |data: &[u8], how: &mut CK_MECHANISM| {
-            assert_eq!(unsafe { C_VerifyInit(session, how, verifying) }, CKR_OK);
-            let ((start, length), (signature, bytes)) = (given(data), given(&signature));
+        let verify = |data: &[u8], ck_mechanism: &mut CK_MECHANISM| {
+            assert_eq!(
+                unsafe { C_VerifyInit(session, ck_mechanism, verifying) },
+                CKR_OK
+            );
+            let ((start, length), (signature, bytes)) = (raw_parts(data), raw_parts(&signature));
             unsafe { C_Verify(session, start, length, signature, bytes) }
         };
-        assert_eq!(verify(data, &mut how), CKR_OK, "{number:#x}");
+        assert_eq!(verify(data, &mut ck_mechanism), CKR_OK, "{number:#x}");
         let mut other = data.to_vec();
         other[0] ^= 1;
         assert_eq!(
-            verify(&other, &mut how),
+            verify(&other, &mut ck_mechanism),
             CKR_SIGNATURE_INVALID,
             "{number:#x}"
         );
@@ -71,11 +84,11 @@ fn check_signatures(
 #[test]
 fn signatures_of_every_kind_verify() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let none: &[u8] = &[];
     let message = vec![5; 1000];
     let bits: CK_ULONG = 2048;
-    let rsa = make_pair(
+    let rsa = generate_pair(
         session,
         CKM_RSA_PKCS_KEY_PAIR_GEN,
         &[attribute(CKA_MODULUS_BITS, &bits)],
@@ -97,7 +110,7 @@ fn signatures_of_every_kind_verify() {
     );
 
     let p256: &[u8] = &[6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
-    let ec = make_pair(
+    let ec = generate_pair(
         session,
         CKM_EC_KEY_PAIR_GEN,
         &[attribute(CKA_EC_PARAMS, p256)],
@@ -106,27 +119,31 @@ fn signatures_of_every_kind_verify() {
     check_signatures(session, mechanism(CKM_ECDSA, none), ec, &[1; 32]);
     let edwards: &[u8] = b"\x13\x0cedwards25519";
     let edwards = [attribute(CKA_EC_PARAMS, edwards)];
-    let edwards = make_pair(session, CKM_EC_EDWARDS_KEY_PAIR_GEN, &edwards);
+    let edwards = generate_pair(session, CKM_EC_EDWARDS_KEY_PAIR_GEN, &edwards);
     check_signatures(session, mechanism(CKM_EDDSA, none), edwards, &message);
     let set = CKP_ML_DSA_65;
     let set = [attribute(CKA_PARAMETER_SET, &set)];
-    let ml_dsa = make_pair(session, CKM_ML_DSA_KEY_PAIR_GEN, &set);
+    let ml_dsa = generate_pair(session, CKM_ML_DSA_KEY_PAIR_GEN, &set);
     check_signatures(session, mechanism(CKM_ML_DSA, none), ml_dsa, &message);
-    // A signature that has no context is none of another.
+    // A signature without a context does not verify with one.
     let sign = &mut mechanism(CKM_ML_DSA, none);
     assert_eq!(unsafe { C_SignInit(session, sign, ml_dsa.1) }, CKR_OK);
-    let (start, length) = given(&message);
-    let signature = result(|out, room| unsafe { C_Sign(session, start, length, out, room) });
+    let (start, length) = raw_parts(&message);
+    let signature =
+        read_output(|out, out_length| unsafe { C_Sign(session, start, length, out, out_length) });
     let signature = signature.unwrap();
-    let context = given(b"other");
+    let context = raw_parts(b"other");
     let context = CK_SIGN_ADDITIONAL_CONTEXT {
         hedgeVariant: 0,
         pContext: context.0,
         ulContextLen: context.1,
     };
-    let how = &mut mechanism(CKM_ML_DSA, &context);
-    assert_eq!(unsafe { C_VerifyInit(session, how, ml_dsa.0) }, CKR_OK);
-    let (signature, bytes) = given(&signature);
+    let ck_mechanism = &mut mechanism(CKM_ML_DSA, &context);
+    assert_eq!(
+        unsafe { C_VerifyInit(session, ck_mechanism, ml_dsa.0) },
+        CKR_OK
+    );
+    let (signature, bytes) = raw_parts(&signature);
     let verified = unsafe { C_Verify(session, start, length, signature, bytes) };
     assert_eq!(verified, CKR_SIGNATURE_INVALID);
     let with_context = |number| mechanism(number, &context);
@@ -142,31 +159,34 @@ fn signatures_of_every_kind_verify() {
     };
     let prehashed = mechanism(CKM_HASH_ML_DSA, &prehashed);
     check_signatures(session, prehashed, ml_dsa, &[7; 48]);
-    // The HSM's signatures are never the same.
-    let repeated = CK_SIGN_ADDITIONAL_CONTEXT {
+    // The HSM cannot sign deterministically.
+    let deterministic = CK_SIGN_ADDITIONAL_CONTEXT {
         hedgeVariant: CKH_DETERMINISTIC_REQUIRED,
         ..context
     };
-    let how = &mut mechanism(CKM_ML_DSA, &repeated);
+    let ck_mechanism = &mut mechanism(CKM_ML_DSA, &deterministic);
     assert_eq!(
-        unsafe { C_SignInit(session, how, ml_dsa.1) },
+        unsafe { C_SignInit(session, ck_mechanism, ml_dsa.1) },
         CKR_MECHANISM_PARAM_INVALID
     );
-    // Those of others may be.
-    assert_eq!(unsafe { C_VerifyInit(session, how, ml_dsa.0) }, CKR_OK);
+    // Verification accepts the parameter, because another signer may have.
+    assert_eq!(
+        unsafe { C_VerifyInit(session, ck_mechanism, ml_dsa.0) },
+        CKR_OK
+    );
     let verified = unsafe { C_Verify(session, start, length, signature, bytes) };
     assert_eq!(verified, CKR_SIGNATURE_INVALID);
 
-    let aes = make_aes(session, &[]).unwrap();
+    let aes = generate_aes(session, &[]).unwrap();
     let long = vec![9; 150_000];
     check_signatures(session, mechanism(CKM_AES_CMAC, none), (aes, aes), &long);
 }
 
 #[test]
-fn aes_takes_data_of_any_length_in_any_parts() {
+fn aes_gives_the_same_result_in_one_part_and_in_many() {
     let _service = Service::start();
-    let session = of_user();
-    let key = make_aes(session, &[]).unwrap();
+    let session = user_session();
+    let key = generate_aes(session, &[]).unwrap();
     let (iv, gcm_iv, header) = ([1_u8; 16], [2_u8; 12], b"header");
     let gcm = CK_GCM_PARAMS {
         pIv: gcm_iv.as_ptr().cast_mut(),
@@ -182,45 +202,66 @@ fn aes_takes_data_of_any_length_in_any_parts() {
     };
     for length in [0_usize, 1, 16, 1000, 150_000] {
         let data = vec![7; length];
-        for mut how in [
+        for mut ck_mechanism in [
             mechanism(CKM_AES_CBC_PAD, &iv),
             mechanism(CKM_AES_GCM, &gcm),
             mechanism(CKM_AES_CTR, &counter),
         ] {
-            let number = how.mechanism;
-            let (start, count) = given(&data);
-            assert_eq!(unsafe { C_EncryptInit(session, &mut how, key) }, CKR_OK);
-            let whole =
-                result(|out, room| unsafe { C_Encrypt(session, start, count, out, room) }).unwrap();
+            let number = ck_mechanism.mechanism;
+            let (start, count) = raw_parts(&data);
+            assert_eq!(
+                unsafe { C_EncryptInit(session, &mut ck_mechanism, key) },
+                CKR_OK
+            );
+            let whole = read_output(|out, out_length| unsafe {
+                C_Encrypt(session, start, count, out, out_length)
+            })
+            .unwrap();
 
-            assert_eq!(unsafe { C_EncryptInit(session, &mut how, key) }, CKR_OK);
+            assert_eq!(
+                unsafe { C_EncryptInit(session, &mut ck_mechanism, key) },
+                CKR_OK
+            );
             let mut parts = Vec::new();
             for part in data.chunks(999) {
-                let (start, count) = given(part);
-                let update =
-                    |out, room| unsafe { C_EncryptUpdate(session, start, count, out, room) };
-                parts.extend(result(update).unwrap());
+                let (start, count) = raw_parts(part);
+                let update = |out, out_length| unsafe {
+                    C_EncryptUpdate(session, start, count, out, out_length)
+                };
+                parts.extend(read_output(update).unwrap());
             }
-            parts
-                .extend(result(|out, room| unsafe { C_EncryptFinal(session, out, room) }).unwrap());
+            parts.extend(
+                read_output(|out, out_length| unsafe { C_EncryptFinal(session, out, out_length) })
+                    .unwrap(),
+            );
             assert!(parts == whole, "{number:#x} of {length}");
 
-            assert_eq!(unsafe { C_DecryptInit(session, &mut how, key) }, CKR_OK);
-            let (start, count) = given(&whole);
-            let decrypted =
-                result(|out, room| unsafe { C_Decrypt(session, start, count, out, room) });
+            assert_eq!(
+                unsafe { C_DecryptInit(session, &mut ck_mechanism, key) },
+                CKR_OK
+            );
+            let (start, count) = raw_parts(&whole);
+            let decrypted = read_output(|out, out_length| unsafe {
+                C_Decrypt(session, start, count, out, out_length)
+            });
             assert!(decrypted.unwrap() == data, "{number:#x} of {length}");
 
-            assert_eq!(unsafe { C_DecryptInit(session, &mut how, key) }, CKR_OK);
+            assert_eq!(
+                unsafe { C_DecryptInit(session, &mut ck_mechanism, key) },
+                CKR_OK
+            );
             let mut parts = Vec::new();
             for part in whole.chunks(997) {
-                let (start, count) = given(part);
-                let update =
-                    |out, room| unsafe { C_DecryptUpdate(session, start, count, out, room) };
-                parts.extend(result(update).unwrap());
+                let (start, count) = raw_parts(part);
+                let update = |out, out_length| unsafe {
+                    C_DecryptUpdate(session, start, count, out, out_length)
+                };
+                parts.extend(read_output(update).unwrap());
             }
-            parts
-                .extend(result(|out, room| unsafe { C_DecryptFinal(session, out, room) }).unwrap());
+            parts.extend(
+                read_output(|out, out_length| unsafe { C_DecryptFinal(session, out, out_length) })
+                    .unwrap(),
+            );
             assert!(parts == data, "{number:#x} of {length}");
         }
     }
@@ -229,16 +270,17 @@ fn aes_takes_data_of_any_length_in_any_parts() {
 #[test]
 fn digests_and_random_numbers() {
     let _service = Service::start();
-    let session = of_user();
-    let mut how = mechanism(CKM_SHA256, &[] as &[u8]);
-    let (start, length) = given(b"abc");
-    assert_eq!(unsafe { C_DigestInit(session, &mut how) }, CKR_OK);
-    let digest = result(|out, room| unsafe { C_Digest(session, start, length, out, room) });
+    let session = user_session();
+    let mut ck_mechanism = mechanism(CKM_SHA256, &[] as &[u8]);
+    let (start, length) = raw_parts(b"abc");
+    assert_eq!(unsafe { C_DigestInit(session, &mut ck_mechanism) }, CKR_OK);
+    let digest =
+        read_output(|out, out_length| unsafe { C_Digest(session, start, length, out, out_length) });
     assert_eq!(digest.unwrap()[..4], [0xba, 0x78, 0x16, 0xbf]);
     let (mut one, mut two) = ([0; 32], [0; 32]);
     for out in [&mut one, &mut two] {
         // Equal seeds must not give equal bytes.
-        let session = crate::caller::open(0);
+        let session = crate::support::open(0);
         assert_eq!(unsafe { C_SeedRandom(session, start, length) }, CKR_OK);
         let filled = unsafe { C_GenerateRandom(session, out.as_mut_ptr(), 32) };
         assert_eq!(filled, CKR_OK);

@@ -1,4 +1,4 @@
-//! Many messages under one key (3.0), and signatures that are known before the data (3.2).
+//! The message-based functions of version 3.0, and the C_VerifySignature functions of 3.2.
 
 use std::ffi::c_void;
 use std::ptr::{from_mut, null_mut};
@@ -7,8 +7,10 @@ use cryptoki_sys::*;
 use strongroom_base::hex;
 use strongroom_pkcs11::*;
 
-use crate::caller::{Service, attribute, given, make_aes, mechanism, of_user, result};
-use crate::mechanisms::make_pair;
+use crate::mechanisms::generate_pair;
+use crate::support::{
+    Service, attribute, generate_aes, mechanism, raw_parts, read_output, user_session,
+};
 
 /// The GCM specification of McGrew and Viega, test case 16.
 const KEY: &str = "feffe9928665731c6d6a8f9467308308feffe9928665731c6d6a8f9467308308";
@@ -28,7 +30,7 @@ fn bytes(text: &str) -> Vec<u8> {
     hex::decode(text).unwrap()
 }
 
-/// The parameters of a message, whose places live as long as `iv` and `tag`.
+/// Returns message parameters that point to `iv` and `tag`.
 fn parameters(
     iv: &mut [u8],
     tag: &mut [u8],
@@ -44,7 +46,7 @@ fn parameters(
     }
 }
 
-fn pointed(parameters: &mut CK_GCM_MESSAGE_PARAMS) -> (*mut c_void, CK_ULONG) {
+fn raw_parameters(parameters: &mut CK_GCM_MESSAGE_PARAMS) -> (*mut c_void, CK_ULONG) {
     let length = size_of::<CK_GCM_MESSAGE_PARAMS>().try_into().unwrap();
     (from_mut(parameters).cast(), length)
 }
@@ -59,25 +61,28 @@ fn import_key(session: CK_SESSION_HANDLE) -> CK_OBJECT_HANDLE {
         attribute(CKA_VALUE, value.as_slice()),
     ];
     let mut key = 0;
-    let made = unsafe { C_CreateObject(session, template.as_mut_ptr(), 5, &mut key) };
-    assert_eq!(made, CKR_OK);
+    let created = unsafe { C_CreateObject(session, template.as_mut_ptr(), 5, &mut key) };
+    assert_eq!(created, CKR_OK);
     key
 }
 
 #[test]
-fn a_message_is_encrypted_as_published() {
+fn message_encryption_matches_the_test_vector() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let key = import_key(session);
-    let how = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
+    let ck_mechanism = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
     let (mut iv, header, plaintext) = (bytes(IV), bytes(HEADER), bytes(PLAINTEXT));
     let mut tag = [0; 16];
-    let ((header, header_length), (data, length)) = (given(&header), given(&plaintext));
+    let ((header, header_length), (data, length)) = (raw_parts(&header), raw_parts(&plaintext));
 
-    assert_eq!(unsafe { C_MessageEncryptInit(session, how, key) }, CKR_OK);
+    assert_eq!(
+        unsafe { C_MessageEncryptInit(session, ck_mechanism, key) },
+        CKR_OK
+    );
     let mut message = parameters(&mut iv, &mut tag, CKG_NO_GENERATE);
-    let (start, size) = pointed(&mut message);
-    let whole = result(|out, room| unsafe {
+    let (start, size) = raw_parameters(&mut message);
+    let whole = read_output(|out, out_length| unsafe {
         C_EncryptMessage(
             session,
             start,
@@ -87,22 +92,22 @@ fn a_message_is_encrypted_as_published() {
             data,
             length,
             out,
-            room,
+            out_length,
         )
     });
     assert_eq!(whole.unwrap(), bytes(CIPHERTEXT));
     assert_eq!(tag.as_slice(), bytes(TAG));
 
-    // The same in parts.
+    // The same message in two parts.
     tag.fill(0);
-    let begun = unsafe { C_EncryptMessageBegin(session, start, size, header, header_length) };
-    assert_eq!(begun, CKR_OK);
+    let initialized = unsafe { C_EncryptMessageBegin(session, start, size, header, header_length) };
+    assert_eq!(initialized, CKR_OK);
     let mut parts = Vec::new();
     for (index, part) in plaintext.chunks(50).enumerate() {
-        let (data, length) = given(part);
+        let (data, length) = raw_parts(part);
         let flags = if index == 1 { CKF_END_OF_MESSAGE } else { 0 };
-        let next = result(|out, room| unsafe {
-            C_EncryptMessageNext(session, start, size, data, length, out, room, flags)
+        let next = read_output(|out, out_length| unsafe {
+            C_EncryptMessageNext(session, start, size, data, length, out, out_length, flags)
         });
         parts.extend(next.unwrap());
     }
@@ -114,19 +119,22 @@ fn a_message_is_encrypted_as_published() {
 }
 
 #[test]
-fn a_message_is_decrypted_if_its_tag_is_right() {
+fn message_decryption_verifies_the_tag() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let key = import_key(session);
-    let how = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
+    let ck_mechanism = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
     let (mut iv, mut tag) = (bytes(IV), bytes(TAG));
     let (header, ciphertext) = (bytes(HEADER), bytes(CIPHERTEXT));
-    let ((header, header_length), (data, length)) = (given(&header), given(&ciphertext));
-    assert_eq!(unsafe { C_MessageDecryptInit(session, how, key) }, CKR_OK);
+    let ((header, header_length), (data, length)) = (raw_parts(&header), raw_parts(&ciphertext));
+    assert_eq!(
+        unsafe { C_MessageDecryptInit(session, ck_mechanism, key) },
+        CKR_OK
+    );
     let mut message = parameters(&mut iv, &mut tag, CKG_NO_GENERATE);
-    let (start, size) = pointed(&mut message);
+    let (start, size) = raw_parameters(&mut message);
     let decrypt = || {
-        result(|out, room| unsafe {
+        read_output(|out, out_length| unsafe {
             C_DecryptMessage(
                 session,
                 start,
@@ -136,23 +144,23 @@ fn a_message_is_decrypted_if_its_tag_is_right() {
                 data,
                 length,
                 out,
-                room,
+                out_length,
             )
         })
     };
     assert_eq!(decrypt(), Ok(bytes(PLAINTEXT)));
     tag[0] ^= 1;
     assert_eq!(decrypt(), Err(CKR_AEAD_DECRYPT_FAILED));
-    // The next message does not suffer from it.
+    // The failure does not affect the next message.
     tag[0] ^= 1;
     assert_eq!(decrypt(), Ok(bytes(PLAINTEXT)));
 
-    let begun = unsafe { C_DecryptMessageBegin(session, start, size, header, header_length) };
-    assert_eq!(begun, CKR_OK);
-    let mut room = [0; 100];
+    let initialized = unsafe { C_DecryptMessageBegin(session, start, size, header, header_length) };
+    assert_eq!(initialized, CKR_OK);
+    let mut buffer = [0; 100];
     let (first, last) = ciphertext.split_at(30);
-    for (part, flags, shown) in [(first, 0, 0), (last, CKF_END_OF_MESSAGE, 60)] {
-        let ((data, length), mut written) = (given(part), 100);
+    for (part, flags, expected) in [(first, 0, 0), (last, CKF_END_OF_MESSAGE, 60)] {
+        let ((data, length), mut written) = (raw_parts(part), 100);
         let next = unsafe {
             C_DecryptMessageNext(
                 session,
@@ -160,29 +168,32 @@ fn a_message_is_decrypted_if_its_tag_is_right() {
                 size,
                 data,
                 length,
-                room.as_mut_ptr(),
+                buffer.as_mut_ptr(),
                 &mut written,
                 flags,
             )
         };
-        assert_eq!((next, written), (CKR_OK, shown));
+        assert_eq!((next, written), (CKR_OK, expected));
     }
-    assert_eq!(room[..60], bytes(PLAINTEXT));
+    assert_eq!(buffer[..60], bytes(PLAINTEXT));
 }
 
 #[test]
-fn random_ivs_differ_and_counted_ones_are_refused() {
+fn random_ivs_differ_and_counter_ivs_are_refused() {
     let _service = Service::start();
-    let session = of_user();
-    let key = make_aes(session, &[]).unwrap();
-    let how = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
-    assert_eq!(unsafe { C_MessageEncryptInit(session, how, key) }, CKR_OK);
-    let (data, length) = given(b"data");
+    let session = user_session();
+    let key = generate_aes(session, &[]).unwrap();
+    let ck_mechanism = &mut mechanism(CKM_AES_GCM, &[] as &[u8]);
+    assert_eq!(
+        unsafe { C_MessageEncryptInit(session, ck_mechanism, key) },
+        CKR_OK
+    );
+    let (data, length) = raw_parts(b"data");
     let encrypt = |iv: &mut [u8], generator| {
         let mut tag = [0; 16];
         let mut message = parameters(iv, &mut tag, generator);
-        let (start, size) = pointed(&mut message);
-        let (mut out, mut room) = ([0; 4], 4);
+        let (start, size) = raw_parameters(&mut message);
+        let (mut out, mut out_length) = ([0; 4], 4);
         unsafe {
             C_EncryptMessage(
                 session,
@@ -193,7 +204,7 @@ fn random_ivs_differ_and_counted_ones_are_refused() {
                 data,
                 length,
                 out.as_mut_ptr(),
-                &mut room,
+                &mut out_length,
             )
         }
     };
@@ -210,27 +221,30 @@ fn random_ivs_differ_and_counted_ones_are_refused() {
 }
 
 #[test]
-fn signed_messages_and_known_signatures_verify() {
+fn message_signatures_verify_with_both_interfaces() {
     let _service = Service::start();
-    let session = of_user();
+    let session = user_session();
     let p256: &[u8] = &[6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
     let curve = [attribute(CKA_EC_PARAMS, p256)];
-    let (public, private) = make_pair(session, CKM_EC_KEY_PAIR_GEN, &curve);
-    let how = &mut mechanism(CKM_ECDSA_SHA256, &[] as &[u8]);
+    let (public, private) = generate_pair(session, CKM_EC_KEY_PAIR_GEN, &curve);
+    let ck_mechanism = &mut mechanism(CKM_ECDSA_SHA256, &[] as &[u8]);
     let messages: [&[u8]; 2] = [b"one", b"another"];
 
-    assert_eq!(unsafe { C_MessageSignInit(session, how, private) }, CKR_OK);
+    assert_eq!(
+        unsafe { C_MessageSignInit(session, ck_mechanism, private) },
+        CKR_OK
+    );
     let signatures = messages.map(|message| {
-        let (data, length) = given(message);
-        let signed = result(|out, room| unsafe {
-            C_SignMessage(session, null_mut(), 0, data, length, out, room)
+        let (data, length) = raw_parts(message);
+        let signed = read_output(|out, out_length| unsafe {
+            C_SignMessage(session, null_mut(), 0, data, length, out, out_length)
         });
         signed.unwrap()
     });
-    // The last one again, in parts.
-    let begun = unsafe { C_SignMessageBegin(session, null_mut(), 0) };
-    assert_eq!(begun, CKR_OK);
-    let ((first, first_length), (last, last_length)) = (given(b"ano"), given(b"ther"));
+    // Sign the second message again, in two parts.
+    let initialized = unsafe { C_SignMessageBegin(session, null_mut(), 0) };
+    assert_eq!(initialized, CKR_OK);
+    let ((first, first_length), (last, last_length)) = (raw_parts(b"ano"), raw_parts(b"ther"));
     let next = unsafe {
         C_SignMessageNext(
             session,
@@ -243,14 +257,17 @@ fn signed_messages_and_known_signatures_verify() {
         )
     };
     assert_eq!(next, CKR_OK);
-    let in_parts = result(|out, room| unsafe {
-        C_SignMessageNext(session, null_mut(), 0, last, last_length, out, room)
+    let in_parts = read_output(|out, out_length| unsafe {
+        C_SignMessageNext(session, null_mut(), 0, last, last_length, out, out_length)
     });
     assert_eq!(unsafe { C_MessageSignFinal(session) }, CKR_OK);
 
-    assert_eq!(unsafe { C_MessageVerifyInit(session, how, public) }, CKR_OK);
+    assert_eq!(
+        unsafe { C_MessageVerifyInit(session, ck_mechanism, public) },
+        CKR_OK
+    );
     let verify = |message: &[u8], signature: &[u8]| {
-        let ((data, length), (signature, size)) = (given(message), given(signature));
+        let ((data, length), (signature, size)) = (raw_parts(message), raw_parts(signature));
         unsafe { C_VerifyMessage(session, null_mut(), 0, data, length, signature, size) }
     };
     assert_eq!(verify(messages[0], &signatures[0]), CKR_OK);
@@ -259,9 +276,10 @@ fn signed_messages_and_known_signatures_verify() {
     assert_eq!(unsafe { C_MessageVerifyFinal(session) }, CKR_OK);
 
     for (message, expected) in [(messages[1], CKR_OK), (messages[0], CKR_SIGNATURE_INVALID)] {
-        let ((signature, size), (data, length)) = (given(&signatures[1]), given(message));
-        let mut begin =
-            || unsafe { C_VerifySignatureInit(session, &mut *how, public, signature, size) };
+        let ((signature, size), (data, length)) = (raw_parts(&signatures[1]), raw_parts(message));
+        let mut begin = || unsafe {
+            C_VerifySignatureInit(session, &mut *ck_mechanism, public, signature, size)
+        };
         assert_eq!(begin(), CKR_OK);
         assert_eq!(
             unsafe { C_VerifySignature(session, data, length) },

@@ -1,4 +1,4 @@
-//! A program that uses the library, and the service of its HSM.
+//! Starts an HSM for a test, and wraps common calls of the C interface.
 
 use std::ffi::c_void;
 use std::io::{BufRead, BufReader};
@@ -10,23 +10,24 @@ use cryptoki_sys::*;
 use strongroom_pkcs11::*;
 
 /// Waits for exclusive use of the library: `cargo test` runs all tests in one process.
-pub(crate) fn take_turn() -> MutexGuard<'static, ()> {
-    static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+pub(crate) fn lock_library() -> MutexGuard<'static, ()> {
+    static LOCK: Mutex<()> = Mutex::new(());
+    LOCK.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The service, whose HSM ends with it.
+/// The `service` example, which hosts an HSM until it is dropped.
 pub(crate) struct Service {
     child: Child,
     input: Option<ChildStdin>,
     _folder: tempfile::TempDir,
-    _turn: MutexGuard<'static, ()>,
+    _lock: MutexGuard<'static, ()>,
 }
 
 impl Service {
-    /// Starts an HSM for development, with the crypto user `user` whose PIN is 1234, and initializes the library.
+    /// Starts a development HSM with the crypto user `user` and the PIN 1234, and initializes the
+    /// library.
     pub(crate) fn start() -> Self {
-        let turn = take_turn();
+        let lock = lock_library();
         let folder = tempfile::tempdir().unwrap();
         let tests = std::env::current_exe().unwrap();
         let profile = tests.parent().and_then(|deps| deps.parent()).unwrap();
@@ -42,14 +43,14 @@ impl Service {
         let mut output = BufReader::new(child.stdout.take().unwrap());
         output.read_line(&mut line).unwrap();
         let file = line.trim().strip_prefix("export STRONGROOM_PKCS11=");
-        // Other tests of this process are waiting for their turn.
+        // The other tests of this process are blocked on the lock.
         unsafe { std::env::set_var("STRONGROOM_PKCS11", file.unwrap()) };
         assert_eq!(unsafe { C_Initialize(null_mut()) }, CKR_OK);
         Self {
             child,
             input,
             _folder: folder,
-            _turn: turn,
+            _lock: lock,
         }
     }
 }
@@ -58,11 +59,11 @@ impl Drop for Service {
     fn drop(&mut self) {
         let _maybe_finalized = unsafe { C_Finalize(null_mut()) };
         drop(self.input.take());
-        let _ended = self.child.wait();
+        let _exited = self.child.wait();
     }
 }
 
-/// A new session.
+/// Opens a session.
 pub(crate) fn open(flags: CK_FLAGS) -> CK_SESSION_HANDLE {
     let mut session = 0;
     let opened = unsafe {
@@ -79,26 +80,26 @@ pub(crate) fn open(flags: CK_FLAGS) -> CK_SESSION_HANDLE {
 }
 
 pub(crate) fn log_in(session: CK_SESSION_HANDLE, user: CK_USER_TYPE, pin: &str) -> CK_RV {
-    let (start, length) = given(pin.as_bytes());
+    let (start, length) = raw_parts(pin.as_bytes());
     unsafe { C_Login(session, user, start, length) }
 }
 
-/// A session in which the crypto user is logged in.
-pub(crate) fn of_user() -> CK_SESSION_HANDLE {
+/// Opens a read/write session and logs the crypto user in.
+pub(crate) fn user_session() -> CK_SESSION_HANDLE {
     let session = open(CKF_RW_SESSION);
     assert_eq!(log_in(session, CKU_USER, "1234"), CKR_OK);
     session
 }
 
-/// Bytes as the interface takes them.
-pub(crate) fn given(bytes: &[u8]) -> (*mut u8, CK_ULONG) {
+/// Converts a slice to a pointer and length.
+pub(crate) fn raw_parts(bytes: &[u8]) -> (*mut u8, CK_ULONG) {
     (
         bytes.as_ptr().cast_mut(),
         CK_ULONG::try_from(bytes.len()).unwrap(),
     )
 }
 
-/// An attribute whose value lives as long as `value`.
+/// Returns an attribute that points to `value`.
 pub(crate) fn attribute<T: ?Sized>(number: CK_ATTRIBUTE_TYPE, value: &T) -> CK_ATTRIBUTE {
     CK_ATTRIBUTE {
         type_: number,
@@ -107,15 +108,18 @@ pub(crate) fn attribute<T: ?Sized>(number: CK_ATTRIBUTE_TYPE, value: &T) -> CK_A
     }
 }
 
-/// The same with room for a value.
-pub(crate) fn place<T: ?Sized>(number: CK_ATTRIBUTE_TYPE, value: &mut T) -> CK_ATTRIBUTE {
+/// Returns an attribute whose output buffer is `value`.
+pub(crate) fn output_attribute<T: ?Sized>(
+    number: CK_ATTRIBUTE_TYPE,
+    value: &mut T,
+) -> CK_ATTRIBUTE {
     CK_ATTRIBUTE {
         pValue: std::ptr::from_mut(value).cast::<c_void>(),
         ..attribute(number, value)
     }
 }
 
-/// A mechanism whose parameter lives as long as `parameter`.
+/// Returns a mechanism that points to `parameter`.
 pub(crate) fn mechanism<T: ?Sized>(number: CK_MECHANISM_TYPE, parameter: &T) -> CK_MECHANISM {
     CK_MECHANISM {
         mechanism: number,
@@ -124,26 +128,26 @@ pub(crate) fn mechanism<T: ?Sized>(number: CK_MECHANISM_TYPE, parameter: &T) -> 
     }
 }
 
-/// Calls a function with room for its result, after asking how much it needs.
-pub(crate) fn result(
+/// Makes a length query, then repeats the call with a buffer of that length.
+pub(crate) fn read_output(
     call: impl Fn(*mut CK_BYTE, *mut CK_ULONG) -> CK_RV,
 ) -> Result<Vec<u8>, CK_RV> {
     let mut length = 0;
     match call(null_mut(), &mut length) {
         CKR_OK => {}
-        refused => return Err(refused),
+        rv => return Err(rv),
     }
     let mut out = vec![0; usize::try_from(length).unwrap()];
     match call(out.as_mut_ptr(), &mut length) {
         CKR_OK => {}
-        refused => return Err(refused),
+        rv => return Err(rv),
     }
     out.truncate(usize::try_from(length).unwrap());
     Ok(out)
 }
 
-/// Makes an AES key.
-pub(crate) fn make_aes(
+/// Generates an AES-256 key.
+pub(crate) fn generate_aes(
     session: CK_SESSION_HANDLE,
     more: &[CK_ATTRIBUTE],
 ) -> Result<CK_OBJECT_HANDLE, CK_RV> {
@@ -155,11 +159,11 @@ pub(crate) fn make_aes(
     let mut key = 0;
     match unsafe { C_GenerateKey(session, &mut mechanism, start, count, &mut key) } {
         CKR_OK => Ok(key),
-        refused => Err(refused),
+        rv => Err(rv),
     }
 }
 
-/// Finds objects.
+/// Returns all objects that match `template`.
 pub(crate) fn find(session: CK_SESSION_HANDLE, template: &[CK_ATTRIBUTE]) -> Vec<CK_OBJECT_HANDLE> {
     let mut template = template.to_vec();
     let (start, count) = (template.as_mut_ptr(), template.len().try_into().unwrap());
