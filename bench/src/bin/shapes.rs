@@ -37,7 +37,7 @@ fn s3() -> Value {
         "model": service(shapes::OPERATIONS),
         "headers": wire::HEADERS,
         "parameters": wire::PARAMETERS,
-        "answered": wire::ANSWERED_HEADERS,
+        "answered": wire::RESPONSE_HEADERS,
         "renamed": wire::RENAMED,
         "lists": wire::LISTS,
     })

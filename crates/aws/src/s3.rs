@@ -7,12 +7,12 @@ pub mod error;
 mod form;
 mod headers;
 pub mod input;
-mod link;
 mod members;
 pub mod operation;
 mod parameters;
 mod request;
 pub mod shapes;
+mod sigv2;
 mod source;
 pub mod tags;
 pub mod wire;
@@ -21,11 +21,11 @@ pub use address::Address;
 pub use error::{Code, Error};
 pub use form::Form;
 pub use headers::{header_value, latin1};
-pub use link::Link;
-pub(crate) use link::expired;
-pub use operation::{Carrier, Operation};
+pub use operation::{Executor, Operation};
 pub use parameters::{Parameters, pairs};
 pub use request::Request;
+pub use sigv2::SignatureV2;
+pub(crate) use sigv2::expired;
 pub use source::Source;
 
 /// The name in credential scopes.

@@ -2,10 +2,10 @@
 //! told when lengths, digests, checksums and signatures agree.
 
 pub(crate) mod chunked;
-mod claims;
+mod declared;
 mod form_data;
-mod frames;
-mod signed;
+mod signatures;
+mod stream;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -16,17 +16,17 @@ use strongroom_aws::s3::{Code, Error};
 use strongroom_crypto::digest::Sha256;
 use strongroom_crypto::legacy_digest::Md5;
 
-use self::chunked::{Chunks, Event};
-pub(crate) use self::claims::{Claims, Framing, LENGTH_MAX};
+use self::chunked::{ChunkDecoder, Event};
+pub(crate) use self::declared::{Declared, Framing, LENGTH_MAX};
 pub(crate) use self::form_data::FormData;
-pub use self::frames::Incoming;
-pub(crate) use self::frames::{Frames, Sender};
-use self::signed::Signed;
-use crate::checksum::{Checksum, Running};
+use self::signatures::ChunkVerifier;
+pub use self::stream::Incoming;
+pub(crate) use self::stream::{BodyStream, Sender};
+use crate::checksum::{Checksum, Hasher};
 use crate::service::Service;
 
 /// Content, before it is sealed.
-pub(crate) trait Plain: Send {
+pub(crate) trait ContentSource: Send {
     /// The next of it; nothing at the end.
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>>;
 
@@ -38,14 +38,14 @@ pub(crate) trait Plain: Send {
 
 /// Content that arrives and is verified.
 pub(crate) struct Content {
-    origin: Box<dyn Plain>,
-    claims: Claims,
+    source: Box<dyn ContentSource>,
+    declared: Declared,
     bytes: u64,
     sha256: Option<Sha256>,
     md5: Option<Md5>,
     /// The checksum that is kept, and one that is only claimed.
-    checksum: Running,
-    claimed: Option<Running>,
+    checksum: Hasher,
+    client_checksum: Option<Hasher>,
 }
 
 /// What is known of content that arrived.
@@ -58,61 +58,63 @@ pub(crate) struct Verified {
 
 impl Content {
     /// The content of a request's body.
-    pub(crate) fn of_request(
+    pub(crate) fn from_request(
         incoming: Incoming,
-        claims: Claims,
+        declared: Declared,
         service: &Arc<Service>,
     ) -> Result<Self, Error> {
-        let frames = Frames::new(incoming, claims.sender);
-        let origin: Box<dyn Plain> = match &claims.framing {
-            Framing::Plain => Box::new(frames),
+        let stream = BodyStream::new(incoming, declared.sender);
+        let source: Box<dyn ContentSource> = match &declared.framing {
+            Framing::Plain => Box::new(stream),
             Framing::Chunked { is_signed } => {
-                let signed = match (is_signed, &claims.chunks) {
+                let verifier = match (is_signed, &declared.chunks) {
                     (false, _) => None,
-                    (true, Some(claim)) => Some(Signed::new(claim.clone(), Arc::clone(service))),
+                    (true, Some(claim)) => {
+                        Some(ChunkVerifier::new(claim.clone(), Arc::clone(service)))
+                    }
                     (true, None) => return Err(Code::SignatureDoesNotMatch.into()),
                 };
-                Box::new(Deframed {
-                    frames,
+                Box::new(ChunkedBody {
+                    stream,
                     input: Bytes::new(),
-                    chunks: Chunks::default(),
-                    signed,
+                    chunks: ChunkDecoder::default(),
+                    verifier,
                     trailer: None,
-                    announced: claims.trailer,
+                    announced: declared.trailer,
                 })
             }
         };
-        Ok(Self::of(origin, claims))
+        Ok(Self::new(source, declared))
     }
 
     /// Other content.
-    pub(crate) fn of(origin: Box<dyn Plain>, claims: Claims) -> Self {
+    pub(crate) fn new(source: Box<dyn ContentSource>, declared: Declared) -> Self {
         Self {
-            origin,
+            source,
             bytes: 0,
-            sha256: claims.sha256.map(|_| Sha256::new()),
-            md5: (claims.needs_md5 || claims.md5.is_some()).then(Md5::new),
-            checksum: Running::new(claims.kept),
-            claimed: claims
-                .claimed()
-                .filter(|it| *it != claims.kept)
-                .map(Running::new),
-            claims,
+            sha256: declared.sha256.map(|_| Sha256::new()),
+            md5: (declared.needs_md5 || declared.md5.is_some()).then(Md5::new),
+            checksum: Hasher::new(declared.stored_algorithm),
+            client_checksum: declared
+                .client_algorithm()
+                .filter(|it| *it != declared.stored_algorithm)
+                .map(Hasher::new),
+            declared,
         }
     }
 
     /// How long it is.
     pub(crate) fn length(&self) -> u64 {
-        self.claims.length
+        self.declared.length
     }
 
     /// The next of it; nothing at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, Error> {
-        let Some(data) = self.origin.next().await? else {
+        let Some(data) = self.source.next().await? else {
             return Ok(None);
         };
         self.bytes = self.bytes.saturating_add(data.len() as u64);
-        if self.bytes > self.claims.length {
+        if self.bytes > self.declared.length {
             return Err(Code::IncompleteBody.into());
         }
         if let Some(sha256) = &mut self.sha256 {
@@ -122,31 +124,31 @@ impl Content {
             md5.update(&data);
         }
         self.checksum.update(&data);
-        if let Some(claimed) = &mut self.claimed {
-            claimed.update(&data);
+        if let Some(client_checksum) = &mut self.client_checksum {
+            client_checksum.update(&data);
         }
         Ok(Some(data))
     }
 
     /// Compares what arrived with what was claimed.
     pub(crate) fn finish(mut self) -> Result<Verified, Error> {
-        if self.bytes != self.claims.length {
+        if self.bytes != self.declared.length {
             return Err(Code::IncompleteBody.into());
         }
-        if self.sha256.map(Sha256::finish) != self.claims.sha256 {
+        if self.sha256.map(Sha256::finish) != self.declared.sha256 {
             return Err(Code::XAmzContentSha256Mismatch.into());
         }
         let md5 = self.md5.map(Md5::finish);
-        if self.claims.md5.is_some() && self.claims.md5 != md5 {
+        if self.declared.md5.is_some() && self.declared.md5 != md5 {
             return Err(Code::BadDigest.into());
         }
         // As an ETag, the MD5 would let anyone who can list the bucket test guesses of the content.
-        let md5 = md5.filter(|_| self.claims.needs_md5);
+        let md5 = md5.filter(|_| self.declared.needs_md5);
         let checksum = self.checksum.finish();
-        let computed = self.claimed.map(Running::finish);
+        let computed = self.client_checksum.map(Hasher::finish);
         let computed = computed.as_ref().unwrap_or(&checksum);
-        match self.claims.checksum.or_else(|| self.origin.trailer()) {
-            Some(claimed) if claimed != *computed => Err(mismatch(computed)),
+        match self.declared.checksum.or_else(|| self.source.trailer()) {
+            Some(client_checksum) if client_checksum != *computed => Err(mismatch(computed)),
             _ => Ok(Verified { md5, checksum }),
         }
     }
@@ -161,41 +163,41 @@ pub(crate) fn mismatch(checksum: &Checksum) -> Error {
     )
 }
 
-impl Plain for Frames {
+impl ContentSource for BodyStream {
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
         Box::pin(self.next_data())
     }
 }
 
 /// A body framed as `aws-chunked`.
-struct Deframed {
-    frames: Frames,
+struct ChunkedBody {
+    stream: BodyStream,
     input: Bytes,
-    chunks: Chunks,
-    signed: Option<Signed>,
+    chunks: ChunkDecoder,
+    verifier: Option<ChunkVerifier>,
     trailer: Option<Checksum>,
     /// Of which algorithm a checksum was announced that follows the data.
     announced: Option<crate::checksum::Algorithm>,
 }
 
-impl Deframed {
+impl ChunkedBody {
     async fn next_data(&mut self) -> Result<Option<Bytes>, Error> {
         loop {
             let event = self.chunks.next(&mut self.input);
             match event.map_err(|_| Error::from(Code::IncompleteBody))? {
                 Event::Data(data) => {
-                    if let Some(signed) = &mut self.signed {
-                        signed.update(&data);
+                    if let Some(verifier) = &mut self.verifier {
+                        verifier.update(&data);
                     }
                     return Ok(Some(data));
                 }
                 Event::Chunk(signature) => {
-                    if let Some(signed) = &mut self.signed {
-                        signed.begin(signature).await?;
+                    if let Some(verifier) = &mut self.verifier {
+                        verifier.begin(signature).await?;
                     }
                 }
                 Event::Trailer(name, value) => self.take_trailer(&name, &value)?,
-                Event::More => match self.frames.next_data().await? {
+                Event::NeedMore => match self.stream.next_data().await? {
                     Some(input) => self.input = input,
                     None => return self.end().await,
                 },
@@ -204,8 +206,8 @@ impl Deframed {
     }
 
     fn take_trailer(&mut self, name: &str, value: &str) -> Result<(), Error> {
-        if let Some(signed) = &mut self.signed {
-            signed.trailer(name, value);
+        if let Some(verifier) = &mut self.verifier {
+            verifier.trailer(name, value);
         }
         let Some(announced) = self.announced.filter(|it| it.header() == name) else {
             return match name.starts_with("x-amz-checksum-") {
@@ -216,9 +218,9 @@ impl Deframed {
                 false => Ok(()),
             };
         };
-        let checksum = Checksum::read(announced, value);
+        let checksum = Checksum::parse(announced, value);
         let checksum = checksum.filter(|_| self.trailer.is_none());
-        self.trailer = Some(checksum.ok_or_else(|| claims::invalid_value(name))?);
+        self.trailer = Some(checksum.ok_or_else(|| declared::invalid_value(name))?);
         Ok(())
     }
 
@@ -226,8 +228,8 @@ impl Deframed {
         if !self.chunks.has_ended() {
             return Err(Code::IncompleteBody.into());
         }
-        if let Some(signed) = &mut self.signed {
-            signed.finish().await?;
+        if let Some(verifier) = &mut self.verifier {
+            verifier.finish().await?;
         }
         match (self.announced, &self.trailer) {
             (Some(_), None) => Err(Error::new(
@@ -239,7 +241,7 @@ impl Deframed {
     }
 }
 
-impl Plain for Deframed {
+impl ContentSource for ChunkedBody {
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
         Box::pin(self.next_data())
     }

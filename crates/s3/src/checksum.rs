@@ -1,6 +1,6 @@
 //! The checksums that clients send and are told (S3 User Guide, "Checking object integrity"): computed while content streams.
 
-use std::hash::Hasher;
+use std::hash::Hasher as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -36,7 +36,7 @@ pub enum Algorithm {
 
 /// What the checksum of an object of parts is computed of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ChecksumType {
     /// Of the checksums of its parts.
     Composite,
     /// Of its content.
@@ -135,45 +135,47 @@ impl Algorithm {
     }
 
     /// The algorithm that clients call so, in any case of letters.
-    pub fn of_name(name: &str) -> Option<Self> {
-        Self::of(|row| row.name.eq_ignore_ascii_case(name))
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::find(|row| row.name.eq_ignore_ascii_case(name))
     }
 
     /// The algorithm whose values stand in this header.
-    pub fn of_header(name: &str) -> Option<Self> {
-        Self::of(|row| row.header.eq_ignore_ascii_case(name))
+    pub fn from_header(name: &str) -> Option<Self> {
+        Self::find(|row| row.header.eq_ignore_ascii_case(name))
     }
 
     /// The algorithm whose values stand in this element.
-    pub fn of_element(name: &str) -> Option<Self> {
-        Self::of(|row| row.element == name)
+    pub fn from_element(name: &str) -> Option<Self> {
+        Self::find(|row| row.element == name)
     }
 
-    pub(crate) fn of_number(number: u8) -> Option<Self> {
-        Self::of(|row| row.number == number)
+    pub(crate) fn from_number(number: u8) -> Option<Self> {
+        Self::find(|row| row.number == number)
     }
 
-    fn of(is_it: impl Fn(&Row) -> bool) -> Option<Self> {
-        ROWS.iter().find(|row| is_it(row)).map(|row| row.algorithm)
+    fn find(predicate: impl Fn(&Row) -> bool) -> Option<Self> {
+        ROWS.iter()
+            .find(|row| predicate(row))
+            .map(|row| row.algorithm)
     }
 
     pub(crate) fn number(self) -> u8 {
-        self.row().number
+        self.route().number
     }
 
     /// Its name.
     pub fn name(self) -> &'static str {
-        self.row().name
+        self.route().name
     }
 
     /// The header that has its values.
     pub fn header(self) -> &'static str {
-        self.row().header
+        self.route().header
     }
 
     /// What its values are called in XML.
     pub fn element(self) -> &'static str {
-        self.row().element
+        self.route().element
     }
 
     fn row(self) -> &'static Row {
@@ -195,18 +197,18 @@ impl Algorithm {
     }
 
     /// What the checksum of an object of parts is of, unless its client says otherwise.
-    pub fn usual_kind(self) -> Kind {
+    pub fn default_type(self) -> ChecksumType {
         match self {
-            Self::Crc64Nvme => Kind::FullObject,
-            _ => Kind::Composite,
+            Self::Crc64Nvme => ChecksumType::FullObject,
+            _ => ChecksumType::Composite,
         }
     }
 
     /// Whether there are checksums of this kind (S3 User Guide: those of whole objects are CRCs, and CRC-64 has no others).
-    pub fn has(self, kind: Kind) -> bool {
+    pub fn supports(self, kind: ChecksumType) -> bool {
         match kind {
-            Kind::Composite => self != Self::Crc64Nvme,
-            Kind::FullObject => self.crc().is_some(),
+            ChecksumType::Composite => self != Self::Crc64Nvme,
+            ChecksumType::FullObject => self.crc().is_some(),
         }
     }
 
@@ -226,7 +228,7 @@ impl Algorithm {
     }
 }
 
-impl Kind {
+impl ChecksumType {
     pub(crate) fn number(self) -> u8 {
         match self {
             Self::Composite => 1,
@@ -234,7 +236,7 @@ impl Kind {
         }
     }
 
-    pub(crate) fn of_number(number: u8) -> Option<Self> {
+    pub(crate) fn from_number(number: u8) -> Option<Self> {
         let mut kinds = [Self::Composite, Self::FullObject].into_iter();
         kinds.find(|kind| kind.number() == number)
     }
@@ -248,7 +250,7 @@ impl Kind {
     }
 
     /// The kind that clients call so.
-    pub fn of_name(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         let mut kinds = [Self::Composite, Self::FullObject].into_iter();
         kinds.find(|kind| kind.name() == name)
     }
@@ -265,7 +267,7 @@ pub struct Checksum {
 
 impl Checksum {
     /// The checksum that a header or element tells, in base64; nothing if it is none of this algorithm.
-    pub fn read(algorithm: Algorithm, text: &str) -> Option<Self> {
+    pub fn parse(algorithm: Algorithm, text: &str) -> Option<Self> {
         let value = STANDARD.decode(text.trim()).ok()?;
         (value.len() == algorithm.bytes()).then_some(Self { algorithm, value })
     }
@@ -277,22 +279,22 @@ impl Checksum {
 
     /// The checksum of parts from theirs, each with the length of its content. Nothing if there is none of this kind, or a part has
     /// none.
-    pub fn of_parts<'p>(
+    pub fn from_parts<'p>(
         algorithm: Algorithm,
-        kind: Kind,
+        kind: ChecksumType,
         parts: impl Iterator<Item = (&'p [u8], u64)>,
     ) -> Option<Self> {
         let mut parts = parts.peekable();
         parts.peek()?;
         let value = match kind {
-            Kind::Composite => {
-                let mut running = Running::new(algorithm);
+            ChecksumType::Composite => {
+                let mut hasher = Hasher::new(algorithm);
                 for (value, _) in parts {
-                    (value.len() == algorithm.bytes()).then(|| running.update(value))?;
+                    (value.len() == algorithm.bytes()).then(|| hasher.update(value))?;
                 }
-                return Some(running.finish());
+                return Some(hasher.finish());
             }
-            Kind::FullObject => {
+            ChecksumType::FullObject => {
                 let crc = algorithm.crc()?;
                 parts.try_fold(0, |all, (value, length)| {
                     Some(checksum_combine(
@@ -304,10 +306,10 @@ impl Checksum {
                 })?
             }
         };
-        Some(Self::of_crc(algorithm, value))
+        Some(Self::from_crc(algorithm, value))
     }
 
-    fn of_crc(algorithm: Algorithm, crc: u64) -> Self {
+    fn from_crc(algorithm: Algorithm, crc: u64) -> Self {
         let bytes = crc.to_be_bytes();
         let start = bytes.len().saturating_sub(algorithm.bytes());
         let value = bytes.get(start..).unwrap_or_default().to_vec();
@@ -324,7 +326,7 @@ fn number(algorithm: Algorithm, value: &[u8]) -> Option<u64> {
 }
 
 /// A checksum of content that still arrives.
-pub struct Running {
+pub struct Hasher {
     algorithm: Algorithm,
     state: State,
 }
@@ -340,7 +342,7 @@ enum State {
     XxHash128(Box<XxHash3_128>),
 }
 
-impl Running {
+impl Hasher {
     /// The checksum of nothing yet.
     pub fn new(algorithm: Algorithm) -> Self {
         let state = match algorithm {
@@ -381,7 +383,7 @@ impl Running {
     pub fn finish(self) -> Checksum {
         let algorithm = self.algorithm;
         let value = match self.state {
-            State::Crc(digest) => return Checksum::of_crc(algorithm, digest.finalize()),
+            State::Crc(digest) => return Checksum::from_crc(algorithm, digest.finalize()),
             State::Sha1(digest) => digest.finish().to_vec(),
             State::Sha256(digest) => digest.finish().to_vec(),
             State::Sha512(digest) => digest.finish().to_vec(),
@@ -403,17 +405,17 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use super::{Algorithm, Checksum, Kind, Running};
+    use super::{Algorithm, Checksum, ChecksumType, Hasher};
 
-    fn of(algorithm: Algorithm, content: &[u8]) -> Checksum {
-        let mut running = Running::new(algorithm);
-        content.chunks(3).for_each(|part| running.update(part));
-        running.finish()
+    fn compute(algorithm: Algorithm, content: &[u8]) -> Checksum {
+        let mut hasher = Hasher::new(algorithm);
+        content.chunks(3).for_each(|part| hasher.update(part));
+        hasher.finish()
     }
 
     /// For `123456789`: the check values of the catalogue of CRCs, and what OpenSSL and the C library of xxHash compute.
     #[test]
-    fn checksums_are_those_of_the_standards() {
+    fn checksums_match_known_answers() {
         for (algorithm, hexadecimal) in [
             (Algorithm::Crc32, "cbf43926"),
             (Algorithm::Crc32c, "e3069283"),
@@ -432,40 +434,46 @@ mod tests {
             (Algorithm::XxHash3, "72dcb18b67a17dff"),
             (Algorithm::XxHash128, "33119477ede5dcd5e9716427681d5860"),
         ] {
-            let found = of(algorithm, b"123456789");
+            let found = compute(algorithm, b"123456789");
             assert_eq!(
                 strongroom_base::hex::encode(&found.value),
                 hexadecimal,
                 "{algorithm:?}"
             );
             assert_eq!(found.value.len(), algorithm.bytes());
-            assert_eq!(Checksum::read(algorithm, &found.text()), Some(found));
-            assert_eq!(Algorithm::of_name(algorithm.name()), Some(algorithm));
-            assert_eq!(Algorithm::of_header(algorithm.header()), Some(algorithm));
-            assert_eq!(Algorithm::of_element(algorithm.element()), Some(algorithm));
-            assert_eq!(Algorithm::of_number(algorithm.number()), Some(algorithm));
+            assert_eq!(Checksum::parse(algorithm, &found.text()), Some(found));
+            assert_eq!(Algorithm::from_name(algorithm.name()), Some(algorithm));
+            assert_eq!(Algorithm::from_header(algorithm.header()), Some(algorithm));
+            assert_eq!(
+                Algorithm::from_element(algorithm.element()),
+                Some(algorithm)
+            );
+            assert_eq!(Algorithm::from_number(algorithm.number()), Some(algorithm));
         }
     }
 
     #[test]
-    fn parts_make_the_checksum_of_the_whole() {
+    fn part_checksums_combine() {
         let parts: [&[u8]; 4] = [b"12", b"", b"3456", b"789"];
         for algorithm in Algorithm::all() {
-            let values = parts.map(|part| (of(algorithm, part).value, part.len() as u64));
-            let of_parts = |kind| {
+            let values = parts.map(|part| (compute(algorithm, part).value, part.len() as u64));
+            let from_parts = |kind| {
                 let parts = values.iter().map(|(value, length)| (&**value, *length));
-                Checksum::of_parts(algorithm, kind, parts)
+                Checksum::from_parts(algorithm, kind, parts)
             };
             let whole = algorithm
-                .has(Kind::FullObject)
-                .then(|| of(algorithm, b"123456789"));
-            assert_eq!(of_parts(Kind::FullObject), whole, "{algorithm:?}");
+                .supports(ChecksumType::FullObject)
+                .then(|| compute(algorithm, b"123456789"));
+            assert_eq!(from_parts(ChecksumType::FullObject), whole, "{algorithm:?}");
             let joined: Vec<u8> = values.iter().flat_map(|(value, _)| value.clone()).collect();
-            assert_eq!(of_parts(Kind::Composite), Some(of(algorithm, &joined)));
+            assert_eq!(
+                from_parts(ChecksumType::Composite),
+                Some(compute(algorithm, &joined))
+            );
         }
         let missing = [(&b""[..], 3)].into_iter();
         assert_eq!(
-            Checksum::of_parts(Algorithm::Crc32, Kind::FullObject, missing),
+            Checksum::from_parts(Algorithm::Crc32, ChecksumType::FullObject, missing),
             None
         );
     }

@@ -27,7 +27,7 @@ pub(crate) async fn answer(
 ) -> Reply {
     let query = parse(&request, &gateway.domains);
     let matched = match &query {
-        Some(query) => gateway.service.ask(query).await.map(Some),
+        Some(query) => gateway.service.call(query).await.map(Some),
         None => Ok(None),
     };
     let mut reply = match request.method() == Method::OPTIONS {
@@ -78,7 +78,7 @@ fn parse(request: &Request<Incoming>, domains: &[String]) -> Option<MatchCors> {
         );
     }
     let in_host = host_bucket(header(HOST).unwrap_or_default(), domains);
-    let address = Address::read(request.uri().path(), in_host.as_deref()).ok()?;
+    let address = Address::parse(request.uri().path(), in_host.as_deref()).ok()?;
     (headers.len() <= REQUESTED_HEADERS_MAX).then(|| MatchCors {
         bucket: address.bucket.unwrap_or_default(),
         origin: origin.to_owned(),

@@ -13,27 +13,27 @@ use strongroom_aws::s3::{Code, Error};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::body::{Claims, Content, Framing, Incoming, Sender};
+use crate::body::{Content, Declared, Framing, Incoming, Sender};
 use crate::checksum::Algorithm;
 use crate::gateway::Gateway;
 use crate::request::Request;
 
 /// What all documents may take together.
-pub(crate) const DOCUMENT_ROOM_KIBIBYTES: usize = 64 << 10;
+pub(crate) const DOCUMENT_BUDGET_KIBIBYTES: usize = 64 << 10;
 /// The longest document: a list of 10,000 parts with checksums has a megabyte and a half.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 << 20;
 /// So much of each document is outside the shared room, so large ones cannot starve usual ones.
-const UNCOUNTED_BYTES: usize = 128 << 10;
+const UNCHARGED_BYTES: usize = 128 << 10;
 /// How long a whole document may take. It is read before its sender is authenticated.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How much of an unread body is received, and for how long, before the client is told that it is not wanted.
-const UNREAD_BYTES_MAX: usize = 64 << 20;
-const UNREAD_TIME_MAX: Duration = Duration::from_secs(10);
+const DRAIN_BYTES_MAX: usize = 64 << 20;
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A document, and the room that it takes.
 pub(crate) struct Document {
     pub(crate) bytes: Bytes,
-    _room: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// Reads the document in a request's body, and verifies its digests.
@@ -48,31 +48,31 @@ pub(crate) async fn read(
     {
         return Ok(Document {
             bytes: Bytes::new(),
-            _room: None,
+            _permit: None,
         });
     }
-    let claims = Claims {
+    let declared = Declared {
         sender: Sender::Unauthenticated,
-        ..Claims::read(request, Algorithm::Crc32)?
+        ..Declared::parse(request, Algorithm::Crc32)?
     };
-    if matches!(claims.framing, Framing::Chunked { is_signed: true }) {
+    if matches!(declared.framing, Framing::Chunked { is_signed: true }) {
         let message = "Only uploads take signed chunks. Sign the SHA-256 of this body instead.";
         return Err(Error::new(Code::NotImplemented, message));
     }
-    if claims.length > bytes_max as u64 {
+    if declared.length > bytes_max as u64 {
         return Err(Code::MaxMessageLengthExceeded.into());
     }
-    let content = Content::of_request(body, claims, &gateway.service)?;
+    let content = Content::from_request(body, declared, &gateway.service)?;
     let received = timeout(DOCUMENT_TIMEOUT, receive(gateway, content)).await;
     received.map_err(|_| Code::RequestTimeout)?
 }
 
 async fn receive(gateway: &Gateway, mut content: Content) -> Result<Document, Error> {
-    let (mut bytes, mut room) = (BytesMut::new(), None);
+    let (mut bytes, mut permit) = (BytesMut::new(), None);
     while let Some(part) = content.next().await? {
-        take_room(
+        reserve(
             &gateway.documents,
-            &mut room,
+            &mut permit,
             bytes.len().saturating_add(part.len()),
         )?;
         bytes.extend_from_slice(&part);
@@ -80,57 +80,61 @@ async fn receive(gateway: &Gateway, mut content: Content) -> Result<Document, Er
     content.finish()?;
     Ok(Document {
         bytes: bytes.freeze(),
-        _room: room,
+        _permit: permit,
     })
 }
 
 /// Grows `room` to hold a document of `bytes`.
-fn take_room(
-    all: &Arc<Semaphore>,
-    room: &mut Option<OwnedSemaphorePermit>,
+fn reserve(
+    budget: &Arc<Semaphore>,
+    permit: &mut Option<OwnedSemaphorePermit>,
     bytes: usize,
 ) -> Result<(), Error> {
-    let needed = bytes.saturating_sub(UNCOUNTED_BYTES).div_ceil(1024);
-    let held = room.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+    let needed = bytes.saturating_sub(UNCHARGED_BYTES).div_ceil(1024);
+    let held = permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
     let more = u32::try_from(needed.saturating_sub(held)).unwrap_or(u32::MAX);
-    let more = Arc::clone(all).try_acquire_many_owned(more);
+    let more = Arc::clone(budget).try_acquire_many_owned(more);
     let more = more.map_err(|_| Error::from(Code::SlowDown))?;
-    match room {
-        Some(room) => room.merge(more),
-        None => *room = Some(more),
+    match permit {
+        Some(permit) => permit.merge(more),
+        None => *permit = Some(more),
     }
     Ok(())
 }
 
 /// A body that comes back when nobody wants more of it.
-pub(crate) struct Lent {
+pub(crate) struct ReclaimableBody {
     body: Option<Incoming>,
-    back: Unread,
+    drainer: Drainer,
 }
 
 /// Where it comes back to.
 #[derive(Clone, Default)]
-pub(crate) struct Unread(Arc<Mutex<Option<Incoming>>>);
+pub(crate) struct Drainer(Arc<Mutex<Option<Incoming>>>);
 
-impl Lent {
-    pub(crate) fn lend(body: Incoming) -> (Incoming, Unread) {
-        let back = Unread::default();
-        let lent = Self {
+impl ReclaimableBody {
+    pub(crate) fn new(body: Incoming) -> (Incoming, Drainer) {
+        let drainer = Drainer::default();
+        let reclaimable = Self {
             body: Some(body),
-            back: back.clone(),
+            drainer: drainer.clone(),
         };
-        (lent.boxed_unsync(), back)
+        (reclaimable.boxed_unsync(), drainer)
     }
 }
 
-impl Drop for Lent {
+impl Drop for ReclaimableBody {
     fn drop(&mut self) {
-        let mut back = self.back.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *back = self.body.take();
+        let mut slot = self
+            .drainer
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        *slot = self.body.take();
     }
 }
 
-impl Body for Lent {
+impl Body for ReclaimableBody {
     type Data = Bytes;
     type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -154,23 +158,23 @@ impl Body for Lent {
     }
 }
 
-impl Unread {
+impl Drainer {
     /// Receives and forgets what is left, if that is not too much.
     pub(crate) async fn drain(self) {
-        let back = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(mut body) = back.filter(|body| !body.is_end_stream()) else {
+        let unread = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let Some(mut body) = unread.filter(|body| !body.is_end_stream()) else {
             return;
         };
         let drain = async {
             let mut bytes = 0_usize;
             while let Some(Ok(frame)) = body.frame().await {
                 bytes = bytes.saturating_add(frame.data_ref().map_or(0, Bytes::len));
-                if bytes > UNREAD_BYTES_MAX {
+                if bytes > DRAIN_BYTES_MAX {
                     return;
                 }
             }
         };
         // Whoever takes longer finds its connection closed.
-        let _ = timeout(UNREAD_TIME_MAX, drain).await;
+        let _ = timeout(DRAIN_TIMEOUT, drain).await;
     }
 }

@@ -10,7 +10,7 @@ use http_body_util::BodyExt;
 use strongroom_aws::s3::Error;
 use strongroom_aws::s3::admission::Head;
 
-use crate::body::{Claims, FormData, Frames, Sender, chunked};
+use crate::body::{BodyStream, Declared, FormData, Sender, chunked};
 use crate::checksum::Algorithm;
 use crate::keys::{COPY_SOURCE, CustomerKey, OBJECT};
 use crate::operations::{completion, delete, range, reseal};
@@ -22,15 +22,15 @@ pub type Pairs = Vec<(String, String)>;
 
 /// Parses a request and its headers, and returns the head that the service would receive.
 pub fn request(parts: &http::request::Parts, peer: Peer) -> Result<Head, Error> {
-    let request = Request::read(parts, peer, &["localhost".to_owned()], &Ids::default())?;
-    CustomerKey::read(&request, OBJECT)?;
-    CustomerKey::read(&request, COPY_SOURCE)?;
-    range::read(&request.header("range").unwrap_or_default(), 1000)?;
+    let request = Request::parse(parts, peer, &["localhost".to_owned()], &Ids::default())?;
+    CustomerKey::from_request(&request, OBJECT)?;
+    CustomerKey::from_request(&request, COPY_SOURCE)?;
+    range::parse(&request.header("range").unwrap_or_default(), 1000)?;
     if let Some(header) = request.header("x-amz-copy-source-range") {
-        range::of_source(&header, 1000)?;
+        range::parse_copy_range(&header, 1000)?;
     }
     if request.header("content-length").is_some() {
-        Claims::read(&request, Algorithm::Crc32)?;
+        Declared::parse(&request, Algorithm::Crc32)?;
     }
     Ok(request.head)
 }
@@ -55,20 +55,20 @@ pub fn result_with(text: &str) -> String {
 /// Returns whether DeleteObjects, CompleteMultipartUpload and UpdateObjectEncryption accept it.
 pub fn accepted_by(document: &[u8]) -> [bool; 3] {
     [
-        delete::read(document).is_ok(),
-        completion::read(document).is_ok(),
-        reseal::read(document).is_ok(),
+        delete::parse(document).is_ok(),
+        completion::parse(document).is_ok(),
+        reseal::parse(document).is_ok(),
     ]
 }
 
 /// Returns the content and the trailers of an `aws-chunked` body that arrives in `piece` bytes.
 pub fn dechunk(body: &[u8], piece: usize) -> Option<(Vec<u8>, Pairs)> {
     let (mut chunks, mut content, mut trailers) =
-        (chunked::Chunks::default(), Vec::new(), Pairs::new());
+        (chunked::ChunkDecoder::default(), Vec::new(), Pairs::new());
     for mut input in Pieces::new(body, piece).0 {
         loop {
             match chunks.next(&mut input).ok()? {
-                chunked::Event::More => break,
+                chunked::Event::NeedMore => break,
                 chunked::Event::Chunk(_) => {}
                 chunked::Event::Data(data) => content.extend_from_slice(&data),
                 chunked::Event::Trailer(name, value) => trailers.push((name, value)),
@@ -84,7 +84,7 @@ pub async fn form(
     body: &[u8],
     piece: usize,
 ) -> Result<(Pairs, Vec<u8>), Error> {
-    let frames = Frames::new(
+    let frames = BodyStream::new(
         Pieces::new(body, piece).boxed_unsync(),
         Sender::Authenticated,
     );

@@ -5,23 +5,25 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::s3::admission::{Admit, Admitted, Details, FindRegion, Found, KmsKey, Outcome};
-use strongroom_aws::s3::{Address, Carrier, Code, Error, header_value};
+use strongroom_aws::s3::admission::{
+    Admit, Admitted, Details, FindRegion, KmsKey, ObjectState, Outcome,
+};
+use strongroom_aws::s3::{Address, Code, Error, Executor, header_value};
 use strongroom_aws::{sigv4, unsupported};
 use strongroom_base::{Env, hex};
 use tokio::sync::Semaphore;
 
 use crate::body::Incoming;
-use crate::documents::{DOCUMENT_ROOM_KIBIBYTES, Lent};
-use crate::keys::{CustomerKey, Keys, Opener, kms_key};
+use crate::documents::{DOCUMENT_BUDGET_KIBIBYTES, ReclaimableBody};
+use crate::keys::{CustomerKey, KeyAccess, Keys, kms_key};
 use crate::locks::Locks;
-use crate::object::{ContentKey, Envelope, Name, Wrapped};
+use crate::object::{ContentKey, Envelope, ObjectName, Wrapped};
 use crate::operations;
 use crate::outcome::OutcomeGuard;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, Peer, Request, host_bucket};
 use crate::service::Service;
-use crate::store::{Attributes, Refusal, Store, replaced};
+use crate::store::{Attributes, Store, StoreError, replaced};
 
 /// What a gateway works with.
 pub struct Options {
@@ -58,14 +60,14 @@ impl Gateway {
             service,
             store: options.store,
             bucket_changes: Locks::default(),
-            documents: Arc::new(Semaphore::new(DOCUMENT_ROOM_KIBIBYTES)),
+            documents: Arc::new(Semaphore::new(DOCUMENT_BUDGET_KIBIBYTES)),
             domains: options.domains,
         }
     }
 
     /// Forgets keys whose time is over; to be called now and then.
-    pub fn forget_expired(&self) {
-        self.keys.forget_expired();
+    pub fn evict_expired(&self) {
+        self.keys.evict_expired();
     }
 
     /// Answers a request.
@@ -76,19 +78,19 @@ impl Gateway {
             host: STANDARD.encode(self.env.id::<48>()),
         };
         // A front end does not wait for leave to send a body, whatever its client expects.
-        let is_expected = parts.headers.contains_key(http::header::EXPECT)
+        let expects_continue = parts.headers.contains_key(http::header::EXPECT)
             && !parts.headers.contains_key(crate::http::PEER);
-        let (body, unread) = Lent::lend(body);
+        let (body, drainer) = ReclaimableBody::new(body);
         if let Some(rejection) = reject_other_service(&parts, &ids) {
             // Dropping the body hands it back to `unread`.
             drop(body);
-            if !is_expected {
-                unread.drain().await;
+            if !expects_continue {
+                drainer.drain().await;
             }
             return rejection;
         }
-        let reply = match Request::read(&parts, peer, &self.domains, &ids) {
-            Ok(request) => self.carry_out(&request, body).await,
+        let reply = match Request::parse(&parts, peer, &self.domains, &ids) {
+            Ok(request) => self.execute(&request, body).await,
             Err(error) => {
                 drop(body);
                 Err(error)
@@ -96,14 +98,14 @@ impl Gateway {
         };
         // A client that does not wait for 100 Continue reads no reply until it has sent its body.
         let has_timed_out = matches!(&reply, Err(error) if error.code == Code::RequestTimeout);
-        if !is_expected && !has_timed_out {
-            unread.drain().await;
+        if !expects_continue && !has_timed_out {
+            drainer.drain().await;
         }
         let mut reply = match reply {
             Ok(reply) => reply,
             Err(error) => {
                 let error = self.with_region(error, &parts).await;
-                let resource = strongroom_aws::s3::address::decoded(parts.uri.path());
+                let resource = strongroom_aws::s3::address::percent_decode(parts.uri.path());
                 let resource = resource.unwrap_or_default();
                 reply::error(&error, &resource, &ids)
             }
@@ -135,23 +137,19 @@ impl Gateway {
             .get(http::header::HOST)
             .and_then(|host| host.to_str().ok());
         let in_host = host_bucket(host.unwrap_or_default(), &self.domains);
-        let address = Address::read(parts.uri.path(), in_host.as_deref()).unwrap_or_default();
+        let address = Address::parse(parts.uri.path(), in_host.as_deref()).unwrap_or_default();
         let Some(bucket) = address.bucket else {
             return error;
         };
-        match self.service.ask(&FindRegion { bucket }).await {
+        match self.service.call(&FindRegion { bucket }).await {
             Ok(region) => error.in_region(&region),
             Err(_) => error,
         }
     }
 
-    async fn carry_out(
-        self: &Arc<Self>,
-        request: &Request,
-        body: Incoming,
-    ) -> Result<Reply, Error> {
-        if request.row.carrier == Carrier::Service {
-            return operations::buckets::carry_out(self, request, body).await;
+    async fn execute(self: &Arc<Self>, request: &Request, body: Incoming) -> Result<Reply, Error> {
+        if request.route.executor == Executor::Service {
+            return operations::buckets::forward(self, request, body).await;
         }
         self.check_key(request)?;
         let guard = OutcomeGuard {
@@ -177,8 +175,8 @@ impl Gateway {
     /// Refuses a target or a copy source whose key the store reserves for itself.
     pub(crate) fn check_key(&self, request: &Request) -> Result<(), Error> {
         let source = request.input().source.as_ref();
-        match self.store.may_have(&request.key)
-            && source.is_none_or(|it| self.store.may_have(&it.key))
+        match self.store.allows_key(&request.key)
+            && source.is_none_or(|it| self.store.allows_key(&it.key))
         {
             true => Ok(()),
             false => Err(Error::new(
@@ -192,7 +190,7 @@ impl Gateway {
     pub(crate) async fn admit(
         &self,
         request: &Request,
-        object: Option<Found>,
+        object: Option<ObjectState>,
     ) -> Result<Admitted, Error> {
         self.admit_with(request, object, Details::None).await
     }
@@ -201,7 +199,7 @@ impl Gateway {
     pub(crate) async fn admit_with(
         &self,
         request: &Request,
-        object: Option<Found>,
+        object: Option<ObjectState>,
         details: Details,
     ) -> Result<Admitted, Error> {
         let message = Admit {
@@ -211,7 +209,7 @@ impl Gateway {
             details,
         };
         let admitted = self.service.admit(&message).await?;
-        request.progress.note_admission(&admitted);
+        request.progress.record_admission(&admitted);
         self.check_binding(request, &admitted).await?;
         Ok(admitted)
     }
@@ -220,7 +218,7 @@ impl Gateway {
     async fn check_binding(&self, request: &Request, admitted: &Admitted) -> Result<(), Error> {
         for bucket in std::iter::once(&admitted.bucket).chain(&admitted.source) {
             let verified = self.store.verify_bucket(bucket).await;
-            verified.map_err(|it| self.refused(request, it))?;
+            verified.map_err(|it| request.store_error(it))?;
         }
         Ok(())
     }
@@ -233,7 +231,7 @@ impl Gateway {
         envelope: &Envelope,
         customer: Option<&CustomerKey>,
     ) -> Result<ContentKey, Error> {
-        let opener = Opener {
+        let access = KeyAccess {
             caller: &admitted.caller.id,
             session: admitted.session.as_deref(),
             has_key_access: admitted.has_key_access,
@@ -241,31 +239,31 @@ impl Gateway {
             customer,
             is_secure: request.head.is_secure,
         };
-        self.keys.open(&opener, request.name(), envelope).await
+        self.keys.open(&access, request.name(), envelope).await
     }
 
     /// What a client is told when the store does not do something.
-    pub(crate) fn refused(&self, request: &Request, refusal: Refusal) -> Error {
-        match refusal {
-            Refusal::NoSuchBucket => {
+    pub(crate) fn refused(&self, request: &Request, error: StoreError) -> Error {
+        match error {
+            StoreError::NoSuchBucket => {
                 Error::from(Code::NoSuchBucket).with("BucketName", &request.bucket)
             }
-            Refusal::Foreign => Error::new(
+            StoreError::ForeignBucket => Error::new(
                 Code::AccessDenied,
                 "The object store holds a different bucket of this name. \
                  An operator can resolve this with `strongroom s3 adopt`.",
             ),
-            Refusal::Replaced => replaced(),
-            Refusal::NotEmpty => {
+            StoreError::Replaced => replaced(),
+            StoreError::NotEmpty => {
                 Error::from(Code::BucketNotEmpty).with("BucketName", &request.bucket)
             }
-            Refusal::NoSuchUpload => {
+            StoreError::NoSuchUpload => {
                 let id = request.parameter("uploadId").unwrap_or_default();
                 Error::from(Code::NoSuchUpload).with("UploadId", id)
             }
-            Refusal::NoSuchPart => Code::InvalidPart.into(),
-            Refusal::NoSuchObject => Error::from(Code::NoSuchKey).with("Key", &request.key),
-            Refusal::Condition => {
+            StoreError::NoSuchPart => Code::InvalidPart.into(),
+            StoreError::NoSuchObject => Error::from(Code::NoSuchKey).with("Key", &request.key),
+            StoreError::PreconditionFailed => {
                 let headers = [
                     "If-Match",
                     "x-amz-if-match-size",
@@ -275,31 +273,31 @@ impl Gateway {
                 let header = headers.into_iter().find(is_sent).unwrap_or("If-None-Match");
                 Error::from(Code::PreconditionFailed).with("Condition", header)
             }
-            Refusal::Full => {
+            StoreError::Full => {
                 tracing::error!("there is no room for objects");
                 Error::new(
                     Code::ServiceUnavailable,
                     "There is no room left where the objects are.",
                 )
             }
-            Refusal::Content(error) => error,
-            Refusal::Damaged(what) => {
+            StoreError::Client(error) => error,
+            StoreError::Corrupt(item) => {
                 let (bucket, key) = (&request.bucket, &request.key);
-                tracing::error!(what, bucket, key, "what is stored is damaged");
+                tracing::error!(item, bucket, key, "what is stored is damaged");
                 Code::InternalError.into()
             }
-            Refusal::Denied => {
+            StoreError::Denied => {
                 tracing::error!(
-                    operation = request.row.operation.name(),
+                    operation = request.route.operation.name(),
                     "{}",
-                    Refusal::Denied
+                    StoreError::Denied
                 );
                 Error::new(
                     Code::ServiceUnavailable,
                     "The gateway's credentials for the backing store do not allow this request.",
                 )
             }
-            Refusal::Failed(reason) => {
+            StoreError::Failed(reason) => {
                 tracing::error!(reason, "the store failed");
                 Code::ServiceUnavailable.into()
             }
@@ -323,8 +321,11 @@ fn reject_other_service(parts: &http::request::Parts, ids: &Ids) -> Option<Reply
 }
 
 /// What the service needs to know of an object that exists.
-pub(crate) fn known(name: Name<'_>, attributes: &Attributes) -> Result<Found, Error> {
-    Ok(Found {
+pub(crate) fn object_state(
+    name: ObjectName<'_>,
+    attributes: &Attributes,
+) -> Result<ObjectState, Error> {
+    Ok(ObjectState {
         tags: attributes.tags.clone(),
         has_unknown_tags: attributes.has_unknown_tags,
         bucket_key: bucket_key(&envelope(attributes)?.wrapped, name),
@@ -340,7 +341,7 @@ pub(crate) fn envelope(attributes: &Attributes) -> Result<Envelope, Error> {
 }
 
 /// The KMS key of an object that is sealed under a bucket key.
-fn bucket_key(wrapped: &Wrapped, name: Name<'_>) -> Option<KmsKey> {
+fn bucket_key(wrapped: &Wrapped, name: ObjectName<'_>) -> Option<KmsKey> {
     match wrapped {
         Wrapped::Kms {
             is_bucket_key: true,

@@ -1,7 +1,7 @@
 //! The wire: connections, HTTP/1.1 on hyper as S3 speaks it, and a limit on everything that a client can hold. Who sends or takes nothing
 //! for a while is cut off, and has held up nobody.
 
-mod patience;
+mod write_timeout;
 
 use std::io;
 use std::pin::{Pin, pin};
@@ -29,10 +29,10 @@ use tokio::time::timeout;
 pub use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ProtocolVersion;
 
-use self::patience::Patient;
+use self::write_timeout::WriteTimeout;
 use crate::cors;
 use crate::gateway::Gateway;
-use crate::reply::{self, Lost, Outgoing, Reply};
+use crate::reply::{self, Reply, ResponseBody, StreamAborted};
 use crate::request::{Ids, Peer};
 
 /// How many connections there may be at one time.
@@ -45,17 +45,17 @@ const BUFFER_BYTES_MAX: usize = 128 << 10;
 /// What is taken of a TLS connection at one time, whose library asks for 4 KiB: two records.
 const TLS_READ_BYTES: usize = 33 << 10;
 /// How long a client may take for the headers of a request, and keep a connection that it does not use.
-const HEADERS_TIME_MAX: Duration = Duration::from_secs(60);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a client may take nothing of a reply.
-const WRITE_TIME_MAX: Duration = Duration::from_secs(60);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a TLS handshake may take.
-const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long requests under way may take when the gateway is told to end.
-const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// What is waited when no connection can be accepted, since there are no descriptors for example.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How often keys are looked for whose time is over.
-const FORGET_PAUSE: Duration = Duration::from_secs(30);
+const EVICTION_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Headers of a front end on the same machine: who its client is, and whether nobody on the way could read what it sent.
 pub(crate) const PEER: &str = "x-strongroom-peer";
@@ -92,21 +92,21 @@ pub async fn serve(
     // Every connection holds a receiver: none is left when all have ended.
     let (stopping, _) = watch::channel(());
     let mut stop = pin!(stop);
-    let mut forget = tokio::time::interval(FORGET_PAUSE);
+    let mut eviction = tokio::time::interval(EVICTION_INTERVAL);
     loop {
         let accepted = tokio::select! {
             accepted = accept(&shared, &listener, &workers, &stopping) => accepted,
-            _ = forget.tick() => { shared.gateway.forget_expired(); Ok(()) }
+            _ = eviction.tick() => { shared.gateway.evict_expired(); Ok(()) }
             () = &mut stop => break,
         };
         if let Err(error) = accepted {
             tracing::warn!(%error, "a connection could not be accepted");
-            tokio::time::sleep(ACCEPT_PAUSE).await;
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
         }
     }
     // Whoever is not done by then is cut off.
     let _ = stopping.send(());
-    let _ = timeout(SHUTDOWN_TIME_MAX, stopping.closed()).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, stopping.closed()).await;
 }
 
 async fn accept(
@@ -150,7 +150,7 @@ async fn accept(
                     return connection.serve(stream).await;
                 };
                 let stream = BufReader::with_capacity(TLS_READ_BYTES, stream);
-                let handshake = timeout(HANDSHAKE_TIME_MAX, tls.accept(stream));
+                let handshake = timeout(HANDSHAKE_TIMEOUT, tls.accept(stream));
                 if let Ok(Ok(stream)) = handshake.await {
                     let version = stream.get_ref().1.protocol_version();
                     connection.with_tls(version).serve(stream).await;
@@ -166,18 +166,18 @@ struct Connection {
     /// Who sends; a front end tells it of each request.
     peer: Option<Peer>,
     stopped: watch::Receiver<()>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Connection {
     /// Nothing when as many are open as may be: who finds no place learns it by the end of its connection.
     fn new(shared: &Arc<Shared>, peer: Option<Peer>, stopping: &watch::Sender<()>) -> Option<Self> {
-        let place = Arc::clone(&shared.connections).try_acquire_owned().ok()?;
+        let permit = Arc::clone(&shared.connections).try_acquire_owned().ok()?;
         Some(Self {
             shared: Arc::clone(shared),
             peer,
             stopped: stopping.subscribe(),
-            _place: place,
+            _permit: permit,
         })
     }
 
@@ -199,11 +199,11 @@ impl Connection {
         let respond = service_fn(move |request| async move {
             Ok::<_, std::convert::Infallible>(respond(shared, request, peer).await)
         });
-        let stream = TokioIo::new(Patient::new(stream, WRITE_TIME_MAX));
+        let stream = TokioIo::new(WriteTimeout::new(stream, WRITE_TIMEOUT));
         let mut connection = pin!(
             Builder::new()
                 .timer(TokioTimer::new())
-                .header_read_timeout(HEADERS_TIME_MAX)
+                .header_read_timeout(HEADER_TIMEOUT)
                 .max_headers(HEADERS_MAX)
                 .max_buf_size(BUFFER_BYTES_MAX)
                 .serve_connection(stream, respond)
@@ -223,40 +223,40 @@ async fn respond(
     shared: &Arc<Shared>,
     request: Request<Incoming>,
     peer: Option<Peer>,
-) -> Response<Held> {
-    let place = Arc::clone(&shared.requests).try_acquire_owned().ok();
-    let peer = peer.or_else(|| told_peer(request.headers()));
+) -> Response<PermitBody> {
+    let permit = Arc::clone(&shared.requests).try_acquire_owned().ok();
+    let peer = peer.or_else(|| forwarded_peer(request.headers()));
     let is_read = Arc::new(AtomicBool::new(request.body().is_end_stream()));
-    let mut reply = match (&place, peer) {
+    let mut reply = match (&permit, peer) {
         (Some(_), Some(peer)) => {
-            let noticing = Arc::clone(&is_read);
+            let is_complete = Arc::clone(&is_read);
             let request = request.map(|body| {
-                let body = Noticed { body, noticing };
+                let body = TrackedBody { body, is_complete };
                 body.map_err(Into::into).boxed_unsync()
             });
             cors::answer(&shared.gateway, request, peer).await
         }
-        (None, _) => refusal(Code::SlowDown, &request),
+        (None, _) => reject(Code::SlowDown, &request),
         // A front end that does not say who its client is could not be told apart from one that hides it.
-        (Some(_), None) => refusal(Code::ServiceUnavailable, &request),
+        (Some(_), None) => reject(Code::ServiceUnavailable, &request),
     };
     if !is_read.load(Ordering::Relaxed) {
         // The connection ends with the rest of the body unread: nobody may send another request on it.
         let close = HeaderValue::from_static("close");
         reply.headers_mut().insert(CONNECTION, close);
     }
-    reply.map(|body| Held {
+    reply.map(|body| PermitBody {
         body,
-        _place: place,
+        _permit: permit,
     })
 }
 
-fn refusal(code: Code, request: &Request<Incoming>) -> Reply {
+fn reject(code: Code, request: &Request<Incoming>) -> Reply {
     reply::error(&code.into(), request.uri().path(), &Ids::default())
 }
 
 /// Whom a front end names as its client.
-fn told_peer(headers: &HeaderMap) -> Option<Peer> {
+fn forwarded_peer(headers: &HeaderMap) -> Option<Peer> {
     let text = |name| headers.get(name)?.to_str().ok();
     Some(Peer {
         address: text(PEER)?.parse().ok()?,
@@ -266,12 +266,12 @@ fn told_peer(headers: &HeaderMap) -> Option<Peer> {
 }
 
 /// The body of a request, which tells whether all of it was read.
-struct Noticed {
+struct TrackedBody {
     body: Incoming,
-    noticing: Arc<AtomicBool>,
+    is_complete: Arc<AtomicBool>,
 }
 
-impl Body for Noticed {
+impl Body for TrackedBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
@@ -281,7 +281,7 @@ impl Body for Noticed {
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
         if frame.is_none() || self.body.is_end_stream() {
-            self.noticing.store(true, Ordering::Relaxed);
+            self.is_complete.store(true, Ordering::Relaxed);
         }
         Poll::Ready(frame)
     }
@@ -296,19 +296,19 @@ impl Body for Noticed {
 }
 
 /// The body of a reply. Its request is under way until all of it is gone.
-struct Held {
-    body: Outgoing,
-    _place: Option<OwnedSemaphorePermit>,
+struct PermitBody {
+    body: ResponseBody,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Body for Held {
+impl Body for PermitBody {
     type Data = Bytes;
-    type Error = Lost;
+    type Error = StreamAborted;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Lost>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
         Pin::new(&mut self.body).poll_frame(context)
     }
 

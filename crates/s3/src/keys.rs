@@ -1,14 +1,14 @@
 //! Content keys and what they are sealed under: keys of the service, of KMS, and of customers. It decides nothing: whoever asks was
 //! admitted, and calls KMS as themselves.
 
+mod cache;
 mod customer;
-mod kept;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::s3::admission::{
-    Admitted, Bucket, KmsKey, MakeOwnedKey, OpenOwnedKey, Sealing,
+    Admitted, Bucket, Encryption, GenerateOwnedKey, KmsKey, UnwrapOwnedKey,
 };
 use strongroom_aws::s3::{Address, Code, Error};
 use strongroom_base::{Env, Secret, hex};
@@ -17,9 +17,9 @@ use strongroom_crypto::digest::sha256;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use self::cache::KeyCache;
 pub(crate) use self::customer::{COPY_SOURCE, CustomerKey, OBJECT};
-use self::kept::Kept;
-use crate::object::{ContentKey, Damaged, Envelope, Name, Wrapped, WrappingKey};
+use crate::object::{ContentKey, Corrupt, Envelope, ObjectName, Wrapped, WrappingKey};
 use crate::service::{Service, wrapping_key};
 
 /// The encryption context that S3 adds.
@@ -30,13 +30,13 @@ pub(crate) struct Keys {
     service: Arc<Service>,
     env: Env,
     /// Wrapping keys to seal under, by whom and for what.
-    sealing: Kept<(WrappingKey, Wrapped)>,
+    for_writes: KeyCache<(WrappingKey, Wrapped)>,
     /// Wrapping keys that were opened, by whom.
-    opened: Kept<WrappingKey>,
+    unwrapped: KeyCache<WrappingKey>,
 }
 
 /// Who opens an object, and how.
-pub(crate) struct Opener<'o> {
+pub(crate) struct KeyAccess<'o> {
     /// Tells requesters apart.
     pub(crate) caller: &'o str,
     /// Stands for them towards KMS.
@@ -54,21 +54,21 @@ pub(crate) struct Opener<'o> {
 impl Keys {
     pub(crate) fn new(service: Arc<Service>, env: Env) -> Self {
         Self {
-            sealing: Kept::new(Arc::clone(&env.clock)),
-            opened: Kept::new(Arc::clone(&env.clock)),
+            for_writes: KeyCache::new(Arc::clone(&env.clock)),
+            unwrapped: KeyCache::new(Arc::clone(&env.clock)),
             service,
             env,
         }
     }
 
     /// Forgets wrapping keys whose time is over.
-    pub(crate) fn forget_expired(&self) {
-        self.sealing.forget_expired();
-        self.opened.forget_expired();
+    pub(crate) fn evict_expired(&self) {
+        self.for_writes.evict_expired();
+        self.unwrapped.evict_expired();
     }
 
     /// A key for the content of a new object.
-    pub(crate) fn make(&self) -> ContentKey {
+    pub(crate) fn generate_content_key(&self) -> ContentKey {
         Arc::new(Secret::new(self.env.random_bytes()))
     }
 
@@ -76,104 +76,111 @@ impl Keys {
     pub(crate) async fn seal(
         &self,
         admitted: &Admitted,
-        name: Name<'_>,
+        name: ObjectName<'_>,
         customer: Option<&CustomerKey>,
         content: &ContentKey,
     ) -> Result<Envelope, Error> {
         let id = self.env.random_bytes();
-        let sealing = admitted.sealing.as_ref();
-        let sealing = sealing.ok_or_else(|| internal("the service did not say how to encrypt"))?;
-        let (wrapping, wrapped) = match (sealing, customer) {
-            (Sealing::Owned, _) => self.owned(&admitted.bucket).await?,
-            (Sealing::Kms { key, is_bucket_key }, _) => {
-                self.of_kms(admitted, name, key, *is_bucket_key).await?
+        let encryption = admitted.sealing.as_ref();
+        let encryption =
+            encryption.ok_or_else(|| internal("the service did not say how to encrypt"))?;
+        let (wrapping, wrapped) = match (encryption, customer) {
+            (Encryption::Owned, _) => self.owned_wrapping_key(&admitted.bucket).await?,
+            (Encryption::Kms { key, is_bucket_key }, _) => {
+                self.kms_wrapping_key(admitted, name, key, *is_bucket_key)
+                    .await?
             }
-            (Sealing::Customer, Some(customer)) => {
-                let proof = customer.proof(&id);
-                (customer.key(), Wrapped::Customer { proof })
+            (Encryption::Customer, Some(customer)) => {
+                let key_check = customer.key_check(&id);
+                (customer.key(), Wrapped::Customer { key_check })
             }
-            (Sealing::Customer, None) => return Err(customer::missing()),
+            (Encryption::Customer, None) => return Err(customer::missing()),
         };
         Ok(Envelope::seal(id, name, wrapped, &wrapping, content))
     }
 
-    async fn owned(&self, bucket: &Bucket) -> Result<(WrappingKey, Wrapped), Error> {
-        let make = async || {
-            let message = MakeOwnedKey {
+    async fn owned_wrapping_key(&self, bucket: &Bucket) -> Result<(WrappingKey, Wrapped), Error> {
+        let generate = async || {
+            let message = GenerateOwnedKey {
                 bucket: bucket.id.clone(),
             };
-            let made = self.service.ask(&message).await?;
-            let sealed = STANDARD.decode(&made.sealed);
+            let generated = self.service.call(&message).await?;
+            let sealed = STANDARD.decode(&generated.sealed);
             let sealed = sealed.map_err(|_| internal("the service sent no base64"))?;
-            Ok((wrapping_key(made.plaintext)?, Wrapped::Owned { sealed }))
+            Ok((
+                wrapping_key(generated.plaintext)?,
+                Wrapped::Owned { sealed },
+            ))
         };
-        let place = format!("owned {}", bucket.id);
-        self.sealing.get_or_make(place, make).await
+        let cache_key = format!("owned {}", bucket.id);
+        self.for_writes.get_or_load(cache_key, generate).await
     }
 
-    async fn of_kms(
+    async fn kms_wrapping_key(
         &self,
         admitted: &Admitted,
-        name: Name<'_>,
+        name: ObjectName<'_>,
         key: &KmsKey,
         is_bucket_key: bool,
     ) -> Result<(WrappingKey, Wrapped), Error> {
-        let make = || self.make_with_kms(admitted, name, key, is_bucket_key);
+        let generate = || self.generate_with_kms(admitted, name, key, is_bucket_key);
         if !is_bucket_key {
-            return make().await;
+            return generate().await;
         }
         let caller = &admitted.caller.id;
-        let make = async || {
-            let made = make().await?;
+        let generate = async || {
+            let generated = generate().await?;
             // Who reads what they wrote needs no other call. Whether they may, the service decides with each request.
-            if let (plaintext, Wrapped::Kms { ciphertext, .. }) = &made {
-                self.opened
-                    .keep(opened_place(caller, ciphertext), Arc::clone(plaintext));
+            if let (plaintext, Wrapped::Kms { ciphertext, .. }) = &generated {
+                self.unwrapped.insert(
+                    unwrapped_cache_key(caller, ciphertext),
+                    Arc::clone(plaintext),
+                );
             }
-            Ok(made)
+            Ok(generated)
         };
         let (bucket, context) = (&admitted.bucket.id, &key.context);
-        let place = format!("{caller} {bucket} {} {context:?}", key.id);
-        self.sealing.get_or_make(place, make).await
+        let cache_key = format!("{caller} {bucket} {} {context:?}", key.id);
+        self.for_writes.get_or_load(cache_key, generate).await
     }
 
-    async fn make_with_kms(
+    async fn generate_with_kms(
         &self,
         admitted: &Admitted,
-        name: Name<'_>,
+        name: ObjectName<'_>,
         key: &KmsKey,
         is_bucket_key: bool,
     ) -> Result<(WrappingKey, Wrapped), Error> {
-        let session = admitted.session.as_deref().ok_or_else(unsigned)?;
-        let made = self
+        let session = admitted.session.as_deref().ok_or_else(sigv4_required)?;
+        let generated = self
             .service
             .generate_data_key(session, &key.id, &key.context);
-        let made = made.await?;
+        let generated = generated.await?;
         let mut context = key.context.clone();
-        if context.get(ARN_CONTEXT) == Some(&arn(&made.key, name, is_bucket_key)) {
+        if context.get(ARN_CONTEXT) == Some(&arn(&generated.key, name, is_bucket_key)) {
             context.remove(ARN_CONTEXT);
         }
         let wrapped = Wrapped::Kms {
-            key: made.key,
-            ciphertext: made.ciphertext,
+            key: generated.key,
+            ciphertext: generated.ciphertext,
             context,
             is_bucket_key,
         };
-        Ok((made.plaintext, wrapped))
+        Ok((generated.plaintext, wrapped))
     }
 
     /// Another envelope for an object: under this key of KMS, which the caller must have the right to use now.
     pub(crate) async fn reseal(
         &self,
         admitted: &Admitted,
-        name: Name<'_>,
+        name: ObjectName<'_>,
         kms_key: &str,
         is_bucket_key: bool,
         content: &ContentKey,
     ) -> Result<Envelope, Error> {
         let key = default_context(kms_key, name, is_bucket_key);
-        let made = self.make_with_kms(admitted, name, &key, is_bucket_key);
-        let (wrapping, wrapped) = made.await?;
+        let generated = self.generate_with_kms(admitted, name, &key, is_bucket_key);
+        let (wrapping, wrapped) = generated.await?;
         let id = self.env.random_bytes();
         Ok(Envelope::seal(id, name, wrapped, &wrapping, content))
     }
@@ -181,40 +188,40 @@ impl Keys {
     /// The content key of an object that the caller may read.
     pub(crate) async fn open(
         &self,
-        opener: &Opener<'_>,
-        name: Name<'_>,
+        access: &KeyAccess<'_>,
+        name: ObjectName<'_>,
         envelope: &Envelope,
     ) -> Result<ContentKey, Error> {
         let wrapping = match &envelope.wrapped {
-            Wrapped::Customer { proof } => {
-                let customer = opener.customer.ok_or_else(customer::missing)?;
-                customer.prove(&envelope.id, proof)?;
+            Wrapped::Customer { key_check } => {
+                let customer = access.customer.ok_or_else(customer::missing)?;
+                customer.verify(&envelope.id, key_check)?;
                 customer.key()
             }
-            _ if opener.customer.is_some() => return Err(customer::inapplicable()),
-            Wrapped::Owned { sealed } => self.open_owned(opener.bucket, sealed).await?,
-            Wrapped::Kms { .. } => self.open_with_kms(opener, name, &envelope.wrapped).await?,
+            _ if access.customer.is_some() => return Err(customer::inapplicable()),
+            Wrapped::Owned { sealed } => self.open_owned(access.bucket, sealed).await?,
+            Wrapped::Kms { .. } => self.open_with_kms(access, name, &envelope.wrapped).await?,
         };
         let content = envelope.open(name, &wrapping);
-        content.map_err(|Damaged| internal("the envelope of an object is damaged"))
+        content.map_err(|Corrupt| internal("the envelope of an object is damaged"))
     }
 
     async fn open_owned(&self, bucket: &Bucket, sealed: &[u8]) -> Result<WrappingKey, Error> {
         let open = async || {
-            let message = OpenOwnedKey {
+            let message = UnwrapOwnedKey {
                 bucket: bucket.id.clone(),
                 sealed: STANDARD.encode(sealed),
             };
-            wrapping_key(self.service.ask(&message).await?.plaintext)
+            wrapping_key(self.service.call(&message).await?.plaintext)
         };
-        let place = format!("{} {}", bucket.id, hex::encode(&sha256(&[sealed])));
-        self.opened.get_or_make(place, open).await
+        let cache_key = format!("{} {}", bucket.id, hex::encode(&sha256(&[sealed])));
+        self.unwrapped.get_or_load(cache_key, open).await
     }
 
     async fn open_with_kms(
         &self,
-        opener: &Opener<'_>,
-        name: Name<'_>,
+        access: &KeyAccess<'_>,
+        name: ObjectName<'_>,
         wrapped: &Wrapped,
     ) -> Result<WrappingKey, Error> {
         let Wrapped::Kms {
@@ -226,16 +233,16 @@ impl Keys {
         else {
             return Err(internal("no key of KMS"));
         };
-        let session = opener.session.ok_or_else(unsigned)?;
-        if !opener.is_secure {
+        let session = access.session.ok_or_else(sigv4_required)?;
+        if !access.is_secure {
             return Err(insecure("AWS KMS managed keys"));
         }
         let context = context(wrapped, name);
         let open = || self.service.decrypt(session, key, ciphertext, &context);
-        match *is_bucket_key && opener.has_key_access {
+        match *is_bucket_key && access.has_key_access {
             true => {
-                let place = opened_place(opener.caller, ciphertext);
-                self.opened.get_or_make(place, open).await
+                let cache_key = unwrapped_cache_key(access.caller, ciphertext);
+                self.unwrapped.get_or_load(cache_key, open).await
             }
             false => open().await,
         }
@@ -243,7 +250,7 @@ impl Keys {
 }
 
 /// Returns `kms_key` with only the encryption context that S3 adds.
-pub(crate) fn default_context(kms_key: &str, name: Name<'_>, is_bucket_key: bool) -> KmsKey {
+pub(crate) fn default_context(kms_key: &str, name: ObjectName<'_>, is_bucket_key: bool) -> KmsKey {
     KmsKey {
         id: kms_key.to_owned(),
         context: [(ARN_CONTEXT.to_owned(), arn(kms_key, name, is_bucket_key))].into(),
@@ -251,12 +258,12 @@ pub(crate) fn default_context(kms_key: &str, name: Name<'_>, is_bucket_key: bool
 }
 
 /// Where a wrapping key is kept that KMS opened for this caller.
-fn opened_place(caller: &str, ciphertext: &[u8]) -> String {
+fn unwrapped_cache_key(caller: &str, ciphertext: &[u8]) -> String {
     format!("{caller} {}", hex::encode(&sha256(&[ciphertext])))
 }
 
 /// The KMS key of an object and its whole encryption context, if KMS has its key.
-pub(crate) fn kms_key(wrapped: &Wrapped, name: Name<'_>) -> Option<KmsKey> {
+pub(crate) fn kms_key(wrapped: &Wrapped, name: ObjectName<'_>) -> Option<KmsKey> {
     match wrapped {
         Wrapped::Kms { key, .. } => Some(KmsKey {
             id: key.clone(),
@@ -266,7 +273,7 @@ pub(crate) fn kms_key(wrapped: &Wrapped, name: Name<'_>) -> Option<KmsKey> {
     }
 }
 
-fn context(wrapped: &Wrapped, name: Name<'_>) -> BTreeMap<String, String> {
+fn context(wrapped: &Wrapped, name: ObjectName<'_>) -> BTreeMap<String, String> {
     let Wrapped::Kms {
         key,
         context,
@@ -283,7 +290,7 @@ fn context(wrapped: &Wrapped, name: Name<'_>) -> BTreeMap<String, String> {
 }
 
 /// The ARN in the encryption context: of a bucket key the bucket's. Its partition is that of the KMS key.
-fn arn(kms_key: &str, name: Name<'_>, is_bucket_key: bool) -> String {
+fn arn(kms_key: &str, name: ObjectName<'_>, is_bucket_key: bool) -> String {
     let address = Address {
         bucket: Some(name.bucket.to_owned()),
         key: (!is_bucket_key).then(|| name.key.to_owned()),
@@ -292,7 +299,7 @@ fn arn(kms_key: &str, name: Name<'_>, is_bucket_key: bool) -> String {
 }
 
 /// Nobody who did not sign by version 4 gets anything from KMS.
-fn unsigned() -> Error {
+fn sigv4_required() -> Error {
     Error::new(
         Code::InvalidArgument,
         "Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.",

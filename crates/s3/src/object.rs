@@ -8,15 +8,15 @@ mod index;
 mod open;
 mod seal;
 
-pub use envelope::{Envelope, Name, Wrapped, WrappingKey};
+pub use envelope::{Envelope, ObjectName, Wrapped, WrappingKey};
 pub use frame::{ContentKey, FRAME_BYTES, Piece, SALT_BYTES, aligned, content_bytes, stored_bytes};
-pub use index::{FOOTER_BYTES, Footer, Index, Part, WholeChecksum};
-pub use open::{Layout, Opener, Opening, Step, open_note};
-pub use seal::{Sealer, seal_note};
+pub use index::{FOOTER_BYTES, Footer, Index, ObjectChecksum, Part};
+pub use open::{Layout, Opener, ReadPlan, Step, open_bytes};
+pub use seal::{Sealer, seal_bytes};
 
 /// What is stored is not what was sealed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Damaged;
+pub struct Corrupt;
 
 #[cfg(test)]
 mod tests;

@@ -27,11 +27,11 @@ use strongroom_aws::s3::admission::{Admitted, Details};
 use strongroom_aws::s3::{Code, Error, Operation};
 
 use crate::body::Incoming;
-use crate::gateway::{Gateway, known};
-use crate::object::Name;
+use crate::gateway::{Gateway, object_state};
+use crate::object::ObjectName;
 use crate::reply::Reply;
 use crate::request::Request;
-use crate::store::{Found, Stored};
+use crate::store::{Lookup, StoredObject};
 
 /// Runs an operation that is the gateway's.
 pub(crate) async fn run(
@@ -39,7 +39,7 @@ pub(crate) async fn run(
     request: &Request,
     body: Incoming,
 ) -> Result<Reply, Error> {
-    match request.row.operation {
+    match request.route.operation {
         Operation::GetObject | Operation::HeadObject => {
             retry::read(gateway, request, || read::read(gateway, request)).await
         }
@@ -49,8 +49,8 @@ pub(crate) async fn run(
         Operation::PutObject => write::put(gateway, request, body).await,
         Operation::PostObject => Box::pin(post::post(gateway, request, body)).await,
         Operation::CopyObject => retry::run(|| copy::copy(gateway, request)).await,
-        Operation::DeleteObject => delete::one(gateway, request).await,
-        Operation::DeleteObjects => delete::many(gateway, request, body).await,
+        Operation::DeleteObject => delete::delete_object(gateway, request).await,
+        Operation::DeleteObjects => delete::delete_objects(gateway, request, body).await,
         Operation::ListObjects => listing::list(gateway, request).await,
         Operation::ListObjectsV2 => listing::list_v2(gateway, request).await,
         Operation::ListObjectVersions => versions::list(gateway, request).await,
@@ -78,27 +78,27 @@ pub(crate) async fn run(
 /// The object that `name` leads to, and whether this caller may do what the request says with it.
 struct Admission {
     admitted: Admitted,
-    found: Found,
+    found: Lookup,
 }
 
 /// Finds what a request reads, and asks the service.
-async fn admit_reading(gateway: &Gateway, request: &Request) -> Result<Admission, Error> {
-    admit_changing(gateway, request, |_| Ok(Details::None)).await
+async fn admit_read(gateway: &Gateway, request: &Request) -> Result<Admission, Error> {
+    admit_change(gateway, request, |_| Ok(Details::None)).await
 }
 
 /// Like [`admit_reading`]; `details` describes the change to the object that was found.
-async fn admit_changing(
+async fn admit_change(
     gateway: &Gateway,
     request: &Request,
-    details: impl FnOnce(&Found) -> Result<Details, Error>,
+    details: impl FnOnce(&Lookup) -> Result<Details, Error>,
 ) -> Result<Admission, Error> {
     let found = gateway
         .store
         .find(&request.bucket, &request.key, request.version());
-    let found = found.await.map_err(|it| gateway.refused(request, it))?;
+    let found = found.await.map_err(|it| request.store_error(it))?;
     let object = match &found {
-        Found::Object(stored) => Some(known(request.name(), &stored.attributes)?),
-        Found::Nothing | Found::Marker(_) => None,
+        Lookup::Object(stored) => Some(object_state(request.name(), &stored.attributes)?),
+        Lookup::Missing | Lookup::DeleteMarker(_) => None,
     };
     let admitted = gateway
         .admit_with(request, object, details(&found)?)
@@ -108,10 +108,10 @@ async fn admit_changing(
 
 impl Admission {
     /// The object, or why there is none.
-    fn into_object(self, request: &Request) -> Result<(Admitted, Stored), Error> {
+    fn into_object(self, request: &Request) -> Result<(Admitted, StoredObject), Error> {
         match self.found {
-            Found::Object(stored) => Ok((self.admitted, *stored)),
-            Found::Marker(_) | Found::Nothing => {
+            Lookup::Object(stored) => Ok((self.admitted, *stored)),
+            Lookup::DeleteMarker(_) | Lookup::Missing => {
                 Err(missing(&self.admitted, request.name(), request.version()))
             }
         }
@@ -119,7 +119,7 @@ impl Admission {
 }
 
 /// S3 API, GetObject, "Permissions": that something is missing learns who may list the bucket.
-fn missing(admitted: &Admitted, name: Name<'_>, version: Option<&str>) -> Error {
+fn missing(admitted: &Admitted, name: ObjectName<'_>, version: Option<&str>) -> Error {
     match (admitted.may_list, version) {
         (false, _) => Code::AccessDenied.into(),
         (true, None) => Error::from(Code::NoSuchKey).with("Key", name.key),

@@ -21,14 +21,14 @@ struct State {
 }
 
 impl Progress {
-    pub(crate) fn note_admission(&self, admitted: &Admitted) {
+    pub(crate) fn record_admission(&self, admitted: &Admitted) {
         let mut state = self.lock();
         state.region = Some(admitted.bucket.region.clone());
         state.is_audited |= admitted.is_audited;
     }
 
     /// Notes the result for each object of DeleteObjects.
-    pub(crate) fn note_deletions<T>(&self, results: &[Result<T, Error>]) {
+    pub(crate) fn record_deletions<T>(&self, results: &[Result<T, Error>]) {
         let results = results.iter().enumerate();
         let failed =
             results.filter_map(|(index, result)| Some((index, result.as_ref().err()?.code)));
@@ -75,7 +75,7 @@ impl OutcomeGuard<'_> {
             failed_deletions: std::mem::take(&mut state.failed_deletions),
         };
         let service = Arc::clone(self.service);
-        Some(async move { service.ask(&report).await.map(drop) })
+        Some(async move { service.call(&report).await.map(drop) })
     }
 }
 

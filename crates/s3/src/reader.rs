@@ -7,15 +7,15 @@ use std::pin::Pin;
 use bytes::{Bytes, BytesMut};
 use strongroom_aws::s3::{Code, Error};
 
-use crate::body::Plain;
+use crate::body::ContentSource;
 use crate::object::{
-    ContentKey, Damaged, FOOTER_BYTES, Footer, Index, Layout, Opener, Opening, Step, content_bytes,
+    ContentKey, Corrupt, FOOTER_BYTES, Footer, Index, Layout, Opener, ReadPlan, Step, content_bytes,
 };
-use crate::store::{Data, Reading, Refusal, Stored, replaced};
+use crate::store::{Data, DataReader, StoreError, StoredObject, replaced};
 
-impl From<Damaged> for Refusal {
-    fn from(_: Damaged) -> Self {
-        Self::Damaged("the content of an object")
+impl From<Corrupt> for StoreError {
+    fn from(_: Corrupt) -> Self {
+        Self::Corrupt("the content of an object")
     }
 }
 
@@ -29,26 +29,26 @@ pub(crate) struct Opened {
 
 impl Opened {
     /// Reads what is needed to read `stored`, whose key this is.
-    pub(crate) async fn read(stored: &Stored, key: ContentKey) -> Result<Self, Refusal> {
+    pub(crate) async fn read(stored: &StoredObject, key: ContentKey) -> Result<Self, StoreError> {
         let opened = Self::read_layout(stored, key).await?;
-        match opened.layout.content_bytes() == stored.content {
+        match opened.layout.content_bytes() == stored.size {
             true => Ok(opened),
-            false => Err(Refusal::Damaged("the size of an object")),
+            false => Err(StoreError::Corrupt("the size of an object")),
         }
     }
 
-    async fn read_layout(stored: &Stored, key: ContentKey) -> Result<Self, Refusal> {
-        if let Some(content) = content_bytes(stored.stored) {
+    async fn read_layout(stored: &StoredObject, key: ContentKey) -> Result<Self, StoreError> {
+        if let Some(content) = content_bytes(stored.stored_size) {
             return Ok(Self {
                 key,
                 layout: Layout::whole(content),
                 index: None,
             });
         }
-        let footer = footer(&*stored.data, stored.stored).await?;
+        let footer = read_footer(&*stored.data, stored.stored_size).await?;
         let start = stored.stored.saturating_sub(footer.tail_bytes());
-        let tail = all(stored.data.read(start..stored.stored)).await?;
-        let index = Index::open(&key, stored.stored, &footer, &tail)?;
+        let tail = read_all(stored.data.read(start..stored.stored_size)).await?;
+        let index = Index::open(&key, stored.stored_size, &footer, &tail)?;
         Ok(Self {
             key,
             layout: index.layout(),
@@ -58,18 +58,18 @@ impl Opened {
 }
 
 /// What an object of parts ends with.
-pub(crate) async fn footer(data: &dyn Data, stored: u64) -> Result<Footer, Refusal> {
+pub(crate) async fn read_footer(data: &dyn Data, stored: u64) -> Result<Footer, StoreError> {
     let start = stored.saturating_sub(FOOTER_BYTES as u64);
-    let last = all(data.read(start..stored)).await?;
-    let last = last.last_chunk().ok_or(Damaged)?;
-    let footer = Footer::read(stored, last)?;
-    Ok(footer.ok_or(Damaged)?)
+    let last = read_all(data.read(start..stored)).await?;
+    let last = last.last_chunk().ok_or(Corrupt)?;
+    let footer = Footer::parse(stored, last)?;
+    Ok(footer.ok_or(Corrupt)?)
 }
 
 /// All that a reading has.
-async fn all(mut reading: Box<dyn Reading>) -> Result<BytesMut, Refusal> {
+async fn read_all(mut reader: Box<dyn DataReader>) -> Result<BytesMut, StoreError> {
     let mut all = BytesMut::new();
-    while let Some(part) = reading.next().await? {
+    while let Some(part) = reader.next().await? {
         match all.is_empty() {
             true => all = part,
             false => all.extend_from_slice(&part),
@@ -80,39 +80,39 @@ async fn all(mut reading: Box<dyn Reading>) -> Result<BytesMut, Refusal> {
 
 /// Content that is being read.
 pub(crate) struct ObjectReader {
-    reading: Box<dyn Reading>,
+    reader: Box<dyn DataReader>,
     opener: Opener,
 }
 
 impl ObjectReader {
     /// Begins to read `range` of the content.
     pub(crate) async fn new(
-        stored: &Stored,
+        stored: &StoredObject,
         opened: &Opened,
         range: Range<u64>,
-    ) -> Result<Self, Refusal> {
-        let Opening {
+    ) -> Result<Self, StoreError> {
+        let ReadPlan {
             salt,
             stored: bytes,
             mut opener,
         } = opened.layout.open(&opened.key, range);
         if let Some(salt) = salt {
-            opener.begin(&all(stored.data.read(salt)).await?)?;
+            opener.set_salt(&read_all(stored.data.read(salt)).await?)?;
         }
-        let reading = stored.data.read(bytes);
-        Ok(Self { reading, opener })
+        let reader = stored.data.read(bytes);
+        Ok(Self { reader, opener })
     }
 
     /// The next of the content; nothing at the end.
-    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         loop {
             match self.opener.step()? {
                 Step::Content(content) if content.is_empty() => {}
                 Step::Content(content) => return Ok(Some(content)),
                 Step::Done => return Ok(None),
-                Step::More => match self.reading.next().await? {
+                Step::NeedMore => match self.reader.next().await? {
                     Some(read) => self.opener.push(read),
-                    None => return Err(Damaged.into()),
+                    None => return Err(Corrupt.into()),
                 },
             }
         }
@@ -120,15 +120,15 @@ impl ObjectReader {
 }
 
 /// For copies.
-impl Plain for ObjectReader {
+impl ContentSource for ObjectReader {
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
         Box::pin(async {
             let next = ObjectReader::next(self).await;
-            next.map_err(|refusal| {
-                if matches!(refusal, Refusal::Replaced) {
+            next.map_err(|error| {
+                if matches!(error, StoreError::Replaced) {
                     return replaced();
                 }
-                tracing::error!(%refusal, "the source of a copy could not be read");
+                tracing::error!(%error, "the source of a copy could not be read");
                 Code::InternalError.into()
             })
         })

@@ -20,21 +20,21 @@ use crate::request::{Ids, Request, invalid_argument};
 use crate::xml::Xml;
 
 /// The body of a reply.
-pub type Outgoing = UnsyncBoxBody<Bytes, Lost>;
+pub type ResponseBody = UnsyncBoxBody<Bytes, StreamAborted>;
 /// A reply.
-pub type Reply = Response<Outgoing>;
+pub type Reply = Response<ResponseBody>;
 
 /// The rest of an object could not be read or verified: the connection is cut, so that nobody takes what came for all of it.
 #[derive(Debug)]
-pub struct Lost;
+pub struct StreamAborted;
 
-impl std::fmt::Display for Lost {
+impl std::fmt::Display for StreamAborted {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str("the rest of the object cannot be read")
     }
 }
 
-impl std::error::Error for Lost {}
+impl std::error::Error for StreamAborted {}
 
 /// A reply with a body that is there.
 pub(crate) fn full(status: StatusCode, body: impl Into<Bytes>) -> Reply {
@@ -51,14 +51,14 @@ pub(crate) fn empty(status: StatusCode) -> Reply {
 
 /// A result.
 pub(crate) fn result(xml: Xml) -> Reply {
-    xml_of(StatusCode::OK, xml.finish())
+    with_xml(StatusCode::OK, xml.finish())
 }
 
 /// An error, as clients are told it. A reply to HEAD has no body.
 pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
     let status = StatusCode::from_u16(error.code.status());
     let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut reply = xml_of(status, error.body(resource, &ids.request, &ids.host));
+    let mut reply = with_xml(status, error.body(resource, &ids.request, &ids.host));
     if let Some(region) = error.region.as_deref().and_then(header_value) {
         reply.headers_mut().insert("x-amz-bucket-region", region);
     }
@@ -68,7 +68,7 @@ pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
 }
 
 /// A reply with an XML body.
-pub(crate) fn xml_of(status: StatusCode, body: String) -> Reply {
+pub(crate) fn with_xml(status: StatusCode, body: String) -> Reply {
     let mut reply = full(status, body);
     let xml = HeaderValue::from_static("application/xml");
     reply.headers_mut().insert(CONTENT_TYPE, xml);
@@ -80,9 +80,9 @@ pub(crate) fn xml_of(status: StatusCode, body: String) -> Reply {
 /// # Errors
 /// When no header can have that text.
 pub(crate) fn insert(headers: &mut HeaderMap, name: &str, text: &str) -> Result<(), Error> {
-    let refused = || invalid_argument("Header value cannot be represented.", name, text);
-    let value = header_value(text).ok_or_else(refused)?;
-    let name = HeaderName::try_from(name).map_err(|_| refused())?;
+    let invalid = || invalid_argument("Header value cannot be represented.", name, text);
+    let value = header_value(text).ok_or_else(invalid)?;
+    let name = HeaderName::try_from(name).map_err(|_| invalid())?;
     headers.insert(name, value);
     Ok(())
 }
@@ -136,83 +136,83 @@ pub(crate) fn encryption(
 }
 
 /// The content of an object on its way out. Each part is verified before it leaves; the next is read when this one is gone.
-pub(crate) struct Content {
+pub(crate) struct ObjectBody {
     /// What was read already.
     first: Option<Bytes>,
-    rest: Rest,
-    left: u64,
+    state: ReadState,
+    remaining: u64,
 }
 
-type Next = Result<(Option<Bytes>, ObjectReader), Lost>;
+type Next = Result<(Option<Bytes>, ObjectReader), StreamAborted>;
 
-enum Rest {
-    Waiting(ObjectReader),
-    Coming(Pin<Box<dyn Future<Output = Next> + Send>>),
+enum ReadState {
+    Idle(ObjectReader),
+    Reading(Pin<Box<dyn Future<Output = Next> + Send>>),
     Ended,
 }
 
-impl Content {
+impl ObjectBody {
     /// Content of `length` bytes, of which `first` is already there.
-    pub(crate) fn boxed(first: Option<Bytes>, reader: ObjectReader, length: u64) -> Outgoing {
+    pub(crate) fn boxed(first: Option<Bytes>, reader: ObjectReader, length: u64) -> ResponseBody {
         let content = Self {
             first,
-            rest: Rest::Waiting(reader),
-            left: length,
+            state: ReadState::Idle(reader),
+            remaining: length,
         };
         content.boxed_unsync()
     }
 
-    fn give(&mut self, data: Bytes) -> Poll<Option<Result<Frame<Bytes>, Lost>>> {
-        self.left = self.left.saturating_sub(data.len() as u64);
+    fn emit(&mut self, data: Bytes) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
+        self.remaining = self.remaining.saturating_sub(data.len() as u64);
         Poll::Ready(Some(Ok(Frame::data(data))))
     }
 }
 
-impl Body for Content {
+impl Body for ObjectBody {
     type Data = Bytes;
-    type Error = Lost;
+    type Error = StreamAborted;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Lost>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
         if let Some(first) = self.first.take() {
-            return self.give(first);
+            return self.emit(first);
         }
-        if self.left == 0 {
+        if self.remaining == 0 {
             return Poll::Ready(None);
         }
-        let mut coming = match std::mem::replace(&mut self.rest, Rest::Ended) {
-            Rest::Waiting(reader) => Box::pin(next(reader)),
-            Rest::Coming(coming) => coming,
-            Rest::Ended => return Poll::Ready(Some(Err(Lost))),
+        let mut reading = match std::mem::replace(&mut self.state, ReadState::Ended) {
+            ReadState::Idle(reader) => Box::pin(next(reader)),
+            ReadState::Reading(reading) => reading,
+            ReadState::Ended => return Poll::Ready(Some(Err(StreamAborted))),
         };
-        let Poll::Ready(next) = coming.as_mut().poll(context) else {
-            self.rest = Rest::Coming(coming);
+        let Poll::Ready(next) = reading.as_mut().poll(context) else {
+            self.state = ReadState::Reading(reading);
             return Poll::Pending;
         };
         let (Some(data), reader) = next? else {
-            return Poll::Ready(Some(Err(Lost)));
+            return Poll::Ready(Some(Err(StreamAborted)));
         };
-        self.rest = Rest::Waiting(reader);
-        self.give(data)
+        self.state = ReadState::Idle(reader);
+        self.emit(data)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left)
+        SizeHint::with_exact(self.remaining)
     }
 }
 
 async fn next(mut reader: ObjectReader) -> Next {
     match reader.next().await {
         Ok(data) => Ok((data, reader)),
-        Err(refusal) => {
-            tracing::error!(%refusal, "an object could not be read to its end");
-            Err(Lost)
+        Err(error) => {
+            tracing::error!(%error, "an object could not be read to its end");
+            Err(StreamAborted)
         }
     }
 }

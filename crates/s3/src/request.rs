@@ -9,10 +9,10 @@ use http::request::Parts;
 use strongroom_aws::s3::admission::{Head, TlsVersion};
 use strongroom_aws::s3::input::Input;
 pub(crate) use strongroom_aws::s3::latin1;
-use strongroom_aws::s3::operation::Row;
+use strongroom_aws::s3::operation::Route;
 use strongroom_aws::s3::{self, Code, Error, Form};
 
-use crate::object::Name;
+use crate::object::ObjectName;
 use crate::outcome::Progress;
 
 /// Amazon S3 User Guide, "Naming objects".
@@ -45,18 +45,18 @@ pub(crate) struct Request {
     /// What the service is shown.
     pub(crate) head: Head,
     /// Which operation it is.
-    pub(crate) row: &'static Row,
+    pub(crate) route: &'static Route,
     /// The bucket; empty if none is named.
     pub(crate) bucket: String,
     /// The key; empty if none is named.
     pub(crate) key: String,
     /// As the service reads it: what it decides on is what is done.
-    read: s3::Request,
+    parsed: s3::Request,
 }
 
 impl Request {
     /// Reads a request. `domains` are those whose subdomains are buckets.
-    pub(crate) fn read(
+    pub(crate) fn parse(
         parts: &Parts,
         peer: Peer,
         domains: &[String],
@@ -84,7 +84,7 @@ impl Request {
             form: None,
             host_bucket: host_bucket(host.unwrap_or_default(), domains),
         };
-        Self::parse(head, ids, Arc::default())
+        Self::from_head(head, ids, Arc::default())
     }
 
     /// Returns this PostObject request completed with the fields of its form.
@@ -93,40 +93,40 @@ impl Request {
             form: Some(fields),
             ..self.head.clone()
         };
-        Self::parse(head, &self.ids, Arc::clone(&self.progress))
+        Self::from_head(head, &self.ids, Arc::clone(&self.progress))
     }
 
-    fn parse(head: Head, ids: &Ids, progress: Arc<Progress>) -> Result<Self, Error> {
-        let read = s3::Request::read(&head)?;
-        let bucket = read.address.bucket.clone().unwrap_or_default();
-        let key = read.address.key.clone().unwrap_or_default();
+    fn from_head(head: Head, ids: &Ids, progress: Arc<Progress>) -> Result<Self, Error> {
+        let parsed = s3::Request::parse(&head)?;
+        let bucket = parsed.address.bucket.clone().unwrap_or_default();
+        let key = parsed.address.key.clone().unwrap_or_default();
         check_names(&bucket, &key)?;
-        if let Some(source) = &read.input.source {
+        if let Some(source) = &parsed.input.source {
             check_names(&source.bucket, &source.key)?;
         }
         Ok(Self {
             ids: ids.clone(),
             progress,
             head,
-            row: read.row,
+            route: read.route,
             bucket,
             key,
-            read,
+            parsed,
         })
     }
 
     /// Returns the typed inputs, which are those that the service authorizes.
     pub(crate) fn input(&self) -> &Input {
-        &self.read.input
+        &self.parsed.input
     }
 
     pub(crate) fn form(&self) -> Option<&Form> {
-        self.read.form.as_ref()
+        self.parsed.form.as_ref()
     }
 
     /// Returns whether the head has a signature. Admission fails unless it is valid.
     pub(crate) fn is_signed(&self) -> bool {
-        self.read.header("authorization").is_some()
+        self.parsed.header("authorization").is_some()
             || self
                 .parameter("X-Amz-Signature")
                 .or(self.parameter("Signature"))
@@ -135,43 +135,43 @@ impl Request {
 
     /// Returns whether the header `name` is given in the URL, as presigners do.
     pub(crate) fn is_in_url(&self, name: &str) -> bool {
-        self.read.is_in_url(name)
+        self.parsed.is_in_url(name)
     }
 
     /// Returns a header that the operation takes. Each character stands for one byte.
     pub(crate) fn header(&self, name: &str) -> Option<Cow<'_, str>> {
-        self.read.header(name).map(Cow::Borrowed)
+        self.parsed.header(name).map(Cow::Borrowed)
     }
 
     /// All headers whose names begin with `prefix`, with their names in lower case.
-    pub(crate) fn headers_of<'r>(
+    pub(crate) fn headers_with_prefix<'r>(
         &'r self,
         prefix: &'r str,
     ) -> impl Iterator<Item = (String, String)> + 'r {
-        self.headers_that(move |name| name.starts_with(prefix))
+        self.headers_matching(move |name| name.starts_with(prefix))
     }
 
     /// All headers whose names, in lower case, are `wanted`.
-    pub(crate) fn headers_that<'r>(
+    pub(crate) fn headers_matching<'r>(
         &'r self,
-        wanted: impl Fn(&str) -> bool + Copy + 'r,
+        predicate: impl Fn(&str) -> bool + Copy + 'r,
     ) -> impl Iterator<Item = (String, String)> + 'r {
         let headers = self
-            .read
+            .parsed
             .all_headers()
-            .filter(move |(name, _)| wanted(name));
+            .filter(move |(name, _)| predicate(name));
         headers.map(|(name, value)| (name.to_owned(), value.to_owned()))
     }
 
     /// A parameter of the query. One without a value is empty.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
-        self.read.parameters.get(name)
+        self.parsed.parameters.get(name)
     }
 
     /// A parameter that is a number.
-    pub(crate) fn number(&self, name: &str, usual: usize, max: usize) -> Result<usize, Error> {
+    pub(crate) fn number(&self, name: &str, default: usize, max: usize) -> Result<usize, Error> {
         match self.parameter(name) {
-            None | Some("") => Ok(usual),
+            None | Some("") => Ok(default),
             Some(text) => match text.parse::<i32>().map(usize::try_from) {
                 Ok(Ok(number)) => Ok(number.min(max)),
                 _ => Err(invalid_argument(
@@ -198,8 +198,8 @@ impl Request {
     }
 
     /// The object that it names.
-    pub(crate) fn name(&self) -> Name<'_> {
-        Name {
+    pub(crate) fn name(&self) -> ObjectName<'_> {
+        ObjectName {
             bucket: &self.bucket,
             key: &self.key,
         }
@@ -225,9 +225,10 @@ pub(crate) fn host_bucket(host: &str, domains: &[String]) -> Option<String> {
 
 /// Amazon S3 User Guide, "General purpose bucket naming rules". What no bucket can be called reaches no store.
 pub(crate) fn check_names(bucket: &str, key: &str) -> Result<(), Error> {
-    let may_have = |letter: u8| matches!(letter, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.');
-    let is_name =
-        (3..=63).contains(&bucket.len()) && bucket.bytes().all(may_have) && !bucket.contains("..");
+    let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.');
+    let is_name = (3..=63).contains(&bucket.len())
+        && bucket.bytes().all(is_allowed)
+        && !bucket.contains("..");
     if !bucket.is_empty() && !is_name {
         return Err(Error::from(Code::InvalidBucketName).with("BucketName", bucket));
     }
@@ -262,7 +263,7 @@ mod tests {
 
     fn read(method: &str, target: &str, headers: &[(&str, &str)]) -> Result<Request, Code> {
         let domains = ["s3.example.com".to_owned()];
-        let request = Request::read(
+        let request = Request::parse(
             &parts(method, target, headers),
             PEER,
             &domains,
@@ -272,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_read_as_they_are() {
+    fn keys_are_not_normalized() {
         for (target, host, bucket, key) in [
             ("/orders/a/../b%20c", "localhost", "orders", "a/../b c"),
             ("/orders//dir/", "127.0.0.1:80", "orders", "/dir/"),
@@ -286,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_refused() {
+    fn invalid_requests_are_rejected() {
         let long = format!("/orders/{}", "a".repeat(1025));
         for (method, target, code) in [
             ("GET", "/Orders/a", Code::InvalidBucketName),
@@ -304,23 +305,23 @@ mod tests {
     }
 
     #[test]
-    fn links_have_headers_in_their_query() {
+    fn presigned_urls_carry_headers_in_the_query() {
         let signed =
             "/orders/a?X-Amz-Signature=00&X-Amz-Copy-Source=%2Forders%2Fb&X-Amz-Meta-A=c+d";
         let request = read("PUT", signed, &[("range", "x")]).unwrap();
-        assert_eq!(request.row.operation, Operation::CopyObject);
+        assert_eq!(request.route.operation, Operation::CopyObject);
         assert_eq!(
             request.header("x-amz-copy-source").as_deref(),
             Some("/orders/b")
         );
-        let metadata: Vec<_> = request.headers_of("x-amz-meta-").collect();
+        let metadata: Vec<_> = request.headers_with_prefix("x-amz-meta-").collect();
         assert_eq!(metadata, [("x-amz-meta-a".to_owned(), "c d".to_owned())]);
         let request = read("GET", "/orders/a?range=bytes%3D0-1", &[]).unwrap();
         assert_eq!(request.header("range"), None);
     }
 
     #[test]
-    fn nobody_is_told_what_a_front_end_says_of_its_clients() {
+    fn front_end_headers_are_not_forwarded() {
         let headers = [("x-strongroom-peer", "1.2.3.4"), ("x-amz-meta-a", "b")];
         let request = read("PUT", "/orders/a", &headers).unwrap();
         let names = request.head.headers.iter().map(|(name, _)| name.as_str());

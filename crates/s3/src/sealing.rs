@@ -8,8 +8,8 @@ use strongroom_base::{Env, hex};
 
 use crate::body::{Content, Verified};
 use crate::checksum::Checksum;
-use crate::object::{ContentKey, Piece, Sealer, seal_note};
-use crate::store::{Arriving, Doing, Refusal, Summary};
+use crate::object::{ContentKey, Piece, Sealer, seal_bytes};
+use crate::store::{SealedStream, StoreError, StoreFuture, Summary};
 
 /// Seals content as a piece of an object.
 pub(crate) struct Sealing {
@@ -40,7 +40,7 @@ impl Sealing {
         self.verified.as_ref().map(|verified| &verified.checksum)
     }
 
-    async fn next_sealed(&mut self) -> Result<Option<Bytes>, Refusal> {
+    async fn next_sealed(&mut self) -> Result<Option<Bytes>, StoreError> {
         let (Some(content), Some(sealer)) = (&mut self.content, &mut self.sealer) else {
             return Ok(None);
         };
@@ -48,19 +48,19 @@ impl Sealing {
             if let Some(sealed) = sealer.push(&mut self.data) {
                 return Ok(Some(sealed));
             }
-            match content.next().await.map_err(Refusal::Content)? {
+            match content.next().await.map_err(StoreError::Client)? {
                 Some(data) => self.data = data,
                 None => break,
             }
         }
         let verified = self.content.take().map(Content::finish);
-        self.verified = verified.transpose().map_err(Refusal::Content)?;
+        self.verified = verified.transpose().map_err(StoreError::Client)?;
         Ok(self.sealer.take().map(Sealer::finish))
     }
 }
 
-impl Arriving for Sealing {
-    fn next(&mut self) -> Doing<'_, Option<Bytes>> {
+impl SealedStream for Sealing {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_sealed())
     }
 
@@ -79,7 +79,7 @@ impl Arriving for Sealing {
 
 /// A checksum as it is kept: whoever reads the store could try contents with it.
 fn seal_checksum(env: &Env, key: &ContentKey, checksum: &Checksum) -> Vec<u8> {
-    let mut note = vec![checksum.algorithm.number()];
-    note.extend_from_slice(&checksum.value);
-    seal_note(key, Piece::Checksum, &env.random_bytes(), &note)
+    let mut plaintext = vec![checksum.algorithm.number()];
+    plaintext.extend_from_slice(&checksum.value);
+    seal_bytes(key, Piece::Checksum, &env.random_bytes(), &plaintext)
 }

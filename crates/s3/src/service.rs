@@ -24,21 +24,21 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 use zeroize::Zeroize;
 
-use self::admissions::Waiting;
-use crate::idle::Idle;
+use self::admissions::Queue;
 use crate::object::WrappingKey;
+use crate::pool::ConnectionPool;
 
 /// How long an answer may take.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest answer: it tells of each of a thousand keys whether it may be deleted.
-const ANSWER_BYTES_MAX: usize = 2 << 20;
+const RESPONSE_BYTES_MAX: usize = 2 << 20;
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 
 /// The service.
 pub struct Service {
     socket: PathBuf,
-    idle: Idle<SendRequest<Full<Bytes>>>,
-    waiting: PerWorker<Waiting>,
+    pool: ConnectionPool<SendRequest<Full<Bytes>>>,
+    queue: PerWorker<Queue>,
 }
 
 /// A data key of KMS.
@@ -68,7 +68,7 @@ struct Decrypt<'k> {
 /// What both answer; Decrypt leaves out the ciphertext.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Answered {
+struct KeyResponse {
     key_id: String,
     plaintext: String,
     #[serde(default)]
@@ -89,27 +89,27 @@ impl Service {
     pub fn new(socket: PathBuf, clock: Arc<dyn Clock>) -> Self {
         Self {
             socket,
-            idle: Idle::new(clock),
-            waiting: PerWorker::new(Waiting::default),
+            pool: ConnectionPool::new(clock),
+            queue: PerWorker::new(Queue::default),
         }
     }
 
     /// Asks it something.
-    pub(crate) async fn ask<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
+    pub(crate) async fn call<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).map_err(|error| unavailable(&error))?;
-        self.put::<M>(body).await
+        self.call_serialized::<M>(body).await
     }
 
     /// Sends a message that is JSON already.
-    async fn put<M: Message>(&self, body: Vec<u8>) -> Result<M::Reply, Error> {
+    async fn call_serialized<M: Message>(&self, body: Vec<u8>) -> Result<M::Reply, Error> {
         let mut request = Request::new(Full::new(Bytes::from(body)));
         *request.uri_mut() = Uri::from_static(M::PATH);
-        let answer = self.send(request).await?;
-        if answer.status().is_success() {
-            return serde_json::from_slice(answer.body()).map_err(|error| unavailable(&error));
+        let response = self.send(request).await?;
+        if response.status().is_success() {
+            return serde_json::from_slice(response.body()).map_err(|error| unavailable(&error));
         }
-        let refused = serde_json::from_slice(answer.body());
-        Err(refused.unwrap_or_else(|_| unavailable(&answer.status())))
+        let error = serde_json::from_slice(response.body());
+        Err(error.unwrap_or_else(|_| unavailable(&response.status())))
     }
 
     /// Has KMS make a data key for the caller whom `session` stands for.
@@ -158,19 +158,19 @@ impl Service {
         let headers = request.headers_mut();
         headers.insert(AUTHORIZATION, authorization.map_err(|it| unavailable(&it))?);
         headers.insert(TARGET, target.map_err(|error| unavailable(&error))?);
-        let answer = self.send(request).await?;
-        if !answer.status().is_success() {
-            let exception: Exception =
-                serde_json::from_slice(answer.body()).map_err(|_| unavailable(&answer.status()))?;
+        let response = self.send(request).await?;
+        if !response.status().is_success() {
+            let exception: Exception = serde_json::from_slice(response.body())
+                .map_err(|_| unavailable(&response.status()))?;
             let name = exception.name.rsplit('#').next().unwrap_or_default();
-            return Err(Error::of_kms(name, exception.message));
+            return Err(Error::from_kms(name, exception.message));
         }
-        let answered: Answered =
-            serde_json::from_slice(answer.body()).map_err(|error| unavailable(&error))?;
-        let ciphertext = STANDARD.decode(&answered.ciphertext_blob);
+        let output: KeyResponse =
+            serde_json::from_slice(response.body()).map_err(|error| unavailable(&error))?;
+        let ciphertext = STANDARD.decode(&output.ciphertext_blob);
         Ok(DataKey {
-            key: answered.key_id,
-            plaintext: wrapping_key(answered.plaintext)?,
+            key: output.key_id,
+            plaintext: wrapping_key(output.plaintext)?,
             ciphertext: ciphertext.map_err(|error| unavailable(&error))?,
         })
     }
@@ -181,23 +181,23 @@ impl Service {
         headers.insert(HOST, HeaderValue::from_static("localhost"));
         let json = HeaderValue::from_static("application/x-amz-json-1.1");
         headers.insert(CONTENT_TYPE, json);
-        let answer = timeout(ANSWER_TIME_MAX, self.exchange(request)).await;
-        answer.unwrap_or_else(|_| Err(unavailable(&"no answer in time")))
+        let response = timeout(RESPONSE_TIMEOUT, self.exchange(request)).await;
+        response.unwrap_or_else(|_| Err(unavailable(&"no answer in time")))
     }
 
     async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
         loop {
-            let (mut connection, is_new) = match self.idle.take(SendRequest::is_ready) {
+            let (mut connection, is_new) = match self.pool.take(SendRequest::is_ready) {
                 Some(connection) => (connection, false),
                 None => (self.connect().await?, true),
             };
             connection.ready().await.map_err(|it| unavailable(&it))?;
             match connection.try_send_request(request).await {
-                Ok(answer) => {
-                    let (parts, body) = answer.into_parts();
-                    let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
+                Ok(response) => {
+                    let (parts, body) = response.into_parts();
+                    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
                     let body = body.map_err(|error| unavailable(&error))?.to_bytes();
-                    self.idle.keep(connection);
+                    self.pool.put(connection);
                     return Ok(Response::from_parts(parts, body));
                 }
                 Err(mut failed) => match failed.take_message().filter(|_| !is_new) {

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use strongroom_aws::s3::{Code, Error};
 
-use crate::body::Plain;
+use crate::body::ContentSource;
 use crate::gateway::Gateway;
-use crate::object::{ContentKey, Piece, open_note, seal_note, stored_bytes};
+use crate::object::{ContentKey, Piece, open_bytes, seal_bytes, stored_bytes};
 
 /// How much content is held in memory, and written or read at a time.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -35,7 +35,7 @@ impl Spool {
     pub(crate) fn new(gateway: &Arc<Gateway>) -> Self {
         Self {
             gateway: Arc::clone(gateway),
-            key: gateway.keys.make(),
+            key: gateway.keys.generate_content_key(),
             file: None,
             blocks_written: 0,
             blocks_read: 0,
@@ -49,7 +49,7 @@ impl Spool {
         while self.tail.len() > BLOCK_BYTES {
             let (file, number) = (self.file().await?, self.blocks_written);
             let salt = self.gateway.env.random_bytes();
-            let sealed = seal_note(
+            let sealed = seal_bytes(
                 &self.key,
                 Piece::Part(number),
                 &salt,
@@ -83,7 +83,7 @@ impl Spool {
     }
 }
 
-impl Plain for Spool {
+impl ContentSource for Spool {
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
         Box::pin(self.read())
     }
@@ -100,7 +100,7 @@ fn write_block(file: &File, number: u16, sealed: &[u8]) -> io::Result<()> {
 fn read_block(file: &File, number: u16, key: &ContentKey) -> io::Result<Bytes> {
     let mut sealed = vec![0; usize::try_from(offset(1)).map_err(io::Error::other)?];
     file.read_exact_at(&mut sealed, offset(number))?;
-    let block = open_note(key, Piece::Part(number), &sealed);
+    let block = open_bytes(key, Piece::Part(number), &sealed);
     block
         .map(Bytes::from)
         .map_err(|_| io::ErrorKind::InvalidData.into())

@@ -24,18 +24,18 @@ pub const PAGE_ENTRIES_MAX: usize = 1000;
 const NULL_VERSION: &str = "null";
 
 /// Something that a store does.
-pub type Doing<'a, T> = Pin<Box<dyn Future<Output = Result<T, Refusal>> + Send + 'a>>;
+pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
 /// The guard of [`Store::pause_writes`].
-pub type Pause = tokio::sync::OwnedRwLockReadGuard<()>;
+pub type WritePause = tokio::sync::OwnedRwLockReadGuard<()>;
 
 /// Why a store does not do it.
 #[derive(Debug)]
-pub enum Refusal {
+pub enum StoreError {
     /// There is no such bucket any more.
     NoSuchBucket,
     /// The store has a bucket of this name that is not the server's.
-    Foreign,
+    ForeignBucket,
     /// The object was replaced or deleted after it was found.
     Replaced,
     /// The bucket has objects.
@@ -47,40 +47,40 @@ pub enum Refusal {
     /// There is no such object or version.
     NoSuchObject,
     /// What the write depends on is not so.
-    Condition,
+    PreconditionFailed,
     /// The gateway's credentials for the store do not allow the call.
     Denied,
     /// There is no room.
     Full,
     /// Reading what was to be stored failed, for this reason.
-    Content(Error),
+    Client(Error),
     /// What is stored is not what was.
-    Damaged(&'static str),
+    Corrupt(&'static str),
     /// The store fails, or cannot be reached; why, is for the log.
     Failed(String),
 }
 
-impl std::fmt::Display for Refusal {
+impl std::fmt::Display for StoreError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NoSuchBucket => out.write_str("the bucket does not exist"),
-            Self::Foreign => out.write_str("the store's bucket belongs to another server"),
+            Self::ForeignBucket => out.write_str("the store's bucket belongs to another server"),
             Self::Replaced => out.write_str("the object was replaced meanwhile"),
             Self::NotEmpty => out.write_str("the bucket is not empty"),
             Self::NoSuchUpload => out.write_str("the upload does not exist"),
             Self::NoSuchPart => out.write_str("a part is missing or was replaced"),
             Self::NoSuchObject => out.write_str("the object does not exist"),
-            Self::Condition => out.write_str("a precondition failed"),
+            Self::PreconditionFailed => out.write_str("a precondition failed"),
             Self::Denied => out.write_str("the store denies access; check --store-credentials"),
             Self::Full => out.write_str("the object store is full"),
-            Self::Content(error) => write!(out, "the content is unreadable: {}", error.message),
-            Self::Damaged(what) => write!(out, "stored data is damaged: {what}"),
+            Self::Client(error) => write!(out, "the content is unreadable: {}", error.message),
+            Self::Corrupt(item) => write!(out, "stored data is damaged: {item}"),
             Self::Failed(reason) => write!(out, "the object store failed: {reason}"),
         }
     }
 }
 
-/// The client's error for [`Refusal::Replaced`].
+/// The client's error for [`StoreError::Replaced`].
 pub(crate) fn replaced() -> Error {
     Error::new(
         Code::SlowDown,
@@ -132,12 +132,12 @@ pub struct Condition {
 
 impl Condition {
     /// Evaluates the condition, given the ETag of the current object.
-    fn check(&self, current: Option<&str>) -> Result<(), Refusal> {
+    fn check(&self, current: Option<&str>) -> Result<(), StoreError> {
         match (self.etag.as_deref(), current) {
             // S3 API, PutObject, "If-Match": 404 if there is no object.
-            (Some(_), None) => Err(Refusal::NoSuchObject),
-            (Some(etag), Some(current)) if etag != current => Err(Refusal::Condition),
-            (_, Some(_)) if self.is_absent => Err(Refusal::Condition),
+            (Some(_), None) => Err(StoreError::NoSuchObject),
+            (Some(etag), Some(current)) if etag != current => Err(StoreError::PreconditionFailed),
+            (_, Some(_)) if self.is_absent => Err(StoreError::PreconditionFailed),
             _ => Ok(()),
         }
     }
@@ -156,27 +156,27 @@ pub struct DeleteCondition {
 
 impl DeleteCondition {
     /// S3 API, DeleteObject: only the condition on the ETag requires the object to exist.
-    fn check(&self, object: Option<&Listed>) -> Result<(), Refusal> {
+    fn check(&self, object: Option<&ListedObject>) -> Result<(), StoreError> {
         let Some(object) = object else {
             return self
                 .etag
                 .is_none()
                 .then_some(())
-                .ok_or(Refusal::NoSuchObject);
+                .ok_or(StoreError::NoSuchObject);
         };
         let etag = self.etag.as_deref();
         let holds = etag.is_none_or(|etag| etag == "*" || etag == object.etag)
-            && self.size.is_none_or(|size| size == object.content)
+            && self.size.is_none_or(|size| size == object.size)
             && self
                 .modified
                 .is_none_or(|time| time.seconds() == object.modified.seconds());
-        holds.then_some(()).ok_or(Refusal::Condition)
+        holds.then_some(()).ok_or(StoreError::PreconditionFailed)
     }
 }
 
 /// An object that is to be written.
 #[derive(Clone, Debug)]
-pub struct Writing<'w> {
+pub struct NewObject<'w> {
     /// Where.
     pub bucket: &'w Bucket,
     /// Its key.
@@ -186,15 +186,15 @@ pub struct Writing<'w> {
     /// What is kept beside the content.
     pub attributes: Attributes,
     /// How long the content is before it is sealed.
-    pub content: u64,
+    pub size: u64,
     /// What it depends on.
     pub condition: Condition,
 }
 
 /// Sealed bytes on their way into a store.
-pub trait Arriving: Send {
+pub trait SealedStream: Send {
     /// The next of them; nothing when all is there and verified.
-    fn next(&mut self) -> Doing<'_, Option<Bytes>>;
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>>;
 
     /// What is known when nothing more comes.
     fn summary(&mut self) -> Summary;
@@ -211,7 +211,7 @@ pub struct Summary {
 
 /// What was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct WriteResult {
     /// The ETag, without quotes.
     pub etag: String,
     /// The version, if the bucket keeps versions.
@@ -222,7 +222,7 @@ pub struct Written {
 
 /// An object that was found.
 #[derive(Clone)]
-pub struct Stored {
+pub struct StoredObject {
     /// Its version; `null` of one that was written while the bucket kept none.
     pub version: String,
     /// Its ETag, without quotes.
@@ -230,9 +230,9 @@ pub struct Stored {
     /// When it was written.
     pub modified: UnixMillis,
     /// How long the content is.
-    pub content: u64,
+    pub size: u64,
     /// How long it is as it is stored.
-    pub stored: u64,
+    pub stored_size: u64,
     /// What is kept beside the content.
     pub attributes: Attributes,
     /// What is stored.
@@ -241,19 +241,19 @@ pub struct Stored {
 
 /// What a key or version leads to.
 #[derive(Clone)]
-pub enum Found {
+pub enum Lookup {
     /// Nothing.
-    Nothing,
+    Missing,
     /// A delete marker, and its version.
-    Marker(String),
+    DeleteMarker(String),
     /// An object.
-    Object(Box<Stored>),
+    Object(Box<StoredObject>),
 }
 
-/// The stored bytes of an object. A read returns exactly these, or [`Refusal::Replaced`].
+/// The stored bytes of an object. A read returns exactly these, or [`StoreError::Replaced`].
 pub trait Data: Send + Sync {
     /// Reads some of them, which must be there.
-    fn read(&self, range: Range<u64>) -> Box<dyn Reading>;
+    fn read(&self, range: Range<u64>) -> Box<dyn DataReader>;
 
     /// Where its store finds it again.
     fn source(&self) -> Source;
@@ -271,14 +271,14 @@ pub enum Source {
 }
 
 /// Stored bytes that are being read.
-pub trait Reading: Send {
+pub trait DataReader: Send {
     /// The next of them, a few frames at most; nothing at the end.
-    fn next(&mut self) -> Doing<'_, Option<BytesMut>>;
+    fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>>;
 }
 
 /// What was deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Deleted {
+pub struct DeleteResult {
     /// The version that was deleted, or that of the delete marker that was made.
     pub version: Option<String>,
     /// Whether that is a delete marker.
@@ -287,7 +287,7 @@ pub struct Deleted {
 
 /// Which entries of a bucket are wanted.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct ListOptions {
     /// The name of the bucket.
     pub bucket: String,
     /// What their keys begin with.
@@ -295,17 +295,17 @@ pub struct Wanted {
     /// Keys that have this behind the prefix are one entry; none if it is empty.
     pub delimiter: String,
     /// Where to begin.
-    pub after: After,
+    pub after: PageMarker,
     /// How many; more than [`PAGE_ENTRIES_MAX`] are as many.
     pub max: usize,
 }
 
 /// Where a page begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum After {
+pub enum PageMarker {
     /// At the beginning.
     #[default]
-    Nothing,
+    Start,
     /// Behind this key.
     Key(String),
     /// Behind all keys that begin so.
@@ -318,7 +318,7 @@ pub struct Page<T> {
     /// Keys and common prefixes, each kind in the store's order.
     pub entries: Vec<Entry<T>>,
     /// Where the next page begins, if there is one.
-    pub next: Option<After>,
+    pub next: Option<PageMarker>,
     /// The version or upload of the key `next` after which the next page begins.
     pub next_id: Option<String>,
 }
@@ -327,14 +327,14 @@ pub struct Page<T> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry<T> {
     /// One of its own.
-    One(T),
+    Item(T),
     /// All whose keys begin so.
     Prefix(String),
 }
 
 /// An object in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct ListedObject {
     /// Its key.
     pub key: String,
     /// Its ETag, without quotes.
@@ -342,7 +342,7 @@ pub struct Listed {
     /// When it was written.
     pub modified: UnixMillis,
     /// How long the content is.
-    pub content: u64,
+    pub size: u64,
 }
 
 /// A version in a list, or a delete marker.
@@ -355,7 +355,7 @@ pub struct ListedVersion {
     /// Whether it is a delete marker, which has neither ETag nor content.
     pub is_marker: bool,
     /// All else.
-    pub object: Listed,
+    pub object: ListedObject,
 }
 
 /// An upload of parts that is neither completed nor aborted.
@@ -372,7 +372,7 @@ pub struct Upload {
     pub key: String,
     /// When it began, in milliseconds since 1970.
     #[n(3)]
-    pub begun: i64,
+    pub initiated: i64,
     /// The ARN of who began it.
     #[n(4)]
     pub initiator: String,
@@ -400,16 +400,16 @@ pub struct StoredPart {
     /// When it was written.
     pub modified: UnixMillis,
     /// How long the content is.
-    pub content: u64,
+    pub size: u64,
     /// The sealed checksum; empty if there is none.
     pub checksum: Vec<u8>,
 }
 
 /// An upload that is to become an object.
 #[derive(Clone, Debug)]
-pub struct Completing<'w> {
+pub struct Completion<'w> {
     /// The object. Its attributes are those of the upload.
-    pub writing: Writing<'w>,
+    pub new_object: NewObject<'w>,
     /// The parts it is made of, in their order; others are dropped.
     pub parts: &'w [StoredPart],
     /// What follows them.
@@ -426,35 +426,47 @@ pub trait Store: Send + Sync {
     }
 
     /// Whether it keeps the ETags it is given. Others have their own.
-    fn keeps_etags(&self) -> bool;
+    fn stores_etags(&self) -> bool;
 
     /// Whether clients may use this key; some stores need a few themselves.
-    fn may_have(&self, key: &str) -> bool;
+    fn allows_key(&self, key: &str) -> bool;
 
-    /// Fails with [`Refusal::Foreign`] if the store's bucket of this name is bound to another ID.
-    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()>;
+    /// Fails with [`StoreError::ForeignBucket`] if the store's bucket of this name is bound to another ID.
+    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()>;
 
     /// Creates a bucket. `commit` creates it on the server, and runs only if the name is free here.
-    fn create_bucket<'a>(&'a self, name: &'a str, commit: Doing<'a, Bucket>) -> Doing<'a, ()>;
+    fn create_bucket<'a>(
+        &'a self,
+        name: &'a str,
+        commit: StoreFuture<'a, Bucket>,
+    ) -> StoreFuture<'a, ()>;
 
     /// Creates a bucket that the server already has, unless the store has it too.
-    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()>;
+    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()>;
 
     /// Deletes a bucket without objects and aborts its uploads. `commit` deletes it on the server;
     /// nothing is removed before that has succeeded. A foreign bucket is left as it is.
-    fn delete_bucket<'a>(&'a self, bucket: &'a Bucket, commit: Doing<'a, ()>) -> Doing<'a, ()>;
+    fn delete_bucket<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()>;
 
     /// Enables or suspends versioning. `commit` does so on the server, unless the store refuses.
     fn set_versioning<'a>(
         &'a self,
         bucket: &'a Bucket,
         versioning: Versioning,
-        commit: Doing<'a, ()>,
-    ) -> Doing<'a, ()>;
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()>;
 
     /// Delays this gateway's writes to a key until the guard is dropped. Only stores whose reads
-    /// can fail with [`Refusal::Replaced`] return one.
-    fn pause_writes<'a>(&'a self, bucket: &'a str, key: &'a str) -> Doing<'a, Option<Pause>>;
+    /// can fail with [`StoreError::Replaced`] return one.
+    fn pause_writes<'a>(
+        &'a self,
+        bucket: &'a str,
+        key: &'a str,
+    ) -> StoreFuture<'a, Option<WritePause>>;
 
     /// Finds an object: the newest, or a version.
     fn find<'a>(
@@ -462,88 +474,104 @@ pub trait Store: Send + Sync {
         bucket: &'a str,
         key: &'a str,
         version: Option<&'a str>,
-    ) -> Doing<'a, Found>;
+    ) -> StoreFuture<'a, Lookup>;
 
     /// Writes an object. It is there when this is done, whatever happens then, and not in part before.
     fn put<'a>(
         &'a self,
-        writing: Writing<'a>,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, Written>;
+        new_object: NewObject<'a>,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, WriteResult>;
 
     /// Writes an object with the content of another one; its bytes stay where they are, and `writing` brings an envelope for them.
     fn copy<'a>(
         &'a self,
-        writing: Writing<'a>,
-        from: &'a Stored,
+        new_object: NewObject<'a>,
+        from: &'a StoredObject,
         summary: Summary,
-    ) -> Doing<'a, Written>;
+    ) -> StoreFuture<'a, WriteResult>;
 
     /// Replaces the tags of an object that is there.
     fn set_tags<'a>(
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         tags: Vec<(String, String)>,
-    ) -> Doing<'a, ()>;
+    ) -> StoreFuture<'a, ()>;
 
     /// Deletes an object or a version. Where versions are kept and none is named, a delete marker with the id `marker` is made.
-    fn delete<'a>(&'a self, deleting: Deleting<'a>) -> Doing<'a, Deleted>;
+    fn delete<'a>(&'a self, deletion: DeleteRequest<'a>) -> StoreFuture<'a, DeleteResult>;
 
     /// A page of the objects of a bucket.
-    fn list(&self, wanted: Wanted) -> Doing<'_, Page<Listed>>;
+    fn list(&self, options: ListOptions) -> StoreFuture<'_, Page<ListedObject>>;
 
     /// A page of the versions of a bucket, of each key the newest first. Behind a key `version_after`, if it is not empty, names the
     /// version to begin behind.
-    fn versions(&self, wanted: Wanted, version_after: String) -> Doing<'_, Page<ListedVersion>>;
+    fn list_versions(
+        &self,
+        options: ListOptions,
+        version_after: String,
+    ) -> StoreFuture<'_, Page<ListedVersion>>;
 
     /// Gives an object another envelope. Where the store allows it, nothing else changes.
     fn reseal<'a>(
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         envelope: Vec<u8>,
-    ) -> Doing<'a, ()>;
+    ) -> StoreFuture<'a, ()>;
 
     /// Begins an upload of parts; its id is the store's.
-    fn begin<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> Doing<'a, Upload>;
+    fn create_upload<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> StoreFuture<'a, Upload>;
 
     /// Finds an upload.
-    fn upload<'a>(&'a self, bucket: &'a str, key: &'a str, id: &'a str) -> Doing<'a, Upload>;
+    fn find_upload<'a>(
+        &'a self,
+        bucket: &'a str,
+        key: &'a str,
+        id: &'a str,
+    ) -> StoreFuture<'a, Upload>;
 
     /// Stores a part, in place of an earlier one of its number.
     fn put_part<'a>(
         &'a self,
         upload: &'a Upload,
         number: u16,
-        content: u64,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, StoredPart>;
+        size: u64,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, StoredPart>;
 
     /// The parts of an upload behind the number `after`, as many as `max`.
-    fn parts<'a>(
+    fn list_parts<'a>(
         &'a self,
         upload: &'a Upload,
         after: u16,
         max: usize,
-    ) -> Doing<'a, Vec<StoredPart>>;
+    ) -> StoreFuture<'a, Vec<StoredPart>>;
 
     /// Makes an object of the parts of an upload, which then is no more.
-    fn complete<'a>(&'a self, upload: &'a Upload, completing: Completing<'a>)
-    -> Doing<'a, Written>;
+    fn complete_upload<'a>(
+        &'a self,
+        upload: &'a Upload,
+        completion: Completion<'a>,
+    ) -> StoreFuture<'a, WriteResult>;
 
     /// Drops an upload and its parts.
-    fn abort<'a>(&'a self, upload: &'a Upload) -> Doing<'a, ()>;
+    fn abort_upload<'a>(&'a self, upload: &'a Upload) -> StoreFuture<'a, ()>;
 
     /// A page of the uploads of a bucket. Behind a key `upload_after`, if it is not empty, names the upload to begin behind.
-    fn uploads(&self, wanted: Wanted, upload_after: String) -> Doing<'_, Page<Upload>>;
+    fn list_uploads(
+        &self,
+        options: ListOptions,
+        upload_after: String,
+    ) -> StoreFuture<'_, Page<Upload>>;
 }
 
 /// What is to be deleted.
 #[derive(Clone, Debug)]
-pub struct Deleting<'d> {
+pub struct DeleteRequest<'d> {
     /// The bucket.
     pub bucket: &'d Bucket,
     /// The key.

@@ -18,7 +18,7 @@ pub(crate) fn parse_http_date(text: &str) -> Option<UnixMillis> {
 }
 
 /// As results have them: `2026-12-22T10:00:00.000Z`.
-pub(crate) fn iso(time: UnixMillis) -> String {
+pub(crate) fn iso8601(time: UnixMillis) -> String {
     match Timestamp::from_second(time.seconds()) {
         Ok(time) => time.strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string(),
         Err(_) => String::new(),
@@ -29,14 +29,14 @@ pub(crate) fn iso(time: UnixMillis) -> String {
 mod tests {
     use strongroom_base::UnixMillis;
 
-    use super::{http_date, iso, parse_http_date};
+    use super::{http_date, iso8601, parse_http_date};
 
     #[test]
     fn times_have_whole_seconds() {
         let time = UnixMillis(1_798_020_000_000);
         assert_eq!(http_date(time), "Wed, 23 Dec 2026 10:00:00 GMT");
         assert_eq!(parse_http_date(&http_date(time)), Some(time));
-        assert_eq!(iso(time), "2026-12-23T10:00:00.000Z");
+        assert_eq!(iso8601(time), "2026-12-23T10:00:00.000Z");
         assert_eq!(parse_http_date("yesterday"), None);
     }
 }

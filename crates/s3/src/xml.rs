@@ -64,7 +64,7 @@ impl Xml {
     }
 
     /// The same if there is one.
-    pub(crate) fn maybe(&mut self, name: &str, text: Option<impl ToString>) -> &mut Self {
+    pub(crate) fn optional(&mut self, name: &str, text: Option<impl ToString>) -> &mut Self {
         if let Some(text) = text {
             self.text(name, text);
         }
@@ -82,16 +82,16 @@ impl Xml {
 
 /// Control characters become references, as S3 writes them: XML 1.0 has none for most, but clients read them.
 fn escape(text: &str, out: &mut String) {
-    for letter in text.chars() {
-        match letter {
+    for character in text.chars() {
+        match character {
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
             '&' => out.push_str("&amp;"),
             '"' => out.push_str("&quot;"),
             '\u{0}'..='\u{1f}' | '\u{7f}' | '\u{fffe}' | '\u{ffff}' => {
-                out.push_str(&format!("&#x{:x};", u32::from(letter)));
+                out.push_str(&format!("&#x{:x};", u32::from(character)));
             }
-            _ => out.push(letter),
+            _ => out.push(character),
         }
     }
 }
@@ -99,7 +99,7 @@ fn escape(text: &str, out: &mut String) {
 /// Reads a document. `take` is told the end of each element: its path, such as `Delete/Object/Key`, and its text.
 pub(crate) fn read(
     document: &[u8],
-    mut take: impl FnMut(&str, String) -> Result<(), Error>,
+    mut visit: impl FnMut(&str, String) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let malformed = || Error::from(Code::MalformedXml);
     let document = std::str::from_utf8(document).map_err(|_| malformed())?;
@@ -127,13 +127,13 @@ pub(crate) fn read(
             }
             Event::End(_) => {
                 let text = texts.pop().unwrap_or_default();
-                take(&path, text)?;
+                visit(&path, text)?;
                 path.truncate(path.rfind('/').unwrap_or_default());
             }
             Event::Text(part) => text.push_str(&part.xml10_content()),
             Event::CData(part) => text.push_str(&part.xml10_content()),
             Event::GeneralRef(reference) => match reference.resolve_char_ref() {
-                Ok(Some(letter)) => text.push(letter),
+                Ok(Some(character)) => text.push(character),
                 Ok(None) => {
                     let known = resolve_predefined_entity(&reference);
                     text.push_str(known.ok_or_else(malformed)?);
@@ -162,24 +162,24 @@ mod tests {
 
     fn texts(document: &str) -> Result<Vec<(String, String)>, Code> {
         let mut texts = Vec::new();
-        let take = |path: &str, text| {
+        let visit = |path: &str, text| {
             texts.push((path.to_owned(), text));
             Ok(())
         };
-        read(document.as_bytes(), take).map_err(|error| error.code)?;
+        read(document.as_bytes(), visit).map_err(|error| error.code)?;
         Ok(texts)
     }
 
     #[test]
-    fn elements_are_told_with_their_paths() {
+    fn elements_are_reported_with_their_paths() {
         let document = "<?xml version=\"1.0\"?><D xmlns='x'><O><K>a&lt;&#13;b</K></O><Q/></D>";
-        let wanted = [("D/O/K", "a<\rb"), ("D/O", ""), ("D/Q", ""), ("D", "")];
-        let wanted = wanted.map(|(path, text)| (path.to_owned(), text.to_owned()));
-        assert_eq!(texts(document), Ok(wanted.to_vec()));
+        let expected = [("D/O/K", "a<\rb"), ("D/O", ""), ("D/Q", ""), ("D", "")];
+        let expected = expected.map(|(path, text)| (path.to_owned(), text.to_owned()));
+        assert_eq!(texts(document), Ok(expected.to_vec()));
     }
 
     #[test]
-    fn what_is_no_document_is_refused() {
+    fn malformed_documents_are_rejected() {
         let deep = "<a>".repeat(20) + &"</a>".repeat(20);
         for document in [
             "",
@@ -198,7 +198,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_comes_out_as_it_went_in(text in any::<String>()) {
+        fn any_text_round_trips(text in any::<String>()) {
             let text = text.replace('\0', "");
             let mut xml = Xml::result("A");
             xml.open("B").text("C", &text);
@@ -207,7 +207,7 @@ mod tests {
         }
 
         #[test]
-        fn no_document_makes_it_panic(document in any::<Vec<u8>>()) {
+        fn parsing_never_panics(document in any::<Vec<u8>>()) {
             let _ = read(&document, |_, _| Ok(()));
         }
     }

@@ -178,7 +178,7 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
 async fn answer_gateway(kms: Option<&Kms>, request: &Request, request_id: String) -> Reply {
     let sealed = || messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text::SEALED));
     let (status, body) = match kms {
-        Some(kms) => messages::answer(kms, request.uri.path(), &request.body).await,
+        Some(kms) => messages::handle(kms, request.uri.path(), &request.body).await,
         None => sealed(),
     };
     Reply {

@@ -56,7 +56,7 @@ fn check_fields(fields: Pairs) {
         .into_parts();
     let mut head = fuzzing::request(&parts, PEER).unwrap();
     head.form = Some(fields);
-    let Ok(request) = Request::read(&head) else {
+    let Ok(request) = Request::parse(&head) else {
         return;
     };
     let form = request.form.as_ref().unwrap();

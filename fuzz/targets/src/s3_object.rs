@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use strongroom_base::Secret;
 use strongroom_s3::object::{
-    ContentKey, Envelope, Footer, Index, Layout, Name, Part, Piece, Step, Wrapped, content_bytes,
-    seal_note,
+    ContentKey, Envelope, Footer, Index, Layout, ObjectName, Part, Piece, Step, Wrapped,
+    content_bytes, seal_bytes,
 };
 
-const NAME: Name<'static> = Name {
+const NAME: ObjectName<'static> = ObjectName {
     bucket: "orders",
     key: "a",
 };
@@ -31,7 +31,7 @@ pub(crate) fn run(data: &[u8]) {
     }
     assert!(open(&key, data).is_none_or(|content| content == CONTENT));
     for stored in [
-        seal_note(&key, Piece::Whole, &[3; 32], CONTENT),
+        seal_bytes(&key, Piece::Whole, &[3; 32], CONTENT),
         multipart(&key),
     ] {
         let changed = edited(&stored, data);
@@ -45,10 +45,10 @@ pub(crate) fn run(data: &[u8]) {
 fn multipart(key: &ContentKey) -> Vec<u8> {
     let (mut stored, mut parts) = (Vec::new(), Vec::new());
     for (number, content) in (1..).zip(CONTENT.chunks(8)) {
-        stored.extend(seal_note(key, Piece::Part(number), &[4; 32], content));
+        stored.extend(seal_bytes(key, Piece::Part(number), &[4; 32], content));
         parts.push(Part {
             number,
-            content: 8,
+            size: 8,
             checksum: Vec::new(),
         });
     }
@@ -88,21 +88,20 @@ fn open(key: &ContentKey, stored: &[u8]) -> Option<Vec<u8>> {
     let layout = match content_bytes(length) {
         Some(content) => Layout::whole(content),
         None => {
-            let footer = Footer::read(length, stored.last_chunk()?).ok()??;
+            let footer = Footer::parse(length, stored.last_chunk()?).ok()??;
             let tail = &stored[offset(length.saturating_sub(footer.tail_bytes()))..];
             Index::open(key, length, &footer, tail).ok()?.layout()
         }
     };
-    let mut opening = layout.open(key, 0..layout.content_bytes());
-    opening
-        .opener
-        .push(stored[offset(opening.stored.start)..offset(opening.stored.end)].into());
+    let mut plan = layout.open(key, 0..layout.content_bytes());
+    plan.opener
+        .push(stored[offset(plan.stored.start)..offset(plan.stored.end)].into());
     let mut content = Vec::new();
     loop {
-        match opening.opener.step().ok()? {
+        match plan.opener.step().ok()? {
             Step::Content(part) => content.extend_from_slice(&part),
             Step::Done => return Some(content),
-            Step::More => return None,
+            Step::NeedMore => return None,
         }
     }
 }

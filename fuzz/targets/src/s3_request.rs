@@ -27,8 +27,8 @@ pub(crate) fn run(data: &[u8]) {
         Err(error) => return assert!(matches!(error.code.status(), 400..=499 | 501), "{error:?}"),
     };
     let received = serde_json::from_slice(&serde_json::to_vec(&head).unwrap()).unwrap();
-    let request = Request::read(&received).unwrap();
-    let operation = request.row.operation;
+    let request = Request::parse(&received).unwrap();
+    let operation = request.route.operation;
     let is_copy = matches!(operation, Operation::CopyObject | Operation::UploadPartCopy);
     assert_eq!(request.input.source.is_some(), is_copy);
     if matches!(

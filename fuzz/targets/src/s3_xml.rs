@@ -8,7 +8,7 @@ use strongroom_s3::fuzzing;
 use crate::split;
 
 pub(crate) fn run(data: &[u8]) {
-    if let (Ok(elements), Ok(root)) = (fuzzing::elements(data), Element::read(data)) {
+    if let (Ok(elements), Ok(root)) = (fuzzing::elements(data), Element::parse(data)) {
         let texts: Vec<&str> = elements.iter().map(|(_, text)| text.as_str()).collect();
         // The tree also has an element for each type attribute.
         if !data.windows(5).any(|window| window == b":type") {
@@ -20,7 +20,7 @@ pub(crate) fn run(data: &[u8]) {
         .chain([tags::from_xml(data).is_ok()]);
     assert!(accepted.filter(|is_accepted| *is_accepted).count() <= 1);
     if let Some(text) = split::text(data).filter(|text| !text.contains('\0')) {
-        let result = Element::read(fuzzing::result_with(text).as_bytes()).unwrap();
+        let result = Element::parse(fuzzing::result_with(text).as_bytes()).unwrap();
         assert_eq!(result.children[0].text, text);
     }
 }

@@ -13,22 +13,23 @@ pub struct Address {
 
 /// An escape that is none, or a name that is no UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unreadable;
+pub struct InvalidUri;
 
 impl Address {
     /// The address in `path`, as it was sent. `host_bucket` is the bucket that the host names, if it names one. A key is what
     /// follows the bucket's slash, whatever slashes and dots it has.
-    pub fn read(path: &str, host_bucket: Option<&str>) -> Result<Self, Unreadable> {
+    pub fn parse(path: &str, host_bucket: Option<&str>) -> Result<Self, InvalidUri> {
         let path = path.strip_prefix('/').unwrap_or(path);
         let (bucket, key) = match (host_bucket, path.split_once('/')) {
             (Some(bucket), _) => (Some(Cow::Borrowed(bucket)), path),
-            (None, Some((bucket, key))) => (Some(decoded(bucket)?), key),
-            (None, None) => (Some(decoded(path)?), ""),
+            (None, Some((bucket, key))) => (Some(percent_decode(bucket)?), key),
+            (None, None) => (Some(percent_decode(path)?), ""),
         };
-        let named = |text: Cow<'_, str>| Some(text.into_owned()).filter(|text| !text.is_empty());
+        let non_empty =
+            |text: Cow<'_, str>| Some(text.into_owned()).filter(|text| !text.is_empty());
         Ok(Self {
-            bucket: bucket.and_then(named),
-            key: named(decoded(key)?),
+            bucket: bucket.and_then(non_empty),
+            key: non_empty(percent_decode(key)?),
         })
     }
 
@@ -43,7 +44,7 @@ impl Address {
 }
 
 /// `text` without its percent escapes. A plus sign in a path is itself.
-pub fn decoded(text: &str) -> Result<Cow<'_, str>, Unreadable> {
+pub fn percent_decode(text: &str) -> Result<Cow<'_, str>, InvalidUri> {
     if !text.contains('%') {
         return Ok(Cow::Borrowed(text));
     }
@@ -53,11 +54,11 @@ pub fn decoded(text: &str) -> Result<Cow<'_, str>, Unreadable> {
         rest = match (first, others) {
             (b'%', [high, low, after @ ..]) => {
                 let digit = |byte: &u8| char::from(*byte).to_digit(16);
-                let value = digit(high).zip(digit(low)).ok_or(Unreadable)?;
-                bytes.push(u8::try_from(value.0 * 16 + value.1).map_err(|_| Unreadable)?);
+                let value = digit(high).zip(digit(low)).ok_or(InvalidUri)?;
+                bytes.push(u8::try_from(value.0 * 16 + value.1).map_err(|_| InvalidUri)?);
                 after
             }
-            (b'%', _) => return Err(Unreadable),
+            (b'%', _) => return Err(InvalidUri),
             (other, after) => {
                 bytes.push(*other);
                 after
@@ -66,15 +67,15 @@ pub fn decoded(text: &str) -> Result<Cow<'_, str>, Unreadable> {
     }
     String::from_utf8(bytes)
         .map(Cow::Owned)
-        .map_err(|_| Unreadable)
+        .map_err(|_| InvalidUri)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Address, Unreadable};
+    use super::{Address, InvalidUri};
 
     #[test]
-    fn paths_and_hosts_name_buckets_and_keys() {
+    fn paths_and_hosts_are_parsed() {
         for (path, host, bucket, key) in [
             ("/", None, None, None),
             ("/orders", None, Some("orders"), None),
@@ -90,14 +91,14 @@ mod tests {
             ("/", Some("orders"), Some("orders"), None),
             ("/orders/%C3%A4", None, Some("orders"), Some("ä")),
         ] {
-            let wanted = Address {
+            let expected = Address {
                 bucket: bucket.map(str::to_owned),
                 key: key.map(str::to_owned),
             };
-            assert_eq!(Address::read(path, host), Ok(wanted), "{path}");
+            assert_eq!(Address::parse(path, host), Ok(expected), "{path}");
         }
         for path in ["/orders/%", "/orders/%4", "/orders/%zz", "/orders/%ff"] {
-            assert_eq!(Address::read(path, None), Err(Unreadable), "{path}");
+            assert_eq!(Address::parse(path, None), Err(InvalidUri), "{path}");
         }
     }
 }

@@ -32,12 +32,12 @@ messages! {
     AdmitAll, "/strongroom/s3/admit" -> Vec<Result<Admitted, Error>>;
     FindRegion, "/strongroom/s3/find-region" -> String;
     ReportOutcome, "/strongroom/s3/report-outcome" -> Done;
-    CarryOut, "/strongroom/s3/carry-out" -> CarriedOut;
+    BucketRequest, "/strongroom/s3/carry-out" -> BucketResponse;
     MatchCors, "/strongroom/s3/match-cors" -> CorsMatch;
-    DryRun, "/strongroom/s3/dry-run" -> CarriedOut;
+    DryRun, "/strongroom/s3/dry-run" -> BucketResponse;
     VerifyChunks, "/strongroom/s3/verify-chunks" -> Done;
-    MakeOwnedKey, "/strongroom/s3/make-owned-key" -> OwnedKey;
-    OpenOwnedKey, "/strongroom/s3/open-owned-key" -> OwnedKey;
+    GenerateOwnedKey, "/strongroom/s3/make-owned-key" -> OwnedKey;
+    UnwrapOwnedKey, "/strongroom/s3/open-owned-key" -> OwnedKey;
 }
 
 /// A request as the client sent it, without its body.
@@ -107,7 +107,7 @@ pub struct Admit<'h> {
     /// The request.
     pub head: Cow<'h, Head>,
     /// The object that is read, if it is known: of copies the source.
-    pub object: Option<Found>,
+    pub object: Option<ObjectState>,
     /// The ID under which the client and the audit log know the request.
     pub request_id: Cow<'h, str>,
     /// The inputs that are not in the head.
@@ -133,7 +133,7 @@ pub enum Details {
         /// The [`INHERITED_HEADERS`] of its CreateMultipartUpload.
         headers: Vec<(String, String)>,
         /// Its tags and its bucket key.
-        state: Found,
+        state: ObjectState,
     },
     /// The keys of UpdateObjectEncryption.
     KeyChange {
@@ -196,7 +196,7 @@ pub enum Outcome {
 
 /// What decisions need of an object that exists.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Found {
+pub struct ObjectState {
     /// Its tags.
     pub tags: Vec<(String, String)>,
     /// Whether the store withholds the tags. A decision that depends on them is then a denial.
@@ -225,11 +225,11 @@ pub struct Admitted {
     /// The bucket of a copy's source.
     pub source: Option<Bucket>,
     /// Of what is written: how it shall be encrypted.
-    pub sealing: Option<Sealing>,
+    pub sealing: Option<Encryption>,
     /// Of DeleteObjects: the places in the list of those that this caller may not delete.
     pub refused: Vec<usize>,
     /// What chunks of the body are verified by, if they are signed ([`VerifyChunks`]).
-    pub chunks: Option<ChunkClaim>,
+    pub chunks: Option<ChunkContext>,
     /// Stands for the caller towards KMS, for some minutes and on this socket only: `Authorization: Strongroom-Forward SESSION`.
     /// Nobody who did not sign by version 4 has one.
     pub session: Option<String>,
@@ -287,7 +287,7 @@ pub enum Versioning {
 
 /// How an object shall be encrypted, from the request's headers and the bucket's rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Sealing {
+pub enum Encryption {
     /// SSE-S3.
     Owned,
     /// SSE-KMS.
@@ -303,7 +303,7 @@ pub enum Sealing {
 
 /// What proves signed chunks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct ChunkClaim {
+pub struct ChunkContext {
     /// Names the signing key to the service; opaque, and good for some hours.
     pub key: String,
     /// The signature of the request, which the first chunk's covers.
@@ -312,7 +312,7 @@ pub struct ChunkClaim {
 
 /// Carries out an operation on buckets. Errors are in the answer: they are S3's, and recorded.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct CarryOut {
+pub struct BucketRequest {
     /// The request.
     pub head: Head,
     /// Its whole body.
@@ -323,11 +323,11 @@ pub struct CarryOut {
 /// consult its store first. Only a refusal is audited.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct DryRun(pub CarryOut);
+pub struct DryRun(pub BucketRequest);
 
 /// What the client is answered.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct CarriedOut {
+pub struct BucketResponse {
     /// The status.
     pub status: u16,
     /// Headers.
@@ -364,7 +364,7 @@ pub enum CorsMatch {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct VerifyChunks {
     /// Which key.
-    pub claim: ChunkClaim,
+    pub claim: ChunkContext,
     /// The chunks in their order; their signatures cover each other, beginning with the claim's seed.
     pub chunks: Vec<Chunk>,
     /// The trailer, if it came already.
@@ -386,14 +386,14 @@ pub struct Done {}
 
 /// Makes a wrapping key for objects of a bucket that are encrypted by S3's own keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct MakeOwnedKey {
+pub struct GenerateOwnedKey {
     /// The bucket's id, to which it is bound.
     pub bucket: String,
 }
 
 /// Opens such a key again.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct OpenOwnedKey {
+pub struct UnwrapOwnedKey {
     /// The bucket's id.
     pub bucket: String,
     /// The key as it was sealed, in base64.

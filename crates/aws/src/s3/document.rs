@@ -29,7 +29,7 @@ pub struct Malformed;
 
 impl Element {
     /// The document that fills `bytes`, in UTF-8.
-    pub fn read(bytes: &[u8]) -> Result<Self, Malformed> {
+    pub fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
         let text = str::from_utf8(bytes).map_err(|_| Malformed)?;
         let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
         // The first holds what has no element around it: the document.
@@ -85,7 +85,8 @@ impl Element {
 }
 
 fn is_blank(text: &str) -> bool {
-    text.chars().all(|letter| letter.is_ascii_whitespace())
+    text.chars()
+        .all(|character| character.is_ascii_whitespace())
 }
 
 fn begun(start: &BytesStart<'_>, count: &mut usize) -> Result<Element, Malformed> {
@@ -123,8 +124,8 @@ fn add(open: &mut [Element], text: &str) -> Result<(), Malformed> {
 
 /// What `&…;` means: one of the five entities of XML, or a character by its number.
 fn meant(reference: &BytesRef<'_>) -> Result<String, Malformed> {
-    if let Some(letter) = reference.resolve_char_ref().map_err(|_| Malformed)? {
-        return Ok(letter.to_string());
+    if let Some(character) = reference.resolve_char_ref().map_err(|_| Malformed)? {
+        return Ok(character.to_string());
     }
     let entity = resolve_xml_entity(reference).ok_or(Malformed)?;
     Ok(entity.to_owned())
@@ -146,21 +147,21 @@ mod tests {
 
     #[test]
     fn documents_become_trees() {
-        let read = Element::read(
+        let read = Element::parse(
             b"\xef\xbb\xbf<?xml version=\"1.0\"?>\n<!-- a --><a xmlns=\"x\" n:type='1' id=\"2\"><s:b>&lt;c&#65;<![CDATA[&]]></s:b><c/></a>\n",
         );
-        let wanted = Element {
+        let expected = Element {
             children: vec![text("xsi:type", "1"), text("b", "<cA&"), text("c", "")],
             ..text("a", "")
         };
-        assert_eq!(read, Ok(wanted));
-        let twice = Element::read(b"<a><b/><b/></a>").unwrap();
+        assert_eq!(read, Ok(expected));
+        let twice = Element::parse(b"<a><b/><b/></a>").unwrap();
         assert_eq!(twice.only("b"), Err(Malformed));
         assert_eq!(twice.only("c"), Ok(None));
     }
 
     #[test]
-    fn what_is_no_document_is_refused() {
+    fn malformed_documents_are_rejected() {
         let deep = "<a>".repeat(17) + &"</a>".repeat(17);
         let long = format!("<a>{}</a>", "<b/>".repeat(10_000));
         for bytes in [
@@ -175,16 +176,16 @@ mod tests {
             &deep,
             &long,
         ] {
-            assert_eq!(Element::read(bytes.as_bytes()), Err(Malformed), "{bytes}");
+            assert_eq!(Element::parse(bytes.as_bytes()), Err(Malformed), "{bytes}");
         }
-        assert_eq!(Element::read(b"<a>\xff</a>"), Err(Malformed));
+        assert_eq!(Element::parse(b"<a>\xff</a>"), Err(Malformed));
     }
 
     proptest! {
         #[test]
-        fn no_bytes_make_it_panic(bytes in proptest::collection::vec(any::<u8>(), 0..64), text in "[<>/a&;#x!?= \"\\[\\]-]{0,64}") {
-            let _ = Element::read(&bytes);
-            let _ = Element::read(text.as_bytes());
+        fn parsing_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..64), text in "[<>/a&;#x!?= \"\\[\\]-]{0,64}") {
+            let _ = Element::parse(&bytes);
+            let _ = Element::parse(text.as_bytes());
         }
     }
 }

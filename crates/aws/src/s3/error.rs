@@ -144,7 +144,7 @@ impl Error {
     }
 
     /// What KMS said, as S3 passes it on.
-    pub fn of_kms(exception: &str, message: impl Into<String>) -> Self {
+    pub fn from_kms(exception: &str, message: impl Into<String>) -> Self {
         match exception {
             "AccessDeniedException" => Self::new(Code::AccessDenied, message),
             _ => Self {
@@ -202,7 +202,7 @@ mod tests {
     use super::{Code, Error};
 
     #[test]
-    fn errors_are_told_in_xml() {
+    fn errors_are_serialized_as_xml() {
         let error = Error::from(Code::NoSuchKey).with("Key", "a<b");
         let body = error.body("/orders/a<b", "1", "2");
         assert!(body.contains("<Code>NoSuchKey</Code>"), "{body}");
@@ -210,13 +210,13 @@ mod tests {
             body.contains("<Key>a&lt;b</Key><Resource>/orders/a&lt;b</Resource>"),
             "{body}"
         );
-        let error = Error::of_kms("DisabledException", "x is disabled.");
+        let error = Error::from_kms("DisabledException", "x is disabled.");
         assert_eq!(
             (error.name(), error.code.status()),
             ("KMS.DisabledException".to_owned(), 400)
         );
         assert_eq!(
-            Error::of_kms("AccessDeniedException", "no").name(),
+            Error::from_kms("AccessDeniedException", "no").name(),
             "AccessDenied"
         );
     }

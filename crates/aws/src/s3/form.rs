@@ -32,7 +32,7 @@ pub struct Form {
 impl Form {
     /// Reads the fields posted to `bucket`.
     /// Errors: InvalidArgument, InvalidPolicyDocument, AccessDenied.
-    pub(super) fn read(bucket: &str, sent: &[(String, String)]) -> Result<Self, Error> {
+    pub(super) fn parse(bucket: &str, sent: &[(String, String)]) -> Result<Self, Error> {
         let mut fields = BTreeMap::new();
         for (name, value) in sent {
             let name = name.to_ascii_lowercase();
@@ -49,7 +49,7 @@ impl Form {
             let message = "The field 'bucket' must name the bucket that the form is posted to.";
             return Err(Error::new(Code::AccessDenied, message));
         }
-        let policy = fields.get("policy").map(|policy| Policy::read(policy));
+        let policy = fields.get("policy").map(|policy| Policy::parse(policy));
         Ok(Self {
             policy: policy.transpose()?,
             fields,

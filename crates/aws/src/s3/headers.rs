@@ -32,7 +32,7 @@ pub(super) struct Headers(Vec<(HeaderName, String)>);
 
 impl Headers {
     /// Merges the HTTP headers with the `x-amz-` parameters, which S3 treats as headers.
-    pub(super) fn of_http(sent: &HeaderMap, parameters: &Parameters) -> Result<Self, Error> {
+    pub(super) fn from_http(sent: &HeaderMap, parameters: &Parameters) -> Result<Self, Error> {
         let mut headers = Self(Vec::with_capacity(sent.len()));
         for (name, value) in sent {
             let value = latin1(value.as_bytes());

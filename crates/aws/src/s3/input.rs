@@ -2,7 +2,7 @@
 
 use super::form::Form;
 use super::headers::{Headers, decode};
-use super::operation::{Operation, Row};
+use super::operation::{Operation, Route};
 use super::tags::{self, Tags};
 use super::{Code, Error, Parameters, Source};
 
@@ -72,14 +72,14 @@ pub enum Acl {
 }
 
 impl Input {
-    pub(super) fn read(
-        row: &Row,
+    pub(super) fn parse(
+        route: &Route,
         parameters: &Parameters,
         headers: &Headers,
         form: Option<&Form>,
     ) -> Result<Self, Error> {
         check_storage_class(headers)?;
-        check_content_range(row, headers)?;
+        check_content_range(route, headers)?;
         one_of(
             headers,
             "x-amz-object-annotation-directive",
@@ -88,10 +88,10 @@ impl Input {
         let source = headers.get("x-amz-copy-source");
         let checksum_mode = headers.get("x-amz-checksum-mode");
         Ok(Self {
-            version: version(row, parameters)?,
-            source: source.map(|it| Source::read(&decode(it))).transpose()?,
+            version: version(route, parameters)?,
+            source: source.map(|it| Source::parse(&decode(it))).transpose()?,
             metadata_directive: directive(headers, "x-amz-metadata-directive")?,
-            tagging: tagging(row, headers, form)?,
+            tagging: tagging(route, headers, form)?,
             acl: acl(headers),
             wants_checksum: checksum_mode.is_some_and(|it| it.eq_ignore_ascii_case("ENABLED")),
         })
@@ -108,9 +108,9 @@ impl Tagging {
     }
 }
 
-fn version(row: &Row, parameters: &Parameters) -> Result<Option<String>, Error> {
+fn version(route: &Route, parameters: &Parameters) -> Result<Option<String>, Error> {
     match parameters.get("versionId") {
-        Some("") if row.is_read_only() => Ok(None),
+        Some("") if route.is_read_only() => Ok(None),
         // An unset variable in a script must not redirect a change to the current version.
         Some("") => Err(Error::invalid_argument(
             "Version id cannot be the empty string",
@@ -121,9 +121,9 @@ fn version(row: &Row, parameters: &Parameters) -> Result<Option<String>, Error> 
     }
 }
 
-fn tagging(row: &Row, headers: &Headers, form: Option<&Form>) -> Result<Tagging, Error> {
+fn tagging(route: &Route, headers: &Headers, form: Option<&Form>) -> Result<Tagging, Error> {
     let directive = directive(headers, "x-amz-tagging-directive")?;
-    if row.operation == Operation::CopyObject && directive == Directive::Copy {
+    if route.operation == Operation::CopyObject && directive == Directive::Copy {
         return Ok(Tagging::Copied);
     }
     let field = form.and_then(|form| form.field("tagging"));
@@ -151,10 +151,10 @@ fn acl(headers: &Headers) -> Acl {
 }
 
 /// RFC 9110 §14.5: a partial PUT must not replace the whole object.
-fn check_content_range(row: &Row, headers: &Headers) -> Result<(), Error> {
+fn check_content_range(route: &Route, headers: &Headers) -> Result<(), Error> {
     let Some(range) = headers
         .get("content-range")
-        .filter(|_| row.operation.creates_object())
+        .filter(|_| route.operation.creates_object())
     else {
         return Ok(());
     };

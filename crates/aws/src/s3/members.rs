@@ -3,7 +3,7 @@
 //!
 //! `conformance/s3/test_every_input.py` checks these tables against botocore's model.
 
-use super::operation::{Level, Operation, Row};
+use super::operation::{Level, Operation, Route};
 use super::{Code, Error, Parameters};
 
 /// Parameters without a value that select an operation, served or not.
@@ -89,18 +89,18 @@ pub(super) enum Treatment {
 }
 
 /// Refuses parameters that select another operation or target than `row` has.
-pub(super) fn check_parameters(row: &Row, parameters: &Parameters) -> Result<(), Error> {
-    let operation = row.operation.name();
+pub(super) fn check_parameters(route: &Route, parameters: &Parameters) -> Result<(), Error> {
+    let operation = route.operation.name();
     let mut foreign = parameters
         .all()
-        .filter(|(name, _)| !takes_parameter(row, name));
+        .filter(|(name, _)| !takes_parameter(route, name));
     foreign.try_for_each(|(name, value)| {
-        if is_subresource(row, name, value) {
+        if is_subresource(route, name, value) {
             let message = format!(
                 "{} with the subresource '{name}' is not supported on this resource.",
-                row.method
+                route.method
             );
-            return Err(Error::new(Code::MethodNotAllowed, message).with("Method", row.method));
+            return Err(Error::new(Code::MethodNotAllowed, message).with("Method", route.method));
         }
         if SELECTORS.iter().any(|one| one.eq_ignore_ascii_case(name)) {
             let message = format!("{operation} does not accept the parameter {name}.");
@@ -110,21 +110,23 @@ pub(super) fn check_parameters(row: &Row, parameters: &Parameters) -> Result<(),
     })
 }
 
-fn takes_parameter(row: &Row, name: &str) -> bool {
+fn takes_parameter(route: &Route, name: &str) -> bool {
     use Operation::{GetObject, HeadObject, UpdateObjectEncryption};
-    row.query.contains(&name)
+    route.query.contains(&name)
         || match name {
-            "versionId" => row.version_action.is_some() || row.operation == UpdateObjectEncryption,
-            "partNumber" => matches!(row.operation, GetObject | HeadObject),
+            "versionId" => {
+                route.version_action.is_some() || route.operation == UpdateObjectEncryption
+            }
+            "partNumber" => matches!(route.operation, GetObject | HeadObject),
             _ => false,
         }
 }
 
 /// Reads tolerate any cache buster. Writes also refuse a bare word that is unknown: S3 gains
 /// subresources every year, and without one the request would overwrite or delete its target.
-fn is_subresource(row: &Row, name: &str, value: &str) -> bool {
+fn is_subresource(route: &Route, name: &str, value: &str) -> bool {
     let is_known = SUBRESOURCES.contains(&name);
-    if row.is_read_only() {
+    if route.is_read_only() {
         return is_known && value.is_empty();
     }
     if !value.is_empty() {
@@ -134,7 +136,7 @@ fn is_subresource(row: &Row, name: &str, value: &str) -> bool {
     let name = name.to_ascii_lowercase();
     // One final digit may be a version; random tokens have digits elsewhere.
     let stem = name
-        .strip_suffix(|letter: char| letter.is_ascii_digit())
+        .strip_suffix(|character: char| character.is_ascii_digit())
         .unwrap_or(&name);
     let is_word = !stem.is_empty()
         && stem
@@ -144,12 +146,12 @@ fn is_subresource(row: &Row, name: &str, value: &str) -> bool {
 }
 
 /// Returns how the operation of `row` treats the header `name`, given in lower case.
-pub(super) fn treatment(row: &Row, name: &str) -> Treatment {
+pub(super) fn treatment(route: &Route, name: &str) -> Treatment {
     use Operation::{
         AbortMultipartUpload, CopyObject, CreateBucket, DeleteObject, GetObject, HeadObject,
         PutBucketAcl, PutObjectAcl, UploadPartCopy,
     };
-    let operation = row.operation;
+    let operation = route.operation;
     let is_download = matches!(operation, GetObject | HeadObject);
     let is_copy = matches!(operation, CopyObject | UploadPartCopy);
     let starts_object = operation.starts_object();
@@ -157,14 +159,14 @@ pub(super) fn treatment(row: &Row, name: &str) -> Treatment {
         true => Treatment::Visible,
         false => Treatment::Hidden,
     };
-    let binding = |is_member| match is_member || row.is_read_only() {
+    let binding = |is_member| match is_member || route.is_read_only() {
         true => optional(is_member),
         false => Treatment::Refused,
     };
     let Some(name) = name.strip_prefix("x-amz-") else {
         return match name {
             // Some clients repeat them on each step of an upload. Its completion evaluates them.
-            "if-match" | "if-none-match" if row.action == "s3:PutObject" => Treatment::Visible,
+            "if-match" | "if-none-match" if route.action == "s3:PutObject" => Treatment::Visible,
             "if-match" | "if-none-match" => binding(is_download || operation == DeleteObject),
             "if-unmodified-since" => binding(is_download),
             _ => Treatment::Visible,
@@ -176,7 +178,7 @@ pub(super) fn treatment(row: &Row, name: &str) -> Treatment {
         _ if name.starts_with("if-") => binding(false),
         "copy-source-range" => binding(operation == UploadPartCopy),
         // Multipart copies repeat the source's headers when they create and complete the upload.
-        _ if name.starts_with("copy-source") && row.method == "POST" => Treatment::Hidden,
+        _ if name.starts_with("copy-source") && route.method == "POST" => Treatment::Hidden,
         _ if name.starts_with("copy-source-server-side-encryption-") => optional(is_copy),
         _ if name.starts_with("copy-source") => binding(is_copy),
         "write-offset-bytes" => binding(false),
@@ -191,7 +193,7 @@ pub(super) fn treatment(row: &Row, name: &str) -> Treatment {
             starts_object || matches!(operation, CreateBucket | PutBucketAcl | PutObjectAcl),
         ),
         _ if name.starts_with("server-side-encryption-customer-") => {
-            optional(row.level == Level::Object || starts_object)
+            optional(route.level == Level::Object || starts_object)
         }
         _ if name.starts_with("server-side-encryption") => optional(starts_object),
         _ => Treatment::Visible,

@@ -14,7 +14,7 @@ pub enum Level {
 
 /// Who carries an operation out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Carrier {
+pub enum Executor {
     /// The service, which has the records of buckets.
     Service,
     /// The gateway, which has the objects.
@@ -23,7 +23,7 @@ pub enum Carrier {
 
 /// How requests for an operation look, and what they need.
 #[derive(Debug)]
-pub struct Row {
+pub struct Route {
     /// The operation.
     pub operation: Operation,
     /// Its method.
@@ -39,11 +39,11 @@ pub struct Row {
     /// The action when a version is named, where it is another one.
     pub version_action: Option<&'static str>,
     /// Who does it.
-    pub carrier: Carrier,
+    pub executor: Executor,
 }
 
 macro_rules! operations {
-    ($($name:ident $method:ident $level:ident [$($query:literal),*] $($header:literal)? => $action:literal $(/ $version:literal)? by $carrier:ident;)*) => {
+    ($($name:ident $method:ident $level:ident [$($query:literal),*] $($header:literal)? => $action:literal $(/ $version:literal)? by $executor:ident;)*) => {
         /// An operation, by its name in the API.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[allow(missing_docs, reason = "the names are S3's")]
@@ -57,7 +57,7 @@ macro_rules! operations {
         }
 
         /// All operations; what is more special comes first.
-        pub const ROWS: &[Row] = &[$(Row {
+        pub const ROUTES: &[Route] = &[$(Route {
             operation: Operation::$name,
             method: stringify!($method),
             level: Level::$level,
@@ -65,7 +65,7 @@ macro_rules! operations {
             header: operations!(@maybe $($header)?),
             action: $action,
             version_action: operations!(@maybe $($version)?),
-            carrier: Carrier::$carrier,
+            executor: Executor::$executor,
         }),*];
     };
     (@maybe) => { None };
@@ -141,7 +141,7 @@ operations! {
     DeleteBucket DELETE Bucket [] => "s3:DeleteBucket" by Service;
 }
 
-impl Row {
+impl Route {
     /// Returns whether the operation changes nothing.
     pub fn is_read_only(&self) -> bool {
         matches!(self.method, "GET" | "HEAD")
@@ -150,17 +150,17 @@ impl Row {
 
 impl Operation {
     /// Returns the first row that fits. The caller must still check the remaining parameters.
-    pub(super) fn of(
+    pub(super) fn find_route(
         method: &str,
         level: Level,
         has_parameter: impl Fn(&str) -> bool,
         has_header: impl Fn(&str) -> bool,
-    ) -> Option<&'static Row> {
-        ROWS.iter().find(|row| {
-            row.level == level
-                && row.method == method
-                && row.query.iter().all(|name| has_parameter(name))
-                && row.header.is_none_or(&has_header)
+    ) -> Option<&'static Route> {
+        ROUTES.iter().find(|route| {
+            route.level == level
+                && route.method == method
+                && route.query.iter().all(|name| has_parameter(name))
+                && route.header.is_none_or(&has_header)
         })
     }
 

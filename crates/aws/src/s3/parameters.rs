@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::address::{Unreadable, decoded};
+use super::address::{InvalidUri, percent_decode};
 
 /// The most parameters of a URL, including the headers that a presigner moves there.
 const PARAMETERS_MAX: usize = 512;
@@ -15,12 +15,12 @@ pub struct Parameters(Vec<(String, String)>);
 impl Parameters {
     /// The parameters of `query`, as it was sent; a plus sign is a space. Errors: an escape that is none, a text that is no UTF-8, a name
     /// that stands there twice.
-    pub fn read(query: &str) -> Result<Self, Unreadable> {
+    pub fn parse(query: &str) -> Result<Self, InvalidUri> {
         let mut found = Self::default();
         for (name, value) in pairs(query)? {
             // Names of headers may stand here in any case.
-            if found.0.len() == PARAMETERS_MAX || found.named(&name).is_some() {
-                return Err(Unreadable);
+            if found.0.len() == PARAMETERS_MAX || found.get_ignoring_case(&name).is_some() {
+                return Err(InvalidUri);
             }
             found.0.push((name, value));
         }
@@ -46,7 +46,7 @@ impl Parameters {
     }
 
     /// The same, case ignored.
-    pub(super) fn named(&self, name: &str) -> Option<&str> {
+    pub(super) fn get_ignoring_case(&self, name: &str) -> Option<&str> {
         let mut all = self.0.iter();
         let found = all.find(|(known, _)| known.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
@@ -57,7 +57,7 @@ impl Parameters {
 ///
 /// # Errors
 /// An escape that is none, a text that is no UTF-8.
-pub fn pairs(form: &str) -> Result<Vec<(String, String)>, Unreadable> {
+pub fn pairs(form: &str) -> Result<Vec<(String, String)>, InvalidUri> {
     let parts = form.split('&').filter(|part| !part.is_empty());
     let pair = |part: &str| {
         let (name, value) = part.split_once('=').unwrap_or((part, ""));
@@ -66,17 +66,17 @@ pub fn pairs(form: &str) -> Result<Vec<(String, String)>, Unreadable> {
     parts.map(pair).collect()
 }
 
-fn text(encoded: &str) -> Result<String, Unreadable> {
-    decoded(&encoded.replace('+', " ")).map(Cow::into_owned)
+fn text(encoded: &str) -> Result<String, InvalidUri> {
+    percent_decode(&encoded.replace('+', " ")).map(Cow::into_owned)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Parameters, Unreadable};
+    use super::{InvalidUri, Parameters};
 
     #[test]
     fn names_and_values_are_decoded_once() {
-        let found = Parameters::read("uploads&prefix=a+%2Bb%2520&&X-Amz-Date=1=2").unwrap();
+        let found = Parameters::parse("uploads&prefix=a+%2Bb%2520&&X-Amz-Date=1=2").unwrap();
         for (name, value) in [
             ("uploads", Some("")),
             ("prefix", Some("a +b%20")),
@@ -86,9 +86,9 @@ mod tests {
         ] {
             assert_eq!(found.get(name), value, "{name}");
         }
-        assert_eq!(found.named("x-amz-date"), Some("1=2"));
+        assert_eq!(found.get_ignoring_case("x-amz-date"), Some("1=2"));
         for query in ["a=1&a=2", "a=1&A=1", "a=%", "%ff=1"] {
-            assert_eq!(Parameters::read(query), Err(Unreadable), "{query}");
+            assert_eq!(Parameters::parse(query), Err(InvalidUri), "{query}");
         }
     }
 }

@@ -5,20 +5,20 @@ use std::borrow::Cow;
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
-use super::address::{Address, Unreadable};
+use super::address::{Address, InvalidUri};
 use super::admission::Head;
 use super::form::Form;
 use super::headers::{Headers, decode, latin1_bytes};
 use super::input::Input;
 use super::members::{Treatment, check_parameters, treatment};
-use super::operation::{Level, Operation, Row};
+use super::operation::{Level, Operation, Route};
 use super::parameters::Parameters;
 use super::{Code, Error};
 
 /// A request without its body.
 pub struct Request {
     /// The operation.
-    pub row: &'static Row,
+    pub route: &'static Route,
     /// The bucket and the key.
     pub address: Address,
     /// The typed inputs.
@@ -42,20 +42,20 @@ impl Request {
     /// # Errors
     /// MethodNotAllowed for an unsupported operation, NotImplemented for an unsupported header,
     /// and errors with status 400 for invalid or ambiguous input.
-    pub fn read(head: &Head) -> Result<Self, Error> {
-        let unreadable = |Unreadable| Error::from(Code::InvalidUri);
+    pub fn parse(head: &Head) -> Result<Self, Error> {
+        let invalid = |InvalidUri| Error::from(Code::InvalidUri);
         let uri: Uri = head.target.parse().map_err(|_| Code::InvalidUri)?;
         let method =
             Method::from_bytes(head.method.as_bytes()).map_err(|_| Code::MethodNotAllowed)?;
-        let parameters = Parameters::read(uri.query().unwrap_or_default()).map_err(unreadable)?;
+        let parameters = Parameters::parse(uri.query().unwrap_or_default()).map_err(invalid)?;
         let mut address =
-            Address::read(uri.path(), head.host_bucket.as_deref()).map_err(unreadable)?;
+            Address::parse(uri.path(), head.host_bucket.as_deref()).map_err(invalid)?;
         let headers = header_map(&head.headers)?;
-        let mut effective = Headers::of_http(&headers, &parameters)?;
-        let row = route(&method, &address, &parameters, &effective)?;
+        let mut effective = Headers::from_http(&headers, &parameters)?;
+        let route = route(&method, &address, &parameters, &effective)?;
         let form = match (&head.form, &address.bucket) {
-            (Some(fields), Some(bucket)) if row.operation == Operation::PostObject => {
-                Some(Form::read(bucket, fields)?)
+            (Some(fields), Some(bucket)) if route.operation == Operation::PostObject => {
+                Some(Form::parse(bucket, fields)?)
             }
             _ => None,
         };
@@ -64,11 +64,11 @@ impl Request {
             address.key = Some(form.required("key")?.to_owned());
             effective.apply_form(form)?;
         }
-        restrict(row, &mut effective)?;
+        restrict(route, &mut effective)?;
         Ok(Self {
-            input: Input::read(row, &parameters, &effective, form.as_ref())?,
+            input: Input::parse(route, &parameters, &effective, form.as_ref())?,
             host_bucket: head.host_bucket.clone(),
-            row,
+            route,
             address,
             parameters,
             form,
@@ -96,7 +96,7 @@ impl Request {
 
     /// Returns whether the header `name` is given in the URL, as presigners do.
     pub fn is_in_url(&self, name: &str) -> bool {
-        self.parameters.named(name).is_some()
+        self.parameters.get_ignoring_case(name).is_some()
     }
 }
 
@@ -105,7 +105,7 @@ fn route(
     address: &Address,
     parameters: &Parameters,
     headers: &Headers,
-) -> Result<&'static Row, Error> {
+) -> Result<&'static Route, Error> {
     let level = match (&address.bucket, &address.key) {
         (None, None) => Level::Account,
         (None, Some(_)) => return Err(Code::InvalidUri.into()),
@@ -113,30 +113,30 @@ fn route(
         (Some(_), Some(_)) => Level::Object,
     };
     let has_header = |name: &str| headers.get(name).is_some();
-    let row = Operation::of(
+    let route = Operation::find_route(
         method.as_str(),
         level,
         |name| parameters.has(name),
         has_header,
     );
-    let row =
-        row.ok_or_else(|| Error::from(Code::MethodNotAllowed).with("Method", method.as_str()))?;
-    check_parameters(row, parameters)?;
-    Ok(row)
+    let route =
+        route.ok_or_else(|| Error::from(Code::MethodNotAllowed).with("Method", method.as_str()))?;
+    check_parameters(route, parameters)?;
+    Ok(route)
 }
 
 /// Leaves only the headers that the operation takes.
-fn restrict(row: &Row, headers: &mut Headers) -> Result<(), Error> {
+fn restrict(route: &Route, headers: &mut Headers) -> Result<(), Error> {
     for (name, _) in headers.iter() {
-        if treatment(row, name) == Treatment::Refused {
+        if treatment(route, name) == Treatment::Refused {
             let message = format!(
                 "{} does not support the header {name}.",
-                row.operation.name()
+                route.operation.name()
             );
             return Err(Error::new(Code::NotImplemented, message).with("Header", name));
         }
     }
-    headers.retain(|name| treatment(row, name) == Treatment::Visible);
+    headers.retain(|name| treatment(route, name) == Treatment::Visible);
     Ok(())
 }
 
@@ -168,12 +168,12 @@ fn refuse_headers_beside_form(headers: &Headers) -> Result<(), Error> {
 }
 
 fn header_map(sent: &[(String, String)]) -> Result<HeaderMap, Error> {
-    let unreadable = || Error::new(Code::InvalidRequest, "A header cannot be read.");
-    let mut headers = HeaderMap::try_with_capacity(sent.len()).map_err(|_| unreadable())?;
+    let invalid = || Error::new(Code::InvalidRequest, "A header cannot be read.");
+    let mut headers = HeaderMap::try_with_capacity(sent.len()).map_err(|_| invalid())?;
     for (name, value) in sent {
-        let name = HeaderName::try_from(name.as_str()).map_err(|_| unreadable())?;
+        let name = HeaderName::try_from(name.as_str()).map_err(|_| invalid())?;
         let value = latin1_bytes(value).and_then(|bytes| HeaderValue::from_bytes(&bytes).ok());
-        headers.append(name, value.ok_or_else(unreadable)?);
+        headers.append(name, value.ok_or_else(invalid)?);
     }
     Ok(headers)
 }

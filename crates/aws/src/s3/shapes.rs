@@ -519,7 +519,7 @@ structure! {
 }
 
 /// Requests that name a bucket and say no more.
-macro_rules! of_bucket {
+macro_rules! bucket_requests {
     ($($name:ident),* $(,)?) => {
         $(structure! {
             #[derive(Clone, Debug, PartialEq, Eq)]
@@ -529,13 +529,13 @@ macro_rules! of_bucket {
             }
         })*
 
-        name_bucket!($($name),*);
+        impl_bucket_input!($($name),*);
     };
 }
 
-macro_rules! name_bucket {
+macro_rules! impl_bucket_input {
     ($($name:ident),* $(,)?) => {
-        $(impl OfBucket for $name {
+        $(impl BucketInput for $name {
             fn bucket(&self) -> &str {
                 self.bucket.as_str()
             }
@@ -548,7 +548,7 @@ macro_rules! name_bucket {
 }
 
 /// A request on a bucket that exists.
-pub trait OfBucket {
+pub trait BucketInput {
     /// The bucket's name.
     fn bucket(&self) -> &str;
 
@@ -556,7 +556,7 @@ pub trait OfBucket {
     fn expected_owner(&self) -> Option<&str>;
 }
 
-of_bucket!(
+bucket_requests!(
     DeleteBucketCorsRequest,
     DeleteBucketEncryptionRequest,
     DeleteBucketOwnershipControlsRequest,
@@ -585,7 +585,7 @@ of_bucket!(
     GetPublicAccessBlockRequest,
     HeadBucketRequest,
 );
-name_bucket!(
+impl_bucket_input!(
     PutBucketAbacRequest,
     PutBucketAclRequest,
     PutBucketCorsRequest,

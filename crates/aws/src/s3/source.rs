@@ -1,6 +1,6 @@
 //! What a copy is made of, as its header `x-amz-copy-source` names it.
 
-use super::address::decoded;
+use super::address::percent_decode;
 use super::{Code, Error};
 
 /// Where a version follows.
@@ -19,7 +19,7 @@ pub struct Source {
 
 impl Source {
     /// Reads the header: `bucket/key`, encoded as in a URL, perhaps after a slash and before `?versionId=…`. Errors: InvalidArgument.
-    pub fn read(header: &str) -> Result<Self, Error> {
+    pub fn parse(header: &str) -> Result<Self, Error> {
         let invalid = || {
             let text = "Copy Source must mention the source bucket and key: sourcebucket/sourcekey";
             Error::new(Code::InvalidArgument, text)
@@ -31,13 +31,16 @@ impl Source {
             None => (header, None),
         };
         // Some clients encode every slash.
-        let path = decoded(path).map_err(|_| invalid())?;
+        let path = percent_decode(path).map_err(|_| invalid())?;
         let path = path.strip_prefix('/').unwrap_or(&path);
         let (bucket, key) = path.split_once('/').ok_or_else(invalid)?;
         if bucket.is_empty() || key.is_empty() {
             return Err(invalid());
         }
-        let version = version.map(decoded).transpose().map_err(|_| invalid())?;
+        let version = version
+            .map(percent_decode)
+            .transpose()
+            .map_err(|_| invalid())?;
         let version = version.map(|version| version.into_owned());
         Ok(Self {
             bucket: bucket.to_owned(),
@@ -52,13 +55,13 @@ mod tests {
     use super::Source;
 
     #[test]
-    fn sources_are_read() {
+    fn sources_are_parsed() {
         let source = |key: &str, version: Option<&str>| Source {
             bucket: "b".to_owned(),
             key: key.to_owned(),
             version: version.map(str::to_owned),
         };
-        for (header, wanted) in [
+        for (header, expected) in [
             ("b/k", Some(source("k", None))),
             ("/b/k/%C3%A4+c", Some(source("k/ä+c", None))),
             ("b%2Fk%2F%C3%A4%2Bc", Some(source("k/ä+c", None))),
@@ -68,7 +71,7 @@ mod tests {
             ("/b/", None),
             ("b/%zz", None),
         ] {
-            assert_eq!(Source::read(header).ok(), wanted, "{header}");
+            assert_eq!(Source::parse(header).ok(), expected, "{header}");
         }
     }
 }

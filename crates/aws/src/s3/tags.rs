@@ -27,7 +27,7 @@ pub(super) fn from_header(header: &str) -> Result<Tags, Error> {
 
 /// Parses a `Tagging` document. Errors: MalformedXML, InvalidTag.
 pub fn from_xml(document: &[u8]) -> Result<Tags, Error> {
-    let tags = Element::read(document).and_then(|root| match root.children.as_slice() {
+    let tags = Element::parse(document).and_then(|root| match root.children.as_slice() {
         [set] if root.name == "Tagging" && set.name == "TagSet" => {
             set.children.iter().map(tag).collect()
         }

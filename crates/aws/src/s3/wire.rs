@@ -42,7 +42,7 @@ pub const PARAMETERS: &[(&str, &str)] = &[
     ("Prefix", "prefix"),
 ];
 /// The members of answers that are headers, where all are.
-pub const ANSWERED_HEADERS: &[(&str, &str)] = &[
+pub const RESPONSE_HEADERS: &[(&str, &str)] = &[
     ("AccessPointAlias", "x-amz-access-point-alias"),
     ("BucketArn", "x-amz-bucket-arn"),
     ("BucketRegion", "x-amz-bucket-region"),
@@ -75,7 +75,7 @@ pub const LISTS: &[(&str, &str)] = &[
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Layout {
     /// Its members lie in an element of this name.
-    In(&'static str),
+    Wrapped(&'static str),
     /// Its only member is the element, or the text, of the body.
     Body,
     /// Its members are headers.
@@ -88,15 +88,15 @@ fn layout(operation: &str) -> Option<Layout> {
     Some(match operation {
         "CreateBucket" | "HeadBucket" => Layout::Headers,
         "GetBucketAccelerateConfiguration" => Layout::Empty("AccelerateConfiguration"),
-        "GetBucketAcl" => Layout::In("AccessControlPolicy"),
-        "GetBucketCors" => Layout::In("CORSConfiguration"),
-        "GetBucketLocation" => Layout::In("LocationConstraint"),
+        "GetBucketAcl" => Layout::Wrapped("AccessControlPolicy"),
+        "GetBucketCors" => Layout::Wrapped("CORSConfiguration"),
+        "GetBucketLocation" => Layout::Wrapped("LocationConstraint"),
         "GetBucketLogging" => Layout::Empty("BucketLoggingStatus"),
         "GetBucketNotificationConfiguration" => Layout::Empty("NotificationConfiguration"),
-        "GetBucketRequestPayment" => Layout::In("RequestPaymentConfiguration"),
-        "GetBucketTagging" => Layout::In("Tagging"),
-        "GetBucketVersioning" => Layout::In("VersioningConfiguration"),
-        "ListBuckets" => Layout::In("ListAllMyBucketsResult"),
+        "GetBucketRequestPayment" => Layout::Wrapped("RequestPaymentConfiguration"),
+        "GetBucketTagging" => Layout::Wrapped("Tagging"),
+        "GetBucketVersioning" => Layout::Wrapped("VersioningConfiguration"),
+        "ListBuckets" => Layout::Wrapped("ListAllMyBucketsResult"),
         "GetBucketAbac"
         | "GetBucketEncryption"
         | "GetBucketOwnershipControls"
@@ -114,13 +114,16 @@ pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'stat
     };
     let mut found = Vec::new();
     for member in *members {
-        let value = match (named(HEADERS, member.name), named(PARAMETERS, member.name)) {
+        let value = match (
+            lookup(HEADERS, member.name),
+            lookup(PARAMETERS, member.name),
+        ) {
             _ if member.name == "Bucket" => {
                 let bucket = request.address.bucket.clone();
                 bucket.map(|bucket| Json::String(bucket.into()))
             }
-            (Some(name), _) => told(member, name, request.header(name))?,
-            (None, Some(name)) => told(member, name, request.parameters.get(name))?,
+            (Some(name), _) => scalar_member(member, name, request.header(name))?,
+            (None, Some(name)) => scalar_member(member, name, request.parameters.get(name))?,
             (None, None) => payload(member, body)?,
         };
         found.extend(value.map(|value| (Cow::Borrowed(member.name), value)));
@@ -130,7 +133,7 @@ pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'stat
 
 /// What `member` of `structure` is called in a request: as a header, a parameter, or an element.
 pub fn name_as_sent<'n>(structure: &str, member: &'n str) -> &'n str {
-    let outside = named(HEADERS, member).or(named(PARAMETERS, member));
+    let outside = lookup(HEADERS, member).or(lookup(PARAMETERS, member));
     match outside.filter(|_| structure.ends_with("Request")) {
         Some(name) => name,
         None => name_in_xml(structure, member),
@@ -139,16 +142,20 @@ pub fn name_as_sent<'n>(structure: &str, member: &'n str) -> &'n str {
 
 /// What the items of `list` are called, where they lie in an element of their own.
 pub fn item_name(list: &str) -> Option<&'static str> {
-    named(LISTS, list)
+    lookup(LISTS, list)
 }
 
-fn named(table: &[(&'static str, &'static str)], member: &str) -> Option<&'static str> {
+fn lookup(table: &[(&'static str, &'static str)], member: &str) -> Option<&'static str> {
     let found = table.iter().find(|(known, _)| *known == member);
     found.map(|(_, name)| *name)
 }
 
 /// The value of a member that a header or parameter tells; an empty one tells nothing.
-fn told(member: &Member, name: &str, text: Option<&str>) -> Result<Option<Json<'static>>, Error> {
+fn scalar_member(
+    member: &Member,
+    name: &str,
+    text: Option<&str>,
+) -> Result<Option<Json<'static>>, Error> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };
@@ -175,7 +182,7 @@ fn payload(member: &Member, body: &[u8]) -> Result<Option<Json<'static>>, Error>
         let text = str::from_utf8(body).map_err(|_| malformed(Malformed))?;
         return Ok(Some(Json::String(text.to_owned().into())));
     }
-    let root = Element::read(body).map_err(malformed)?;
+    let root = Element::parse(body).map_err(malformed)?;
     match root.name == member.name {
         true => value(member.model, &root).map(Some).map_err(malformed),
         false => Err(malformed(Malformed)),
@@ -217,8 +224,8 @@ fn structure(
         known += element.all(in_xml).count();
         let value = match &member.model.kind {
             Kind::List(item, _) if item_name(member.model.name).is_none() => {
-                let is_there = element.all(in_xml).next().is_some();
-                is_there.then(|| items(item, element.all(in_xml)))
+                let is_present = element.all(in_xml).next().is_some();
+                is_present.then(|| items(item, element.all(in_xml)))
             }
             _ => element
                 .only(in_xml)?
@@ -260,7 +267,7 @@ fn scalar(model: &Model, text: &str) -> Result<Json<'static>, Malformed> {
 
 /// An answer as HTTP has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     /// Headers.
     pub headers: Vec<(String, String)>,
     /// The body.
@@ -268,12 +275,12 @@ pub struct Answer {
 }
 
 /// The answer of `operation` whose output, of shape `model`, is written in `output` as JSON.
-pub fn answer(operation: &str, model: &Model, output: &[u8]) -> Answer {
+pub fn response(operation: &str, model: &Model, output: &[u8]) -> Response {
     let output = match output {
         [] => Json::Object(Vec::new()),
         written => json::parse_written(written),
     };
-    let of_xml = |body: String| Answer {
+    let xml_response = |body: String| Response {
         headers: vec![("content-type".to_owned(), "application/xml".to_owned())],
         body: format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{body}"),
     };
@@ -283,27 +290,27 @@ pub fn answer(operation: &str, model: &Model, output: &[u8]) -> Answer {
     };
     match (layout(operation), members) {
         (Some(Layout::Headers), _) => {
-            let headers = ANSWERED_HEADERS.iter().filter_map(|(member, name)| {
+            let headers = RESPONSE_HEADERS.iter().filter_map(|(member, name)| {
                 let value = text_of(output.get(member)?);
                 Some(((*name).to_owned(), value))
             });
-            Answer {
+            Response {
                 headers: headers.collect(),
                 body: String::new(),
             }
         }
-        (Some(Layout::Empty(name)), _) => of_xml(element(name, NAMESPACE, "")),
-        (Some(Layout::In(name)), [only]) if only.name == name => {
+        (Some(Layout::Empty(name)), _) => xml_response(element(name, NAMESPACE, "")),
+        (Some(Layout::Wrapped(name)), [only]) if only.name == name => {
             let text = output.get(name).map(text_of).unwrap_or_default();
-            of_xml(element(name, NAMESPACE, &escape(&text)))
+            xml_response(element(name, NAMESPACE, &escape(&text)))
         }
-        (Some(Layout::In(name)), _) => {
+        (Some(Layout::Wrapped(name)), _) => {
             let mut content = String::new();
             write(model, &output, &mut content);
-            of_xml(element(name, NAMESPACE, &content))
+            xml_response(element(name, NAMESPACE, &content))
         }
         (Some(Layout::Body), [only]) => match (&only.model.kind, output.get(only.name)) {
-            (Kind::Text(..), Some(text)) => Answer {
+            (Kind::Text(..), Some(text)) => Response {
                 headers: vec![("content-type".to_owned(), "application/json".to_owned())],
                 body: text_of(text),
             },
@@ -312,10 +319,10 @@ pub fn answer(operation: &str, model: &Model, output: &[u8]) -> Answer {
                 if let Some(value) = value {
                     write(only.model, value, &mut content);
                 }
-                of_xml(element(only.name, NAMESPACE, &content))
+                xml_response(element(only.name, NAMESPACE, &content))
             }
         },
-        (Some(Layout::Body) | None, _) => Answer::default(),
+        (Some(Layout::Body) | None, _) => Response::default(),
     }
 }
 

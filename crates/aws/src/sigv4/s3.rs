@@ -16,7 +16,7 @@ use super::canonical::{self, CONTENT_HASH, Paths};
 use super::{
     ALGORITHM, AuthFailure, Claim, Request as Signed, SigningKey, TERMINATOR, date, presigned,
 };
-use crate::s3::{Code, Error, Form, Link, Request, SIGNING_NAME, expired};
+use crate::s3::{Code, Error, Form, Request, SIGNING_NAME, SignatureV2, expired};
 use crate::text::s3 as text;
 
 /// How far the time of a request may lie from ours, in either direction.
@@ -35,7 +35,7 @@ pub enum Signature<'a> {
     /// By version 4, not yet proven.
     Version4(Box<Claim<'a>>),
     /// By version 2, in its URL or its form.
-    Version2(Link<'a>),
+    Version2(SignatureV2<'a>),
 }
 
 /// How the signature of `request` reads at `now`, in seconds since the epoch. Errors: of what can be told without a key.
@@ -46,11 +46,11 @@ pub fn read(request: &Request, now: i64) -> Result<Signature<'_>, Error> {
     let parameters = &request.parameters;
     let is_presigned = presigned::is_presigned(&|name| parameters.get(name));
     let header = request.headers.get(AUTHORIZATION);
-    match (header, is_presigned, Link::is_in(request)) {
+    match (header, is_presigned, SignatureV2::is_present(request)) {
         (None, false, false) => Ok(Signature::None),
         (Some(header), false, false) => Ok(version4(in_header(request, header, now)?)),
         (None, true, false) => Ok(version4(in_url(request, now)?)),
-        (None, false, true) => Link::read(request, now).map(Signature::Version2),
+        (None, false, true) => SignatureV2::parse(request, now).map(Signature::Version2),
         _ => Err(Error::new(Code::InvalidArgument, text::TWO_SIGNATURES)),
     }
 }
@@ -128,7 +128,7 @@ fn in_form(form: &Form, now: i64) -> Result<Signature<'_>, Error> {
     let is_version_4 = has_any(&["x-amz-algorithm", "x-amz-credential", "x-amz-signature"]);
     match (is_version_4, has_any(&["awsaccesskeyid", "signature"])) {
         (false, false) => Ok(Signature::None),
-        (false, true) => Link::of_form(form).map(Signature::Version2),
+        (false, true) => SignatureV2::from_form(form).map(Signature::Version2),
         (true, false) => form_claim(form, now).map(version4),
         (true, true) => Err(Error::new(Code::InvalidArgument, text::TWO_SIGNATURES)),
     }

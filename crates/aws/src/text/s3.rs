@@ -30,7 +30,7 @@ pub const UNSIGNED_HEADERS: &str =
 /// MEM
 pub const NO_DATE: &str = "AWS authentication requires a valid Date or x-amz-date header";
 /// MEM
-pub const INCOMPLETE_LINK: &str =
+pub const INCOMPLETE_V2_URL: &str =
     "Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters";
 
 /// MEM

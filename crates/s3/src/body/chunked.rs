@@ -18,7 +18,7 @@ pub(crate) enum Event {
     /// A line behind the last chunk.
     Trailer(String, String),
     /// Nothing more can be said before more arrives.
-    More,
+    NeedMore,
 }
 
 /// What arrived is not framed so.
@@ -27,7 +27,7 @@ pub(crate) struct Malformed;
 
 /// Reads the framing.
 #[derive(Default)]
-pub(crate) struct Chunks {
+pub(crate) struct ChunkDecoder {
     state: State,
     line: Vec<u8>,
     trailers: usize,
@@ -48,7 +48,7 @@ enum State {
     Ended,
 }
 
-impl Chunks {
+impl ChunkDecoder {
     /// Whether the last chunk and all behind it was there.
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.state, State::Ended) && self.line.is_empty()
@@ -57,21 +57,21 @@ impl Chunks {
     /// Takes from `input` what the next event tells.
     pub(crate) fn next(&mut self, input: &mut Bytes) -> Result<Event, Malformed> {
         loop {
-            if let State::Data(left) = &mut self.state {
-                if *left == 0 {
+            if let State::Data(remaining) = &mut self.state {
+                if *remaining == 0 {
                     self.state = State::Break;
                     continue;
                 }
                 if input.is_empty() {
-                    return Ok(Event::More);
+                    return Ok(Event::NeedMore);
                 }
-                let taken = usize::try_from(*left).unwrap_or(usize::MAX);
+                let taken = usize::try_from(*remaining).unwrap_or(usize::MAX);
                 let data = input.split_to(taken.min(input.len()));
-                *left = left.saturating_sub(data.len() as u64);
+                *remaining = remaining.saturating_sub(data.len() as u64);
                 return Ok(Event::Data(data));
             }
             let Some(line) = self.take_line(input)? else {
-                return Ok(Event::More);
+                return Ok(Event::NeedMore);
             };
             match self.state {
                 State::Size => {
@@ -134,16 +134,16 @@ mod tests {
     use proptest::prelude::any;
     use proptest::{prop_assert_eq, proptest};
 
-    use super::{Chunks, Event, Malformed};
+    use super::{ChunkDecoder, Event, Malformed};
 
     /// All events of `body`, which arrives in pieces of this size; data is put together.
     fn events(body: &[u8], piece: usize) -> Result<(Vec<Event>, bool), Malformed> {
-        let (mut chunks, mut events) = (Chunks::default(), Vec::new());
+        let (mut chunks, mut events) = (ChunkDecoder::default(), Vec::new());
         for part in body.chunks(piece) {
             let mut input = Bytes::copy_from_slice(part);
             loop {
                 match chunks.next(&mut input)? {
-                    Event::More => break,
+                    Event::NeedMore => break,
                     Event::Data(data) => match events.last_mut() {
                         Some(Event::Data(before)) => {
                             *before = [before.clone(), data].concat().into()
@@ -158,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn chunks_signatures_and_trailers_are_told_apart() {
+    fn chunks_signatures_and_trailers_are_decoded() {
         let body = b"5;chunk-signature=ab\r\nhello\r\n3\r\n\r\nx\r\n0;chunk-signature=cd\r\n\
             X-Amz-Checksum-Crc32: AAAA\n\r\nx-amz-trailer-signature:ef\r\n\r\n";
         let trailer = |name: &str, value: &str| Event::Trailer(name.to_owned(), value.to_owned());
         for piece in [1, 7, 1000] {
-            let wanted = vec![
+            let expected = vec![
                 Event::Chunk(Some("ab".to_owned())),
                 Event::Data("hello".into()),
                 Event::Chunk(None),
@@ -172,7 +172,7 @@ mod tests {
                 trailer("x-amz-checksum-crc32", "AAAA"),
                 trailer("x-amz-trailer-signature", "ef"),
             ];
-            assert_eq!(events(body, piece), Ok((wanted, true)), "{piece}");
+            assert_eq!(events(body, piece), Ok((expected, true)), "{piece}");
         }
         assert_eq!(
             events(b"0\r\n\r\n", 1),
@@ -181,18 +181,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_has_not_ended_and_what_is_none_is_refused() {
-        for cut in [
+    fn truncated_and_malformed_bodies_are_detected() {
+        for truncated in [
             &b"5\r\nhel"[..],
             b"5\r\nhello\r\n",
             b"0\r\n",
             b"0\r\na:b\r\n",
         ] {
-            assert!(!events(cut, 2).unwrap().1, "{cut:?}");
+            assert!(!events(truncated, 2).unwrap().1, "{truncated:?}");
         }
         let long = [&b"0\r\n"[..], &[b'a'; 2000], b":b\r\n\r\n"].concat();
         let many = [&b"0\r\n"[..], &b"a:b\r\n".repeat(17), b"\r\n"].concat();
-        for none in [
+        for malformed in [
             &b"\r\n"[..],
             b"+5\r\nhello",
             b"5\r\nhelloo\r\n",
@@ -201,18 +201,18 @@ mod tests {
             &many,
             &[&b"0\r\n"[..], &b"\r\n".repeat(17)].concat(),
         ] {
-            assert_eq!(events(none, 64), Err(Malformed), "{none:?}");
+            assert_eq!(events(malformed, 64), Err(Malformed), "{malformed:?}");
         }
     }
 
     proptest! {
         #[test]
-        fn no_body_makes_it_panic(body in any::<Vec<u8>>(), piece in 1..20_usize) {
+        fn decoding_never_panics(body in any::<Vec<u8>>(), piece in 1..20_usize) {
             let _ = events(&body, piece);
         }
 
         #[test]
-        fn data_comes_out_as_it_went_in(data in any::<Vec<u8>>(), size in 1..50_usize, piece in 1..50_usize) {
+        fn data_round_trips(data in any::<Vec<u8>>(), size in 1..50_usize, piece in 1..50_usize) {
             let mut body = Vec::new();
             for part in data.chunks(size) {
                 body.extend_from_slice(format!("{:x}\r\n", part.len()).as_bytes());

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use memchr::memmem;
 use strongroom_aws::s3::{Code, Error};
 
-use super::frames::Frames;
+use super::stream::BodyStream;
 
 /// The most bytes before the file, and again after it. S3 allows 20 KB.
 const FIELDS_BYTES_MAX: usize = 32 << 10;
@@ -15,7 +15,7 @@ const FILENAME_BYTES_MAX: usize = 1024;
 
 /// The body of PostObject.
 pub(crate) struct FormData {
-    frames: Frames,
+    stream: BodyStream,
     /// CRLF, two hyphens and the boundary.
     delimiter: Vec<u8>,
     buffer: BytesMut,
@@ -25,7 +25,7 @@ pub(crate) struct FormData {
 
 impl FormData {
     /// Errors: MethodNotAllowed if the body is no form; MalformedPOSTRequest.
-    pub(crate) fn new(content_type: &str, frames: Frames) -> Result<Self, Error> {
+    pub(crate) fn new(content_type: &str, stream: BodyStream) -> Result<Self, Error> {
         let media_type = content_type.split(';').next().unwrap_or_default();
         if !media_type
             .trim()
@@ -38,7 +38,7 @@ impl FormData {
         let boundary = boundary.filter(|it| (1..=BOUNDARY_BYTES_MAX).contains(&it.len()));
         let boundary = boundary.ok_or(Code::MalformedPostRequest)?;
         Ok(Self {
-            frames,
+            stream,
             delimiter: format!("\r\n--{boundary}").into_bytes(),
             // The first delimiter need not follow a line break.
             buffer: BytesMut::from("\r\n"),
@@ -124,7 +124,7 @@ impl FormData {
     }
 
     async fn fill(&mut self) -> Result<(), Error> {
-        let data = self.frames.next_data().await?;
+        let data = self.stream.next_data().await?;
         self.buffer
             .extend_from_slice(&data.ok_or(Code::MalformedPostRequest)?);
         Ok(())
@@ -149,14 +149,14 @@ fn disposition(head: &[u8]) -> Option<(String, String)> {
 }
 
 /// Returns a parameter of a header. Browsers write a quote as `%22`, and no backslash escapes.
-fn parameter<'h>(header: &'h str, wanted: &str) -> Option<&'h str> {
+fn parameter<'h>(header: &'h str, expected: &str) -> Option<&'h str> {
     let mut is_quoted = false;
-    let parts = header.split(|letter| {
-        is_quoted ^= letter == '"';
-        letter == ';' && !is_quoted
+    let parts = header.split(|character| {
+        is_quoted ^= character == '"';
+        character == ';' && !is_quoted
     });
     let mut pairs = parts.filter_map(|part| part.split_once('='));
-    let (_, value) = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(wanted))?;
+    let (_, value) = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(expected))?;
     Some(value.trim().trim_matches('"'))
 }
 

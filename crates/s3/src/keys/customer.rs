@@ -17,7 +17,7 @@ pub(crate) const OBJECT: &str = "x-amz-server-side-encryption-customer-";
 /// The same for the source of a copy.
 pub(crate) const COPY_SOURCE: &str = "x-amz-copy-source-server-side-encryption-customer-";
 /// Amazon S3 API Reference: how messages about SSE-C begin.
-const REQUESTS: &str =
+const MESSAGE_PREFIX: &str =
     "Requests specifying Server Side Encryption with Customer provided keys must provide";
 const LABEL: &[u8] = b"strongroom s3 customer key v1";
 
@@ -31,7 +31,7 @@ pub(crate) struct CustomerKey {
 
 impl CustomerKey {
     /// The key in the headers that begin with `prefix`, if there is one.
-    pub(crate) fn read(request: &Request, prefix: &str) -> Result<Option<Self>, Error> {
+    pub(crate) fn from_request(request: &Request, prefix: &str) -> Result<Option<Self>, Error> {
         let header = |name: &str| request.header(&format!("{prefix}{name}"));
         let (algorithm, key, md5) = (header("algorithm"), header("key"), header("key-md5"));
         if algorithm.is_none() && key.is_none() && md5.is_none() {
@@ -81,17 +81,17 @@ impl CustomerKey {
     }
 
     /// What is kept of the key in the envelope `id`.
-    pub(super) fn proof(&self, id: &[u8; 16]) -> [u8; 32] {
+    pub(super) fn key_check(&self, id: &[u8; 16]) -> [u8; 32] {
         HmacSha256::new(self.key.expose()).sign(&[LABEL, id])
     }
 
     /// Whether it is the key that this was kept of.
-    pub(super) fn prove(&self, id: &[u8; 16], proof: &[u8; 32]) -> Result<(), Error> {
-        let proved = HmacSha256::new(self.key.expose()).verify(&[LABEL, id], proof);
-        proved.map_err(|_| match self.is_repeated {
+    pub(super) fn verify(&self, id: &[u8; 16], key_check: &[u8; 32]) -> Result<(), Error> {
+        let verified = HmacSha256::new(self.key.expose()).verify(&[LABEL, id], key_check);
+        verified.map_err(|_| match self.is_repeated {
             false => Error::new(
                 Code::AccessDenied,
-                format!("{REQUESTS} the correct secret key."),
+                format!("{MESSAGE_PREFIX} the correct secret key."),
             ),
             true => Error::new(
                 Code::InvalidRequest,
@@ -101,8 +101,11 @@ impl CustomerKey {
     }
 }
 
-fn incomplete(what: &str) -> Error {
-    Error::new(Code::InvalidArgument, format!("{REQUESTS} {what}"))
+fn incomplete(missing_part: &str) -> Error {
+    Error::new(
+        Code::InvalidArgument,
+        format!("{MESSAGE_PREFIX} {missing_part}"),
+    )
 }
 
 /// The object needs a key, and none was brought.

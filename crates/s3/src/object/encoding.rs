@@ -1,49 +1,49 @@
 //! How envelopes and indexes are written: numbers in network order, texts behind their lengths.
 
-use super::Damaged;
+use super::Corrupt;
 
 /// Reads what [`short`] and `to_be_bytes` wrote.
-pub(super) struct Input<'b>(pub(super) &'b [u8]);
+pub(super) struct Reader<'b>(pub(super) &'b [u8]);
 
-impl<'b> Input<'b> {
-    pub(super) fn array<const N: usize>(&mut self) -> Result<&'b [u8; N], Damaged> {
-        let (array, rest) = self.0.split_first_chunk().ok_or(Damaged)?;
+impl<'b> Reader<'b> {
+    pub(super) fn array<const N: usize>(&mut self) -> Result<&'b [u8; N], Corrupt> {
+        let (array, rest) = self.0.split_first_chunk().ok_or(Corrupt)?;
         self.0 = rest;
         Ok(array)
     }
 
-    pub(super) fn byte(&mut self) -> Result<u8, Damaged> {
+    pub(super) fn byte(&mut self) -> Result<u8, Corrupt> {
         self.array::<1>().map(|[byte]| *byte)
     }
 
-    pub(super) fn bytes(&mut self, length: usize) -> Result<&'b [u8], Damaged> {
-        let (bytes, rest) = self.0.split_at_checked(length).ok_or(Damaged)?;
+    pub(super) fn bytes(&mut self, length: usize) -> Result<&'b [u8], Corrupt> {
+        let (bytes, rest) = self.0.split_at_checked(length).ok_or(Corrupt)?;
         self.0 = rest;
         Ok(bytes)
     }
 
     /// Bytes behind their length.
-    pub(super) fn short(&mut self) -> Result<&'b [u8], Damaged> {
+    pub(super) fn prefixed(&mut self) -> Result<&'b [u8], Corrupt> {
         let length = u16::from_be_bytes(*self.array()?);
         self.bytes(length.into())
     }
 
     /// The same as text.
-    pub(super) fn text(&mut self) -> Result<String, Damaged> {
-        let text = std::str::from_utf8(self.short()?).map_err(|_| Damaged)?;
+    pub(super) fn text(&mut self) -> Result<String, Corrupt> {
+        let text = std::str::from_utf8(self.prefixed()?).map_err(|_| Corrupt)?;
         Ok(text.to_owned())
     }
 
-    pub(super) fn end(self) -> Result<(), Damaged> {
+    pub(super) fn end(self) -> Result<(), Corrupt> {
         match self.0 {
             [] => Ok(()),
-            _ => Err(Damaged),
+            _ => Err(Corrupt),
         }
     }
 }
 
 /// Appends `bytes`, 65,535 at most, behind their length.
-pub(super) fn short(bytes: &[u8], out: &mut Vec<u8>) {
+pub(super) fn write_prefixed(bytes: &[u8], out: &mut Vec<u8>) {
     let length = u16::try_from(bytes.len()).unwrap_or(u16::MAX);
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(bytes.get(..length.into()).unwrap_or(bytes));

@@ -9,8 +9,8 @@ use strongroom_crypto::aead::{self, KEY_BYTES, NONCE_BYTES, TAG_BYTES};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::kbkdf;
 
-use super::encoding::{Input, short};
-use super::{ContentKey, Damaged};
+use super::encoding::{Reader, write_prefixed};
+use super::{ContentKey, Corrupt};
 
 const VERSION: u8 = 1;
 const LABEL: &[u8] = b"strongroom s3 envelope v1";
@@ -22,7 +22,7 @@ pub type WrappingKey = Arc<Secret<[u8; KEY_BYTES]>>;
 
 /// What an object is called. Its envelope opens under no other name.
 #[derive(Clone, Copy, Debug)]
-pub struct Name<'n> {
+pub struct ObjectName<'n> {
     /// The bucket.
     pub bucket: &'n str,
     /// The key.
@@ -51,7 +51,7 @@ pub enum Wrapped {
     /// SSE-C: the client brings it.
     Customer {
         /// Tells whether it is the right one.
-        proof: [u8; 32],
+        key_check: [u8; 32],
     },
 }
 
@@ -70,7 +70,7 @@ impl Envelope {
     /// Seals `content` under `wrapping`, for the object `name`. `id` is random.
     pub fn seal(
         id: [u8; 16],
-        name: Name<'_>,
+        name: ObjectName<'_>,
         wrapped: Wrapped,
         wrapping: &WrappingKey,
         content: &ContentKey,
@@ -81,8 +81,8 @@ impl Envelope {
             sealed: [0; KEY_BYTES + TAG_BYTES],
         };
         let mut sealed = Vec::with_capacity(envelope.sealed.len());
-        let (key, bound) = (envelope.key(wrapping), envelope.bound(name));
-        aead::seal(key.expose(), &NONCE, &bound, content.expose(), &mut sealed);
+        let (key, aad) = (envelope.key(wrapping), envelope.associated_data(name));
+        aead::seal(key.expose(), &NONCE, &aad, content.expose(), &mut sealed);
         envelope.sealed.copy_from_slice(&sealed);
         envelope
     }
@@ -90,19 +90,23 @@ impl Envelope {
     /// The content key.
     ///
     /// # Errors
-    /// [`Damaged`] when the envelope is not one of this name, or the wrapping key another one.
-    pub fn open(&self, name: Name<'_>, wrapping: &WrappingKey) -> Result<ContentKey, Damaged> {
-        let (key, bound) = (self.key(wrapping), self.bound(name));
-        let opened = aead::open(key.expose(), &NONCE, &bound, &self.sealed);
-        let opened = opened.map_err(|_| Damaged)?;
+    /// [`Corrupt`] when the envelope is not one of this name, or the wrapping key another one.
+    pub fn open(
+        &self,
+        name: ObjectName<'_>,
+        wrapping: &WrappingKey,
+    ) -> Result<ContentKey, Corrupt> {
+        let (key, aad) = (self.key(wrapping), self.associated_data(name));
+        let opened = aead::open(key.expose(), &NONCE, &aad, &self.sealed);
+        let opened = opened.map_err(|_| Corrupt)?;
         Secret::from_slice(opened.expose())
             .map(Arc::new)
-            .ok_or(Damaged)
+            .ok_or(Corrupt)
     }
 
     /// The envelope in bytes.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = self.head();
+        let mut out = self.header();
         out.extend_from_slice(&self.sealed);
         out
     }
@@ -110,28 +114,28 @@ impl Envelope {
     /// The envelope that [`Envelope::encode`] wrote.
     ///
     /// # Errors
-    /// [`Damaged`], as it says.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Damaged> {
-        let mut input = Input(bytes);
+    /// [`Corrupt`], as it says.
+    pub fn decode(bytes: &[u8]) -> Result<Self, Corrupt> {
+        let mut input = Reader(bytes);
         if input.byte()? != VERSION {
-            return Err(Damaged);
+            return Err(Corrupt);
         }
         let mode = input.byte()?;
         let id = *input.array()?;
         let wrapped = match mode {
             1 => Wrapped::Owned {
-                sealed: input.short()?.to_vec(),
+                sealed: input.prefixed()?.to_vec(),
             },
             2 | 3 => Wrapped::Kms {
                 is_bucket_key: mode == 3,
                 key: input.text()?,
-                ciphertext: input.short()?.to_vec(),
+                ciphertext: input.prefixed()?.to_vec(),
                 context: decode_context(&mut input)?,
             },
             4 => Wrapped::Customer {
-                proof: *input.array()?,
+                key_check: *input.array()?,
             },
-            _ => return Err(Damaged),
+            _ => return Err(Corrupt),
         };
         let sealed = *input.array()?;
         input.end()?;
@@ -149,7 +153,7 @@ impl Envelope {
     }
 
     /// All but the content key.
-    fn head(&self) -> Vec<u8> {
+    fn header(&self) -> Vec<u8> {
         let mode = match &self.wrapped {
             Wrapped::Owned { .. } => 1,
             Wrapped::Kms { is_bucket_key, .. } => 2 + u8::from(*is_bucket_key),
@@ -158,28 +162,28 @@ impl Envelope {
         let mut out = vec![VERSION, mode];
         out.extend_from_slice(&self.id);
         match &self.wrapped {
-            Wrapped::Owned { sealed } => short(sealed, &mut out),
+            Wrapped::Owned { sealed } => write_prefixed(sealed, &mut out),
             Wrapped::Kms {
                 key,
                 ciphertext,
                 context,
                 ..
             } => {
-                short(key.as_bytes(), &mut out);
-                short(ciphertext, &mut out);
+                write_prefixed(key.as_bytes(), &mut out);
+                write_prefixed(ciphertext, &mut out);
                 encode_context(context, &mut out);
             }
-            Wrapped::Customer { proof } => out.extend_from_slice(proof),
+            Wrapped::Customer { key_check } => out.extend_from_slice(key_check),
         }
         out
     }
 
     /// What the content key is bound to.
-    fn bound(&self, name: Name<'_>) -> Vec<u8> {
-        let mut bound = self.head();
-        short(name.bucket.as_bytes(), &mut bound);
-        short(name.key.as_bytes(), &mut bound);
-        bound
+    fn associated_data(&self, name: ObjectName<'_>) -> Vec<u8> {
+        let mut aad = self.header();
+        write_prefixed(name.bucket.as_bytes(), &mut aad);
+        write_prefixed(name.key.as_bytes(), &mut aad);
+        aad
     }
 }
 
@@ -187,12 +191,12 @@ fn encode_context(context: &BTreeMap<String, String>, out: &mut Vec<u8>) {
     let count = u16::try_from(context.len()).unwrap_or(u16::MAX);
     out.extend_from_slice(&count.to_be_bytes());
     for (name, value) in context {
-        short(name.as_bytes(), out);
-        short(value.as_bytes(), out);
+        write_prefixed(name.as_bytes(), out);
+        write_prefixed(value.as_bytes(), out);
     }
 }
 
-fn decode_context(input: &mut Input<'_>) -> Result<BTreeMap<String, String>, Damaged> {
+fn decode_context(input: &mut Reader<'_>) -> Result<BTreeMap<String, String>, Corrupt> {
     let count = u16::from_be_bytes(*input.array()?);
     (0..count)
         .map(|_| Ok((input.text()?, input.text()?)))

@@ -8,7 +8,7 @@ use strongroom_crypto::aead::{Cipher, KEY_BYTES, NONCE_BYTES, TAG_BYTES};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf::kbkdf;
 
-use super::Damaged;
+use super::Corrupt;
 
 /// What a frame has of the content; the last may have less.
 pub const FRAME_BYTES: usize = 64 << 10;
@@ -120,10 +120,10 @@ impl PieceKey {
         &self,
         frame: Frame,
         sealed: &'d mut [u8],
-    ) -> Result<&'d mut [u8], Damaged> {
-        let (data, tag) = sealed.split_last_chunk_mut::<TAG_BYTES>().ok_or(Damaged)?;
+    ) -> Result<&'d mut [u8], Corrupt> {
+        let (data, tag) = sealed.split_last_chunk_mut::<TAG_BYTES>().ok_or(Corrupt)?;
         let opened = self.0.open_in_place(&frame.nonce(), &[], data, tag);
-        opened.map_err(|_| Damaged)?;
+        opened.map_err(|_| Corrupt)?;
         Ok(data)
     }
 }

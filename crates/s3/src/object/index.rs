@@ -3,13 +3,13 @@
 
 use bytes::Bytes;
 
-use crate::checksum::{Algorithm, Checksum, Kind};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
 
-use super::encoding::{Input, short};
+use super::encoding::{Reader, write_prefixed};
 use super::frame::{ContentKey, Piece, SALT_BYTES, SEALED_FRAME_BYTES, stored_bytes};
-use super::open::{Layout, open_note};
-use super::seal::seal_note;
-use super::{Damaged, content_bytes};
+use super::open::{Layout, open_bytes};
+use super::seal::seal_bytes;
+use super::{Corrupt, content_bytes};
 
 const VERSION: u8 = 1;
 /// Bounds the memory that a damaged footer can claim. 10,000 parts with SHA-512 take 761 kB.
@@ -23,18 +23,18 @@ pub struct Part {
     /// Its number.
     pub number: u16,
     /// How much content it has.
-    pub content: u64,
+    pub size: u64,
     /// Its checksum, if the object's parts have any.
     pub checksum: Vec<u8>,
 }
 
 /// The checksum of an object of parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WholeChecksum {
+pub struct ObjectChecksum {
     /// The value, of the algorithm that those of the parts have, too.
     pub checksum: Checksum,
     /// What it is the checksum of.
-    pub kind: Kind,
+    pub kind: ChecksumType,
 }
 
 /// What is known of the parts of an object.
@@ -43,14 +43,14 @@ pub struct Index {
     /// The parts, in their order.
     pub parts: Vec<Part>,
     /// The object's checksum, if it has one.
-    pub checksum: Option<WholeChecksum>,
+    pub checksum: Option<ObjectChecksum>,
 }
 
 /// What stands at the end of the object, in clear: lengths alone. The index proves them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Footer {
     /// How much content the object has.
-    pub content: u64,
+    pub size: u64,
     /// The length of the sealed index.
     index: u32,
     /// How many zeros follow it.
@@ -61,21 +61,21 @@ impl Footer {
     /// The footer in the last bytes of an object; nothing if the object, which has `stored` bytes, is a single piece.
     ///
     /// # Errors
-    /// [`Damaged`] when its lengths do not fit into the object.
-    pub fn read(stored: u64, last: &[u8; FOOTER_BYTES]) -> Result<Option<Self>, Damaged> {
+    /// [`Corrupt`] when its lengths do not fit into the object.
+    pub fn parse(stored: u64, last: &[u8; FOOTER_BYTES]) -> Result<Option<Self>, Corrupt> {
         if content_bytes(stored).is_some() {
             return Ok(None);
         }
-        let mut input = Input(last);
+        let mut input = Reader(last);
         let footer = Self {
-            content: u64::from_be_bytes(*input.array()?),
+            size: u64::from_be_bytes(*input.array()?),
             index: u32::from_be_bytes(*input.array()?),
             padding: u32::from_be_bytes(*input.array()?),
         };
         let fits = footer.tail_bytes() <= stored
             && footer.index <= INDEX_BYTES_MAX
             && u64::from(footer.padding) < SEALED_FRAME_BYTES;
-        fits.then_some(Some(footer)).ok_or(Damaged)
+        fits.then_some(Some(footer)).ok_or(Corrupt)
     }
 
     /// How long index, zeros and footer are.
@@ -87,20 +87,20 @@ impl Footer {
 impl Index {
     /// Where the parts lie.
     pub fn layout(&self) -> Layout {
-        Layout::of_parts(self.parts.iter().map(|part| (part.number, part.content)))
+        Layout::from_parts(self.parts.iter().map(|part| (part.number, part.size)))
     }
 
     /// What is to follow the parts of the object.
     pub fn seal(&self, key: &ContentKey, salt: &[u8; SALT_BYTES]) -> Bytes {
-        let mut tail = seal_note(key, Piece::Index, salt, &self.encode());
+        let mut tail = seal_bytes(key, Piece::Index, salt, &self.encode());
         let index = tail.len() as u64;
         let parts = self.stored_bytes();
         let unpadded = parts
             .saturating_add(index)
             .saturating_add(FOOTER_BYTES as u64);
         // One byte more than whole frames: a frame that is not there has at least a tag.
-        let wanted = SALT_BYTES as u64 + 1;
-        let surplus = unpadded.saturating_sub(wanted) % SEALED_FRAME_BYTES;
+        let residue = SALT_BYTES as u64 + 1;
+        let surplus = unpadded.saturating_sub(residue) % SEALED_FRAME_BYTES;
         let padding = (SEALED_FRAME_BYTES - surplus) % SEALED_FRAME_BYTES;
         tail.resize(
             tail.len()
@@ -117,27 +117,27 @@ impl Index {
     /// Opens the last bytes of an object of `stored` bytes, as many as its `footer` says.
     ///
     /// # Errors
-    /// [`Damaged`] when they are not what was sealed, or the lengths of the object are not those in the index.
+    /// [`Corrupt`] when they are not what was sealed, or the lengths of the object are not those in the index.
     pub fn open(
         key: &ContentKey,
         stored: u64,
         footer: &Footer,
         tail: &[u8],
-    ) -> Result<Self, Damaged> {
-        let (tail, last) = tail.split_last_chunk().ok_or(Damaged)?;
-        let length = usize::try_from(footer.index).map_err(|_| Damaged)?;
-        let (sealed, padding) = tail.split_at_checked(length).ok_or(Damaged)?;
-        let index = Self::decode(&open_note(key, Piece::Index, sealed)?)?;
-        let is_whole = Footer::read(stored, last)? == Some(*footer)
+    ) -> Result<Self, Corrupt> {
+        let (tail, last) = tail.split_last_chunk().ok_or(Corrupt)?;
+        let length = usize::try_from(footer.index).map_err(|_| Corrupt)?;
+        let (sealed, padding) = tail.split_at_checked(length).ok_or(Corrupt)?;
+        let index = Self::decode(&open_bytes(key, Piece::Index, sealed)?)?;
+        let is_consistent = Footer::parse(stored, last)? == Some(*footer)
             && padding.len() as u64 == u64::from(footer.padding)
             && padding.iter().all(|byte| *byte == 0)
-            && index.layout().content_bytes() == footer.content
+            && index.layout().content_bytes() == footer.size
             && index.stored_bytes().checked_add(footer.tail_bytes()) == Some(stored);
-        is_whole.then_some(index).ok_or(Damaged)
+        is_consistent.then_some(index).ok_or(Corrupt)
     }
 
     fn stored_bytes(&self) -> u64 {
-        let parts = self.parts.iter().map(|part| stored_bytes(part.content));
+        let parts = self.parts.iter().map(|part| stored_bytes(part.size));
         parts.fold(0, u64::saturating_add)
     }
 
@@ -145,32 +145,32 @@ impl Index {
         let mut out = vec![VERSION];
         match &self.checksum {
             None => out.push(0),
-            Some(WholeChecksum { checksum, kind }) => {
+            Some(ObjectChecksum { checksum, kind }) => {
                 out.push(checksum.algorithm.number());
                 out.push(kind.number());
-                short(&checksum.value, &mut out);
+                write_prefixed(&checksum.value, &mut out);
             }
         }
         for part in &self.parts {
             out.extend_from_slice(&part.number.to_be_bytes());
-            out.extend_from_slice(&part.content.to_be_bytes());
-            short(&part.checksum, &mut out);
+            out.extend_from_slice(&part.size.to_be_bytes());
+            write_prefixed(&part.checksum, &mut out);
         }
         out
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, Damaged> {
-        let mut input = Input(bytes);
+    fn decode(bytes: &[u8]) -> Result<Self, Corrupt> {
+        let mut input = Reader(bytes);
         if input.byte()? != VERSION {
-            return Err(Damaged);
+            return Err(Corrupt);
         }
         let checksum = match input.byte()? {
             0 => None,
-            number => Some(WholeChecksum {
-                kind: Kind::of_number(input.byte()?).ok_or(Damaged)?,
+            number => Some(ObjectChecksum {
+                kind: ChecksumType::from_number(input.byte()?).ok_or(Corrupt)?,
                 checksum: Checksum {
-                    algorithm: Algorithm::of_number(number).ok_or(Damaged)?,
-                    value: input.short()?.to_vec(),
+                    algorithm: Algorithm::from_number(number).ok_or(Corrupt)?,
+                    value: input.prefixed()?.to_vec(),
                 },
             }),
         };
@@ -178,8 +178,8 @@ impl Index {
         while !input.0.is_empty() {
             parts.push(Part {
                 number: u16::from_be_bytes(*input.array()?),
-                content: u64::from_be_bytes(*input.array()?),
-                checksum: input.short()?.to_vec(),
+                size: u64::from_be_bytes(*input.array()?),
+                checksum: input.prefixed()?.to_vec(),
             });
         }
         Ok(Self { parts, checksum })

@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::{Buf, Bytes, BytesMut};
 use strongroom_crypto::aead::TAG_BYTES;
 
-use super::Damaged;
+use super::Corrupt;
 use super::frame::{
     ContentKey, FRAME_BYTES, Frame, Piece, PieceKey, SALT_BYTES, SEALED_FRAME_BYTES, frames,
     stored_bytes,
@@ -28,7 +28,7 @@ impl Layout {
     }
 
     /// Of an object of parts: their numbers, and how much content they have.
-    pub fn of_parts(parts: impl Iterator<Item = (u16, u64)>) -> Self {
+    pub fn from_parts(parts: impl Iterator<Item = (u16, u64)>) -> Self {
         Self {
             pieces: parts
                 .map(|(number, content)| (Piece::Part(number), content))
@@ -44,10 +44,10 @@ impl Layout {
 
     /// How to read the content from `range.start` up to `range.end`, which must lie within it. Of an empty object its one frame is
     /// read: it proves that there is nothing.
-    pub fn open(&self, key: &ContentKey, range: Range<u64>) -> Opening {
+    pub fn open(&self, key: &ContentKey, range: Range<u64>) -> ReadPlan {
         let (mut content_at, mut stored_at) = (0_u64, 0_u64);
         let mut rest = self.pieces.iter();
-        let mut opening = Opening {
+        let mut plan = ReadPlan {
             salt: None,
             stored: 0..0,
             opener: Opener::new(key, range.end.saturating_sub(range.start)),
@@ -57,28 +57,28 @@ impl Layout {
             if range.start < end || (range.start == end && rest.len() == 0) {
                 let frame = range.start.saturating_sub(content_at) / FRAME_BYTES as u64;
                 let frame = frame.min(frames(*content).saturating_sub(1));
-                opening.begin(stored_at, frame);
-                let begun = Begun {
+                plan.seek(stored_at, frame);
+                let cursor = PieceCursor {
                     piece: *piece,
                     content: *content,
                     frame,
                     key: None,
                 };
-                opening.opener.current = Some(begun);
+                plan.opener.current = Some(cursor);
                 let frame_at = frame.saturating_mul(FRAME_BYTES as u64);
                 let skipped = range
                     .start
                     .saturating_sub(content_at)
                     .saturating_sub(frame_at);
-                opening.opener.skipped = usize::try_from(skipped).unwrap_or(FRAME_BYTES);
+                plan.opener.skipped = usize::try_from(skipped).unwrap_or(FRAME_BYTES);
                 break;
             }
             content_at = end;
             stored_at = stored_at.saturating_add(stored_bytes(*content));
         }
-        opening.opener.rest = rest.as_slice().to_vec().into_iter();
-        opening.stored.end = self.stored_end(range.end.max(range.start));
-        opening
+        plan.opener.rest = rest.as_slice().to_vec().into_iter();
+        plan.stored.end = self.stored_end(range.end.max(range.start));
+        plan
     }
 
     /// Where the frame ends that has the byte before `end`.
@@ -101,7 +101,7 @@ impl Layout {
 }
 
 /// What to read of a stored object, and what opens it.
-pub struct Opening {
+pub struct ReadPlan {
     /// Where the salt lies that is to be read first ([`Opener::begin`]): of a range that does not begin with its piece.
     pub salt: Option<Range<u64>>,
     /// What is to be given to the opener.
@@ -110,8 +110,8 @@ pub struct Opening {
     pub opener: Opener,
 }
 
-impl Opening {
-    fn begin(&mut self, piece_at: u64, frame: u64) {
+impl ReadPlan {
+    fn seek(&mut self, piece_at: u64, frame: u64) {
         let frames_at = piece_at.saturating_add(SALT_BYTES as u64);
         if frame == 0 {
             self.stored.start = piece_at;
@@ -128,7 +128,7 @@ pub enum Step {
     /// Content.
     Content(Bytes),
     /// More has to be read first.
-    More,
+    NeedMore,
     /// That was all.
     Done,
 }
@@ -136,17 +136,17 @@ pub enum Step {
 /// Opens frames. It holds what it was given and did not open yet.
 pub struct Opener {
     content_key: ContentKey,
-    current: Option<Begun>,
+    current: Option<PieceCursor>,
     rest: std::vec::IntoIter<(Piece, u64)>,
     /// What the next frame has too much at its beginning.
     skipped: usize,
     /// How much content is still asked for.
-    left: u64,
+    remaining: u64,
     sealed: BytesMut,
 }
 
 /// A piece that is being opened.
-struct Begun {
+struct PieceCursor {
     piece: Piece,
     content: u64,
     /// The next frame.
@@ -154,7 +154,7 @@ struct Begun {
     key: Option<PieceKey>,
 }
 
-impl Begun {
+impl PieceCursor {
     /// The next frame, and its length as it is stored.
     fn next(&self) -> (Frame, usize) {
         let last = frames(self.content).saturating_sub(1);
@@ -170,13 +170,13 @@ impl Begun {
 }
 
 impl Opener {
-    fn new(key: &ContentKey, left: u64) -> Self {
+    fn new(key: &ContentKey, remaining: u64) -> Self {
         Self {
             content_key: key.clone(),
             current: None,
             rest: Vec::new().into_iter(),
             skipped: 0,
-            left,
+            remaining,
             sealed: BytesMut::new(),
         }
     }
@@ -184,11 +184,11 @@ impl Opener {
     /// Takes the salt of the first piece, if that was to be read first.
     ///
     /// # Errors
-    /// [`Damaged`] when it is not as long as one.
-    pub fn begin(&mut self, salt: &[u8]) -> Result<(), Damaged> {
-        let salt = salt.try_into().map_err(|_| Damaged)?;
-        let begun = self.current.as_mut().ok_or(Damaged)?;
-        begun.key = Some(PieceKey::new(&self.content_key, begun.piece, salt));
+    /// [`Corrupt`] when it is not as long as one.
+    pub fn set_salt(&mut self, salt: &[u8]) -> Result<(), Corrupt> {
+        let salt = salt.try_into().map_err(|_| Corrupt)?;
+        let cursor = self.current.as_mut().ok_or(Corrupt)?;
+        cursor.key = Some(PieceKey::new(&self.content_key, cursor.piece, salt));
         Ok(())
     }
 
@@ -204,35 +204,35 @@ impl Opener {
     /// Opens the next frame.
     ///
     /// # Errors
-    /// [`Damaged`] when it is not what was sealed; nothing more can be opened then.
-    pub fn step(&mut self) -> Result<Step, Damaged> {
-        let Some(begun) = &mut self.current else {
+    /// [`Corrupt`] when it is not what was sealed; nothing more can be opened then.
+    pub fn step(&mut self) -> Result<Step, Corrupt> {
+        let Some(cursor) = &mut self.current else {
             return Ok(Step::Done);
         };
-        if begun.key.is_none() {
+        if cursor.key.is_none() {
             if self.sealed.len() < SALT_BYTES {
-                return Ok(Step::More);
+                return Ok(Step::NeedMore);
             }
             let salt = self.sealed.split_to(SALT_BYTES);
-            self.begin(&salt)?;
+            self.set_salt(&salt)?;
             return self.step();
         }
-        let (frame, length) = begun.next();
+        let (frame, length) = cursor.next();
         if self.sealed.len() < length {
-            return Ok(Step::More);
+            return Ok(Step::NeedMore);
         }
         let mut opened = self.sealed.split_to(length);
-        let key = begun.key.as_ref().ok_or(Damaged)?;
+        let key = cursor.key.as_ref().ok_or(Corrupt)?;
         let content = key.open(frame, &mut opened)?.len();
-        begun.frame = begun.frame.saturating_add(1);
+        cursor.frame = cursor.frame.saturating_add(1);
         opened.truncate(content);
         opened.advance(std::mem::take(&mut self.skipped).min(content));
-        opened.truncate(usize::try_from(self.left).unwrap_or(usize::MAX));
-        self.left = self.left.saturating_sub(opened.len() as u64);
-        if self.left == 0 {
+        opened.truncate(usize::try_from(self.remaining).unwrap_or(usize::MAX));
+        self.remaining = self.remaining.saturating_sub(opened.len() as u64);
+        if self.remaining == 0 {
             self.current = None;
         } else if frame.is_last {
-            self.current = self.rest.next().map(|(piece, content)| Begun {
+            self.current = self.rest.next().map(|(piece, content)| PieceCursor {
                 piece,
                 content,
                 frame: 0,
@@ -244,16 +244,16 @@ impl Opener {
 
     /// Whether all that was asked for was opened.
     pub fn is_done(&self) -> bool {
-        self.current.is_none() && self.left == 0
+        self.current.is_none() && self.remaining == 0
     }
 }
 
 /// The text of a piece that [`seal_note`](super::seal_note) made.
 ///
 /// # Errors
-/// [`Damaged`], as it says.
-pub fn open_note(key: &ContentKey, piece: Piece, sealed: &[u8]) -> Result<Vec<u8>, Damaged> {
-    let content = super::content_bytes(sealed.len() as u64).ok_or(Damaged)?;
+/// [`Corrupt`], as it says.
+pub fn open_bytes(key: &ContentKey, piece: Piece, sealed: &[u8]) -> Result<Vec<u8>, Corrupt> {
+    let content = super::content_bytes(sealed.len() as u64).ok_or(Corrupt)?;
     let layout = Layout {
         pieces: vec![(piece, content)],
     };
@@ -265,6 +265,6 @@ pub fn open_note(key: &ContentKey, piece: Piece, sealed: &[u8]) -> Result<Vec<u8
     }
     match opener.is_done() {
         true => Ok(text),
-        false => Err(Damaged),
+        false => Err(Corrupt),
     }
 }

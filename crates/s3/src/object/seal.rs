@@ -20,7 +20,7 @@ pub struct Sealer {
 impl Sealer {
     /// Begins a piece of about `expected` bytes. `salt` is random, and of this piece alone.
     pub fn new(key: &ContentKey, piece: Piece, salt: &[u8; SALT_BYTES], expected: u64) -> Self {
-        let mut frame = BytesMut::with_capacity(SALT_BYTES + frame_room(expected));
+        let mut frame = BytesMut::with_capacity(SALT_BYTES + frame_capacity(expected));
         frame.extend_from_slice(salt);
         Self {
             key: PieceKey::new(key, piece, salt),
@@ -36,11 +36,11 @@ impl Sealer {
     pub fn push(&mut self, data: &mut Bytes) -> Option<Bytes> {
         while !data.is_empty() {
             let filled = self.frame.len().saturating_sub(self.start);
-            let room = FRAME_BYTES.saturating_sub(filled);
-            if room == 0 {
+            let capacity = FRAME_BYTES.saturating_sub(filled);
+            if capacity == 0 {
                 return Some(self.seal_middle());
             }
-            let taken = data.split_to(room.min(data.len()));
+            let taken = data.split_to(capacity.min(data.len()));
             self.frame.extend_from_slice(&taken);
         }
         None
@@ -55,7 +55,7 @@ impl Sealer {
         let sealed = self.seal(Last::No);
         self.number = self.number.saturating_add(1);
         self.expected = self.expected.saturating_sub(FRAME_BYTES as u64);
-        self.frame = BytesMut::with_capacity(frame_room(self.expected));
+        self.frame = BytesMut::with_capacity(frame_capacity(self.expected));
         self.start = 0;
         sealed
     }
@@ -80,12 +80,12 @@ enum Last {
     No,
 }
 
-fn frame_room(expected: u64) -> usize {
+fn frame_capacity(expected: u64) -> usize {
     usize::try_from(expected).map_or(FRAME_BYTES, |expected| expected.min(FRAME_BYTES)) + TAG_BYTES
 }
 
 /// A short text as a piece of its own.
-pub fn seal_note(key: &ContentKey, piece: Piece, salt: &[u8; SALT_BYTES], text: &[u8]) -> Vec<u8> {
+pub fn seal_bytes(key: &ContentKey, piece: Piece, salt: &[u8; SALT_BYTES], text: &[u8]) -> Vec<u8> {
     let mut sealer = Sealer::new(key, piece, salt, text.len() as u64);
     let mut rest = Bytes::copy_from_slice(text);
     let mut sealed = Vec::with_capacity(text.len().saturating_add(SALT_BYTES + TAG_BYTES));

@@ -12,10 +12,11 @@ use proptest::{prop_assert, prop_assert_eq, proptest};
 use strongroom_base::{Secret, hex};
 
 use super::{
-    ContentKey, Damaged, Envelope, FOOTER_BYTES, FRAME_BYTES, Footer, Index, Layout, Name, Part,
-    Piece, Sealer, Step, WholeChecksum, Wrapped, content_bytes, open_note, seal_note, stored_bytes,
+    ContentKey, Corrupt, Envelope, FOOTER_BYTES, FRAME_BYTES, Footer, Index, Layout,
+    ObjectChecksum, ObjectName, Part, Piece, Sealer, Step, Wrapped, content_bytes, open_bytes,
+    seal_bytes, stored_bytes,
 };
-use crate::checksum::{Algorithm, Checksum, Kind};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
 
 const FRAME: u64 = FRAME_BYTES as u64;
 
@@ -38,27 +39,27 @@ fn seal(piece: Piece, content: &[u8]) -> Vec<u8> {
 }
 
 /// What a reader gets of `range`, who is given the stored bytes as a store does.
-fn open(layout: &Layout, stored: &[u8], range: Range<u64>) -> Result<Vec<u8>, Damaged> {
+fn open(layout: &Layout, stored: &[u8], range: Range<u64>) -> Result<Vec<u8>, Corrupt> {
     let at = |range: &Range<u64>| {
         let (start, end) = (range.start as usize, range.end as usize);
         stored
             .get(start.min(stored.len())..end.min(stored.len()))
             .unwrap()
     };
-    let mut opening = layout.open(&key(1), range);
-    if let Some(salt) = &opening.salt {
-        opening.opener.begin(at(salt))?;
+    let mut plan = layout.open(&key(1), range);
+    if let Some(salt) = &plan.salt {
+        plan.opener.set_salt(at(salt))?;
     }
     let mut content = Vec::new();
-    for part in at(&opening.stored).chunks(70_000) {
-        opening.opener.push(BytesMut::from(part));
-        while let Step::Content(opened) = opening.opener.step()? {
+    for part in at(&plan.stored).chunks(70_000) {
+        plan.opener.push(BytesMut::from(part));
+        while let Step::Content(opened) = plan.opener.step()? {
             content.extend_from_slice(&opened);
         }
     }
-    match opening.opener.is_done() {
+    match plan.opener.is_done() {
         true => Ok(content),
-        false => Err(Damaged),
+        false => Err(Corrupt),
     }
 }
 
@@ -67,7 +68,7 @@ fn content(bytes: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_length_tells_how_much_content_there_is() {
+fn stored_length_determines_content_size() {
     for (content, stored) in [
         (0, 48),
         (1, 49),
@@ -78,14 +79,14 @@ fn a_length_tells_how_much_content_there_is() {
         assert_eq!(stored_bytes(content), stored);
         assert_eq!(content_bytes(stored), Some(content));
     }
-    for none in [0, 31, 32, 47, 32 + FRAME + 17, 32 + FRAME + 16 + 16] {
-        assert_eq!(content_bytes(none), None, "{none}");
+    for invalid in [0, 31, 32, 47, 32 + FRAME + 17, 32 + FRAME + 16 + 16] {
+        assert_eq!(content_bytes(invalid), None, "{invalid}");
     }
 }
 
 /// What is stored once must be readable for ever.
 #[test]
-fn a_piece_is_stored_in_these_bytes() {
+fn piece_matches_golden_bytes() {
     let sealed = seal(Piece::Whole, b"strongroom");
     assert_eq!(
         hex::encode(&sealed),
@@ -95,8 +96,8 @@ fn a_piece_is_stored_in_these_bytes() {
 }
 
 #[test]
-fn an_envelope_is_stored_in_these_bytes() {
-    let name = Name {
+fn envelope_matches_golden_bytes() {
+    let name = ObjectName {
         bucket: "orders",
         key: "a/../b",
     };
@@ -116,11 +117,11 @@ fn an_envelope_is_stored_in_these_bytes() {
 }
 
 #[test]
-fn an_index_is_stored_in_these_bytes() {
+fn index_matches_golden_bytes() {
     let index = Index {
         parts: vec![Part {
             number: 1,
-            content: 5,
+            size: 5,
             checksum: vec![1, 2, 3, 4],
         }],
         checksum: None,
@@ -141,8 +142,8 @@ fn an_index_is_stored_in_these_bytes() {
 }
 
 #[test]
-fn envelopes_open_for_their_object_and_key_alone() {
-    let name = Name {
+fn envelopes_are_bound_to_their_object_and_key() {
+    let name = ObjectName {
         bucket: "orders",
         key: "a",
     };
@@ -150,7 +151,7 @@ fn envelopes_open_for_their_object_and_key_alone() {
         Wrapped::Owned {
             sealed: vec![1; 90],
         },
-        Wrapped::Customer { proof: [5; 32] },
+        Wrapped::Customer { key_check: [5; 32] },
         Wrapped::Kms {
             key: "arn".to_owned(),
             ciphertext: vec![2; 200],
@@ -167,7 +168,7 @@ fn envelopes_open_for_their_object_and_key_alone() {
         assert_eq!(opened.expose(), key(1).expose());
         assert!(envelope.open(name, &key(5)).is_err());
         for (bucket, key_name) in [("orders", "b"), ("order", "sa"), ("other", "a")] {
-            let other = Name {
+            let other = ObjectName {
                 bucket,
                 key: key_name,
             };
@@ -184,25 +185,25 @@ fn envelopes_open_for_their_object_and_key_alone() {
 }
 
 #[test]
-fn pieces_cannot_pass_for_others() {
+fn pieces_cannot_be_substituted() {
     let part = seal(Piece::Part(1), b"abc");
     assert!(open(&Layout::whole(3), &part, 0..3).is_err());
-    let second = Layout::of_parts([(2, 3)].into_iter());
+    let second = Layout::from_parts([(2, 3)].into_iter());
     assert!(open(&second, &part, 0..3).is_err());
-    assert!(open_note(&key(1), Piece::Checksum, &part).is_err());
-    let note = seal_note(&key(1), Piece::Checksum, &[9; 32], b"abc");
+    assert!(open_bytes(&key(1), Piece::Checksum, &part).is_err());
+    let sealed = seal_bytes(&key(1), Piece::Checksum, &[9; 32], b"abc");
     assert_eq!(
-        open_note(&key(1), Piece::Checksum, &note),
+        open_bytes(&key(1), Piece::Checksum, &sealed),
         Ok(b"abc".to_vec())
     );
 }
 
 #[test]
-fn an_empty_object_is_proved_to_be_empty() {
+fn an_empty_object_is_authenticated() {
     let stored = seal(Piece::Whole, b"");
     assert_eq!(open(&Layout::whole(0), &stored, 0..0), Ok(Vec::new()));
-    let cut = open(&Layout::whole(0), &seal(Piece::Whole, b"a")[..48], 0..0);
-    assert_eq!(cut, Err(Damaged));
+    let truncated = open(&Layout::whole(0), &seal(Piece::Whole, b"a")[..48], 0..0);
+    assert_eq!(truncated, Err(Corrupt));
 }
 
 /// An object of parts, and what its store has.
@@ -214,7 +215,7 @@ fn parts(lengths: &[usize]) -> (Vec<u8>, Vec<u8>, Index) {
         all.extend_from_slice(&part);
         parts.push(Part {
             number,
-            content: *length as u64,
+            size: *length as u64,
             checksum: vec![number as u8; 4],
         });
     }
@@ -224,19 +225,19 @@ fn parts(lengths: &[usize]) -> (Vec<u8>, Vec<u8>, Index) {
     };
     let index = Index {
         parts,
-        checksum: Some(WholeChecksum {
+        checksum: Some(ObjectChecksum {
             checksum,
-            kind: Kind::Composite,
+            kind: ChecksumType::Composite,
         }),
     };
     stored.extend_from_slice(&index.seal(&key(1), &[8; 32]));
     (all, stored, index)
 }
 
-fn read_index(stored: &[u8]) -> Result<Index, Damaged> {
+fn read_index(stored: &[u8]) -> Result<Index, Corrupt> {
     let bytes = stored.len() as u64;
-    let last = stored.last_chunk().ok_or(Damaged)?;
-    let footer = Footer::read(bytes, last)?.ok_or(Damaged)?;
+    let last = stored.last_chunk().ok_or(Corrupt)?;
+    let footer = Footer::parse(bytes, last)?.ok_or(Corrupt)?;
     let start = stored.len() - footer.tail_bytes() as usize;
     Index::open(&key(1), bytes, &footer, &stored[start..])
 }
@@ -274,7 +275,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_is_changed_or_cut_is_an_error(
+    fn modification_and_truncation_are_detected(
         length in 0..140_000_usize, at in any::<prop::sample::Index>(), bit in 0..8
     ) {
         let stored = seal(Piece::Whole, &content(length));
@@ -282,8 +283,8 @@ proptest! {
         let at = at.index(stored.len());
         let mut changed = stored.clone();
         changed[at] ^= 1_u8 << bit;
-        prop_assert_eq!(open(&layout, &changed, 0..length as u64), Err(Damaged));
-        prop_assert_eq!(open(&layout, &stored[..at], 0..length as u64), Err(Damaged));
+        prop_assert_eq!(open(&layout, &changed, 0..length as u64), Err(Corrupt));
+        prop_assert_eq!(open(&layout, &stored[..at], 0..length as u64), Err(Corrupt));
         // A store that tells another length has it believed, and found out.
         if let Some(shorter) = content_bytes(at as u64) {
             prop_assert!(open(&Layout::whole(shorter), &stored[..at], 0..shorter).is_err());
@@ -291,12 +292,12 @@ proptest! {
     }
 
     #[test]
-    fn whatever_is_changed_in_an_index_is_an_error(at in any::<prop::sample::Index>(), bit in 0..8) {
+    fn a_modified_index_is_detected(at in any::<prop::sample::Index>(), bit in 0..8) {
         let (_, mut stored, index) = parts(&[5, 0]);
-        let parts: u64 = index.parts.iter().map(|part| stored_bytes(part.content)).sum();
+        let parts: u64 = index.parts.iter().map(|part| stored_bytes(part.size)).sum();
         let at = parts as usize + at.index(stored.len() - parts as usize);
         stored[at] ^= 1_u8 << bit;
-        prop_assert_eq!(read_index(&stored), Err(Damaged));
+        prop_assert_eq!(read_index(&stored), Err(Corrupt));
         prop_assert!(read_index(&stored[..at]).is_err());
     }
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use http::HeaderMap;
 use strongroom_aws::s3::{Code, Error};
 
-use super::admit_reading;
+use super::admit_read;
 use super::read::checksum;
-use crate::checksum::{Checksum, Kind};
+use crate::checksum::{Checksum, ChecksumType};
 use crate::gateway::{Gateway, envelope};
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{Index, Wrapped};
@@ -21,7 +21,7 @@ use crate::xml::Xml;
 /// Amazon S3 User Guide, "User-defined object metadata".
 const METADATA_BYTES_MAX: usize = 2048;
 const METADATA_PREFIX: &str = "x-amz-meta-";
-const KEPT: [&str; 7] = [
+const STORED_HEADERS: [&str; 7] = [
     "cache-control",
     "content-disposition",
     "content-encoding",
@@ -32,7 +32,7 @@ const KEPT: [&str; 7] = [
 ];
 
 /// What a write brings with it.
-pub(super) fn of_write(request: &Request) -> Result<Attributes, Error> {
+pub(super) fn for_write(request: &Request) -> Result<Attributes, Error> {
     Ok(Attributes {
         headers: headers(request)?,
         tags: request.input().tagging.resolve(&[]).to_vec(),
@@ -42,8 +42,9 @@ pub(super) fn of_write(request: &Request) -> Result<Attributes, Error> {
 
 pub(super) fn headers(request: &Request) -> Result<Vec<(String, String)>, Error> {
     let mut headers: Vec<(String, String)> = Vec::new();
-    let is_kept = |name: &str| KEPT.contains(&name) || name.starts_with(METADATA_PREFIX);
-    let all = request.headers_that(is_kept);
+    let is_stored =
+        |name: &str| STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX);
+    let all = request.headers_matching(is_stored);
     for (name, value) in all {
         let value = match name.as_str() {
             "content-encoding" => without_framing(&value),
@@ -70,10 +71,10 @@ pub(super) fn headers(request: &Request) -> Result<Vec<(String, String)>, Error>
 
 /// S3 User Guide, "Signature calculations": `aws-chunked` is how the body came, not what the object is.
 fn without_framing(encodings: &str) -> String {
-    let kept = encodings
+    let remaining = encodings
         .split(',')
         .filter(|one| !matches!(one.trim(), "" | "aws-chunked"));
-    kept.collect::<Vec<_>>().join(",").trim().to_owned()
+    remaining.collect::<Vec<_>>().join(",").trim().to_owned()
 }
 
 /// Which attributes GetObjectAttributes is asked for.
@@ -86,9 +87,9 @@ const ATTRIBUTES: [&str; 5] = [
 ];
 
 pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let customer = CustomerKey::read(request, OBJECT)?;
-    let wanted: Vec<String> = request
-        .headers_of("x-amz-object-attributes")
+    let customer = CustomerKey::from_request(request, OBJECT)?;
+    let requested: Vec<String> = request
+        .headers_with_prefix("x-amz-object-attributes")
         .flat_map(|(_, names)| {
             names
                 .split(',')
@@ -96,53 +97,51 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
                 .collect::<Vec<_>>()
         })
         .collect();
-    let (admitted, stored) = admit_reading(gateway, request)
-        .await?
-        .into_object(request)?;
-    if wanted.is_empty()
-        || wanted
+    let (admitted, stored) = admit_read(gateway, request).await?.into_object(request)?;
+    if requested.is_empty()
+        || requested
             .iter()
             .any(|name| !ATTRIBUTES.contains(&name.as_str()))
     {
         return Err(invalid_argument(
             "Invalid attribute name specified.",
             "x-amz-object-attributes",
-            &wanted.join(","),
+            &requested.join(","),
         ));
     }
-    let wants = |name: &str| wanted.iter().any(|wanted| wanted == name);
+    let is_requested = |name: &str| requested.iter().any(|requested| requested == name);
     let envelope = envelope(&stored.attributes)?;
-    let is_opened = wants("Checksum") || wants("ObjectParts");
-    let is_opened = is_opened || matches!(envelope.wrapped, Wrapped::Customer { .. });
-    let opened = match is_opened || customer.is_some() {
+    let needs_key = is_requested("Checksum") || is_requested("ObjectParts");
+    let needs_key = needs_key || matches!(envelope.wrapped, Wrapped::Customer { .. });
+    let opened = match needs_key || customer.is_some() {
         true => {
             let key = gateway.open(request, &admitted, &envelope, customer.as_ref());
             let opened = Opened::read(&stored, key.await?).await;
-            Some(opened.map_err(|it| gateway.refused(request, it))?)
+            Some(opened.map_err(|it| request.store_error(it))?)
         }
         false => None,
     };
     let mut xml = Xml::result("GetObjectAttributesResponse");
-    if wants("ETag") {
+    if is_requested("ETag") {
         xml.text("ETag", &stored.etag);
     }
     if let Some(opened) = &opened {
         let checksum = checksum(&stored, &opened.key, opened.index.as_ref());
-        let checksum = checksum.map_err(|it| gateway.refused(request, it))?;
-        if let (Some((checksum, kind)), true) = (checksum, wants("Checksum")) {
+        let checksum = checksum.map_err(|it| request.store_error(it))?;
+        if let (Some((checksum, kind)), true) = (checksum, is_requested("Checksum")) {
             xml.open("Checksum");
-            tell(&mut xml, &checksum);
+            write_checksum(&mut xml, &checksum);
             xml.text("ChecksumType", kind.name()).close();
         }
-        if let (Some(index), true) = (&opened.index, wants("ObjectParts")) {
-            tell_parts(&mut xml, request, index)?;
+        if let (Some(index), true) = (&opened.index, is_requested("ObjectParts")) {
+            write_parts(&mut xml, request, index)?;
         }
     }
-    if wants("StorageClass") {
+    if is_requested("StorageClass") {
         xml.text("StorageClass", "STANDARD");
     }
-    if wants("ObjectSize") {
-        xml.text("ObjectSize", stored.content);
+    if is_requested("ObjectSize") {
+        xml.text("ObjectSize", stored.size);
     }
     let mut reply = reply::result(xml);
     let headers: &mut HeaderMap = reply.headers_mut();
@@ -152,11 +151,11 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
 }
 
 /// A checksum in a result: the element is called after its algorithm.
-pub(super) fn tell(xml: &mut Xml, checksum: &Checksum) {
+pub(super) fn write_checksum(xml: &mut Xml, checksum: &Checksum) {
     xml.text(checksum.algorithm.element(), checksum.text());
 }
 
-fn tell_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Error> {
+fn write_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Error> {
     let header = |name: &str| {
         let parse = |text: &str| {
             let invalid =
@@ -188,10 +187,10 @@ fn tell_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Err
         .map(|whole| whole.checksum.algorithm);
     for part in page {
         xml.open("Part").text("PartNumber", part.number);
-        xml.text("Size", part.content);
+        xml.text("Size", part.size);
         if let Some(algorithm) = algorithm.filter(|_| !part.checksum.is_empty()) {
             let value = part.checksum.clone();
-            tell(xml, &Checksum { algorithm, value });
+            write_checksum(xml, &Checksum { algorithm, value });
         }
         xml.close();
     }
@@ -200,10 +199,10 @@ fn tell_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Err
 }
 
 /// Tells the checksum of something that was just written.
-pub(super) fn tell_in_headers(
+pub(super) fn add_checksum_headers(
     headers: &mut HeaderMap,
     checksum: Option<&Checksum>,
-    kind: Option<Kind>,
+    kind: Option<ChecksumType>,
 ) -> Result<(), Error> {
     if let Some(checksum) = checksum {
         reply::insert(headers, checksum.algorithm.header(), &checksum.text())?;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
-use strongroom_aws::s3::admission::{CarriedOut, CarryOut, DryRun, Versioning};
+use strongroom_aws::s3::admission::{BucketRequest, BucketResponse, DryRun, Versioning};
 use strongroom_aws::s3::{Code, Error, Operation};
 
 use crate::body::Incoming;
@@ -12,29 +12,29 @@ use crate::documents;
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::Refusal;
+use crate::store::StoreError;
 use crate::xml;
 
 /// The longest document: a policy of 20 KB, written with spaces.
 const DOCUMENT_BYTES_MAX: usize = 64 << 10;
 
 /// Passes a request on to the service.
-pub(crate) async fn carry_out(
+pub(crate) async fn forward(
     gateway: &Arc<Gateway>,
     request: &Request,
     body: Incoming,
 ) -> Result<Reply, Error> {
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    let message = CarryOut {
+    let message = BucketRequest {
         head: request.head.clone(),
         body: document.bytes.to_vec(),
     };
-    let operation = request.row.operation;
+    let operation = request.route.operation;
     if !matches!(
         operation,
         Operation::CreateBucket | Operation::DeleteBucket | Operation::PutBucketVersioning
     ) {
-        return answer(gateway.service.ask(&message).await?);
+        return relay(gateway.service.call(&message).await?);
     }
     // A separate task, so that a client that disconnects cannot leave the change half done.
     let task = tokio::spawn(change(
@@ -44,13 +44,13 @@ pub(crate) async fn carry_out(
         message,
     ));
     match task.await.map_err(|_| Code::InternalError)? {
-        Ok(carried_out) => answer(carried_out),
-        Err(Refusal::Foreign) if operation == Operation::CreateBucket => {
+        Ok(response) => relay(response),
+        Err(StoreError::ForeignBucket) if operation == Operation::CreateBucket => {
             let message = "The object store already holds a bucket of this name. Choose another \
                 name, or have an operator attach it with `strongroom s3 adopt`.";
             Err(Error::new(Code::BucketAlreadyExists, message).with("BucketName", &request.bucket))
         }
-        Err(refusal) => Err(gateway.refused(request, refusal)),
+        Err(error) => Err(request.store_error(error)),
     }
 }
 
@@ -59,21 +59,21 @@ async fn change(
     gateway: Arc<Gateway>,
     operation: Operation,
     name: String,
-    message: CarryOut,
-) -> Result<CarriedOut, Refusal> {
-    let _turn = gateway.bucket_changes.exclusive(&name).await;
+    message: BucketRequest,
+) -> Result<BucketResponse, StoreError> {
+    let _guard = gateway.bucket_changes.exclusive(&name).await;
     let (service, store) = (&gateway.service, &gateway.store);
     let dry_run = service
-        .ask(&DryRun(message.clone()))
+        .call(&DryRun(message.clone()))
         .await
-        .map_err(Refusal::Content)?;
+        .map_err(StoreError::Client)?;
     if !is_success(&dry_run) {
         return Ok(dry_run);
     }
     let mut reply = None;
-    let no_bucket = || Refusal::Failed("the service returned no bucket".to_owned());
+    let no_bucket = || StoreError::Failed("the service returned no bucket".to_owned());
     let commit = async {
-        let committed = service.ask(&message).await.map_err(Refusal::Content)?;
+        let committed = service.call(&message).await.map_err(StoreError::Client)?;
         reply.insert(committed).bucket.take().ok_or_else(no_bucket)
     };
     let changed = match (operation, &dry_run.bucket) {
@@ -88,7 +88,7 @@ async fn change(
                 .await
         }
         (Operation::PutBucketVersioning, Some(bucket)) => {
-            let versioning = read_versioning(&message.body).map_err(Refusal::Content)?;
+            let versioning = read_versioning(&message.body).map_err(StoreError::Client)?;
             store
                 .set_versioning(
                     bucket,
@@ -100,13 +100,13 @@ async fn change(
         _ => return Err(no_bucket()),
     };
     match reply {
-        Some(refusal) if !is_success(&refusal) => Ok(refusal),
+        Some(rejection) if !is_success(&rejection) => Ok(rejection),
         reply => changed.and_then(|()| reply.ok_or_else(no_bucket)),
     }
 }
 
-fn is_success(carried_out: &CarriedOut) -> bool {
-    (200..300).contains(&carried_out.status)
+fn is_success(response: &BucketResponse) -> bool {
+    (200..300).contains(&response.status)
 }
 
 /// The status in a configuration that the service has validated.
@@ -125,12 +125,12 @@ fn read_versioning(document: &[u8]) -> Result<Versioning, Error> {
     }
 }
 
-fn answer(carried_out: CarriedOut) -> Result<Reply, Error> {
-    let status = StatusCode::from_u16(carried_out.status);
+fn relay(response: BucketResponse) -> Result<Reply, Error> {
+    let status = StatusCode::from_u16(response.status);
     let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut reply = reply::full(status, carried_out.body);
+    let mut reply = reply::full(status, response.body);
     let headers: &mut HeaderMap = reply.headers_mut();
-    for (name, value) in &carried_out.headers {
+    for (name, value) in &response.headers {
         reply::insert(headers, name, value)?;
     }
     Ok(reply)

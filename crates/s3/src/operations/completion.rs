@@ -9,20 +9,20 @@ use strongroom_crypto::legacy_digest::Md5;
 
 use super::conditions;
 use super::elements::{set_once, unquoted};
-use super::parts::{self, Open, checksums};
+use super::parts::{self, OpenUpload, checksums};
 use super::read::open_checksum;
 use super::upload_admission::admit_completed;
-use super::write::{needs_md5, tell, writing};
+use super::write::{add_write_headers, needs_md5, new_object};
 use crate::body::{Incoming, mismatch};
-use crate::checksum::{Algorithm, Checksum, Kind};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::documents::{self, DOCUMENT_BYTES_MAX};
 use crate::gateway::{Gateway, envelope};
 use crate::keys::{CustomerKey, OBJECT};
-use crate::object::{Envelope, Index, Part, WholeChecksum};
+use crate::object::{Envelope, Index, ObjectChecksum, Part};
 use crate::reader::Opened;
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::{Completing, Found, Refusal, StoredPart, Written};
+use crate::store::{Completion, Lookup, StoreError, StoredPart, WriteResult};
 use crate::xml::{self, Xml};
 
 /// S3 User Guide, "Amazon S3 multipart upload limits": the last part may be shorter.
@@ -31,7 +31,7 @@ const PARTS_MAX: usize = 10_000;
 
 /// A part as the client names it to complete an upload.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Named {
+pub(crate) struct ListedPart {
     number: u16,
     etag: String,
     checksums: Vec<Checksum>,
@@ -47,30 +47,37 @@ pub(super) async fn complete(
         // Once the upload is gone, a policy that depends on its settings denies the request.
         Err(error) if matches!(error.code, Code::NoSuchUpload | Code::AccessDenied) => {
             let id = request.parameter("uploadId").unwrap_or_default();
-            let maker = super::uploads::envelope_id(id);
-            return repeated(gateway, request, &read(&document.bytes)?, maker, error).await;
+            let envelope_id = super::uploads::envelope_id(id);
+            return replay(
+                gateway,
+                request,
+                &parse(&document.bytes)?,
+                envelope_id,
+                error,
+            )
+            .await;
         }
         open => open?,
     };
-    let named = read(&document.bytes)?;
+    let listed = parse(&document.bytes)?;
     drop(document);
-    let stored = gateway.store.parts(&open.upload, 0, PARTS_MAX).await;
-    let stored = match stored.map_err(|it| gateway.refused(request, it)) {
+    let stored = gateway.store.list_parts(&open.upload, 0, PARTS_MAX).await;
+    let stored = match stored.map_err(|it| request.store_error(it)) {
         Err(error) if error.code == Code::NoSuchUpload => {
-            let maker = hex::encode(&open.envelope.id);
-            return repeated(gateway, request, &named, &maker, error).await;
+            let envelope_id = hex::encode(&open.envelope.id);
+            return replay(gateway, request, &listed, &envelope_id, error).await;
         }
         stored => stored?,
     };
-    let chosen = choose(&named, stored)?;
-    let index = index(&open, &named, &chosen);
-    let index = index.map_err(|it| gateway.refused(request, it))?;
-    check_whole(request, &index)?;
+    let selected = select_parts(&listed, stored)?;
+    let index = index(&open, &listed, &selected);
+    let index = index.map_err(|it| request.store_error(it))?;
+    check_object(request, &index)?;
     let tail = index.seal(&open.key, &gateway.env.random_bytes());
     let attributes = open.upload.attributes.clone();
-    let condition = conditions::of_completion(request, &open.upload)?;
+    let condition = conditions::for_completion(request, &open.upload)?;
     let content = index.layout().content_bytes();
-    let writing = writing(
+    let new_object = new_object(
         request,
         &open.admitted,
         attributes,
@@ -78,75 +85,80 @@ pub(super) async fn complete(
         content,
         condition,
     );
-    let completing = Completing {
-        writing,
-        parts: &chosen,
+    let completion = Completion {
+        new_object,
+        parts: &selected,
         tail,
-        etag: etag(gateway, &open, &chosen),
+        etag: etag(gateway, &open, &selected),
     };
-    let written = gateway.store.complete(&open.upload, completing).await;
-    let written = written.map_err(|it| gateway.refused(request, it))?;
-    answer(request, &open.envelope, &index, &written)
+    let written = gateway
+        .store
+        .complete_upload(&open.upload, completion)
+        .await;
+    let written = written.map_err(|it| request.store_error(it))?;
+    respond(request, &open.envelope, &index, &written)
 }
 
 /// Who asks again, since no answer reached them, gets the same answer, as long as the object is there. It has the envelope of the upload
 /// that made it, whose id is `maker`.
-async fn repeated(
+async fn replay(
     gateway: &Gateway,
     request: &Request,
-    named: &[Named],
-    maker: &str,
+    listed: &[ListedPart],
+    envelope_id: &str,
     error: Error,
 ) -> Result<Reply, Error> {
-    let refused = |refusal| gateway.refused(request, refusal);
+    let to_client_error = |error| request.store_error(error);
     let found = gateway.store.find(&request.bucket, &request.key, None);
-    let Ok(Found::Object(stored)) = found.await else {
+    let Ok(Lookup::Object(stored)) = found.await else {
         return Err(error);
     };
     let envelope = envelope(&stored.attributes)?;
-    if hex::encode(&envelope.id) != maker {
+    if hex::encode(&envelope.id) != envelope_id {
         return Err(error);
     }
     let admitted = admit_completed(gateway, request, &stored.attributes).await?;
-    let customer = CustomerKey::read(request, OBJECT)?;
+    let customer = CustomerKey::from_request(request, OBJECT)?;
     let key = gateway.open(request, &admitted, &envelope, customer.as_ref());
-    let opened = Opened::read(&stored, key.await?).await.map_err(refused)?;
+    let opened = Opened::read(&stored, key.await?)
+        .await
+        .map_err(to_client_error)?;
     let index = opened.index.filter(|index| {
         let numbers = index.parts.iter().map(|part| part.number);
-        numbers.eq(named.iter().map(|part| part.number))
+        numbers.eq(listed.iter().map(|part| part.number))
     });
-    let written = Written {
+    let written = WriteResult {
         etag: stored.etag,
         version: Some(stored.version).filter(|_| admitted.bucket.versioning != Versioning::Never),
         modified: stored.modified,
     };
     let index = index.ok_or(error)?;
-    check_whole(request, &index)?;
-    answer(request, &envelope, &index, &written)
+    check_object(request, &index)?;
+    respond(request, &envelope, &index, &written)
 }
 
-fn answer(
+fn respond(
     request: &Request,
     envelope: &Envelope,
     index: &Index,
-    written: &Written,
+    written: &WriteResult,
 ) -> Result<Reply, Error> {
     let mut xml = Xml::result("CompleteMultipartUploadResult");
     xml.text("Location", location(request));
     xml.text("Bucket", &request.bucket)
         .text("Key", &request.key);
     xml.text("ETag", format!("\"{}\"", written.etag));
-    if let Some(WholeChecksum { checksum, kind }) = &index.checksum {
+    if let Some(ObjectChecksum { checksum, kind }) = &index.checksum {
         let parts = match kind {
-            Kind::Composite => format!("-{}", index.parts.len()),
-            Kind::FullObject => String::new(),
+            ChecksumType::Composite => format!("-{}", index.parts.len()),
+            ChecksumType::FullObject => String::new(),
         };
         let text = format!("{}{parts}", checksum.text());
         xml.text(checksum.algorithm.element(), text);
         xml.text("ChecksumType", kind.name());
     }
     let mut reply = reply::result(xml);
-    tell(reply.headers_mut(), request, envelope, written)?;
+    add_write_headers(reply.headers_mut(), request, envelope, written)?;
     reply.headers_mut().remove(http::header::ETAG);
     Ok(reply)
 }
@@ -158,7 +170,7 @@ fn location(request: &Request) -> String {
 }
 
 /// The parts that a document names.
-pub(crate) fn read(document: &[u8]) -> Result<Vec<Named>, Error> {
+pub(crate) fn parse(document: &[u8]) -> Result<Vec<ListedPart>, Error> {
     let (mut all, mut number, mut etag, mut checksums) = (Vec::new(), None, None, Vec::new());
     let malformed = || Error::from(Code::MalformedXml);
     xml::read(document, |path, text| {
@@ -170,7 +182,7 @@ pub(crate) fn read(document: &[u8]) -> Result<Vec<Named>, Error> {
             "" | "/Part/Size" | "/Part/LastModified" => {}
             "/Part/PartNumber" => set_once(&mut number, text.trim().parse::<u16>().ok())?,
             "/Part/ETag" => set_once(&mut etag, Some(unquoted(&text)))?,
-            "/Part" if all.len() < PARTS_MAX => all.push(Named {
+            "/Part" if all.len() < PARTS_MAX => all.push(ListedPart {
                 number: number.take().filter(|it| *it > 0).ok_or_else(malformed)?,
                 etag: etag
                     .take()
@@ -179,10 +191,12 @@ pub(crate) fn read(document: &[u8]) -> Result<Vec<Named>, Error> {
                 checksums: std::mem::take(&mut checksums),
             }),
             other => {
-                let algorithm = other.strip_prefix("/Part/").and_then(Algorithm::of_element);
+                let algorithm = other
+                    .strip_prefix("/Part/")
+                    .and_then(Algorithm::from_element);
                 checksums.push(
                     algorithm
-                        .and_then(|it| Checksum::read(it, &text))
+                        .and_then(|it| Checksum::parse(it, &text))
                         .ok_or_else(malformed)?,
                 );
             }
@@ -196,20 +210,20 @@ pub(crate) fn read(document: &[u8]) -> Result<Vec<Named>, Error> {
 }
 
 /// Those of the stored parts that were named.
-fn choose(named: &[Named], stored: Vec<StoredPart>) -> Result<Vec<StoredPart>, Error> {
-    if named.is_sorted_by(|part, next| part.number < next.number) {
+fn select_parts(listed: &[ListedPart], stored: Vec<StoredPart>) -> Result<Vec<StoredPart>, Error> {
+    if listed.is_sorted_by(|part, next| part.number < next.number) {
         let mut stored = stored.into_iter();
-        let chosen = named.iter().map(|named| {
-            let part = stored.find(|part| part.number >= named.number);
-            let part = part.filter(|it| it.number == named.number && it.etag == named.etag);
+        let selected = listed.iter().map(|listed| {
+            let part = stored.find(|part| part.number >= listed.number);
+            let part = part.filter(|it| it.number == listed.number && it.etag == listed.etag);
             part.ok_or_else(|| {
                 Error::from(Code::InvalidPart)
-                    .with("PartNumber", named.number.to_string())
-                    .with("ETag", &named.etag)
+                    .with("PartNumber", listed.number.to_string())
+                    .with("ETag", &listed.etag)
             })
         });
-        let chosen: Vec<StoredPart> = chosen.collect::<Result<_, _>>()?;
-        return check_lengths(&chosen).map(|()| chosen);
+        let selected: Vec<StoredPart> = selected.collect::<Result<_, _>>()?;
+        return check_lengths(&selected).map(|()| selected);
     }
     Err(Code::InvalidPartOrder.into())
 }
@@ -218,13 +232,10 @@ fn check_lengths(parts: &[StoredPart]) -> Result<(), Error> {
     let [all_but_last @ .., _] = parts else {
         return Ok(());
     };
-    match all_but_last
-        .iter()
-        .find(|part| part.content < PART_BYTES_MIN)
-    {
+    match all_but_last.iter().find(|part| part.size < PART_BYTES_MIN) {
         None => Ok(()),
         Some(part) => Err(Error::from(Code::EntityTooSmall)
-            .with("ProposedSize", part.content.to_string())
+            .with("ProposedSize", part.size.to_string())
             .with("MinSizeAllowed", PART_BYTES_MIN.to_string())
             .with("PartNumber", part.number.to_string())
             .with("ETag", &part.etag)),
@@ -232,42 +243,50 @@ fn check_lengths(parts: &[StoredPart]) -> Result<(), Error> {
 }
 
 /// The index of the object, with the checksums that its parts have.
-fn index(open: &Open, named: &[Named], chosen: &[StoredPart]) -> Result<Index, Refusal> {
+fn index(
+    open: &OpenUpload,
+    listed: &[ListedPart],
+    selected: &[StoredPart],
+) -> Result<Index, StoreError> {
     let (algorithm, kind) = checksums(&open.upload);
-    let parts = named.iter().zip(chosen).map(|(named, part)| {
+    let parts = listed.iter().zip(selected).map(|(listed, part)| {
         Ok(Part {
             number: part.number,
-            content: part.content,
-            checksum: part_checksum(open, named, part)?,
+            content: part.size,
+            checksum: part_checksum(open, listed, part)?,
         })
     });
-    let parts: Vec<Part> = parts.collect::<Result<_, Refusal>>()?;
-    let values = parts.iter().map(|part| (&*part.checksum, part.content));
-    let checksum = Checksum::of_parts(algorithm, kind, values);
+    let parts: Vec<Part> = parts.collect::<Result<_, StoreError>>()?;
+    let values = parts.iter().map(|part| (&*part.checksum, part.size));
+    let checksum = Checksum::from_parts(algorithm, kind, values);
     Ok(Index {
-        checksum: checksum.map(|checksum| WholeChecksum { checksum, kind }),
+        checksum: checksum.map(|checksum| ObjectChecksum { checksum, kind }),
         parts,
     })
 }
 
 /// The checksum of a part, which must equal those that the client lists for it.
-fn part_checksum(open: &Open, named: &Named, part: &StoredPart) -> Result<Vec<u8>, Refusal> {
+fn part_checksum(
+    open: &OpenUpload,
+    listed: &ListedPart,
+    part: &StoredPart,
+) -> Result<Vec<u8>, StoreError> {
     let (algorithm, _) = checksums(&open.upload);
-    let kept = open_checksum(&open.key, &part.checksum)?;
-    let kept = kept.filter(|kept| kept.algorithm == algorithm);
+    let stored = open_checksum(&open.key, &part.checksum)?;
+    let stored = stored.filter(|stored| stored.algorithm == algorithm);
     let is_wrong = |claimed: &Checksum| match claimed.algorithm == algorithm {
-        true => kept.as_ref().is_some_and(|kept| kept != claimed),
+        true => stored.as_ref().is_some_and(|stored| stored != claimed),
         // SDKs add a checksum to each part even if the upload chose none. UploadPart verified it.
         false => open.upload.checksums.0 != 0,
     };
-    match named.checksums.iter().any(is_wrong) {
-        true => Err(Refusal::NoSuchPart),
-        false => Ok(kept.map_or_else(Vec::new, |kept| kept.value)),
+    match listed.checksums.iter().any(is_wrong) {
+        true => Err(StoreError::NoSuchPart),
+        false => Ok(stored.map_or_else(Vec::new, |stored| stored.value)),
     }
 }
 
 /// Compares the whole with what the client says of it.
-fn check_whole(request: &Request, index: &Index) -> Result<(), Error> {
+fn check_object(request: &Request, index: &Index) -> Result<(), Error> {
     let size = request.header("x-amz-mp-object-size");
     let content = index.layout().content_bytes();
     if size.is_some_and(|size| size.parse() != Ok(content)) {
@@ -276,7 +295,7 @@ fn check_whole(request: &Request, index: &Index) -> Result<(), Error> {
             "The provided 'x-amz-mp-object-size' header does not match what was computed.",
         ));
     }
-    let kind = conditions::parsed(request, "x-amz-checksum-type", Kind::of_name)?;
+    let kind = conditions::parsed(request, "x-amz-checksum-type", ChecksumType::from_name)?;
     if kind
         .zip(index.checksum.as_ref())
         .is_some_and(|(kind, whole)| kind != whole.kind)
@@ -297,7 +316,7 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
         .checksum
         .as_ref()
         .filter(|it| it.checksum.algorithm == algorithm);
-    let Some(WholeChecksum { checksum, kind }) = whole else {
+    let Some(ObjectChecksum { checksum, kind }) = whole else {
         let name = algorithm.name();
         let message =
             format!("The upload has no {name} checksum. Omit it, or begin a new upload with it.");
@@ -306,7 +325,7 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
     // A composite checksum may be followed by the number of parts.
     let value = claimed.strip_suffix(&format!("-{}", index.parts.len()));
     match value
-        .filter(|_| *kind == Kind::Composite)
+        .filter(|_| *kind == ChecksumType::Composite)
         .unwrap_or(claimed)
         == checksum.text()
     {
@@ -316,7 +335,7 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
 }
 
 /// S3 API, CompleteMultipartUpload: the MD5 of the parts' MD5s, and how many there are. Where those tell nothing, neither does this.
-fn etag(gateway: &Gateway, open: &Open, parts: &[StoredPart]) -> String {
+fn etag(gateway: &Gateway, open: &OpenUpload, parts: &[StoredPart]) -> String {
     let mut digest = Md5::new();
     let digests = parts.iter().map(|part| hex::decode(&part.etag));
     digests.flatten().for_each(|md5| digest.update(&md5));

@@ -8,7 +8,7 @@ use strongroom_base::UnixMillis;
 
 use super::elements::unquoted;
 use crate::request::{Request, invalid_argument};
-use crate::store::{Condition, DeleteCondition, Stored, Upload};
+use crate::store::{Condition, DeleteCondition, StoredObject, Upload};
 use crate::time::parse_http_date;
 
 /// What comes of the conditions of a read.
@@ -21,13 +21,17 @@ pub(super) enum Outcome {
 }
 
 /// Whether an object may be read. `prefix` is what the names of the headers begin with.
-pub(super) fn check(request: &Request, prefix: &str, stored: &Stored) -> Result<Outcome, Error> {
+pub(super) fn check(
+    request: &Request,
+    prefix: &str,
+    stored: &StoredObject,
+) -> Result<Outcome, Error> {
     let header = |name: &str| request.header(&format!("{prefix}{name}"));
     let date = |name: &str| header(name).and_then(|text| parse_http_date(&text));
-    let is_named = |tags: Cow<'_, str>| names(&tags, &stored.etag);
+    let matches_object = |tags: Cow<'_, str>| matches_etag(&tags, &stored.etag);
     let is_newer = |date: UnixMillis| stored.modified.seconds() > date.seconds();
     let failed = |name: &str| Err(Error::from(Code::PreconditionFailed).with("Condition", name));
-    match header("if-match").map(is_named) {
+    match header("if-match").map(matches_object) {
         Some(false) => return failed("If-Match"),
         // S3 API, GetObject: the ETag decides if both are there.
         None if date("if-unmodified-since").is_some_and(is_newer) => {
@@ -35,7 +39,7 @@ pub(super) fn check(request: &Request, prefix: &str, stored: &Stored) -> Result<
         }
         _ => {}
     }
-    Ok(match header("if-none-match").map(is_named) {
+    Ok(match header("if-none-match").map(matches_object) {
         Some(true) => Outcome::NotModified,
         None if date("if-modified-since").is_some_and(|date| !is_newer(date)) => {
             Outcome::NotModified
@@ -45,23 +49,23 @@ pub(super) fn check(request: &Request, prefix: &str, stored: &Stored) -> Result<
 }
 
 /// What a write depends on.
-pub(super) fn of_write(request: &Request) -> Result<Condition, Error> {
+pub(super) fn for_write(request: &Request) -> Result<Condition, Error> {
     let is_absent = match request.header("if-none-match").as_deref() {
         None => false,
         Some("*") => true,
-        Some(_) => return Err(unserved("If-None-Match")),
+        Some(_) => return Err(unsupported("If-None-Match")),
     };
     let etag = request.header("if-match");
     let etag = etag.map(|tag| unquoted(&tag));
     match etag.as_deref() {
-        Some("*") => Err(unserved("If-Match")),
+        Some("*") => Err(unsupported("If-Match")),
         _ => Ok(Condition { is_absent, etag }),
     }
 }
 
 /// The preconditions of CompleteMultipartUpload, together with those that created the upload.
-pub(super) fn of_completion(request: &Request, upload: &Upload) -> Result<Condition, Error> {
-    let mut condition = of_write(request)?;
+pub(super) fn for_completion(request: &Request, upload: &Upload) -> Result<Condition, Error> {
+    let mut condition = for_write(request)?;
     for (name, value) in upload.policy_headers.iter().flatten() {
         condition.is_absent |= name == "if-none-match";
         if name == "if-match" && *condition.etag.get_or_insert(unquoted(value)) != unquoted(value) {
@@ -72,10 +76,10 @@ pub(super) fn of_completion(request: &Request, upload: &Upload) -> Result<Condit
 }
 
 /// The preconditions of DeleteObject.
-pub(super) fn of_delete(request: &Request) -> Result<DeleteCondition, Error> {
+pub(super) fn for_delete(request: &Request) -> Result<DeleteCondition, Error> {
     for header in ["If-None-Match", "If-Unmodified-Since"] {
         if request.header(&header.to_ascii_lowercase()).is_some() {
-            return Err(unserved(header));
+            return Err(unsupported(header));
         }
     }
     Ok(DeleteCondition {
@@ -103,12 +107,12 @@ pub(super) fn timestamp(text: &str) -> Option<UnixMillis> {
     parse_http_date(text).or_else(|| parse_iso8601(text))
 }
 
-fn unserved(header: &str) -> Error {
+fn unsupported(header: &str) -> Error {
     Error::from(Code::NotImplemented).with("Header", header)
 }
 
 /// Whether `*` or a list of ETags names this one.
-fn names(tags: &str, etag: &str) -> bool {
+fn matches_etag(tags: &str, etag: &str) -> bool {
     tags.split(',').any(|tag| {
         let tag = tag.trim();
         let tag = tag.strip_prefix("W/").unwrap_or(tag);
@@ -118,11 +122,11 @@ fn names(tags: &str, etag: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::names;
+    use super::matches_etag;
 
     #[test]
-    fn lists_name_etags() {
-        for (tags, wanted) in [
+    fn etag_lists_are_matched() {
+        for (tags, expected) in [
             ("\"a\"", true),
             ("a", true),
             ("*", true),
@@ -130,7 +134,7 @@ mod tests {
             ("\"ab\"", false),
             ("", false),
         ] {
-            assert_eq!(names(tags, "a"), wanted, "{tags}");
+            assert_eq!(matches_etag(tags, "a"), expected, "{tags}");
         }
     }
 }

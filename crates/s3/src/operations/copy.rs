@@ -9,19 +9,19 @@ use strongroom_base::hex;
 
 use super::conditions::{self, Outcome};
 use super::read::checksum;
-use super::write::{needs_md5, tell, writing};
+use super::write::{add_write_headers, needs_md5, new_object};
 use super::{attributes, missing};
-use crate::body::{Claims, Content};
-use crate::checksum::{Algorithm, Checksum, Kind};
-use crate::gateway::{Gateway, envelope, known};
-use crate::keys::{COPY_SOURCE, CustomerKey, OBJECT, Opener};
-use crate::object::{Envelope, Name, Piece, Wrapped};
+use crate::body::{Content, Declared};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
+use crate::gateway::{Gateway, envelope, object_state};
+use crate::keys::{COPY_SOURCE, CustomerKey, KeyAccess, OBJECT};
+use crate::object::{Envelope, ObjectName, Piece, Wrapped};
 use crate::reader::{ObjectReader, Opened};
 use crate::reply::{self, Reply};
 use crate::request::Request;
 use crate::sealing::Sealing;
-use crate::store::{Attributes, Found, Stored, Summary, Written};
-use crate::time::iso;
+use crate::store::{Attributes, Lookup, StoredObject, Summary, WriteResult};
+use crate::time::iso8601;
 use crate::xml::Xml;
 
 /// S3 API, CopyObject: larger objects are copied in parts.
@@ -32,11 +32,11 @@ const REDIRECT: &str = "x-amz-website-redirect-location";
 const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
 /// A source that the caller may read.
-pub(super) struct Readable {
+pub(super) struct OpenSource {
     /// As the request names it.
-    named: Source,
+    name_in_request: Source,
     pub(super) admitted: Admitted,
-    pub(super) stored: Stored,
+    pub(super) stored: StoredObject,
     pub(super) opened: Opened,
     /// How it is encrypted.
     wrapped: Wrapped,
@@ -47,10 +47,10 @@ pub(super) async fn admit(
     gateway: &Gateway,
     request: &Request,
     details: Details,
-) -> Result<Readable, Error> {
+) -> Result<OpenSource, Error> {
     let source = request.input().source.clone().ok_or(Code::InternalError)?;
-    let customer = CustomerKey::read(request, COPY_SOURCE)?;
-    let name = Name {
+    let customer = CustomerKey::from_request(request, COPY_SOURCE)?;
+    let name = ObjectName {
         bucket: &source.bucket,
         key: &source.key,
     };
@@ -59,28 +59,28 @@ pub(super) async fn admit(
         .store
         .find(&source.bucket, &source.key, version)
         .await;
-    let found = found.map_err(|it| gateway.refused(request, it))?;
+    let found = found.map_err(|it| request.store_error(it))?;
     let object = match &found {
-        Found::Object(stored) => Some(known(name, &stored.attributes)?),
-        Found::Nothing | Found::Marker(_) => None,
+        Lookup::Object(stored) => Some(object_state(name, &stored.attributes)?),
+        Lookup::Missing | Lookup::DeleteMarker(_) => None,
     };
     let admitted = gateway.admit_with(request, object, details).await?;
     let stored = match found {
-        Found::Object(stored) => *stored,
-        Found::Marker(_) if version.is_some() => {
+        Lookup::Object(stored) => *stored,
+        Lookup::DeleteMarker(_) if version.is_some() => {
             return Err(Error::new(
                 Code::InvalidRequest,
                 "The source of a copy request may not specifically refer to a delete marker by version id.",
             ));
         }
-        Found::Nothing | Found::Marker(_) => {
+        Lookup::Missing | Lookup::DeleteMarker(_) => {
             return Err(missing(&admitted, name, version));
         }
     };
     if conditions::check(request, CONDITIONS, &stored)? == Outcome::NotModified {
         return Err(Code::PreconditionFailed.into());
     }
-    let opener = Opener {
+    let access = KeyAccess {
         caller: &admitted.caller.id,
         session: admitted.session.as_deref(),
         has_key_access: admitted.has_key_access,
@@ -89,21 +89,21 @@ pub(super) async fn admit(
         is_secure: request.head.is_secure,
     };
     let envelope = envelope(&stored.attributes)?;
-    let key = gateway.keys.open(&opener, name, &envelope).await?;
+    let key = gateway.keys.open(&access, name, &envelope).await?;
     let opened = Opened::read(&stored, key).await;
-    Ok(Readable {
-        opened: opened.map_err(|it| gateway.refused(request, it))?,
+    Ok(OpenSource {
+        opened: opened.map_err(|it| request.store_error(it))?,
         wrapped: envelope.wrapped,
-        named: source,
+        name_in_request: source,
         admitted,
         stored,
     })
 }
 
 pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let customer = CustomerKey::read(request, OBJECT)?;
+    let customer = CustomerKey::from_request(request, OBJECT)?;
     let source = admit(gateway, request, Details::None).await?;
-    if source.stored.content > SOURCE_BYTES_MAX {
+    if source.stored.size > SOURCE_BYTES_MAX {
         return Err(Error::new(
             Code::InvalidRequest,
             format!(
@@ -111,42 +111,44 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
             ),
         ));
     }
-    refuse_idle(request, &source.named)?;
+    reject_unchanged_self_copy(request, &source.name_in_request)?;
     let attributes = copied_attributes(request, &source.stored)?;
     let (stored, opened) = (&source.stored, &source.opened);
-    let had = checksum(stored, &opened.key, opened.index.as_ref());
-    let had = had.map_err(|it| gateway.refused(request, it))?;
-    let wanted = algorithm(request)?;
-    let (written, envelope, told) = match &had {
-        Some((had, kind)) if wanted.is_none_or(|wanted| wanted == had.algorithm) => {
+    let existing = checksum(stored, &opened.key, opened.index.as_ref());
+    let existing = existing.map_err(|it| request.store_error(it))?;
+    let requested = algorithm(request)?;
+    let (written, envelope, checksum) = match &existing {
+        Some((existing, kind))
+            if requested.is_none_or(|requested| requested == existing.algorithm) =>
+        {
             let (written, envelope) =
-                share(gateway, request, &source, attributes, customer.as_ref()).await?;
-            (written, envelope, Some((had.clone(), *kind)))
+                copy_ciphertext(gateway, request, &source, attributes, customer.as_ref()).await?;
+            (written, envelope, Some((existing.clone(), *kind)))
         }
         _ => {
-            let wanted = wanted.unwrap_or(Algorithm::Crc64Nvme);
+            let requested = requested.unwrap_or(Algorithm::Crc64Nvme);
             rewrite(
                 gateway,
                 request,
                 &source,
                 attributes,
                 customer.as_ref(),
-                wanted,
+                requested,
             )
             .await?
         }
     };
-    answer(request, &source, &written, &envelope, told)
+    respond(request, &source, &written, &envelope, checksum)
 }
 
 /// Has the new object share the content, under an envelope of its own.
-async fn share(
+async fn copy_ciphertext(
     gateway: &Gateway,
     request: &Request,
-    source: &Readable,
+    source: &OpenSource,
     attributes: Attributes,
     customer: Option<&CustomerKey>,
-) -> Result<(Written, Envelope), Error> {
+) -> Result<(WriteResult, Envelope), Error> {
     let (admitted, key) = (&source.admitted, &source.opened.key);
     let sealed = gateway.keys.seal(admitted, request.name(), customer, key);
     let envelope = sealed.await?;
@@ -162,11 +164,11 @@ async fn share(
         etag,
         checksum: stored.attributes.checksum.clone(),
     };
-    let condition = conditions::of_write(request)?;
-    let content = stored.content;
-    let writing = writing(request, admitted, attributes, &envelope, content, condition);
-    let written = gateway.store.copy(writing, stored, summary).await;
-    let written = written.map_err(|it| gateway.refused(request, it))?;
+    let condition = conditions::for_write(request)?;
+    let content = stored.size;
+    let new_object = new_object(request, admitted, attributes, &envelope, content, condition);
+    let written = gateway.store.copy(new_object, stored, summary).await;
+    let written = written.map_err(|it| request.store_error(it))?;
     Ok((written, envelope))
 }
 
@@ -174,29 +176,33 @@ async fn share(
 async fn rewrite(
     gateway: &Gateway,
     request: &Request,
-    source: &Readable,
+    source: &OpenSource,
     attributes: Attributes,
     customer: Option<&CustomerKey>,
-    wanted: Algorithm,
-) -> Result<(Written, Envelope, Option<(Checksum, Kind)>), Error> {
-    let (admitted, length) = (&source.admitted, source.stored.content);
-    let key = gateway.keys.make();
+    requested: Algorithm,
+) -> Result<(WriteResult, Envelope, Option<(Checksum, ChecksumType)>), Error> {
+    let (admitted, length) = (&source.admitted, source.stored.size);
+    let key = gateway.keys.generate_content_key();
     let envelope = gateway
         .keys
         .seal(admitted, request.name(), customer, &key)
         .await?;
     let reader = ObjectReader::new(&source.stored, &source.opened, 0..length).await;
-    let reader = reader.map_err(|it| gateway.refused(request, it))?;
-    let mut claims = Claims::none(length, wanted);
-    claims.needs_md5 = needs_md5(gateway, &envelope);
-    let content = Content::of(Box::new(reader), claims);
-    let mut arriving = Sealing::new(&gateway.env, &key, Piece::Whole, content);
-    let condition = conditions::of_write(request)?;
-    let writing = writing(request, admitted, attributes, &envelope, length, condition);
-    let written = gateway.store.put(writing, &mut arriving).await;
-    let written = written.map_err(|it| gateway.refused(request, it))?;
-    let checksum = arriving.checksum().cloned();
-    Ok((written, envelope, checksum.map(|it| (it, Kind::FullObject))))
+    let reader = reader.map_err(|it| request.store_error(it))?;
+    let mut declared = Declared::with_length(length, requested);
+    declared.needs_md5 = needs_md5(gateway, &envelope);
+    let content = Content::new(Box::new(reader), declared);
+    let mut stream = Sealing::new(&gateway.env, &key, Piece::Whole, content);
+    let condition = conditions::for_write(request)?;
+    let new_object = new_object(request, admitted, attributes, &envelope, length, condition);
+    let written = gateway.store.put(new_object, &mut stream).await;
+    let written = written.map_err(|it| request.store_error(it))?;
+    let checksum = stream.checksum().cloned();
+    Ok((
+        written,
+        envelope,
+        checksum.map(|it| (it, ChecksumType::FullObject)),
+    ))
 }
 
 /// The algorithm that a copy is to have a checksum of.
@@ -204,7 +210,7 @@ fn algorithm(request: &Request) -> Result<Option<Algorithm>, Error> {
     let Some(name) = request.header("x-amz-checksum-algorithm") else {
         return Ok(None);
     };
-    let algorithm = Algorithm::of_name(&name);
+    let algorithm = Algorithm::from_name(&name);
     algorithm.map(Some).ok_or_else(unknown_algorithm)
 }
 
@@ -220,7 +226,7 @@ pub(super) fn unknown_algorithm() -> Error {
 }
 
 /// What is kept beside the copy: as the source has it, or as the request says.
-fn copied_attributes(request: &Request, stored: &Stored) -> Result<Attributes, Error> {
+fn copied_attributes(request: &Request, stored: &StoredObject) -> Result<Attributes, Error> {
     let (input, source) = (request.input(), &stored.attributes);
     let headers = match input.metadata_directive {
         Directive::Replace => attributes::headers(request)?,
@@ -229,7 +235,7 @@ fn copied_attributes(request: &Request, stored: &Stored) -> Result<Attributes, E
             let copied = source.headers.iter().filter(|(name, _)| name != REDIRECT);
             copied
                 .cloned()
-                .chain(request.headers_that(|name| name == REDIRECT))
+                .chain(request.headers_matching(|name| name == REDIRECT))
                 .collect()
         }
     };
@@ -242,13 +248,13 @@ fn copied_attributes(request: &Request, stored: &Stored) -> Result<Attributes, E
 }
 
 /// S3 API, CopyObject: a copy onto itself has to change something.
-fn refuse_idle(request: &Request, source: &Source) -> Result<(), Error> {
+fn reject_unchanged_self_copy(request: &Request, source: &Source) -> Result<(), Error> {
     let is_same = (&source.bucket, &source.key) == (&request.bucket, &request.key);
     let changes = request.input().metadata_directive == Directive::Replace
         || source.version.is_some()
         || request.header(REDIRECT).is_some()
         || request.header("x-amz-storage-class").is_some()
-        || request.headers_of(ENCRYPTION).next().is_some();
+        || request.headers_with_prefix(ENCRYPTION).next().is_some();
     match is_same && !changes {
         false => Ok(()),
         true => Err(Error::new(
@@ -258,32 +264,32 @@ fn refuse_idle(request: &Request, source: &Source) -> Result<(), Error> {
     }
 }
 
-fn answer(
+fn respond(
     request: &Request,
-    source: &Readable,
-    written: &Written,
+    source: &OpenSource,
+    written: &WriteResult,
     envelope: &Envelope,
-    checksum: Option<(Checksum, Kind)>,
+    checksum: Option<(Checksum, ChecksumType)>,
 ) -> Result<Reply, Error> {
     let mut xml = Xml::result("CopyObjectResult");
-    xml.text("LastModified", iso(written.modified));
+    xml.text("LastModified", iso8601(written.modified));
     xml.text("ETag", format!("\"{}\"", written.etag));
     if let Some((checksum, kind)) = checksum {
-        attributes::tell(&mut xml, &checksum);
+        attributes::write_checksum(&mut xml, &checksum);
         xml.text("ChecksumType", kind.name());
     }
     let mut reply = reply::result(xml);
     let headers = reply.headers_mut();
-    tell(headers, request, envelope, written)?;
+    add_write_headers(headers, request, envelope, written)?;
     headers.remove(http::header::ETAG);
-    tell_source_version(headers, source)?;
+    add_source_version(headers, source)?;
     Ok(reply)
 }
 
 /// Tells which version of the source was read.
-pub(super) fn tell_source_version(
+pub(super) fn add_source_version(
     headers: &mut http::HeaderMap,
-    source: &Readable,
+    source: &OpenSource,
 ) -> Result<(), Error> {
     let Some(bucket) = &source.admitted.source else {
         return Ok(());

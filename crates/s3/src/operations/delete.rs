@@ -15,13 +15,13 @@ use crate::documents::{self, DOCUMENT_BYTES_MAX};
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::{Request, check_names};
-use crate::store::{DeleteCondition, Deleted, Deleting, Refusal, Store};
+use crate::store::{DeleteCondition, DeleteRequest, DeleteResult, Store, StoreError};
 use crate::xml::{self, Xml};
 
 /// S3 API, DeleteObjects.
 const KEYS_MAX: usize = 1000;
 /// How many are deleted at one time.
-const AT_ONCE: usize = 64;
+const CONCURRENCY_MAX: usize = 64;
 /// The longest version ID (S3 User Guide, "How S3 Versioning works") and ETag, together.
 const QUALIFIERS_BYTES_MAX: usize = 1024 + 128;
 /// How many objects one admission covers. JSON may need six bytes for each of theirs, and the
@@ -30,23 +30,26 @@ const ADMISSION_BATCH: usize = 50;
 
 /// An object in the list of DeleteObjects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Named {
+pub(crate) struct ObjectToDelete {
     key: String,
     version: Option<String>,
     condition: DeleteCondition,
 }
 
-pub(super) async fn one(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
+pub(super) async fn delete_object(
+    gateway: &Arc<Gateway>,
+    request: &Request,
+) -> Result<Reply, Error> {
     let admitted = gateway.admit(request, None).await?;
-    let deleting = Deleting {
+    let deletion = DeleteRequest {
         bucket: &admitted.bucket,
         key: &request.key,
         version: request.version(),
         marker: hex::encode(&gateway.env.id::<16>()),
-        condition: conditions::of_delete(request)?,
+        condition: conditions::for_delete(request)?,
     };
-    let deleted = gateway.store.delete(deleting).await;
-    let deleted = deleted.map_err(|it| gateway.refused(request, it))?;
+    let deleted = gateway.store.delete(deletion).await;
+    let deleted = deleted.map_err(|it| request.store_error(it))?;
     let mut reply = reply::empty(StatusCode::NO_CONTENT);
     if deleted.is_marker {
         reply::insert(reply.headers_mut(), "x-amz-delete-marker", "true")?;
@@ -57,7 +60,7 @@ pub(super) async fn one(gateway: &Arc<Gateway>, request: &Request) -> Result<Rep
     Ok(reply)
 }
 
-pub(super) async fn many(
+pub(super) async fn delete_objects(
     gateway: &Arc<Gateway>,
     request: &Request,
     body: Incoming,
@@ -69,18 +72,18 @@ pub(super) async fn many(
         ));
     }
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    let (named, is_quiet) = read(&document.bytes)?;
-    let (admitted, refused) = admit(gateway, request, &named).await?;
-    let outcomes = delete_all(gateway, &admitted.bucket, &named, &refused).await;
-    request.progress.note_deletions(&outcomes);
+    let (objects, is_quiet) = parse(&document.bytes)?;
+    let (admitted, refused) = admit(gateway, request, &objects).await?;
+    let outcomes = delete_all(gateway, &admitted.bucket, &objects, &refused).await;
+    request.progress.record_deletions(&outcomes);
     let mut xml = Xml::result("DeleteResult");
-    for (named, outcome) in named.iter().zip(outcomes) {
+    for (object, outcome) in objects.iter().zip(outcomes) {
         match outcome {
             Ok(_) if is_quiet => {}
-            Ok(deleted) => tell_deleted(&mut xml, named, &deleted),
+            Ok(deleted) => write_deleted(&mut xml, object, &deleted),
             Err(error) => {
-                xml.open("Error").text("Key", &named.key);
-                xml.maybe("VersionId", named.version.as_ref());
+                xml.open("Error").text("Key", &object.key);
+                xml.optional("VersionId", object.version.as_ref());
                 xml.text("Code", error.name())
                     .text("Message", &error.message);
                 xml.close();
@@ -91,22 +94,22 @@ pub(super) async fn many(
 }
 
 fn has_checksum(request: &Request) -> bool {
-    let mut all = request.headers_of("x-amz-checksum-");
+    let mut all = request.headers_with_prefix("x-amz-checksum-");
     all.next().is_some() || request.header("x-amz-trailer").is_some()
 }
 
-fn tell_deleted(xml: &mut Xml, named: &Named, deleted: &Deleted) {
-    xml.open("Deleted").text("Key", &named.key);
-    xml.maybe("VersionId", named.version.as_ref());
+fn write_deleted(xml: &mut Xml, object: &ObjectToDelete, deleted: &DeleteResult) {
+    xml.open("Deleted").text("Key", &object.key);
+    xml.optional("VersionId", object.version.as_ref());
     if deleted.is_marker {
         xml.text("DeleteMarker", true);
-        xml.maybe("DeleteMarkerVersionId", deleted.version.as_ref());
+        xml.optional("DeleteMarkerVersionId", deleted.version.as_ref());
     }
     xml.close();
 }
 
 /// The list in a document, and whether only errors are to be told.
-pub(crate) fn read(document: &[u8]) -> Result<(Vec<Named>, bool), Error> {
+pub(crate) fn parse(document: &[u8]) -> Result<(Vec<ObjectToDelete>, bool), Error> {
     let (mut all, mut is_quiet) = (Vec::new(), None);
     let (mut key, mut version, mut condition) = (None, None, DeleteCondition::default());
     xml::read(document, |path, text| match path {
@@ -120,7 +123,7 @@ pub(crate) fn read(document: &[u8]) -> Result<(Vec<Named>, bool), Error> {
             set_once(&mut condition.modified, conditions::timestamp(text.trim()))
         }
         "Delete/Object" if all.len() < KEYS_MAX => {
-            all.push(Named {
+            all.push(ObjectToDelete {
                 key: key.take().ok_or(Code::MalformedXml)?,
                 version: version.take().filter(|id| !id.is_empty()),
                 condition: std::mem::take(&mut condition),
@@ -139,9 +142,9 @@ pub(crate) fn read(document: &[u8]) -> Result<(Vec<Named>, bool), Error> {
 async fn admit(
     gateway: &Gateway,
     request: &Request,
-    named: &[Named],
+    objects: &[ObjectToDelete],
 ) -> Result<(Admitted, Vec<usize>), Error> {
-    let objects = named.iter().map(|named| deletion(request, named));
+    let objects = objects.iter().map(|object| deletion(request, object));
     let objects = objects.collect::<Result<Vec<_>, _>>()?;
     let (mut last, mut refused) = (None, Vec::new());
     for (batch, offset) in objects
@@ -164,15 +167,15 @@ async fn admit(
     Ok((last.ok_or(Code::MalformedXml)?, refused))
 }
 
-fn deletion(request: &Request, named: &Named) -> Result<Deletion, Error> {
-    check_names(&request.bucket, &named.key)?;
-    let (version, etag) = (named.version.clone(), named.condition.etag.clone());
+fn deletion(request: &Request, object: &ObjectToDelete) -> Result<Deletion, Error> {
+    check_names(&request.bucket, &object.key)?;
+    let (version, etag) = (object.version.clone(), object.condition.etag.clone());
     if version.iter().chain(&etag).map(String::len).sum::<usize>() > QUALIFIERS_BYTES_MAX {
         let message = "The version ID or the ETag is too long.";
-        return Err(Error::new(Code::InvalidArgument, message).with("Key", &named.key));
+        return Err(Error::new(Code::InvalidArgument, message).with("Key", &object.key));
     }
     Ok(Deletion {
-        key: named.key.clone(),
+        key: object.key.clone(),
         version,
         etag,
     })
@@ -182,32 +185,32 @@ fn deletion(request: &Request, named: &Named) -> Result<Deletion, Error> {
 async fn delete_all(
     gateway: &Arc<Gateway>,
     bucket: &Bucket,
-    named: &[Named],
+    objects: &[ObjectToDelete],
     refused: &[usize],
-) -> Vec<Result<Deleted, Error>> {
-    let mut outcomes: Vec<Result<Deleted, Error>> = Vec::new();
-    outcomes.resize_with(named.len(), || Err(Code::AccessDenied.into()));
-    let mut under_way = JoinSet::new();
-    let mut note = |done: Option<Result<(usize, Result<Deleted, Error>), _>>| {
-        if let Some(Ok((place, outcome))) = done
-            && let Some(noted) = outcomes.get_mut(place)
+) -> Vec<Result<DeleteResult, Error>> {
+    let mut outcomes: Vec<Result<DeleteResult, Error>> = Vec::new();
+    outcomes.resize_with(objects.len(), || Err(Code::AccessDenied.into()));
+    let mut running = JoinSet::new();
+    let mut record = |done: Option<Result<(usize, Result<DeleteResult, Error>), _>>| {
+        if let Some(Ok((index, outcome))) = done
+            && let Some(slot) = outcomes.get_mut(index)
         {
-            *noted = outcome;
+            *slot = outcome;
         }
     };
-    for (place, named) in named.iter().enumerate() {
-        if refused.contains(&place) {
+    for (index, object) in objects.iter().enumerate() {
+        if refused.contains(&index) {
             continue;
         }
-        if under_way.len() >= AT_ONCE {
-            note(under_way.join_next().await);
+        if running.len() >= CONCURRENCY_MAX {
+            record(running.join_next().await);
         }
         let (store, bucket) = (Arc::clone(&gateway.store), bucket.clone());
-        let (named, marker) = (named.clone(), hex::encode(&gateway.env.id::<16>()));
-        under_way.spawn(async move { (place, delete(&*store, &bucket, &named, marker).await) });
+        let (object, marker) = (object.clone(), hex::encode(&gateway.env.id::<16>()));
+        running.spawn(async move { (index, delete(&*store, &bucket, &object, marker).await) });
     }
-    while !under_way.is_empty() {
-        note(under_way.join_next().await);
+    while !running.is_empty() {
+        record(running.join_next().await);
     }
     outcomes
 }
@@ -215,58 +218,55 @@ async fn delete_all(
 async fn delete(
     store: &dyn Store,
     bucket: &Bucket,
-    named: &Named,
+    object: &ObjectToDelete,
     marker: String,
-) -> Result<Deleted, Error> {
-    if !store.may_have(&named.key) {
+) -> Result<DeleteResult, Error> {
+    if !store.allows_key(&object.key) {
         return Err(Code::AccessDenied.into());
     }
-    let deleting = Deleting {
+    let deletion = DeleteRequest {
         bucket,
-        key: &named.key,
-        version: named.version.as_deref(),
+        key: &object.key,
+        version: object.version.as_deref(),
         marker,
-        condition: named.condition.clone(),
+        condition: object.condition.clone(),
     };
-    store
-        .delete(deleting)
-        .await
-        .map_err(|refusal| match refusal {
-            Refusal::Content(error) => error,
-            Refusal::NoSuchBucket => Code::NoSuchBucket.into(),
-            Refusal::Foreign => Code::AccessDenied.into(),
-            Refusal::Condition | Refusal::Replaced => Code::PreconditionFailed.into(),
-            Refusal::NoSuchObject => Code::NoSuchKey.into(),
-            refusal => {
-                tracing::error!(%refusal, "an object could not be deleted");
-                Code::InternalError.into()
-            }
-        })
+    store.delete(deletion).await.map_err(|error| match error {
+        StoreError::Client(error) => error,
+        StoreError::NoSuchBucket => Code::NoSuchBucket.into(),
+        StoreError::ForeignBucket => Code::AccessDenied.into(),
+        StoreError::PreconditionFailed | StoreError::Replaced => Code::PreconditionFailed.into(),
+        StoreError::NoSuchObject => Code::NoSuchKey.into(),
+        error => {
+            tracing::error!(%error, "an object could not be deleted");
+            Code::InternalError.into()
+        }
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use strongroom_aws::s3::Code;
 
-    use super::{Named, read};
+    use super::{ObjectToDelete, parse};
 
     #[test]
-    fn lists_are_read() {
+    fn object_lists_are_parsed() {
         let document =
             b"<Delete xmlns='x'><Quiet>true</Quiet><Object><Key>a &lt;&#1;</Key></Object>
             <Object><Key>b</Key><VersionId>v</VersionId></Object></Delete>";
-        let named = |key: &str, version: Option<&str>| Named {
+        let object = |key: &str, version: Option<&str>| ObjectToDelete {
             key: key.to_owned(),
             version: version.map(str::to_owned),
             condition: Default::default(),
         };
-        let wanted = vec![named("a <\u{1}", None), named("b", Some("v"))];
-        assert_eq!(read(document), Ok((wanted, true)));
-        let many = format!(
+        let expected = vec![object("a <\u{1}", None), object("b", Some("v"))];
+        assert_eq!(parse(document), Ok((expected, true)));
+        let too_many = format!(
             "<Delete>{}</Delete>",
             "<Object><Key>a</Key></Object>".repeat(1001)
         );
-        for none in [
+        for malformed in [
             "",
             "<Delete/>",
             "<Delete><Object/></Delete>",
@@ -274,9 +274,9 @@ mod tests {
             "<Delete><Object><Key>a</Key><VersionID>v</VersionID></Object></Delete>",
             "<Delete><Object><Key>a</Key><Size>-1</Size></Object></Delete>",
             "<Delete><Object><Key>a</Key></Object><Quiet>yes</Quiet></Delete>",
-            &many,
+            &too_many,
         ] {
-            let refused = read(none.as_bytes()).map_err(|error| error.code);
+            let refused = parse(malformed.as_bytes()).map_err(|error| error.code);
             assert_eq!(refused, Err(Code::MalformedXml));
         }
     }

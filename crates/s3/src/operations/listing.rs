@@ -12,8 +12,8 @@ use super::elements::boolean;
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::{Request, invalid_argument};
-use crate::store::{After, Entry, Listed, PAGE_ENTRIES_MAX, Page, Wanted};
-use crate::time::iso;
+use crate::store::{Entry, ListOptions, ListedObject, PAGE_ENTRIES_MAX, Page, PageMarker};
+use crate::time::iso8601;
 use crate::xml::Xml;
 
 /// How names are written into a result.
@@ -26,7 +26,7 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    pub(super) fn read(request: &Request) -> Result<Self, Error> {
+    pub(super) fn parse(request: &Request) -> Result<Self, Error> {
         match request.parameter("encoding-type") {
             None | Some("") => Ok(Self::Text),
             Some("url") => Ok(Self::Url),
@@ -39,7 +39,7 @@ impl Encoding {
     }
 
     /// A name as it is told. S3 leaves slashes, and makes plus signs of spaces.
-    pub(super) fn of(self, name: &str) -> String {
+    pub(super) fn encode(self, name: &str) -> String {
         if self == Self::Text {
             return name.to_owned();
         }
@@ -50,7 +50,7 @@ impl Encoding {
             .replace("%2A", "*")
     }
 
-    pub(super) fn tell(self, xml: &mut Xml) {
+    pub(super) fn write(self, xml: &mut Xml) {
         if self == Self::Url {
             xml.text("EncodingType", "url");
         }
@@ -58,103 +58,113 @@ impl Encoding {
 }
 
 /// What both lists are asked for.
-pub(super) struct Asked {
-    pub(super) wanted: Wanted,
+pub(super) struct ListParameters {
+    pub(super) options: ListOptions,
     pub(super) encoding: Encoding,
 }
 
-impl Asked {
-    pub(super) fn read(request: &Request, max: &str) -> Result<Self, Error> {
+impl ListParameters {
+    pub(super) fn parse(request: &Request, max: &str) -> Result<Self, Error> {
         let text = |name: &str| request.parameter(name).unwrap_or_default().to_owned();
         Ok(Self {
-            wanted: Wanted {
+            options: ListOptions {
                 bucket: request.bucket.clone(),
                 prefix: text("prefix"),
                 delimiter: text("delimiter"),
-                after: After::Nothing,
+                after: PageMarker::Start,
                 max: request.number(max, PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX)?,
             },
-            encoding: Encoding::read(request)?,
+            encoding: Encoding::parse(request)?,
         })
     }
 }
 
 pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
     let admitted = gateway.admit(request, None).await?;
-    let Asked {
-        mut wanted,
+    let ListParameters {
+        mut options,
         encoding,
-    } = Asked::read(request, "max-keys")?;
+    } = ListParameters::parse(request, "max-keys")?;
     let marker = request.parameter("marker").unwrap_or_default();
-    wanted.after = behind_marker(&wanted, marker);
-    let (max, prefix, delimiter) = (wanted.max, wanted.prefix.clone(), wanted.delimiter.clone());
-    let page = gateway.store.list(wanted).await;
-    let page = page.map_err(|it| gateway.refused(request, it))?;
+    options.after = parse_marker(&options, marker);
+    let (max, prefix, delimiter) = (
+        options.max,
+        options.prefix.clone(),
+        options.delimiter.clone(),
+    );
+    let page = gateway.store.list(options).await;
+    let page = page.map_err(|it| request.store_error(it))?;
     let mut xml = Xml::result("ListBucketResult");
     xml.text("Name", &request.bucket);
-    xml.text("Prefix", encoding.of(&prefix));
-    xml.text("Marker", encoding.of(marker));
+    xml.text("Prefix", encoding.encode(&prefix));
+    xml.text("Marker", encoding.encode(marker));
     if !delimiter.is_empty() {
-        xml.text("Delimiter", encoding.of(&delimiter));
+        xml.text("Delimiter", encoding.encode(&delimiter));
     }
     xml.text("MaxKeys", max)
         .text("IsTruncated", page.next.is_some());
-    encoding.tell(&mut xml);
+    encoding.write(&mut xml);
     // S3 API, ListObjects: without a delimiter the last key tells, if there is one.
-    let is_told = !delimiter.is_empty() || page.entries.is_empty();
-    if let (Some(After::Key(next) | After::Prefix(next)), true) = (&page.next, is_told) {
-        xml.text("NextMarker", encoding.of(next));
+    let has_next_marker = !delimiter.is_empty() || page.entries.is_empty();
+    if let (Some(PageMarker::Key(next) | PageMarker::Prefix(next)), true) =
+        (&page.next, has_next_marker)
+    {
+        xml.text("NextMarker", encoding.encode(next));
     }
-    tell_entries(&mut xml, &page, encoding, Some(&admitted));
+    write_entries(&mut xml, &page, encoding, Some(&admitted));
     Ok(reply::result(xml))
 }
 
 /// A marker that is a common prefix stands for all its keys.
-pub(super) fn behind_marker(wanted: &Wanted, marker: &str) -> After {
-    let rest = marker.strip_prefix(wanted.prefix.as_str());
-    let rest = rest.filter(|_| !wanted.delimiter.is_empty());
-    let end = rest.and_then(|rest| rest.split_once(&wanted.delimiter));
-    let is_prefix = end.is_some_and(|(_, behind)| behind.is_empty());
+pub(super) fn parse_marker(options: &ListOptions, marker: &str) -> PageMarker {
+    let rest = marker.strip_prefix(options.prefix.as_str());
+    let rest = rest.filter(|_| !options.delimiter.is_empty());
+    let end = rest.and_then(|rest| rest.split_once(&options.delimiter));
+    let is_prefix = end.is_some_and(|(_, rest)| rest.is_empty());
     match marker {
-        "" => After::Nothing,
-        _ if is_prefix => After::Prefix(marker.to_owned()),
-        _ => After::Key(marker.to_owned()),
+        "" => PageMarker::Start,
+        _ if is_prefix => PageMarker::Prefix(marker.to_owned()),
+        _ => PageMarker::Key(marker.to_owned()),
     }
 }
 
 pub(super) async fn list_v2(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
     let admitted = gateway.admit(request, None).await?;
-    let Asked {
-        mut wanted,
+    let ListParameters {
+        mut options,
         encoding,
-    } = Asked::read(request, "max-keys")?;
+    } = ListParameters::parse(request, "max-keys")?;
     let token = request.parameter("continuation-token");
     let start_after = request.parameter("start-after").unwrap_or_default();
-    wanted.after = match (token, start_after) {
-        (Some(token), _) => position(token)?,
-        (None, "") => After::Nothing,
-        (None, key) => After::Key(key.to_owned()),
+    options.after = match (token, start_after) {
+        (Some(token), _) => decode_token(token)?,
+        (None, "") => PageMarker::Start,
+        (None, key) => PageMarker::Key(key.to_owned()),
     };
-    let (max, prefix, delimiter) = (wanted.max, wanted.prefix.clone(), wanted.delimiter.clone());
-    let page = gateway.store.list(wanted).await;
-    let page = page.map_err(|it| gateway.refused(request, it))?;
+    let (max, prefix, delimiter) = (
+        options.max,
+        options.prefix.clone(),
+        options.delimiter.clone(),
+    );
+    let page = gateway.store.list(options).await;
+    let page = page.map_err(|it| request.store_error(it))?;
     let mut xml = Xml::result("ListBucketResult");
     xml.text("Name", &request.bucket);
-    xml.text("Prefix", encoding.of(&prefix));
+    xml.text("Prefix", encoding.encode(&prefix));
     if !delimiter.is_empty() {
-        xml.text("Delimiter", encoding.of(&delimiter));
+        xml.text("Delimiter", encoding.encode(&delimiter));
     }
     xml.text("MaxKeys", max)
         .text("KeyCount", page.entries.len());
     xml.text("IsTruncated", page.next.is_some());
-    encoding.tell(&mut xml);
-    xml.maybe("ContinuationToken", token);
-    xml.maybe(
+    encoding.write(&mut xml);
+    xml.optional("ContinuationToken", token);
+    xml.optional(
         "NextContinuationToken",
-        page.next.as_ref().map(continuation),
+        page.next.as_ref().map(encode_token),
     );
     if !start_after.is_empty() {
-        xml.text("StartAfter", encoding.of(start_after));
+        xml.text("StartAfter", encoding.encode(start_after));
     }
     let owner = request
         .parameter("fetch-owner")
@@ -162,64 +172,64 @@ pub(super) async fn list_v2(gateway: &Arc<Gateway>, request: &Request) -> Result
         .unwrap_or("false");
     let invalid = || invalid_argument("fetch-owner must be true or false.", "fetch-owner", owner);
     let owner = boolean(owner).ok_or_else(invalid)?;
-    tell_entries(&mut xml, &page, encoding, Some(&admitted).filter(|_| owner));
+    write_entries(&mut xml, &page, encoding, Some(&admitted).filter(|_| owner));
     Ok(reply::result(xml))
 }
 
 /// The entries of a page, objects first; with the bucket's owner if `admitted` is there.
-fn tell_entries(
+fn write_entries(
     xml: &mut Xml,
-    page: &Page<Listed>,
+    page: &Page<ListedObject>,
     encoding: Encoding,
     admitted: Option<&Admitted>,
 ) {
     for entry in &page.entries {
-        let Entry::One(object) = entry else { continue };
+        let Entry::Item(object) = entry else { continue };
         xml.open("Contents");
-        xml.text("Key", encoding.of(&object.key));
-        xml.text("LastModified", iso(object.modified));
+        xml.text("Key", encoding.encode(&object.key));
+        xml.text("LastModified", iso8601(object.modified));
         xml.text("ETag", format!("\"{}\"", object.etag));
-        xml.text("Size", object.content);
+        xml.text("Size", object.size);
         if let Some(admitted) = admitted {
-            tell_owner(xml, "Owner", &admitted.bucket.account);
+            write_owner(xml, "Owner", &admitted.bucket.account);
         }
         xml.text("StorageClass", "STANDARD").close();
     }
-    tell_prefixes(xml, page, encoding);
+    write_prefixes(xml, page, encoding);
 }
 
 /// The common prefixes of a page.
-pub(super) fn tell_prefixes<T>(xml: &mut Xml, page: &Page<T>, encoding: Encoding) {
+pub(super) fn write_prefixes<T>(xml: &mut Xml, page: &Page<T>, encoding: Encoding) {
     for entry in &page.entries {
         if let Entry::Prefix(prefix) = entry {
             xml.open("CommonPrefixes");
-            xml.text("Prefix", encoding.of(prefix)).close();
+            xml.text("Prefix", encoding.encode(prefix)).close();
         }
     }
 }
 
 /// An account.
-pub(super) fn tell_owner(xml: &mut Xml, element: &'static str, account: &str) {
+pub(super) fn write_owner(xml: &mut Xml, element: &'static str, account: &str) {
     xml.open(element).text("ID", account).close();
 }
 
 /// Where a list goes on, as a token that clients only hand back.
-fn continuation(next: &After) -> String {
+fn encode_token(next: &PageMarker) -> String {
     let text = match next {
-        After::Nothing => String::new(),
-        After::Key(key) => format!("k{key}"),
-        After::Prefix(prefix) => format!("p{prefix}"),
+        PageMarker::Start => String::new(),
+        PageMarker::Key(key) => format!("k{key}"),
+        PageMarker::Prefix(prefix) => format!("p{prefix}"),
     };
     URL_SAFE_NO_PAD.encode(text)
 }
 
-fn position(token: &str) -> Result<After, Error> {
+fn decode_token(token: &str) -> Result<PageMarker, Error> {
     let text = URL_SAFE_NO_PAD.decode(token).ok();
     let text = text.and_then(|text| String::from_utf8(text).ok());
     let text = text.unwrap_or_default();
     match text.split_at_checked(1) {
-        Some(("k", key)) => Ok(After::Key(key.to_owned())),
-        Some(("p", prefix)) => Ok(After::Prefix(prefix.to_owned())),
+        Some(("k", key)) => Ok(PageMarker::Key(key.to_owned())),
+        Some(("p", prefix)) => Ok(PageMarker::Prefix(prefix.to_owned())),
         _ => Err(Error::new(
             Code::InvalidArgument,
             "The continuation token provided is incorrect",
@@ -233,7 +243,7 @@ mod tests {
     use proptest::prelude::any;
     use proptest::{prop_assert_eq, proptest};
 
-    use super::{After, Encoding, continuation, position};
+    use super::{Encoding, PageMarker, decode_token, encode_token};
 
     #[test]
     fn names_are_encoded_as_in_forms() {
@@ -241,22 +251,22 @@ mod tests {
             ("a b/(c)\r+", "a+b/%28c%29%0D%2B"),
             ("ä*~-_.", "%C3%A4*%7E-_."),
         ] {
-            assert_eq!(Encoding::Url.of(name), encoded.replace("%7E", "~"));
-            assert_eq!(Encoding::Text.of(name), name);
+            assert_eq!(Encoding::Url.encode(name), encoded.replace("%7E", "~"));
+            assert_eq!(Encoding::Text.encode(name), name);
         }
     }
 
     proptest! {
         #[test]
-        fn tokens_tell_where_a_list_goes_on(key in any::<String>()) {
-            for next in [After::Key(key.clone()), After::Prefix(key.clone())] {
-                prop_assert_eq!(position(&continuation(&next)).unwrap(), next);
+        fn continuation_tokens_round_trip(key in any::<String>()) {
+            for next in [PageMarker::Key(key.clone()), PageMarker::Prefix(key.clone())] {
+                prop_assert_eq!(decode_token(&encode_token(&next)).unwrap(), next);
             }
         }
 
         #[test]
-        fn no_token_makes_it_panic(token in any::<String>()) {
-            let _ = position(&token);
+        fn decoding_a_token_never_panics(token in any::<String>()) {
+            let _ = decode_token(&token);
         }
     }
 }

@@ -9,8 +9,8 @@ use strongroom_aws::s3::{Code, Error};
 use super::read::open_checksum;
 use super::write::needs_md5;
 use super::{attributes, copy, range, upload_admission};
-use crate::body::{Claims, Content, Incoming};
-use crate::checksum::{Algorithm, Kind};
+use crate::body::{Content, Declared, Incoming};
+use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::{Gateway, envelope};
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{ContentKey, Envelope, Piece, Wrapped};
@@ -19,7 +19,7 @@ use crate::reply::{self, Reply};
 use crate::request::{Request, invalid_argument};
 use crate::sealing::Sealing;
 use crate::store::{PAGE_ENTRIES_MAX, StoredPart, Upload};
-use crate::time::iso;
+use crate::time::iso8601;
 use crate::xml::Xml;
 
 /// S3 User Guide, "Amazon S3 multipart upload limits".
@@ -27,7 +27,7 @@ const NUMBER_MAX: u16 = 10_000;
 const PART_BYTES_MAX: u64 = 5 << 30;
 
 /// An upload, and its content key for the caller.
-pub(super) struct Open {
+pub(super) struct OpenUpload {
     pub(super) admitted: Admitted,
     pub(super) upload: Upload,
     pub(super) envelope: Envelope,
@@ -35,7 +35,7 @@ pub(super) struct Open {
 }
 
 /// Finds the upload that a request names, asks the service, and opens it.
-pub(super) async fn open(gateway: &Gateway, request: &Request) -> Result<Open, Error> {
+pub(super) async fn open(gateway: &Gateway, request: &Request) -> Result<OpenUpload, Error> {
     let upload = find(gateway, request).await;
     let details = upload_admission::details(request, upload.as_ref().ok())?;
     let admitted = gateway.admit_with(request, None, details).await?;
@@ -46,9 +46,9 @@ pub(super) async fn find(gateway: &Gateway, request: &Request) -> Result<Upload,
     let id = request.parameter("uploadId").unwrap_or_default();
     let upload = gateway
         .store
-        .upload(&request.bucket, &request.key, id)
+        .find_upload(&request.bucket, &request.key, id)
         .await;
-    upload.map_err(|it| gateway.refused(request, it))
+    upload.map_err(|it| request.store_error(it))
 }
 
 async fn open_for(
@@ -56,8 +56,8 @@ async fn open_for(
     request: &Request,
     admitted: Admitted,
     upload: Upload,
-) -> Result<Open, Error> {
-    let customer = CustomerKey::read(request, OBJECT)?.map(CustomerKey::repeated);
+) -> Result<OpenUpload, Error> {
+    let customer = CustomerKey::from_request(request, OBJECT)?.map(CustomerKey::repeated);
     let envelope = envelope(&upload.attributes)?;
     if matches!(envelope.wrapped, Wrapped::Customer { .. }) && customer.is_none() {
         return Err(Error::new(
@@ -68,7 +68,7 @@ async fn open_for(
     let key = gateway
         .open(request, &admitted, &envelope, customer.as_ref())
         .await?;
-    Ok(Open {
+    Ok(OpenUpload {
         admitted,
         upload,
         envelope,
@@ -83,21 +83,21 @@ pub(super) async fn upload(
 ) -> Result<Reply, Error> {
     let open = open(gateway, request).await?;
     let number = number(request)?;
-    let (kept, _) = checksums(&open.upload);
-    let mut claims = Claims::read(request, kept)?;
-    require_algorithm(&open.upload, claims.claimed())?;
-    claims.kept = kept;
-    claims.chunks.clone_from(&open.admitted.chunks);
-    claims.needs_md5 |= needs_md5(gateway, &open.envelope);
+    let (stored_algorithm, _) = checksums(&open.upload);
+    let mut declared = Declared::parse(request, stored_algorithm)?;
+    require_algorithm(&open.upload, declared.client_algorithm())?;
+    declared.stored_algorithm = stored_algorithm;
+    declared.chunks.clone_from(&open.admitted.chunks);
+    declared.needs_md5 |= needs_md5(gateway, &open.envelope);
     // What the client sent a checksum of, it is told the same.
-    let claimed = claims.checksum.clone();
-    let content = Content::of_request(body, claims, &gateway.service)?;
-    let (part, arriving) = store(gateway, request, &open, number, content).await?;
+    let claimed = declared.checksum.clone();
+    let content = Content::from_request(body, declared, &gateway.service)?;
+    let (part, stream) = store(gateway, request, &open, number, content).await?;
     let mut reply = reply::empty(StatusCode::OK);
     let headers = reply.headers_mut();
     reply::etag(headers, &part.etag)?;
     reply::encryption(headers, &open.envelope.wrapped, request)?;
-    attributes::tell_in_headers(headers, claimed.as_ref().or(arriving.checksum()), None)?;
+    attributes::add_checksum_headers(headers, claimed.as_ref().or(stream.checksum()), None)?;
     Ok(reply)
 }
 
@@ -107,50 +107,50 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     let source = copy::admit(gateway, request, details).await?;
     let open = open_for(gateway, request, source.admitted.clone(), upload?).await?;
     let number = number(request)?;
-    let length = source.stored.content;
+    let length = source.stored.size;
     let range = request.header("x-amz-copy-source-range");
-    let range = range.map(|header| range::of_source(&header, length));
+    let range = range.map(|header| range::parse_copy_range(&header, length));
     let range = range.transpose()?.unwrap_or(0..length);
     if range.end.saturating_sub(range.start) > PART_BYTES_MAX {
         let message = "A part can have at most 5 GiB. Copy a range with x-amz-copy-source-range.";
         return Err(Error::new(Code::InvalidRequest, message));
     }
-    let mut claims = Claims::none(
+    let mut declared = Declared::with_length(
         range.end.saturating_sub(range.start),
         checksums(&open.upload).0,
     );
-    claims.needs_md5 = needs_md5(gateway, &open.envelope);
+    declared.needs_md5 = needs_md5(gateway, &open.envelope);
     let reader = ObjectReader::new(&source.stored, &source.opened, range).await;
-    let reader = reader.map_err(|it| gateway.refused(request, it))?;
-    let content = Content::of(Box::new(reader), claims);
-    let (part, arriving) = store(gateway, request, &open, number, content).await?;
+    let reader = reader.map_err(|it| request.store_error(it))?;
+    let content = Content::new(Box::new(reader), declared);
+    let (part, stream) = store(gateway, request, &open, number, content).await?;
     let mut xml = Xml::result("CopyPartResult");
-    xml.text("LastModified", iso(part.modified));
+    xml.text("LastModified", iso8601(part.modified));
     xml.text("ETag", format!("\"{}\"", part.etag));
-    if let Some(checksum) = arriving.checksum() {
-        attributes::tell(&mut xml, checksum);
+    if let Some(checksum) = stream.checksum() {
+        attributes::write_checksum(&mut xml, checksum);
     }
     let mut reply = reply::result(xml);
     let headers: &mut HeaderMap = reply.headers_mut();
     reply::encryption(headers, &open.envelope.wrapped, request)?;
-    copy::tell_source_version(headers, &source)?;
+    copy::add_source_version(headers, &source)?;
     Ok(reply)
 }
 
 async fn store(
     gateway: &Gateway,
     request: &Request,
-    open: &Open,
+    open: &OpenUpload,
     number: u16,
     content: Content,
 ) -> Result<(StoredPart, Sealing), Error> {
     let length = content.length();
-    let mut arriving = Sealing::new(&gateway.env, &open.key, Piece::Part(number), content);
+    let mut stream = Sealing::new(&gateway.env, &open.key, Piece::Part(number), content);
     let put = gateway
         .store
-        .put_part(&open.upload, number, length, &mut arriving);
-    let part = put.await.map_err(|it| gateway.refused(request, it))?;
-    Ok((part, arriving))
+        .put_part(&open.upload, number, length, &mut stream);
+    let part = put.await.map_err(|it| request.store_error(it))?;
+    Ok((part, stream))
 }
 
 fn number(request: &Request) -> Result<u16, Error> {
@@ -164,15 +164,15 @@ fn number(request: &Request) -> Result<u16, Error> {
 }
 
 /// Which checksums an upload has: those that were asked for when it began, or those that S3 adds.
-pub(super) fn checksums(upload: &Upload) -> (Algorithm, Kind) {
+pub(super) fn checksums(upload: &Upload) -> (Algorithm, ChecksumType) {
     let (algorithm, kind) = upload.checksums;
-    let chosen = Algorithm::of_number(algorithm).zip(Kind::of_number(kind));
-    chosen.unwrap_or((Algorithm::Crc64Nvme, Kind::FullObject))
+    let chosen = Algorithm::from_number(algorithm).zip(ChecksumType::from_number(kind));
+    chosen.unwrap_or((Algorithm::Crc64Nvme, ChecksumType::FullObject))
 }
 
 /// S3 API, UploadPart: the checksums of parts are of one algorithm, if one was chosen.
 fn require_algorithm(upload: &Upload, claimed: Option<Algorithm>) -> Result<(), Error> {
-    let chosen = Algorithm::of_number(upload.checksums.0);
+    let chosen = Algorithm::from_number(upload.checksums.0);
     match (chosen, claimed) {
         (Some(chosen), Some(claimed)) if chosen != claimed => {
             let name = |algorithm: Algorithm| algorithm.name().to_ascii_lowercase();
@@ -197,35 +197,37 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     let max = request.number("max-parts", PAGE_ENTRIES_MAX, PAGE_ENTRIES_MAX)?;
     let after = request.number("part-number-marker", 0, usize::from(u16::MAX))?;
     let after = u16::try_from(after).unwrap_or(u16::MAX);
-    let parts = gateway.store.parts(&upload, after, max.saturating_add(1));
-    let parts = parts.await.map_err(|it| gateway.refused(request, it))?;
+    let parts = gateway
+        .store
+        .list_parts(&upload, after, max.saturating_add(1));
+    let parts = parts.await.map_err(|it| request.store_error(it))?;
     let page: Vec<&StoredPart> = parts.iter().take(max).collect();
     let mut xml = Xml::result("ListPartsResult");
     xml.text("Bucket", &request.bucket)
         .text("Key", &request.key);
     xml.text("UploadId", &upload.id);
     xml.text("PartNumberMarker", after);
-    xml.maybe("NextPartNumberMarker", page.last().map(|part| part.number));
+    xml.optional("NextPartNumberMarker", page.last().map(|part| part.number));
     xml.text("MaxParts", max)
         .text("IsTruncated", parts.len() > max);
-    super::uploads::tell_who(&mut xml, &upload, &admitted);
-    super::uploads::tell_checksums(&mut xml, &upload);
+    super::uploads::write_initiator(&mut xml, &upload, &admitted);
+    super::uploads::write_upload_checksums(&mut xml, &upload);
     let has_checksums = upload.checksums.0 != 0;
-    let key = match has_checksums || CustomerKey::read(request, OBJECT)?.is_some() {
+    let key = match has_checksums || CustomerKey::from_request(request, OBJECT)?.is_some() {
         false => None,
         true => Some(open_for(gateway, request, admitted, upload).await?.key),
     };
     for part in page {
         xml.open("Part").text("PartNumber", part.number);
-        xml.text("LastModified", iso(part.modified));
+        xml.text("LastModified", iso8601(part.modified));
         xml.text("ETag", format!("\"{}\"", part.etag));
-        xml.text("Size", part.content);
+        xml.text("Size", part.size);
         if let Some(key) = key.as_ref().filter(|_| has_checksums) {
             let checksum = open_checksum(key, &part.checksum);
-            let checksum = checksum.map_err(|it| gateway.refused(request, it))?;
+            let checksum = checksum.map_err(|it| request.store_error(it))?;
             checksum
                 .iter()
-                .for_each(|it| attributes::tell(&mut xml, it));
+                .for_each(|it| attributes::write_checksum(&mut xml, it));
         }
         xml.close();
     }

@@ -8,7 +8,7 @@ use strongroom_aws::s3::{Code, Error, Form};
 use strongroom_aws::uri::encode;
 
 use super::write::Prepared;
-use crate::body::{Claims, Content, FormData, Frames, Incoming, LENGTH_MAX, Sender};
+use crate::body::{BodyStream, Content, Declared, FormData, Incoming, LENGTH_MAX, Sender};
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::Request;
@@ -21,15 +21,18 @@ pub(super) async fn post(
     body: Incoming,
 ) -> Result<Reply, Error> {
     let content_type = request.header("content-type").unwrap_or_default();
-    let mut data = FormData::new(&content_type, Frames::new(body, Sender::Unauthenticated))?;
+    let mut data = FormData::new(
+        &content_type,
+        BodyStream::new(body, Sender::Unauthenticated),
+    )?;
     let request = &request.with_form(data.fields().await?)?;
     let form = request.form().ok_or(Code::InternalError)?;
     gateway.check_key(request)?;
     let prepared = Prepared::new(gateway, request).await?;
-    let mut claims = prepared.complete(gateway, Claims::of_form(request)?);
+    let mut declared = prepared.complete(gateway, Declared::from_form(request)?);
     let mut spool = Spool::new(gateway);
-    claims.length = receive(data, &mut spool, &form.sizes()).await?;
-    let content = Content::of(Box::new(spool), claims);
+    declared.length = receive(data, &mut spool, &form.sizes()).await?;
+    let content = Content::new(Box::new(spool), declared);
     let (written, headers) = prepared.store(gateway, request, content).await?;
     let mut reply = success(request, form, &format!("\"{}\"", written.etag))?;
     reply.headers_mut().extend(headers);
@@ -74,7 +77,7 @@ fn success(request: &Request, form: &Form, etag: &str) -> Result<Reply, Error> {
             xml.text("Location", &location)
                 .text("Bucket", &request.bucket);
             xml.text("Key", &request.key).text("ETag", etag);
-            reply::xml_of(StatusCode::CREATED, xml.finish())
+            reply::with_xml(StatusCode::CREATED, xml.finish())
         }
         (None, _) => reply::empty(StatusCode::NO_CONTENT),
     };

@@ -5,8 +5,8 @@ use std::ops::Range;
 use strongroom_aws::s3::{Code, Error};
 
 /// The range in a header. Several ranges, other units and nonsense ask for everything.
-pub(crate) fn read(header: &str, length: u64) -> Result<Option<Range<u64>>, Error> {
-    let Some((start, end)) = parse(header) else {
+pub(crate) fn parse(header: &str, length: u64) -> Result<Option<Range<u64>>, Error> {
+    let Some((start, end)) = parse_bounds(header) else {
         return Ok(None);
     };
     let range = match (start, end) {
@@ -26,7 +26,7 @@ pub(crate) fn read(header: &str, length: u64) -> Result<Option<Range<u64>>, Erro
 }
 
 /// First and last byte, or only how many from the end on.
-fn parse(header: &str) -> Option<(Option<u64>, Option<u64>)> {
+fn parse_bounds(header: &str) -> Option<(Option<u64>, Option<u64>)> {
     let (start, end) = header.trim().strip_prefix("bytes=")?.split_once('-')?;
     let number = |text: &str| match text.trim() {
         "" => Some(None),
@@ -42,13 +42,13 @@ fn parse(header: &str) -> Option<(Option<u64>, Option<u64>)> {
 }
 
 /// The range that a copy reads of its source, which must be there entirely.
-pub(crate) fn of_source(header: &str, length: u64) -> Result<Range<u64>, Error> {
+pub(crate) fn parse_copy_range(header: &str, length: u64) -> Result<Range<u64>, Error> {
     let invalid = |message: &str| {
         Error::new(Code::InvalidArgument, message)
             .with("ArgumentName", "x-amz-copy-source-range")
             .with("ArgumentValue", header)
     };
-    let Some((Some(start), Some(end))) = parse(header) else {
+    let Some((Some(start), Some(end))) = parse_bounds(header) else {
         return Err(invalid(
             "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy",
         ));
@@ -65,11 +65,11 @@ pub(crate) fn of_source(header: &str, length: u64) -> Result<Range<u64>, Error> 
 mod tests {
     use strongroom_aws::s3::Code;
 
-    use super::{of_source, read};
+    use super::{parse, parse_copy_range};
 
     #[test]
-    fn ranges_are_read() {
-        for (header, length, wanted) in [
+    fn ranges_are_resolved() {
+        for (header, length, expected) in [
             ("bytes=0-0", 10, Ok(Some(0..1))),
             ("bytes=2-", 10, Ok(Some(2..10))),
             ("bytes=2-99", 10, Ok(Some(2..10))),
@@ -84,14 +84,14 @@ mod tests {
             ("bytes=+1-2", 10, Ok(None)),
             ("lines=1-2", 10, Ok(None)),
         ] {
-            let found = read(header, length).map_err(|error| error.code);
-            assert_eq!(found, wanted, "{header}");
+            let found = parse(header, length).map_err(|error| error.code);
+            assert_eq!(found, expected, "{header}");
         }
     }
 
     #[test]
-    fn copies_need_ranges_that_are_there() {
-        for (header, wanted) in [
+    fn copy_ranges_must_lie_within_the_source() {
+        for (header, expected) in [
             ("bytes=0-9", Some(0..10)),
             ("bytes=3-3", Some(3..4)),
             ("bytes=0-10", None),
@@ -99,7 +99,7 @@ mod tests {
             ("bytes=-3", None),
             ("3-4", None),
         ] {
-            assert_eq!(of_source(header, 10).ok(), wanted, "{header}");
+            assert_eq!(parse_copy_range(header, 10).ok(), expected, "{header}");
         }
     }
 }

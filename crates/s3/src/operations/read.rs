@@ -8,15 +8,15 @@ use strongroom_aws::s3::admission::{Admitted, Versioning};
 use strongroom_aws::s3::{Code, Error, Operation};
 
 use super::conditions::{self, Outcome};
-use super::{admit_reading, attributes, missing, range};
-use crate::checksum::{Algorithm, Checksum, Kind};
+use super::{admit_read, attributes, missing, range};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::gateway::{Gateway, envelope};
 use crate::keys::{CustomerKey, OBJECT};
-use crate::object::{ContentKey, Index, Piece, Wrapped, open_note};
+use crate::object::{ContentKey, Index, Piece, Wrapped, open_bytes};
 use crate::reader::{ObjectReader, Opened};
-use crate::reply::{self, Content, Reply};
+use crate::reply::{self, ObjectBody, Reply};
 use crate::request::{Request, invalid_argument};
-use crate::store::{Found, Refusal, Stored};
+use crate::store::{Lookup, StoreError, StoredObject};
 use crate::time::http_date;
 
 /// Parameters that replace headers of the reply.
@@ -29,16 +29,18 @@ const OVERRIDES: [(&str, &str); 6] = [
     ("response-expires", "expires"),
 ];
 /// What an object is that was stored without a type.
-const USUAL_TYPE: &str = "binary/octet-stream";
+const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
 
 pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let customer = CustomerKey::read(request, OBJECT)?;
-    let admission = admit_reading(gateway, request).await?;
+    let customer = CustomerKey::from_request(request, OBJECT)?;
+    let admission = admit_read(gateway, request).await?;
     let admitted = admission.admitted;
     let stored = match admission.found {
-        Found::Object(stored) => *stored,
-        Found::Marker(version) => return marked(request, &admitted, &version),
-        Found::Nothing => return Err(missing(&admitted, request.name(), request.version())),
+        Lookup::Object(stored) => *stored,
+        Lookup::DeleteMarker(version) => {
+            return delete_marker_response(request, &admitted, &version);
+        }
+        Lookup::Missing => return Err(missing(&admitted, request.name(), request.version())),
     };
     let envelope = envelope(&stored.attributes)?;
     let mut headers = HeaderMap::new();
@@ -50,74 +52,74 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         return Ok(reply);
     }
     reply::encryption(&mut headers, &envelope.wrapped, request)?;
-    let reading = Reading {
-        is_head: request.row.operation == Operation::HeadObject,
+    let options = ReadOptions {
+        is_head: request.route.operation == Operation::HeadObject,
         has_checksum: request.input().wants_checksum,
         part: part_number(request)?,
     };
     // To tell how long an object is takes no key; S3 wants that of a customer all the same.
-    let is_opened = !reading.is_head
-        || reading.has_checksum
-        || reading.part.is_some()
+    let needs_key = !options.is_head
+        || options.has_checksum
+        || options.part.is_some()
         || customer.is_some()
         || matches!(envelope.wrapped, Wrapped::Customer { .. });
-    let opened = match is_opened {
+    let opened = match needs_key {
         true => {
             let key = gateway.open(request, &admitted, &envelope, customer.as_ref());
             let opened = Opened::read(&stored, key.await?).await;
-            Some(opened.map_err(|it| gateway.refused(request, it))?)
+            Some(opened.map_err(|it| request.store_error(it))?)
         }
         false => None,
     };
-    answer(gateway, request, &stored, opened, &reading, headers).await
+    respond(gateway, request, &stored, opened, &options, headers).await
 }
 
 /// What a request wants to know.
-struct Reading {
+struct ReadOptions {
     is_head: bool,
     has_checksum: bool,
     part: Option<u16>,
 }
 
-async fn answer(
+async fn respond(
     gateway: &Gateway,
     request: &Request,
-    stored: &Stored,
+    stored: &StoredObject,
     opened: Option<Opened>,
-    reading: &Reading,
+    options: &ReadOptions,
     mut headers: HeaderMap,
 ) -> Result<Reply, Error> {
     let index = opened.as_ref().and_then(|opened| opened.index.as_ref());
-    let range = match (reading.part, request.header("range")) {
-        (Some(part), _) => Some(part_range(&mut headers, index, stored.content, part)?),
-        (None, Some(header)) if !is_outdated(request, stored) => {
-            range::read(&header, stored.content)?
+    let range = match (options.part, request.header("range")) {
+        (Some(part), _) => Some(part_range(&mut headers, index, stored.size, part)?),
+        (None, Some(header)) if !if_range_fails(request, stored) => {
+            range::parse(&header, stored.size)?
         }
         _ => None,
     };
-    let wanted = range.clone().unwrap_or(0..stored.content);
+    let selected = range.clone().unwrap_or(0..stored.size);
     if let (Some(opened), true) = (
         &opened,
-        reading.has_checksum && wanted == (0..stored.content),
+        options.has_checksum && selected == (0..stored.size),
     ) {
         // Clients compare what they get with any checksum that comes, so none may come with a range.
-        tell_checksum(&mut headers, stored, &opened.key, index)
-            .map_err(|it| gateway.refused(request, it))?;
-    } else if let (Some(index), Some(part), true) = (index, reading.part, reading.has_checksum) {
-        tell_part_checksum(&mut headers, index, part)?;
+        add_object_checksum(&mut headers, stored, &opened.key, index)
+            .map_err(|it| request.store_error(it))?;
+    } else if let (Some(index), Some(part), true) = (index, options.part, options.has_checksum) {
+        add_part_checksum(&mut headers, index, part)?;
     }
-    let length = wanted.end.saturating_sub(wanted.start);
+    let length = selected.end.saturating_sub(selected.start);
     reply::insert(&mut headers, "content-length", &length.to_string())?;
-    if range.is_some() && stored.content > 0 {
-        let last = wanted.end.saturating_sub(1);
-        let told = format!("bytes {}-{last}/{}", wanted.start, stored.content);
-        reply::insert(&mut headers, "content-range", &told)?;
+    if range.is_some() && stored.size > 0 {
+        let last = selected.end.saturating_sub(1);
+        let value = format!("bytes {}-{last}/{}", selected.start, stored.size);
+        reply::insert(&mut headers, "content-range", &value)?;
     }
-    let body = match opened.filter(|_| !reading.is_head) {
-        Some(opened) => content(stored, &opened, wanted).await,
+    let body = match opened.filter(|_| !options.is_head) {
+        Some(opened) => content(stored, &opened, selected).await,
         None => Ok(reply::empty(StatusCode::OK).into_body()),
     };
-    let mut reply = http::Response::new(body.map_err(|it| gateway.refused(request, it))?);
+    let mut reply = http::Response::new(body.map_err(|it| request.store_error(it))?);
     if range.is_some() {
         *reply.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
@@ -127,18 +129,22 @@ async fn answer(
 
 /// The content, whose beginning is verified already: what is damaged there is an error, not a connection that is cut.
 async fn content(
-    stored: &Stored,
+    stored: &StoredObject,
     opened: &Opened,
     range: Range<u64>,
-) -> Result<reply::Outgoing, Refusal> {
+) -> Result<reply::ResponseBody, StoreError> {
     let length = range.end.saturating_sub(range.start);
     let mut reader = ObjectReader::new(stored, opened, range).await?;
     let first = reader.next().await?;
-    Ok(Content::boxed(first, reader, length))
+    Ok(ObjectBody::boxed(first, reader, length))
 }
 
 /// S3 API, GetObject: the key of a delete marker is missing; by its id it cannot be read.
-fn marked(request: &Request, admitted: &Admitted, version: &str) -> Result<Reply, Error> {
+fn delete_marker_response(
+    request: &Request,
+    admitted: &Admitted,
+    version: &str,
+) -> Result<Reply, Error> {
     let error = match request.version() {
         Some(_) => Error::from(Code::MethodNotAllowed)
             .with("Method", &request.head.method)
@@ -161,9 +167,9 @@ fn describe(
     headers: &mut HeaderMap,
     request: &Request,
     admitted: &Admitted,
-    stored: &Stored,
+    stored: &StoredObject,
 ) -> Result<(), Error> {
-    reply::insert(headers, "content-type", USUAL_TYPE)?;
+    reply::insert(headers, "content-type", DEFAULT_CONTENT_TYPE)?;
     for (name, value) in &stored.attributes.headers {
         reply::insert(headers, name, value)?;
     }
@@ -231,7 +237,7 @@ fn part_range(
     };
     let mut start = 0_u64;
     let before = usize::from(part).saturating_sub(1);
-    let parts = index.parts.iter().take(before).map(|part| part.content);
+    let parts = index.parts.iter().take(before).map(|part| part.size);
     parts.for_each(|content| start = start.saturating_add(content));
     let found = index.parts.get(before).ok_or_else(missing)?;
     reply::insert(
@@ -239,38 +245,38 @@ fn part_range(
         "x-amz-mp-parts-count",
         &index.parts.len().to_string(),
     )?;
-    Ok(start..start.saturating_add(found.content))
+    Ok(start..start.saturating_add(found.size))
 }
 
 /// RFC 9110 §13.1.5: the rest of another object is of no use.
-fn is_outdated(request: &Request, stored: &Stored) -> bool {
+fn if_range_fails(request: &Request, stored: &StoredObject) -> bool {
     let Some(tag) = request.header("if-range") else {
         return false;
     };
     tag.trim_matches('"') != stored.etag && tag != http_date(stored.modified)
 }
 
-fn tell_checksum(
+fn add_object_checksum(
     headers: &mut HeaderMap,
-    stored: &Stored,
+    stored: &StoredObject,
     key: &ContentKey,
     index: Option<&Index>,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let Some((checksum, kind)) = checksum(stored, key, index)? else {
         return Ok(());
     };
     let parts = match (kind, index) {
-        (Kind::Composite, Some(index)) => format!("-{}", index.parts.len()),
+        (ChecksumType::Composite, Some(index)) => format!("-{}", index.parts.len()),
         _ => String::new(),
     };
     let text = format!("{}{parts}", checksum.text());
-    let told = reply::insert(headers, checksum.algorithm.header(), &text)
+    let value = reply::insert(headers, checksum.algorithm.header(), &text)
         .and_then(|()| reply::insert(headers, "x-amz-checksum-type", kind.name()));
-    told.map_err(Refusal::Content)
+    value.map_err(StoreError::Client)
 }
 
 /// Adds the checksum of the part with this number, counted from 1, if it has one.
-fn tell_part_checksum(headers: &mut HeaderMap, index: &Index, number: u16) -> Result<(), Error> {
+fn add_part_checksum(headers: &mut HeaderMap, index: &Index, number: u16) -> Result<(), Error> {
     let part = index.parts.get(usize::from(number).saturating_sub(1));
     let part = part.filter(|part| !part.checksum.is_empty());
     let (Some(whole), Some(part)) = (&index.checksum, part) else {
@@ -280,32 +286,35 @@ fn tell_part_checksum(headers: &mut HeaderMap, index: &Index, number: u16) -> Re
         algorithm: whole.checksum.algorithm,
         value: part.checksum.clone(),
     };
-    attributes::tell_in_headers(headers, Some(&checksum), Some(whole.kind))
+    attributes::add_checksum_headers(headers, Some(&checksum), Some(whole.kind))
 }
 
 /// The checksum of an object, if it has one.
 pub(super) fn checksum(
-    stored: &Stored,
+    stored: &StoredObject,
     key: &ContentKey,
     index: Option<&Index>,
-) -> Result<Option<(Checksum, Kind)>, Refusal> {
+) -> Result<Option<(Checksum, ChecksumType)>, StoreError> {
     if let Some(index) = index {
         let whole = index.checksum.clone();
         return Ok(whole.map(|whole| (whole.checksum, whole.kind)));
     }
     let checksum = open_checksum(key, &stored.attributes.checksum)?;
-    Ok(checksum.map(|checksum| (checksum, Kind::FullObject)))
+    Ok(checksum.map(|checksum| (checksum, ChecksumType::FullObject)))
 }
 
 /// A sealed checksum, if there is one.
-pub(super) fn open_checksum(key: &ContentKey, sealed: &[u8]) -> Result<Option<Checksum>, Refusal> {
+pub(super) fn open_checksum(
+    key: &ContentKey,
+    sealed: &[u8],
+) -> Result<Option<Checksum>, StoreError> {
     if sealed.is_empty() {
         return Ok(None);
     }
-    let damaged = || Refusal::Damaged("a checksum");
-    let note = open_note(key, Piece::Checksum, sealed)?;
-    let (number, value) = note.split_first().ok_or_else(damaged)?;
-    let algorithm = Algorithm::of_number(*number).ok_or_else(damaged)?;
+    let corrupt = || StoreError::Corrupt("a checksum");
+    let plaintext = open_bytes(key, Piece::Checksum, sealed)?;
+    let (number, value) = plaintext.split_first().ok_or_else(corrupt)?;
+    let algorithm = Algorithm::from_number(*number).ok_or_else(corrupt)?;
     Ok(Some(Checksum {
         algorithm,
         value: value.to_vec(),

@@ -7,7 +7,7 @@ use strongroom_aws::s3::admission::Details;
 use strongroom_aws::s3::{Code, Error};
 
 use super::elements::{boolean, set_once};
-use super::{admit_changing, retry};
+use super::{admit_change, retry};
 use crate::body::Incoming;
 use crate::documents;
 use crate::gateway::{Gateway, envelope};
@@ -15,7 +15,7 @@ use crate::keys::{default_context, kms_key};
 use crate::object::Wrapped;
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::Found;
+use crate::store::Lookup;
 use crate::xml;
 
 const DOCUMENT_BYTES_MAX: usize = 64 << 10;
@@ -26,7 +26,7 @@ pub(super) async fn update(
     body: Incoming,
 ) -> Result<Reply, Error> {
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    let (key, is_bucket_key) = read(&document.bytes)?;
+    let (key, is_bucket_key) = parse(&document.bytes)?;
     let key = key.as_str();
     retry::run(|| reseal(gateway, request, (key, is_bucket_key))).await
 }
@@ -36,17 +36,17 @@ async fn reseal(
     request: &Request,
     (key, is_bucket_key): (&str, bool),
 ) -> Result<Reply, Error> {
-    let details = |found: &Found| {
+    let details = |found: &Lookup| {
         let from = match found {
-            Found::Object(stored) => {
+            Lookup::Object(stored) => {
                 kms_key(&envelope(&stored.attributes)?.wrapped, request.name())
             }
-            Found::Nothing | Found::Marker(_) => None,
+            Lookup::Missing | Lookup::DeleteMarker(_) => None,
         };
         let to = default_context(key, request.name(), is_bucket_key);
         Ok(Details::KeyChange { from, to })
     };
-    let (admitted, stored) = admit_changing(gateway, request, details)
+    let (admitted, stored) = admit_change(gateway, request, details)
         .await?
         .into_object(request)?;
     let sealed = envelope(&stored.attributes)?;
@@ -64,12 +64,12 @@ async fn reseal(
     let resealed = resealed.await?.encode();
     let (bucket, key) = (&admitted.bucket, &request.key);
     let changed = gateway.store.reseal(bucket, key, &stored, resealed).await;
-    changed.map_err(|it| gateway.refused(request, it))?;
+    changed.map_err(|it| request.store_error(it))?;
     Ok(reply::empty(StatusCode::OK))
 }
 
 /// The ARN of the key that a document names, and whether it is to serve the whole bucket.
-pub(crate) fn read(document: &[u8]) -> Result<(String, bool), Error> {
+pub(crate) fn parse(document: &[u8]) -> Result<(String, bool), Error> {
     let (mut key, mut is_bucket_key) = (None, None);
     xml::read(document, |path, text| match path {
         "ObjectEncryption" | "ObjectEncryption/SSE-KMS" => Ok(()),

@@ -22,7 +22,7 @@ pub(super) async fn read<F: Future<Output = Result<Reply, Error>>>(
         outcome => return outcome,
     }
     let paused = gateway.store.pause_writes(&request.bucket, &request.key);
-    let _paused = paused.await.map_err(|it| gateway.refused(request, it))?;
+    let _paused = paused.await.map_err(|it| request.store_error(it))?;
     Box::pin(run(attempt)).await
 }
 

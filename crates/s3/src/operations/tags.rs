@@ -8,24 +8,22 @@ use strongroom_aws::s3::input::Acl;
 use strongroom_aws::s3::tags::{self, Tags};
 use strongroom_aws::s3::{Code, Error};
 
-use super::listing::tell_owner;
-use super::{admit_changing, admit_reading};
+use super::listing::write_owner;
+use super::{admit_change, admit_read};
 use crate::body::Incoming;
 use crate::documents;
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::Refusal;
+use crate::store::StoreError;
 use crate::xml::Xml;
 
 const DOCUMENT_BYTES_MAX: usize = 64 << 10;
 
 pub(super) async fn get(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let (admitted, stored) = admit_reading(gateway, request)
-        .await?
-        .into_object(request)?;
+    let (admitted, stored) = admit_read(gateway, request).await?.into_object(request)?;
     if stored.attributes.has_unknown_tags {
-        return Err(gateway.refused(request, Refusal::Denied));
+        return Err(request.store_error(StoreError::Denied));
     }
     let mut xml = Xml::result("Tagging");
     xml.open("TagSet");
@@ -60,12 +58,12 @@ async fn replace(
     tags: Tags,
     status: StatusCode,
 ) -> Result<Reply, Error> {
-    let (admitted, stored) = admit_changing(gateway, request, |_| Ok(Details::Tags(tags.clone())))
+    let (admitted, stored) = admit_change(gateway, request, |_| Ok(Details::Tags(tags.clone())))
         .await?
         .into_object(request)?;
     let (bucket, version) = (&admitted.bucket, &stored.version);
     let replaced = gateway.store.set_tags(bucket, &request.key, &stored, tags);
-    replaced.await.map_err(|it| gateway.refused(request, it))?;
+    replaced.await.map_err(|it| request.store_error(it))?;
     let mut reply = reply::empty(status);
     reply::version(reply.headers_mut(), bucket, version)?;
     Ok(reply)
@@ -73,11 +71,11 @@ async fn replace(
 
 /// GetObjectAcl: the owner of the bucket has all rights, whoever wrote the object.
 pub(super) async fn acl(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let admission = admit_reading(gateway, request).await?;
+    let admission = admit_read(gateway, request).await?;
     let (admitted, stored) = admission.into_object(request)?;
     let account = &admitted.bucket.account;
     let mut xml = Xml::result("AccessControlPolicy");
-    tell_owner(&mut xml, "Owner", account);
+    write_owner(&mut xml, "Owner", account);
     xml.open("AccessControlList").open("Grant");
     xml.open_with(
         "Grantee",
@@ -97,9 +95,7 @@ pub(super) async fn put_acl(
     body: Incoming,
 ) -> Result<Reply, Error> {
     let document = documents::read(gateway, request, body, DOCUMENT_BYTES_MAX).await?;
-    admit_reading(gateway, request)
-        .await?
-        .into_object(request)?;
+    admit_read(gateway, request).await?.into_object(request)?;
     match (request.input().acl, request.header("x-amz-acl").as_deref()) {
         (Acl::OwnerOnly, Some("bucket-owner-full-control")) if document.bytes.is_empty() => {
             Ok(reply::empty(StatusCode::OK))

@@ -4,7 +4,7 @@
 use strongroom_aws::s3::admission::{Admitted, Details, INHERITED_HEADERS};
 use strongroom_aws::s3::{Code, Error};
 
-use crate::gateway::{Gateway, envelope, known};
+use crate::gateway::{Gateway, envelope, object_state};
 use crate::object::Wrapped;
 use crate::request::Request;
 use crate::store::{Attributes, Upload};
@@ -14,7 +14,7 @@ const KMS_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 
 /// Returns the headers of CreateMultipartUpload to store with the upload.
 pub(super) fn policy_headers(request: &Request, wrapped: &Wrapped) -> Vec<(String, String)> {
-    let sent = request.headers_that(|name| {
+    let sent = request.headers_matching(|name| {
         INHERITED_HEADERS.contains(&name) || matches!(name, "if-match" | "if-none-match")
     });
     let resolve = |(name, value): (String, String)| match wrapped {
@@ -32,7 +32,7 @@ pub(super) fn details(request: &Request, upload: Option<&Upload>) -> Result<Deta
     };
     Ok(Details::Upload {
         headers: upload.policy_headers.clone().unwrap_or_default(),
-        state: known(request.name(), &upload.attributes)?,
+        state: object_state(request.name(), &upload.attributes)?,
     })
 }
 
@@ -50,7 +50,7 @@ pub(super) async fn admit_completed(
         }
         Wrapped::Customer { .. } => Vec::new(),
     };
-    let state = known(request.name(), object)?;
+    let state = object_state(request.name(), object)?;
     let admit = |headers| {
         gateway.admit_with(
             request,

@@ -7,26 +7,26 @@ use strongroom_aws::s3::admission::Admitted;
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 
-use super::listing::{Asked, tell_owner, tell_prefixes};
+use super::listing::{ListParameters, write_owner, write_prefixes};
 use super::parts::{self, checksums};
 use super::{attributes, conditions, copy, upload_admission};
-use crate::checksum::{Algorithm, Kind};
+use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::Gateway;
 use crate::keys::{CustomerKey, OBJECT};
 use crate::reply::{self, Reply};
 use crate::request::Request;
-use crate::store::{After, Entry, Upload};
-use crate::time::iso;
+use crate::store::{Entry, PageMarker, Upload};
+use crate::time::iso8601;
 use crate::xml::Xml;
 
 pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
-    let customer = CustomerKey::read(request, OBJECT)?;
+    let customer = CustomerKey::from_request(request, OBJECT)?;
     let admitted = gateway.admit(request, None).await?;
-    let mut attributes = attributes::of_write(request)?;
+    let mut attributes = attributes::for_write(request)?;
     let checksums = chosen_checksums(request)?;
     // Refuses preconditions that the completion could not evaluate.
-    conditions::of_write(request)?;
-    let key = gateway.keys.make();
+    conditions::for_write(request)?;
+    let key = gateway.keys.generate_content_key();
     let sealed = gateway
         .keys
         .seal(&admitted, request.name(), customer.as_ref(), &key);
@@ -42,7 +42,7 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
         has_receipts: None,
         bucket: request.bucket.clone(),
         key: request.key.clone(),
-        begun: 0,
+        initiated: 0,
         initiator: admitted.caller.arn.clone(),
         attributes,
         policy_headers: Some(upload_admission::policy_headers(request, &envelope.wrapped)),
@@ -50,12 +50,12 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
             (algorithm.number(), kind.number())
         }),
     };
-    let begun = gateway.store.begin(&admitted.bucket, upload).await;
-    let begun = begun.map_err(|it| gateway.refused(request, it))?;
+    let created = gateway.store.create_upload(&admitted.bucket, upload).await;
+    let created = created.map_err(|it| request.store_error(it))?;
     let mut xml = Xml::result("InitiateMultipartUploadResult");
     xml.text("Bucket", &request.bucket)
         .text("Key", &request.key);
-    xml.text("UploadId", &begun.id);
+    xml.text("UploadId", &created.id);
     let mut reply = reply::result(xml);
     let headers = reply.headers_mut();
     reply::encryption(headers, &envelope.wrapped, request)?;
@@ -77,7 +77,7 @@ pub(super) fn envelope_id(upload_id: &str) -> &str {
 }
 
 /// The checksums that the parts and the object are to have, if the client chooses.
-fn chosen_checksums(request: &Request) -> Result<Option<(Algorithm, Kind)>, Error> {
+fn chosen_checksums(request: &Request) -> Result<Option<(Algorithm, ChecksumType)>, Error> {
     let algorithm = request.header("x-amz-checksum-algorithm");
     let kind = request.header("x-amz-checksum-type");
     let Some(algorithm) = algorithm else {
@@ -89,11 +89,11 @@ fn chosen_checksums(request: &Request) -> Result<Option<(Algorithm, Kind)>, Erro
             )),
         };
     };
-    let algorithm = Algorithm::of_name(&algorithm).ok_or_else(copy::unknown_algorithm)?;
+    let algorithm = Algorithm::from_name(&algorithm).ok_or_else(copy::unknown_algorithm)?;
     let kind = match kind {
-        None => algorithm.usual_kind(),
-        Some(name) => Kind::of_name(&name)
-            .filter(|kind| algorithm.has(*kind))
+        None => algorithm.default_type(),
+        Some(name) => ChecksumType::from_name(&name)
+            .filter(|kind| algorithm.supports(*kind))
             .ok_or_else(|| {
                 let algorithm = algorithm.name().to_ascii_lowercase();
                 Error::new(
@@ -111,14 +111,14 @@ pub(super) async fn abort(gateway: &Arc<Gateway>, request: &Request) -> Result<R
     let initiated = conditions::parsed(request, header, conditions::timestamp)?;
     let aborted = async {
         let upload = parts::find(gateway, request).await?;
-        if initiated.is_some_and(|time| time.seconds() != upload.begun / 1000) {
+        if initiated.is_some_and(|time| time.seconds() != upload.initiated / 1000) {
             return Err(Error::from(Code::PreconditionFailed).with("Condition", header));
         }
         gateway
             .store
-            .abort(&upload)
+            .abort_upload(&upload)
             .await
-            .map_err(|it| gateway.refused(request, it))
+            .map_err(|it| request.store_error(it))
     };
     match aborted.await {
         // S3 API, AbortMultipartUpload: with this condition, a missing upload is a success.
@@ -130,57 +130,61 @@ pub(super) async fn abort(gateway: &Arc<Gateway>, request: &Request) -> Result<R
 
 pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
     let admitted = gateway.admit(request, None).await?;
-    let Asked {
-        mut wanted,
+    let ListParameters {
+        mut options,
         encoding,
-    } = Asked::read(request, "max-uploads")?;
+    } = ListParameters::parse(request, "max-uploads")?;
     let text = |name: &str| request.parameter(name).unwrap_or_default();
     let (marker, upload_marker) = (text("key-marker"), text("upload-id-marker"));
-    wanted.after = super::listing::behind_marker(&wanted, marker);
-    let (max, prefix, delimiter) = (wanted.max, wanted.prefix.clone(), wanted.delimiter.clone());
+    options.after = super::listing::parse_marker(&options, marker);
+    let (max, prefix, delimiter) = (
+        options.max,
+        options.prefix.clone(),
+        options.delimiter.clone(),
+    );
     let page = gateway
         .store
-        .uploads(wanted, upload_marker.to_owned())
+        .list_uploads(options, upload_marker.to_owned())
         .await;
-    let page = page.map_err(|it| gateway.refused(request, it))?;
+    let page = page.map_err(|it| request.store_error(it))?;
     let mut xml = Xml::result("ListMultipartUploadsResult");
     xml.text("Bucket", &request.bucket);
-    xml.text("KeyMarker", encoding.of(marker));
+    xml.text("KeyMarker", encoding.encode(marker));
     xml.text("UploadIdMarker", upload_marker);
-    if let Some(After::Key(next) | After::Prefix(next)) = &page.next {
-        xml.text("NextKeyMarker", encoding.of(next));
+    if let Some(PageMarker::Key(next) | PageMarker::Prefix(next)) = &page.next {
+        xml.text("NextKeyMarker", encoding.encode(next));
     }
-    xml.maybe("NextUploadIdMarker", page.next_id.as_ref());
-    xml.text("Prefix", encoding.of(&prefix));
+    xml.optional("NextUploadIdMarker", page.next_id.as_ref());
+    xml.text("Prefix", encoding.encode(&prefix));
     if !delimiter.is_empty() {
-        xml.text("Delimiter", encoding.of(&delimiter));
+        xml.text("Delimiter", encoding.encode(&delimiter));
     }
-    encoding.tell(&mut xml);
+    encoding.write(&mut xml);
     xml.text("MaxUploads", max)
         .text("IsTruncated", page.next.is_some());
     for entry in &page.entries {
-        let Entry::One(upload) = entry else { continue };
-        xml.open("Upload").text("Key", encoding.of(&upload.key));
+        let Entry::Item(upload) = entry else { continue };
+        xml.open("Upload").text("Key", encoding.encode(&upload.key));
         xml.text("UploadId", &upload.id);
-        tell_who(&mut xml, upload, &admitted);
-        let begun = strongroom_base::UnixMillis(upload.begun);
-        xml.text("Initiated", iso(begun));
-        tell_checksums(&mut xml, upload);
+        write_initiator(&mut xml, upload, &admitted);
+        let initiated = strongroom_base::UnixMillis(upload.initiated);
+        xml.text("Initiated", iso8601(initiated));
+        write_upload_checksums(&mut xml, upload);
         xml.close();
     }
-    tell_prefixes(&mut xml, &page, encoding);
+    write_prefixes(&mut xml, &page, encoding);
     Ok(reply::result(xml))
 }
 
 /// Who began an upload, and whose bucket it is in.
-pub(super) fn tell_who(xml: &mut Xml, upload: &Upload, admitted: &Admitted) {
+pub(super) fn write_initiator(xml: &mut Xml, upload: &Upload, admitted: &Admitted) {
     xml.open("Initiator").text("ID", &upload.initiator).close();
-    tell_owner(xml, "Owner", &admitted.bucket.account);
+    write_owner(xml, "Owner", &admitted.bucket.account);
     xml.text("StorageClass", "STANDARD");
 }
 
 /// Which checksums an upload has, if its client chose some.
-pub(super) fn tell_checksums(xml: &mut Xml, upload: &Upload) {
+pub(super) fn write_upload_checksums(xml: &mut Xml, upload: &Upload) {
     if upload.checksums.0 != 0 {
         let (algorithm, kind) = checksums(upload);
         xml.text("ChecksumAlgorithm", algorithm.name());

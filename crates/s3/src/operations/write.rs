@@ -8,15 +8,15 @@ use strongroom_aws::s3::admission::Admitted;
 use strongroom_base::hex;
 
 use super::{attributes, conditions};
-use crate::body::{Claims, Content, Incoming};
-use crate::checksum::{Algorithm, Kind};
+use crate::body::{Content, Declared, Incoming};
+use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::Gateway;
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{ContentKey, Envelope, Piece, Wrapped};
 use crate::reply::{self, Reply};
 use crate::request::Request;
 use crate::sealing::Sealing;
-use crate::store::{Attributes, Condition, Writing, Written};
+use crate::store::{Attributes, Condition, NewObject, WriteResult};
 
 pub(super) async fn put(
     gateway: &Arc<Gateway>,
@@ -24,8 +24,8 @@ pub(super) async fn put(
     body: Incoming,
 ) -> Result<Reply, Error> {
     let prepared = Prepared::new(gateway, request).await?;
-    let claims = prepared.complete(gateway, Claims::read(request, Algorithm::Crc64Nvme)?);
-    let content = Content::of_request(body, claims, &gateway.service)?;
+    let declared = prepared.complete(gateway, Declared::parse(request, Algorithm::Crc64Nvme)?);
+    let content = Content::from_request(body, declared, &gateway.service)?;
     let (_, headers) = prepared.store(gateway, request, content).await?;
     let mut reply = reply::empty(StatusCode::OK);
     *reply.headers_mut() = headers;
@@ -43,11 +43,11 @@ pub(super) struct Prepared {
 
 impl Prepared {
     pub(super) async fn new(gateway: &Gateway, request: &Request) -> Result<Self, Error> {
-        let customer = CustomerKey::read(request, OBJECT)?;
+        let customer = CustomerKey::from_request(request, OBJECT)?;
         let admitted = gateway.admit(request, None).await?;
-        let attributes = attributes::of_write(request)?;
-        let condition = conditions::of_write(request)?;
-        let key = gateway.keys.make();
+        let attributes = attributes::for_write(request)?;
+        let condition = conditions::for_write(request)?;
+        let key = gateway.keys.generate_content_key();
         let sealed = gateway
             .keys
             .seal(&admitted, request.name(), customer.as_ref(), &key);
@@ -62,11 +62,11 @@ impl Prepared {
     }
 
     /// Adds to `claims` the parts that depend on the admission.
-    pub(super) fn complete(&self, gateway: &Gateway, claims: Claims) -> Claims {
-        Claims {
+    pub(super) fn complete(&self, gateway: &Gateway, declared: Declared) -> Declared {
+        Declared {
             chunks: self.admitted.chunks.clone(),
             needs_md5: needs_md5(gateway, &self.envelope),
-            ..claims
+            ..declared
         }
     }
 
@@ -76,8 +76,8 @@ impl Prepared {
         gateway: &Gateway,
         request: &Request,
         content: Content,
-    ) -> Result<(Written, HeaderMap), Error> {
-        let writing = writing(
+    ) -> Result<(WriteResult, HeaderMap), Error> {
+        let new_object = new_object(
             request,
             &self.admitted,
             self.attributes,
@@ -85,31 +85,35 @@ impl Prepared {
             content.length(),
             self.condition,
         );
-        let mut arriving = Sealing::new(&gateway.env, &self.key, Piece::Whole, content);
-        let written = gateway.store.put(writing, &mut arriving).await;
-        let written = written.map_err(|it| gateway.refused(request, it))?;
+        let mut stream = Sealing::new(&gateway.env, &self.key, Piece::Whole, content);
+        let written = gateway.store.put(new_object, &mut stream).await;
+        let written = written.map_err(|it| request.store_error(it))?;
         let mut headers = HeaderMap::new();
-        tell(&mut headers, request, &self.envelope, &written)?;
-        attributes::tell_in_headers(&mut headers, arriving.checksum(), Some(Kind::FullObject))?;
+        add_write_headers(&mut headers, request, &self.envelope, &written)?;
+        attributes::add_checksum_headers(
+            &mut headers,
+            stream.checksum(),
+            Some(ChecksumType::FullObject),
+        )?;
         Ok((written, headers))
     }
 }
 
 /// Whether the MD5 of the content becomes the ETag: of what S3 encrypts with its own keys, where ETags are ours.
 pub(super) fn needs_md5(gateway: &Gateway, envelope: &Envelope) -> bool {
-    gateway.store.keeps_etags() && matches!(envelope.wrapped, Wrapped::Owned { .. })
+    gateway.store.stores_etags() && matches!(envelope.wrapped, Wrapped::Owned { .. })
 }
 
 /// The object that a request writes.
-pub(super) fn writing<'w>(
+pub(super) fn new_object<'w>(
     request: &'w Request,
     admitted: &'w Admitted,
     attributes: Attributes,
     envelope: &Envelope,
     content: u64,
     condition: Condition,
-) -> Writing<'w> {
-    Writing {
+) -> NewObject<'w> {
+    NewObject {
         bucket: &admitted.bucket,
         key: &request.key,
         version: hex::encode(&envelope.id),
@@ -123,11 +127,11 @@ pub(super) fn writing<'w>(
 }
 
 /// Tells what was written, and how it is encrypted.
-pub(super) fn tell(
+pub(super) fn add_write_headers(
     headers: &mut HeaderMap,
     request: &Request,
     envelope: &Envelope,
-    written: &Written,
+    written: &WriteResult,
 ) -> Result<(), Error> {
     reply::etag(headers, &written.etag)?;
     if let Some(version) = &written.version {

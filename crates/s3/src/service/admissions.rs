@@ -14,79 +14,80 @@ const MESSAGE_BYTES_MAX: usize = 256 << 10;
 
 /// Questions that leave next.
 #[derive(Default)]
-pub(super) struct Waiting(Mutex<Vec<Question>>);
+pub(super) struct Queue(Mutex<Vec<Pending>>);
 
-struct Question {
+struct Pending {
     /// In JSON.
-    text: Vec<u8>,
-    answer: oneshot::Sender<Result<Admitted, Error>>,
+    json: Vec<u8>,
+    reply: oneshot::Sender<Result<Admitted, Error>>,
 }
 
-impl Waiting {
-    fn questions(&self) -> MutexGuard<'_, Vec<Question>> {
+impl Queue {
+    fn lock(&self) -> MutexGuard<'_, Vec<Pending>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Service {
     /// Asks whether this may be done.
-    pub(crate) async fn admit(self: &Arc<Self>, asked: &Admit<'_>) -> Result<Admitted, Error> {
-        let text = serde_json::to_vec(asked).map_err(|error| unavailable(&error))?;
-        let (answer, told) = oneshot::channel();
-        let question = Question { text, answer };
+    pub(crate) async fn admit(self: &Arc<Self>, message: &Admit<'_>) -> Result<Admitted, Error> {
+        let json = serde_json::to_vec(message).map_err(|error| unavailable(&error))?;
+        let (reply, receiver) = oneshot::channel();
+        let pending = Pending { json, reply };
         let service = Arc::clone(self);
-        if matches!(asked.details, Details::Deletions { .. }) {
+        if matches!(message.details, Details::Deletions { .. }) {
             // To decide on many keys takes long, and nobody else waits for it.
-            tokio::spawn(async move { service.ask_together(vec![question]).await });
-        } else if self.add(question) {
+            tokio::spawn(async move { service.send_batch(vec![pending]).await });
+        } else if self.add(pending) {
             // Runs when everything that can go on now has, and may have added to the questions.
-            tokio::spawn(async move { service.ask_all().await });
+            tokio::spawn(async move { service.flush().await });
         }
-        told.await
+        receiver
+            .await
             .unwrap_or_else(|_| Err(unavailable(&"a question has no answer")))
     }
 
     /// Whether it is the first of its turn.
-    fn add(&self, question: Question) -> bool {
-        let mut waiting = self.waiting.here().questions();
-        waiting.push(question);
-        waiting.len() == 1
+    fn add(&self, pending: Pending) -> bool {
+        let mut queue = self.queue.here().lock();
+        queue.push(pending);
+        queue.len() == 1
     }
 
     /// Asks what is waiting, in as many messages as it needs.
-    async fn ask_all(self: Arc<Self>) {
-        let waiting = std::mem::take(&mut *self.waiting.here().questions());
-        let mut messages = in_messages(waiting);
+    async fn flush(self: Arc<Self>) {
+        let queue = std::mem::take(&mut *self.queue.here().lock());
+        let mut messages = split_batches(queue);
         let last = messages.pop().unwrap_or_default();
         for message in messages {
             let service = Arc::clone(&self);
-            tokio::spawn(async move { service.ask_together(message).await });
+            tokio::spawn(async move { service.send_batch(message).await });
         }
-        self.ask_together(last).await;
+        self.send_batch(last).await;
     }
 
-    async fn ask_together(&self, questions: Vec<Question>) {
-        let answers = match self.put::<AdmitAll>(together(&questions)).await {
-            Ok(answers) => answers,
-            Err(error) => questions.iter().map(|_| Err(error.clone())).collect(),
+    async fn send_batch(&self, batch: Vec<Pending>) {
+        let replies = match self.call_serialized::<AdmitAll>(json_array(&batch)).await {
+            Ok(replies) => replies,
+            Err(error) => batch.iter().map(|_| Err(error.clone())).collect(),
         };
-        for (question, answer) in questions.into_iter().zip(answers) {
+        for (pending, reply) in batch.into_iter().zip(replies) {
             // Its client may have gone.
-            let _ = question.answer.send(answer);
+            let _ = pending.reply.send(reply);
         }
     }
 }
 
 /// Divides them so that each message can be read.
-fn in_messages(questions: Vec<Question>) -> Vec<Vec<Question>> {
+fn split_batches(batch: Vec<Pending>) -> Vec<Vec<Pending>> {
     let (mut messages, mut bytes) = (vec![Vec::new()], 0_usize);
-    for question in questions {
-        bytes = bytes.saturating_add(question.text.len());
+    for pending in batch {
+        bytes = bytes.saturating_add(pending.json.len());
         match messages.last_mut() {
-            Some(last) if bytes <= MESSAGE_BYTES_MAX || last.is_empty() => last.push(question),
+            Some(last) if bytes <= MESSAGE_BYTES_MAX || last.is_empty() => last.push(pending),
             _ => {
-                bytes = question.text.len();
-                messages.push(vec![question]);
+                bytes = pending.json.len();
+                messages.push(vec![pending]);
             }
         }
     }
@@ -94,15 +95,15 @@ fn in_messages(questions: Vec<Question>) -> Vec<Vec<Question>> {
 }
 
 /// The JSON of a list of them.
-fn together(questions: &[Question]) -> Vec<u8> {
-    let bytes = questions.iter().map(|question| question.text.len());
-    let mut list = Vec::with_capacity(bytes.sum::<usize>().saturating_add(questions.len() + 1));
+fn json_array(batch: &[Pending]) -> Vec<u8> {
+    let bytes = batch.iter().map(|pending| pending.json.len());
+    let mut list = Vec::with_capacity(bytes.sum::<usize>().saturating_add(batch.len() + 1));
     list.push(b'[');
-    for question in questions {
+    for pending in batch {
         if list.len() > 1 {
             list.push(b',');
         }
-        list.extend_from_slice(&question.text);
+        list.extend_from_slice(&pending.json);
     }
     list.push(b']');
     list
@@ -112,29 +113,29 @@ fn together(questions: &[Question]) -> Vec<u8> {
 mod tests {
     use tokio::sync::oneshot;
 
-    use super::{MESSAGE_BYTES_MAX, Question, in_messages, together};
+    use super::{MESSAGE_BYTES_MAX, Pending, json_array, split_batches};
 
-    fn question(text: Vec<u8>) -> Question {
-        let (answer, _) = oneshot::channel();
-        Question { text, answer }
+    fn pending(json: Vec<u8>) -> Pending {
+        let (reply, _) = oneshot::channel();
+        Pending { json, reply }
     }
 
     #[test]
-    fn questions_are_a_list() {
-        let questions: Vec<_> = ["1", "[2]", "3"]
-            .map(|text| question(text.into()))
+    fn requests_are_joined_into_an_array() {
+        let batch: Vec<_> = ["1", "[2]", "3"]
+            .map(|json| pending(json.into()))
             .into_iter()
             .collect();
-        assert_eq!(together(&questions), b"[1,[2],3]");
-        assert_eq!(together(&[]), b"[]");
+        assert_eq!(json_array(&batch), b"[1,[2],3]");
+        assert_eq!(json_array(&[]), b"[]");
     }
 
     #[test]
-    fn no_message_is_too_long_unless_one_question_is() {
+    fn batches_respect_the_size_limit() {
         let half = MESSAGE_BYTES_MAX / 2;
         let lengths = [half, half, 1, MESSAGE_BYTES_MAX + 1, 1, half];
-        let questions = lengths.map(|length| question(vec![b'1'; length]));
-        let messages = in_messages(questions.into());
+        let batch = lengths.map(|length| pending(vec![b'1'; length]));
+        let messages = split_batches(batch.into());
         let counts: Vec<_> = messages.iter().map(Vec::len).collect();
         assert_eq!(counts, [2, 1, 1, 2]);
     }

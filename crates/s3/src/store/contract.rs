@@ -6,27 +6,28 @@ use bytes::Bytes;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 
 use super::{
-    After, Arriving, Attributes, Completing, Condition, DeleteCondition, Deleted, Deleting, Doing,
-    Entry, Found, Refusal, Store, Summary, Upload, Wanted, Writing, Written,
+    Attributes, Completion, Condition, DeleteCondition, DeleteRequest, DeleteResult, Entry,
+    ListOptions, Lookup, NewObject, PageMarker, SealedStream, Store, StoreError, StoreFuture,
+    Summary, Upload, WriteResult,
 };
 use crate::object::{content_bytes, stored_bytes};
 
 /// A store, and what it can.
-pub(crate) struct Site {
+pub(crate) struct Subject {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) has_versions: bool,
 }
 
 /// Tries everything.
-pub(crate) async fn all(site: &Site) {
-    objects(&*site.store).await;
-    conditions(&*site.store).await;
-    copies(&*site.store).await;
-    lists(&*site.store).await;
-    uploads(&*site.store).await;
-    buckets(&*site.store).await;
-    if site.has_versions {
-        versions(&*site.store).await;
+pub(crate) async fn all(subject: &Subject) {
+    objects(&*subject.store).await;
+    conditions(&*subject.store).await;
+    copies(&*subject.store).await;
+    lists(&*subject.store).await;
+    uploads(&*subject.store).await;
+    buckets(&*subject.store).await;
+    if subject.has_versions {
+        versions(&*subject.store).await;
     }
 }
 
@@ -57,13 +58,13 @@ impl Parts {
     }
 }
 
-impl Arriving for Parts {
-    fn next(&mut self) -> Doing<'_, Option<Bytes>> {
+impl SealedStream for Parts {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(async {
             match self.parts.pop() {
                 None if self.is_broken => {
                     let code = strongroom_aws::s3::Code::IncompleteBody;
-                    Err(Refusal::Content(code.into()))
+                    Err(StoreError::Client(code.into()))
                 }
                 next => Ok(next),
             }
@@ -78,8 +79,8 @@ impl Arriving for Parts {
     }
 }
 
-pub(crate) fn writing<'w>(bucket: &'w Bucket, key: &'w str) -> Writing<'w> {
-    Writing {
+pub(crate) fn new_object<'w>(bucket: &'w Bucket, key: &'w str) -> NewObject<'w> {
+    NewObject {
         bucket,
         key,
         version: String::new(),
@@ -89,7 +90,7 @@ pub(crate) fn writing<'w>(bucket: &'w Bucket, key: &'w str) -> Writing<'w> {
             envelope: vec![9; 100],
             ..Attributes::default()
         },
-        content: 0,
+        size: 0,
         condition: Condition::default(),
     }
 }
@@ -100,22 +101,22 @@ pub(crate) async fn put(
     bucket: &Bucket,
     key: &str,
     bytes: &[u8],
-) -> Result<Written, Refusal> {
-    let writing = Writing {
-        content: content_bytes(bytes.len() as u64).unwrap_or_default(),
-        ..writing(bucket, key)
+) -> Result<WriteResult, StoreError> {
+    let new_object = NewObject {
+        size: content_bytes(bytes.len() as u64).unwrap_or_default(),
+        ..new_object(bucket, key)
     };
-    store.put(writing, &mut Parts::of(bytes)).await
+    store.put(new_object, &mut Parts::of(bytes)).await
 }
 
 /// Reads all stored bytes of an object.
 pub(crate) async fn read(store: &dyn Store, bucket: &str, key: &str) -> Vec<u8> {
-    let Found::Object(found) = store.find(bucket, key, None).await.unwrap() else {
+    let Lookup::Object(found) = store.find(bucket, key, None).await.unwrap() else {
         panic!("there is no {key}");
     };
-    let mut reading = found.data.read(0..found.stored);
+    let mut reader = found.data.read(0..found.stored_size);
     let mut bytes = Vec::new();
-    while let Some(part) = reading.next().await.unwrap() {
+    while let Some(part) = reader.next().await.unwrap() {
         bytes.extend_from_slice(&part);
     }
     bytes
@@ -133,19 +134,22 @@ async fn objects(store: &dyn Store) {
         let bytes = piece(content, 7);
         let written = put(store, &orders, key, &bytes).await.unwrap();
         assert_eq!(read(store, "orders", key).await, bytes);
-        let Found::Object(found) = store.find("orders", key, None).await.unwrap() else {
+        let Lookup::Object(found) = store.find("orders", key, None).await.unwrap() else {
             panic!("{key}");
         };
         assert_eq!(
             (&found.etag, found.modified),
             (&written.etag, written.modified)
         );
-        assert_eq!(found.stored, bytes.len() as u64);
+        assert_eq!(found.stored_size, bytes.len() as u64);
         assert_eq!(found.attributes.envelope, [9; 100]);
-        assert_eq!(found.attributes.tags, writing(&orders, key).attributes.tags);
+        assert_eq!(
+            found.attributes.tags,
+            new_object(&orders, key).attributes.tags
+        );
         let kind = ("content-type".to_owned(), "text/plain".to_owned());
         assert!(found.attributes.headers.contains(&kind));
-        let end = found.stored;
+        let end = found.stored_size;
         let mut middle = found.data.read(end / 2..end / 2 + 3);
         assert_eq!(middle.next().await.unwrap().unwrap(), [7; 3][..]);
         assert!(middle.next().await.unwrap().is_none());
@@ -154,29 +158,29 @@ async fn objects(store: &dyn Store) {
         is_broken: true,
         ..Parts::of(&piece(300_000, 1))
     };
-    let half = Writing {
-        content: 300_000,
-        ..writing(&orders, "short")
+    let half = NewObject {
+        size: 300_000,
+        ..new_object(&orders, "short")
     };
     let refused = store.put(half, &mut broken).await;
-    assert!(matches!(refused, Err(Refusal::Content(_))));
+    assert!(matches!(refused, Err(StoreError::Client(_))));
     assert_eq!(read(store, "orders", "short").await, piece(10, 7));
     let tags = vec![("x".to_owned(), "ä".to_owned())];
-    let Found::Object(short) = store.find("orders", "short", None).await.unwrap() else {
+    let Lookup::Object(short) = store.find("orders", "short", None).await.unwrap() else {
         panic!("it is there");
     };
     let set = store.set_tags(&orders, "short", &short, tags.clone()).await;
     set.unwrap();
-    let Found::Object(found) = store.find("orders", "short", None).await.unwrap() else {
+    let Lookup::Object(found) = store.find("orders", "short", None).await.unwrap() else {
         panic!("it is there");
     };
     assert_eq!(found.attributes.tags, tags);
     for key in ["short", "a/../b", "long", "long"] {
         let deleted = delete(store, &orders, key, None).await.unwrap();
-        assert_eq!(deleted, Deleted::default());
+        assert_eq!(deleted, DeleteResult::default());
         assert!(matches!(
             store.find("orders", key, None).await,
-            Ok(Found::Nothing)
+            Ok(Lookup::Missing)
         ));
     }
 }
@@ -186,39 +190,42 @@ async fn delete(
     bucket: &Bucket,
     key: &str,
     version: Option<&str>,
-) -> Result<Deleted, Refusal> {
-    let deleting = Deleting {
+) -> Result<DeleteResult, StoreError> {
+    let deletion = DeleteRequest {
         bucket,
         key,
         version,
         marker: "marker".to_owned(),
         condition: DeleteCondition::default(),
     };
-    store.delete(deleting).await
+    store.delete(deletion).await
 }
 
 async fn conditions(store: &dyn Store) {
     let orders = bucket("orders", Versioning::Never);
     let put = async |is_absent: bool, etag: Option<&str>| {
-        let writing = Writing {
+        let new_object = NewObject {
             condition: Condition {
                 is_absent,
                 etag: etag.map(str::to_owned),
             },
-            content: 1,
-            ..writing(&orders, "c")
+            size: 1,
+            ..new_object(&orders, "c")
         };
-        store.put(writing, &mut Parts::of(&piece(1, 1))).await
+        store.put(new_object, &mut Parts::of(&piece(1, 1))).await
     };
     assert!(matches!(
         put(false, Some("x")).await,
-        Err(Refusal::NoSuchObject)
+        Err(StoreError::NoSuchObject)
     ));
     let written = put(true, None).await.unwrap();
-    assert!(matches!(put(true, None).await, Err(Refusal::Condition)));
+    assert!(matches!(
+        put(true, None).await,
+        Err(StoreError::PreconditionFailed)
+    ));
     assert!(matches!(
         put(false, Some("x")).await,
-        Err(Refusal::Condition)
+        Err(StoreError::PreconditionFailed)
     ));
     put(false, Some(&written.etag)).await.unwrap();
     delete(store, &orders, "c", None).await.unwrap();
@@ -232,11 +239,11 @@ async fn copies(store: &dyn Store) {
     store.ensure_bucket(&letters).await.unwrap();
     let bytes = piece(100_000, 3);
     put(store, &orders, "a b", &bytes).await.unwrap();
-    let Found::Object(from) = store.find("orders", "a b", None).await.unwrap() else {
+    let Lookup::Object(from) = store.find("orders", "a b", None).await.unwrap() else {
         panic!("it is there");
     };
-    let mut copy = writing(&letters, "c");
-    copy.content = from.content;
+    let mut copy = new_object(&letters, "c");
+    copy.size = from.size;
     copy.attributes.envelope = vec![8; 50];
     let summary = Summary {
         etag: "other".to_owned(),
@@ -246,7 +253,7 @@ async fn copies(store: &dyn Store) {
     drop(from);
     delete(store, &orders, "a b", None).await.unwrap();
     assert!(read(store, "letters", "c").await == bytes);
-    let Found::Object(copied) = store.find("letters", "c", None).await.unwrap() else {
+    let Lookup::Object(copied) = store.find("letters", "c", None).await.unwrap() else {
         panic!("it is there");
     };
     assert_eq!(copied.attributes.envelope, [8; 50]);
@@ -259,7 +266,7 @@ async fn lists(store: &dyn Store) {
     for key in keys {
         put(store, &orders, key, &piece(70_000, 1)).await.unwrap();
     }
-    let wanted = |delimiter: &str, after: After, max: usize| Wanted {
+    let options = |delimiter: &str, after: PageMarker, max: usize| ListOptions {
         bucket: "orders".to_owned(),
         prefix: String::new(),
         delimiter: delimiter.to_owned(),
@@ -268,13 +275,13 @@ async fn lists(store: &dyn Store) {
     };
     for max in 1..=5 {
         for (delimiter, all) in [("", &keys[..]), ("/", &["a", "b c", "\u{e4}", "a/"])] {
-            let (mut found, mut after) = (Vec::new(), After::Nothing);
+            let (mut found, mut after) = (Vec::new(), PageMarker::Start);
             loop {
-                let page = store.list(wanted(delimiter, after, max)).await.unwrap();
+                let page = store.list(options(delimiter, after, max)).await.unwrap();
                 assert!(page.entries.len() <= max);
                 found.extend(page.entries.into_iter().map(|entry| match entry {
-                    Entry::One(object) => {
-                        assert_eq!(object.content, 70_000);
+                    Entry::Item(object) => {
+                        assert_eq!(object.size, 70_000);
                         object.key
                     }
                     Entry::Prefix(prefix) => prefix,
@@ -298,9 +305,9 @@ fn upload(key: &str) -> Upload {
         id: "upload".to_owned(),
         bucket: "orders".to_owned(),
         key: key.to_owned(),
-        begun: 0,
+        initiated: 0,
         initiator: "arn:aws:iam::111122223333:user/a".to_owned(),
-        attributes: writing(&bucket("orders", Versioning::Never), key).attributes,
+        attributes: new_object(&bucket("orders", Versioning::Never), key).attributes,
         checksums: (1, 1),
         policy_headers: None,
         has_receipts: None,
@@ -309,61 +316,61 @@ fn upload(key: &str) -> Upload {
 
 async fn uploads(store: &dyn Store) {
     let orders = bucket("orders", Versioning::Never);
-    let begun = store.begin(&orders, upload("u p")).await.unwrap();
-    let found = store.upload("orders", "u p", &begun.id).await.unwrap();
-    assert_eq!(found, begun);
-    let other = store.upload("orders", "other", &begun.id).await;
-    assert!(matches!(other, Err(Refusal::NoSuchUpload)));
+    let created = store.create_upload(&orders, upload("u p")).await.unwrap();
+    let found = store
+        .find_upload("orders", "u p", &created.id)
+        .await
+        .unwrap();
+    assert_eq!(found, created);
+    let other = store.find_upload("orders", "other", &created.id).await;
+    assert!(matches!(other, Err(StoreError::NoSuchUpload)));
     // Only the last may be short.
     let (long, short) = (5 << 20, 100);
     for (number, content, byte) in [(4, short, 2), (2, long, 9), (2, long, 1), (3, short, 5)] {
         let mut parts = Parts::of(&piece(content, byte));
-        let part = store.put_part(&begun, number, content, &mut parts).await;
-        assert_eq!(part.unwrap().content, content);
+        let part = store.put_part(&created, number, content, &mut parts).await;
+        assert_eq!(part.unwrap().size, content);
     }
-    let parts = store.parts(&begun, 0, 10).await.unwrap();
-    let told: Vec<_> = parts
-        .iter()
-        .map(|part| (part.number, part.content))
-        .collect();
-    assert_eq!(told, [(2, long), (3, short), (4, short)]);
-    assert_eq!(store.parts(&begun, 2, 1).await.unwrap(), parts[1..2]);
-    let wanted = Wanted {
+    let parts = store.list_parts(&created, 0, 10).await.unwrap();
+    let summary: Vec<_> = parts.iter().map(|part| (part.number, part.size)).collect();
+    assert_eq!(summary, [(2, long), (3, short), (4, short)]);
+    assert_eq!(store.list_parts(&created, 2, 1).await.unwrap(), parts[1..2]);
+    let options = ListOptions {
         bucket: "orders".to_owned(),
         max: 10,
-        ..Wanted::default()
+        ..ListOptions::default()
     };
-    let listed = store.uploads(wanted, String::new()).await.unwrap();
-    let [Entry::One(one)] = &*listed.entries else {
+    let listed = store.list_uploads(options, String::new()).await.unwrap();
+    let [Entry::Item(one)] = &*listed.entries else {
         panic!("there is one upload");
     };
-    let told = |upload: &Upload| (upload.id.clone(), upload.key.clone(), upload.begun);
-    assert_eq!(told(one), told(&begun));
+    let summary = |upload: &Upload| (upload.id.clone(), upload.key.clone(), upload.initiated);
+    assert_eq!(summary(one), summary(&created));
     let chosen = [parts[0].clone(), parts[2].clone()];
-    let completing = Completing {
-        writing: Writing {
-            content: long + short,
-            ..writing(&orders, "u p")
+    let completion = Completion {
+        new_object: NewObject {
+            size: long + short,
+            ..new_object(&orders, "u p")
         },
         parts: &chosen,
         tail: Bytes::from(vec![6; 100_000]),
         etag: "etag-2".to_owned(),
     };
-    store.complete(&begun, completing).await.unwrap();
+    store.complete_upload(&created, completion).await.unwrap();
     let whole = [piece(long, 1), piece(short, 2), vec![6; 100_000]].concat();
     assert!(read(store, "orders", "u p").await == whole);
     for _ in 0..2 {
         // A store may know it for a while, for clients that complete it again. It has no parts any more.
-        let gone = match store.upload("orders", "u p", &begun.id).await {
-            Ok(known) => store.parts(&known, 0, 1).await.map(drop),
-            Err(refusal) => Err(refusal),
+        let gone = match store.find_upload("orders", "u p", &created.id).await {
+            Ok(known) => store.list_parts(&known, 0, 1).await.map(drop),
+            Err(error) => Err(error),
         };
-        assert!(matches!(gone, Err(Refusal::NoSuchUpload)));
-        let another = store.begin(&orders, upload("x")).await.unwrap();
-        store.abort(&another).await.unwrap();
+        assert!(matches!(gone, Err(StoreError::NoSuchUpload)));
+        let another = store.create_upload(&orders, upload("x")).await.unwrap();
+        store.abort_upload(&another).await.unwrap();
         let mut parts = Parts::of(&piece(1, 1));
         let late = store.put_part(&another, 1, 1, &mut parts).await;
-        assert!(matches!(late, Err(Refusal::NoSuchUpload)));
+        assert!(matches!(late, Err(StoreError::NoSuchUpload)));
     }
     delete(store, &orders, "u p", None).await.unwrap();
 }
@@ -376,18 +383,18 @@ async fn buckets(store: &dyn Store) {
         store
             .delete_bucket(&short, Box::pin(async { Ok(()) }))
             .await,
-        Err(Refusal::NotEmpty)
+        Err(StoreError::NotEmpty)
     ));
     delete(store, &short, "a", None).await.unwrap();
     let pending = Upload {
         bucket: short.name.clone(),
         ..upload("u")
     };
-    let pending = store.begin(&short, pending).await.unwrap();
+    let pending = store.create_upload(&short, pending).await.unwrap();
     let refused = store
-        .delete_bucket(&short, Box::pin(async { Err(Refusal::Full) }))
+        .delete_bucket(&short, Box::pin(async { Err(StoreError::Full) }))
         .await;
-    assert!(matches!(refused, Err(Refusal::Full)));
+    assert!(matches!(refused, Err(StoreError::Full)));
     store
         .put_part(&pending, 1, 1, &mut Parts::of(&piece(1, 1)))
         .await
@@ -398,7 +405,7 @@ async fn buckets(store: &dyn Store) {
         .unwrap();
     // It was admitted before.
     let late = put(store, &short, "a", &piece(1, 1)).await;
-    assert!(matches!(late, Err(Refusal::NoSuchBucket)));
+    assert!(matches!(late, Err(StoreError::NoSuchBucket)));
     store.ensure_bucket(&short).await.unwrap();
     put(store, &short, "a", &piece(1, 1)).await.unwrap();
     delete(store, &short, "a", None).await.unwrap();
@@ -409,7 +416,7 @@ async fn buckets(store: &dyn Store) {
 }
 
 async fn versions(store: &dyn Store) {
-    let kept = bucket("kept", Versioning::Enabled);
+    let versioned = bucket("kept", Versioning::Enabled);
     store
         .ensure_bucket(&bucket("kept", Versioning::Never))
         .await
@@ -417,23 +424,23 @@ async fn versions(store: &dyn Store) {
     let put = async |version: &str, versioning, byte| {
         let bucket = Bucket {
             versioning,
-            ..kept.clone()
+            ..versioned.clone()
         };
-        let writing = Writing {
+        let new_object = NewObject {
             version: version.to_owned(),
-            ..writing(&bucket, "a")
+            ..new_object(&bucket, "a")
         };
-        let written = store.put(writing, &mut Parts::of(&piece(0, byte))).await;
+        let written = store.put(new_object, &mut Parts::of(&piece(0, byte))).await;
         written.unwrap().version
     };
     let found = async |version: Option<&str>| match store.find("kept", "a", version).await {
-        Ok(Found::Object(found)) => {
-            let mut reading = found.data.read(0..1);
-            let byte = reading.next().await.unwrap().unwrap()[0];
+        Ok(Lookup::Object(found)) => {
+            let mut reader = found.data.read(0..1);
+            let byte = reader.next().await.unwrap().unwrap()[0];
             format!("{} {byte}", found.version)
         }
-        Ok(Found::Marker(version)) => format!("{version} deleted"),
-        other => format!("{}", matches!(other, Ok(Found::Nothing))),
+        Ok(Lookup::DeleteMarker(version)) => format!("{version} deleted"),
+        other => format!("{}", matches!(other, Ok(Lookup::Missing))),
     };
     assert_eq!(put("v0", Versioning::Never, 0).await, None);
     assert_eq!(
@@ -446,22 +453,24 @@ async fn versions(store: &dyn Store) {
     );
     assert_eq!(found(None).await, "v2 2");
     assert_eq!(found(Some("null")).await, "null 0");
-    let deleted = delete(store, &kept, "a", None).await.unwrap();
+    let deleted = delete(store, &versioned, "a", None).await.unwrap();
     assert_eq!(
         (deleted.version.as_deref(), deleted.is_marker),
         (Some("marker"), true)
     );
     assert_eq!(found(None).await, "marker deleted");
-    let listed = store.list(Wanted {
+    let listed = store.list(ListOptions {
         bucket: "kept".to_owned(),
         max: 9,
-        ..Wanted::default()
+        ..ListOptions::default()
     });
     assert_eq!(listed.await.unwrap().entries.len(), 0);
     assert_eq!(found(Some("v1")).await, "v1 1");
-    delete(store, &kept, "a", Some("marker")).await.unwrap();
+    delete(store, &versioned, "a", Some("marker"))
+        .await
+        .unwrap();
     assert_eq!(found(None).await, "v2 2");
-    delete(store, &kept, "a", Some("v2")).await.unwrap();
+    delete(store, &versioned, "a", Some("v2")).await.unwrap();
     assert_eq!(found(None).await, "v1 1");
     // Admitted without versioning, in a bucket whose state the store has not recorded.
     assert_eq!(

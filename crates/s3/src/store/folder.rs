@@ -29,13 +29,14 @@ use self::content::{Segment, Segments};
 use self::data::FolderData;
 use self::database::{Database, Lock, Readers};
 use self::files::{Files, NewFile};
-use self::objects::{Deletion, Made, Object};
+use self::objects::{Deletion, Object, ObjectData};
 use self::removal::{Pin, Pins, Removal, Remover};
 pub use self::snapshot::{Snapshot, bindings};
 use self::writer::Writer;
 use super::{
-    Arriving, Attributes, Completing, Deleted, Deleting, Doing, Found, Listed, ListedVersion, Page,
-    Pause, Refusal, Source, Store, Stored, StoredPart, Summary, Upload, Wanted, Writing, Written,
+    Attributes, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
+    Lookup, NewObject, Page, SealedStream, Source, Store, StoreError, StoreFuture, StoredObject,
+    StoredPart, Summary, Upload, WritePause, WriteResult,
 };
 
 /// With less free space than this nothing is written, so that the index still has room to work in.
@@ -53,7 +54,7 @@ pub enum OpenError {
     /// It has files that were written after its index.
     StaleIndex(PathBuf),
     /// It is no folder of objects, or damaged.
-    Damaged(String),
+    Corrupt(String),
     /// The operating system refuses.
     Io(io::Error),
 }
@@ -73,9 +74,9 @@ impl fmt::Display for OpenError {
                 "index.db is missing or older than the files in {}; put back the matching index.db, or move those files away",
                 files.display()
             ),
-            Self::Damaged(what) => write!(
+            Self::Corrupt(reason) => write!(
                 out,
-                "index.db in the folder of objects is damaged ({what}); restore the folder from a backup"
+                "index.db in the folder of objects is damaged ({reason}); restore the folder from a backup"
             ),
             Self::Io(error) => write!(
                 out,
@@ -113,7 +114,7 @@ impl Folder {
     /// # Errors
     /// [`OpenError`], as it says.
     pub fn open(path: &Path, env: &Env) -> Result<Self, OpenError> {
-        let lock = Lock::take(path)?;
+        let lock = Lock::acquire(path)?;
         let Database {
             connection,
             readers,
@@ -121,16 +122,16 @@ impl Folder {
         } = Database::open(path)?;
         let files = Arc::new(Files::open(path, run)?);
         files.sweep(&connection)?;
-        let (wake, woken) = removal::wake();
-        let (readers, pins) = (Arc::new(readers), Arc::new(Pins::new(wake.clone())));
-        let writer = Arc::new(Writer::start(connection, wake.clone())?);
+        let (waker, wakeups) = removal::waker();
+        let (readers, pins) = (Arc::new(readers), Arc::new(Pins::new(waker.clone())));
+        let writer = Arc::new(Writer::start(connection, waker.clone())?);
         let removal = Removal {
             readers: Arc::clone(&readers),
             writer: Arc::clone(&writer),
             files: Arc::clone(&files),
             pins: Arc::clone(&pins),
         };
-        let remover = Remover::start(removal, wake, woken)?;
+        let remover = Remover::start(removal, waker, wakeups)?;
         Ok(Self {
             path: path.to_owned(),
             clock: Arc::clone(&env.clock),
@@ -145,37 +146,37 @@ impl Folder {
     }
 
     /// Refuses to write `more` bytes where there is no room for them.
-    fn require_room(&self, more: u64) -> Result<(), Refusal> {
-        let disk = statvfs(&self.path).map_err(|error| Refusal::Failed(error.to_string()))?;
+    fn require_space(&self, more: u64) -> Result<(), StoreError> {
+        let disk = statvfs(&self.path).map_err(|error| StoreError::Failed(error.to_string()))?;
         let free = disk.f_bavail.saturating_mul(disk.f_frsize);
         match free >= more.saturating_add(FREE_BYTES_RESERVE) {
             true => Ok(()),
-            false => Err(Refusal::Full),
+            false => Err(StoreError::Full),
         }
     }
 
     /// The object that `writing` and what arrived make.
-    fn object(&self, writing: Writing<'_>, summary: Summary) -> Object {
+    fn object(&self, new_object: NewObject<'_>, summary: Summary) -> Object {
         Object {
-            bucket: writing.bucket.clone(),
-            key: writing.key.to_owned(),
-            version: writing.version,
+            bucket: new_object.bucket.clone(),
+            key: new_object.key.to_owned(),
+            version: new_object.version,
             modified: self.now(),
-            content: writing.content,
+            size: new_object.size,
             etag: summary.etag,
             attributes: Attributes {
                 checksum: summary.checksum,
-                ..writing.attributes
+                ..new_object.attributes
             },
-            condition: writing.condition,
+            condition: new_object.condition,
         }
     }
 
     async fn change_bucket(
         &self,
         bucket: &Bucket,
-        change: impl FnOnce(&Buckets, &Connection, &Bucket) -> Result<(), Refusal> + Send + 'static,
-    ) -> Result<(), Refusal> {
+        change: impl FnOnce(&Buckets, &Connection, &Bucket) -> Result<(), StoreError> + Send + 'static,
+    ) -> Result<(), StoreError> {
         let (buckets, bucket) = (Arc::clone(&self.buckets), bucket.clone());
         let change = move |database: &Connection| change(&buckets, database, &bucket);
         self.writer.change(NewFile::none(), change).await
@@ -185,9 +186,9 @@ impl Folder {
         &self,
         bucket: &Bucket,
         key: &str,
-        stored: &Stored,
+        stored: &StoredObject,
         change: impl FnOnce(&mut Attributes) + Send + 'static,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), StoreError> {
         let (key, stored) = (key.to_owned(), stored.clone());
         let changed = self.change_bucket(bucket, move |buckets, database, bucket| {
             let bucket = buckets.bind(database, bucket)?.number;
@@ -207,27 +208,31 @@ impl Store for Folder {
         self.path.clone()
     }
 
-    fn keeps_etags(&self) -> bool {
+    fn stores_etags(&self) -> bool {
         true
     }
 
-    fn may_have(&self, _: &str) -> bool {
+    fn allows_key(&self, _: &str) -> bool {
         true
     }
 
-    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()> {
+    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             if self.buckets.is_verified(bucket) {
                 return Ok(());
             }
             let (buckets, bucket) = (Arc::clone(&self.buckets), bucket.clone());
             self.readers
-                .look(move |database| buckets.verify(database, &bucket))
+                .lookup(move |database| buckets.verify(database, &bucket))
                 .await
         })
     }
 
-    fn create_bucket<'a>(&'a self, name: &'a str, commit: Doing<'a, Bucket>) -> Doing<'a, ()> {
+    fn create_bucket<'a>(
+        &'a self,
+        name: &'a str,
+        commit: StoreFuture<'a, Bucket>,
+    ) -> StoreFuture<'a, ()> {
         let name = name.to_owned();
         Box::pin(async move {
             let check = move |database: &Connection| buckets::require_unused(database, &name);
@@ -236,14 +241,18 @@ impl Store for Folder {
         })
     }
 
-    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()> {
+    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
         self.buckets.reopen(bucket);
         Box::pin(self.change_bucket(bucket, |buckets, database, bucket| {
             buckets.bind(database, bucket).map(drop)
         }))
     }
 
-    fn delete_bucket<'a>(&'a self, bucket: &'a Bucket, commit: Doing<'a, ()>) -> Doing<'a, ()> {
+    fn delete_bucket<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             let deleted = async {
                 self.change_bucket(bucket, Buckets::close).await?;
@@ -258,8 +267,8 @@ impl Store for Folder {
         &'a self,
         bucket: &'a Bucket,
         versioning: Versioning,
-        commit: Doing<'a, ()>,
-    ) -> Doing<'a, ()> {
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
             self.verify_bucket(bucket).await?;
             commit.await?;
@@ -270,7 +279,7 @@ impl Store for Folder {
         })
     }
 
-    fn pause_writes<'a>(&'a self, _: &'a str, _: &'a str) -> Doing<'a, Option<Pause>> {
+    fn pause_writes<'a>(&'a self, _: &'a str, _: &'a str) -> StoreFuture<'a, Option<WritePause>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -279,7 +288,7 @@ impl Store for Folder {
         bucket: &'a str,
         key: &'a str,
         version: Option<&'a str>,
-    ) -> Doing<'a, Found> {
+    ) -> StoreFuture<'a, Lookup> {
         let (bucket, key) = (bucket.to_owned(), key.to_owned());
         let (version, pins) = (version.map(str::to_owned), Arc::clone(&self.pins));
         let files = Arc::clone(&self.files);
@@ -297,23 +306,23 @@ impl Store for Folder {
                     },
                 )
             };
-            self.readers.look(find).await
+            self.readers.lookup(find).await
         })
     }
 
     fn put<'a>(
         &'a self,
-        writing: Writing<'a>,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, Written> {
+        new_object: NewObject<'a>,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, WriteResult> {
         Box::pin(async move {
-            self.require_room(writing.content)?;
-            let (segments, file) = self.receive(arriving).await?;
-            let summary = arriving.summary();
-            let object = self.object(writing, summary);
+            self.require_space(new_object.size)?;
+            let (segments, file) = self.receive(stream).await?;
+            let summary = stream.summary();
+            let object = self.object(new_object, summary);
             let buckets = Arc::clone(&self.buckets);
             let put = move |database: &Connection| {
-                objects::write(database, &buckets, &object, Made::New(segments))
+                objects::write(database, &buckets, &object, ObjectData::New(segments))
             };
             self.writer.change(file, put).await
         })
@@ -321,27 +330,29 @@ impl Store for Folder {
 
     fn copy<'a>(
         &'a self,
-        writing: Writing<'a>,
-        from: &'a Stored,
+        new_object: NewObject<'a>,
+        from: &'a StoredObject,
         summary: Summary,
-    ) -> Doing<'a, Written> {
+    ) -> StoreFuture<'a, WriteResult> {
         Box::pin(async move {
             let (source, pinned) = (from.data.source(), Arc::clone(&from.data));
-            let object = self.object(writing, summary);
+            let object = self.object(new_object, summary);
             let buckets = Arc::clone(&self.buckets);
             let put = move |database: &Connection| {
-                let made = match source {
+                let data = match source {
                     Source::Content(content) => {
                         content::share(database, content)?;
-                        Made::Noted(content)
+                        ObjectData::Existing(content)
                     }
-                    Source::Bytes(bytes) => Made::New(Segments(vec![Segment::Here(bytes.into())])),
+                    Source::Bytes(bytes) => {
+                        ObjectData::New(Segments(vec![Segment::Inline(bytes.into())]))
+                    }
                     Source::Remote(_) => {
-                        return Err(Refusal::Damaged("an object of another store"));
+                        return Err(StoreError::Corrupt("an object of another store"));
                     }
                 };
                 // The source stays pinned until the commit, even if the request is cancelled.
-                Ok((objects::write(database, &buckets, &object, made)?, pinned))
+                Ok((objects::write(database, &buckets, &object, data)?, pinned))
             };
             let (written, _) = self.writer.change(NewFile::none(), put).await?;
             Ok(written)
@@ -352,20 +363,20 @@ impl Store for Folder {
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         tags: Vec<(String, String)>,
-    ) -> Doing<'a, ()> {
+    ) -> StoreFuture<'a, ()> {
         Box::pin(self.change_object(bucket, key, stored, |it| it.tags = tags))
     }
 
-    fn delete<'a>(&'a self, deleting: Deleting<'a>) -> Doing<'a, Deleted> {
+    fn delete<'a>(&'a self, deletion: DeleteRequest<'a>) -> StoreFuture<'a, DeleteResult> {
         let (buckets, now) = (Arc::clone(&self.buckets), self.now());
         let deletion = Deletion {
-            bucket: deleting.bucket.clone(),
-            key: deleting.key.to_owned(),
-            version: deleting.version.map(str::to_owned),
-            marker: deleting.marker,
-            condition: deleting.condition,
+            bucket: deletion.bucket.clone(),
+            key: deletion.key.to_owned(),
+            version: deletion.version.map(str::to_owned),
+            marker: deletion.marker,
+            condition: deletion.condition,
             now,
         };
         Box::pin(async move {
@@ -375,17 +386,21 @@ impl Store for Folder {
         })
     }
 
-    fn list(&self, wanted: Wanted) -> Doing<'_, Page<Listed>> {
+    fn list(&self, options: ListOptions) -> StoreFuture<'_, Page<ListedObject>> {
         Box::pin(async move {
-            let list = move |database: &Connection| listing::objects(database, &wanted);
+            let list = move |database: &Connection| listing::objects(database, &options);
             self.readers.read(list).await
         })
     }
 
-    fn versions(&self, wanted: Wanted, version_after: String) -> Doing<'_, Page<ListedVersion>> {
+    fn list_versions(
+        &self,
+        options: ListOptions,
+        version_after: String,
+    ) -> StoreFuture<'_, Page<ListedVersion>> {
         Box::pin(async move {
             let list =
-                move |database: &Connection| listing::versions(database, &wanted, &version_after);
+                move |database: &Connection| listing::versions(database, &options, &version_after);
             self.readers.read(list).await
         })
     }
@@ -394,28 +409,37 @@ impl Store for Folder {
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         envelope: Vec<u8>,
-    ) -> Doing<'a, ()> {
+    ) -> StoreFuture<'a, ()> {
         Box::pin(self.change_object(bucket, key, stored, |it| it.envelope = envelope))
     }
 
-    fn begin<'a>(&'a self, bucket: &'a Bucket, mut upload: Upload) -> Doing<'a, Upload> {
+    fn create_upload<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        mut upload: Upload,
+    ) -> StoreFuture<'a, Upload> {
         let (buckets, bucket) = (Arc::clone(&self.buckets), bucket.clone());
-        upload.begun = self.now().0;
+        upload.initiated = self.now().0;
         Box::pin(async move {
-            self.require_room(0)?;
-            let kept = upload.clone();
-            let begin = move |database: &Connection| {
+            self.require_space(0)?;
+            let record = upload.clone();
+            let create = move |database: &Connection| {
                 let bucket = buckets.bind(database, &bucket)?.number;
-                uploads::begin(database, bucket, &kept)
+                uploads::create(database, bucket, &record)
             };
-            self.writer.change(NewFile::none(), begin).await?;
+            self.writer.change(NewFile::none(), create).await?;
             Ok(upload)
         })
     }
 
-    fn upload<'a>(&'a self, bucket: &'a str, key: &'a str, id: &'a str) -> Doing<'a, Upload> {
+    fn find_upload<'a>(
+        &'a self,
+        bucket: &'a str,
+        key: &'a str,
+        id: &'a str,
+    ) -> StoreFuture<'a, Upload> {
         let (bucket, key, id) = (bucket.to_owned(), key.to_owned(), id.to_owned());
         Box::pin(async move {
             let find = move |database: &Connection| uploads::find(database, &bucket, &key, &id);
@@ -427,34 +451,34 @@ impl Store for Folder {
         &'a self,
         upload: &'a Upload,
         number: u16,
-        content: u64,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, StoredPart> {
+        size: u64,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, StoredPart> {
         Box::pin(async move {
-            self.require_room(content)?;
-            let (segments, file) = self.receive(arriving).await?;
-            let summary = arriving.summary();
+            self.require_space(size)?;
+            let (segments, file) = self.receive(stream).await?;
+            let summary = stream.summary();
             let part = StoredPart {
                 number,
                 etag: summary.etag,
                 modified: self.now(),
-                content,
+                size,
                 checksum: summary.checksum,
             };
-            let (id, kept) = (upload.id.clone(), part.clone());
+            let (id, record) = (upload.id.clone(), part.clone());
             let put =
-                move |database: &Connection| uploads::put_part(database, &id, &kept, &segments);
+                move |database: &Connection| uploads::put_part(database, &id, &record, &segments);
             self.writer.change(file, put).await?;
             Ok(part)
         })
     }
 
-    fn parts<'a>(
+    fn list_parts<'a>(
         &'a self,
         upload: &'a Upload,
         after: u16,
         max: usize,
-    ) -> Doing<'a, Vec<StoredPart>> {
+    ) -> StoreFuture<'a, Vec<StoredPart>> {
         let id = upload.id.clone();
         Box::pin(async move {
             let list = move |database: &Connection| uploads::parts(database, &id, after, max);
@@ -462,29 +486,29 @@ impl Store for Folder {
         })
     }
 
-    fn complete<'a>(
+    fn complete_upload<'a>(
         &'a self,
         upload: &'a Upload,
-        completing: Completing<'a>,
-    ) -> Doing<'a, Written> {
+        completion: Completion<'a>,
+    ) -> StoreFuture<'a, WriteResult> {
         Box::pin(async move {
-            let (tail, file) = self.keep(completing.tail.clone()).await?;
+            let (tail, file) = self.receive_bytes(completion.tail.clone()).await?;
             let summary = Summary {
-                etag: completing.etag,
+                etag: completion.etag,
                 checksum: Vec::new(),
             };
-            let object = self.object(completing.writing, summary);
+            let object = self.object(completion.new_object, summary);
             let buckets = Arc::clone(&self.buckets);
-            let (id, parts) = (upload.id.clone(), completing.parts.to_vec());
+            let (id, parts) = (upload.id.clone(), completion.parts.to_vec());
             let complete = move |database: &Connection| {
                 let content = uploads::complete(database, &id, &parts, tail)?;
-                objects::write(database, &buckets, &object, Made::Noted(content))
+                objects::write(database, &buckets, &object, ObjectData::Existing(content))
             };
             self.writer.change(file, complete).await
         })
     }
 
-    fn abort<'a>(&'a self, upload: &'a Upload) -> Doing<'a, ()> {
+    fn abort_upload<'a>(&'a self, upload: &'a Upload) -> StoreFuture<'a, ()> {
         let id = upload.id.clone();
         Box::pin(async move {
             let abort = move |database: &Connection| uploads::abort(database, &id);
@@ -492,10 +516,14 @@ impl Store for Folder {
         })
     }
 
-    fn uploads(&self, wanted: Wanted, upload_after: String) -> Doing<'_, Page<Upload>> {
+    fn list_uploads(
+        &self,
+        options: ListOptions,
+        upload_after: String,
+    ) -> StoreFuture<'_, Page<Upload>> {
         Box::pin(async move {
             let list =
-                move |database: &Connection| listing::uploads(database, &wanted, &upload_after);
+                move |database: &Connection| listing::uploads(database, &options, &upload_after);
             self.readers.read(list).await
         })
     }

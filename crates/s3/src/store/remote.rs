@@ -4,13 +4,13 @@
 mod attributes;
 mod buckets;
 mod cleanup;
+mod client;
 mod copying;
 mod data;
 mod key_names;
 mod listing;
 mod lookup;
 mod parts;
-mod requests;
 mod uploads;
 mod writes;
 
@@ -25,11 +25,12 @@ use strongroom_base::{Clock, Env, UnixMillis};
 use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
 
-use self::requests::Requests;
-pub use self::requests::Target;
+use self::client::Client;
+pub use self::client::Target;
 use super::{
-    Arriving, Binding, Completing, Deleted, Deleting, Doing, Found, Listed, ListedVersion, Page,
-    Pause, Refusal, Store, Stored, StoredPart, Summary, Upload, Wanted, Writing, Written,
+    Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
+    Lookup, NewObject, Page, SealedStream, Store, StoreError, StoreFuture, StoredObject,
+    StoredPart, Summary, Upload, WritePause, WriteResult,
 };
 use crate::locks::Locks;
 
@@ -38,7 +39,7 @@ const OWN_PREFIX: &str = ".strongroom/";
 /// The object that binds a bucket to its server.
 const BINDING_KEY: &str = ".strongroom/bucket";
 /// What is held until all of it is there. Some stores keep the beginning of a body that breaks off as the object.
-const HELD_BYTES_MAX: u64 = 1 << 20;
+const BUFFERED_BYTES_MAX: u64 = 1 << 20;
 /// S3 User Guide, "Uploading objects": the limit of one PUT, part or copy.
 const REQUEST_BYTES_MAX: u64 = 5 << 30;
 /// Lengths of objects that came in parts, which are read once.
@@ -66,7 +67,7 @@ pub struct RemoteOptions {
 pub struct Remote(Arc<Inner>);
 
 struct Inner {
-    requests: Arc<Requests>,
+    client: Arc<Client>,
     clock: Arc<dyn Clock>,
     lengths: Cache<String, u64>,
     uploads: Cache<String, Upload>,
@@ -85,9 +86,9 @@ impl Remote {
     pub fn new(options: RemoteOptions, env: &Env) -> io::Result<Self> {
         let endpoint = Endpoint::new(options.endpoint, options.trusted)?;
         let clock = Arc::clone(&env.clock);
-        let requests = Requests::new(endpoint, options.region, options.credentials, clock);
+        let client = Client::new(endpoint, options.region, options.credentials, clock);
         Ok(Self(Arc::new(Inner {
-            requests: Arc::new(requests),
+            client: Arc::new(client),
             clock: Arc::clone(&env.clock),
             lengths: Cache::new(LENGTHS_MAX),
             uploads: Cache::new(UPLOADS_MAX),
@@ -99,14 +100,14 @@ impl Remote {
 
     /// Signs all further requests with `credentials`.
     pub fn set_credentials(&self, credentials: Credentials) {
-        self.0.requests.set_credentials(credentials);
+        self.0.client.set_credentials(credentials);
     }
 
     /// Returns the names of the store's buckets.
     ///
     /// # Errors
     /// If the store is unreachable or denies ListBuckets.
-    pub async fn bucket_names(&self) -> Result<Vec<String>, Refusal> {
+    pub async fn bucket_names(&self) -> Result<Vec<String>, StoreError> {
         buckets::names(&self.0).await
     }
 
@@ -114,7 +115,7 @@ impl Remote {
     ///
     /// # Errors
     /// If the bucket does not exist or cannot be read.
-    pub async fn binding(&self, bucket: &str) -> Result<Option<Binding>, Refusal> {
+    pub async fn binding(&self, bucket: &str) -> Result<Option<Binding>, StoreError> {
         buckets::read_binding(&self.0, bucket).await
     }
 
@@ -122,7 +123,7 @@ impl Remote {
     ///
     /// # Errors
     /// If the bucket does not exist or cannot be read.
-    pub async fn versioning(&self, bucket: &str) -> Result<Versioning, Refusal> {
+    pub async fn versioning(&self, bucket: &str) -> Result<Versioning, StoreError> {
         buckets::versioning(&self.0, bucket).await
     }
 }
@@ -136,8 +137,8 @@ impl Inner {
 
 /// Runs `tasks` with bounded concurrency, and returns their results in order.
 async fn concurrently<T: Send + 'static>(
-    tasks: Vec<impl Future<Output = Result<T, Refusal>> + Send + 'static>,
-) -> Result<Vec<T>, Refusal> {
+    tasks: Vec<impl Future<Output = Result<T, StoreError>> + Send + 'static>,
+) -> Result<Vec<T>, StoreError> {
     let (mut waiting, mut running) = (tasks.into_iter().enumerate(), JoinSet::new());
     let mut results = BTreeMap::new();
     loop {
@@ -149,33 +150,41 @@ async fn concurrently<T: Send + 'static>(
         let Some(joined) = running.join_next().await else {
             return Ok(results.into_values().collect());
         };
-        let (index, result) = joined.map_err(|error| Refusal::Failed(error.to_string()))?;
+        let (index, result) = joined.map_err(|error| StoreError::Failed(error.to_string()))?;
         results.insert(index, result?);
     }
 }
 
 impl Store for Remote {
-    fn keeps_etags(&self) -> bool {
+    fn stores_etags(&self) -> bool {
         false
     }
 
-    fn may_have(&self, key: &str) -> bool {
+    fn allows_key(&self, key: &str) -> bool {
         !key.starts_with(OWN_PREFIX)
     }
 
-    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()> {
+    fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
         Box::pin(buckets::verify(&self.0, bucket))
     }
 
-    fn create_bucket<'a>(&'a self, name: &'a str, commit: Doing<'a, Bucket>) -> Doing<'a, ()> {
+    fn create_bucket<'a>(
+        &'a self,
+        name: &'a str,
+        commit: StoreFuture<'a, Bucket>,
+    ) -> StoreFuture<'a, ()> {
         Box::pin(buckets::create(&self.0, name, commit))
     }
 
-    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> Doing<'a, ()> {
+    fn ensure_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
         Box::pin(buckets::ensure(&self.0, bucket))
     }
 
-    fn delete_bucket<'a>(&'a self, bucket: &'a Bucket, commit: Doing<'a, ()>) -> Doing<'a, ()> {
+    fn delete_bucket<'a>(
+        &'a self,
+        bucket: &'a Bucket,
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()> {
         Box::pin(buckets::delete(&self.0, bucket, commit))
     }
 
@@ -183,12 +192,16 @@ impl Store for Remote {
         &'a self,
         bucket: &'a Bucket,
         versioning: Versioning,
-        commit: Doing<'a, ()>,
-    ) -> Doing<'a, ()> {
+        commit: StoreFuture<'a, ()>,
+    ) -> StoreFuture<'a, ()> {
         Box::pin(buckets::set_versioning(&self.0, bucket, versioning, commit))
     }
 
-    fn pause_writes<'a>(&'a self, bucket: &'a str, key: &'a str) -> Doing<'a, Option<Pause>> {
+    fn pause_writes<'a>(
+        &'a self,
+        bucket: &'a str,
+        key: &'a str,
+    ) -> StoreFuture<'a, Option<WritePause>> {
         let path = Target::new(bucket, key).path();
         Box::pin(async move { Ok(Some(self.0.locks.shared(&path).await)) })
     }
@@ -198,65 +211,74 @@ impl Store for Remote {
         bucket: &'a str,
         key: &'a str,
         version: Option<&'a str>,
-    ) -> Doing<'a, Found> {
+    ) -> StoreFuture<'a, Lookup> {
         Box::pin(lookup::find(&self.0, bucket, key, version))
     }
 
     fn put<'a>(
         &'a self,
-        writing: Writing<'a>,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, Written> {
-        Box::pin(writes::put(&self.0, writing, arriving))
+        new_object: NewObject<'a>,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, WriteResult> {
+        Box::pin(writes::put(&self.0, new_object, stream))
     }
 
     fn copy<'a>(
         &'a self,
-        mut writing: Writing<'a>,
-        from: &'a Stored,
+        mut new_object: NewObject<'a>,
+        from: &'a StoredObject,
         summary: Summary,
-    ) -> Doing<'a, Written> {
-        writing.attributes.checksum = summary.checksum;
-        Box::pin(writes::copy(&self.0, writing, from))
+    ) -> StoreFuture<'a, WriteResult> {
+        new_object.attributes.checksum = summary.checksum;
+        Box::pin(writes::copy(&self.0, new_object, from))
     }
 
     fn set_tags<'a>(
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         tags: Vec<(String, String)>,
-    ) -> Doing<'a, ()> {
+    ) -> StoreFuture<'a, ()> {
         Box::pin(writes::set_tags(&self.0, bucket, key, stored, tags))
     }
 
-    fn delete<'a>(&'a self, deleting: Deleting<'a>) -> Doing<'a, Deleted> {
-        Box::pin(writes::delete(&self.0, deleting))
+    fn delete<'a>(&'a self, deletion: DeleteRequest<'a>) -> StoreFuture<'a, DeleteResult> {
+        Box::pin(writes::delete(&self.0, deletion))
     }
 
-    fn list(&self, wanted: Wanted) -> Doing<'_, Page<Listed>> {
-        Box::pin(listing::objects(&self.0, wanted))
+    fn list(&self, options: ListOptions) -> StoreFuture<'_, Page<ListedObject>> {
+        Box::pin(listing::objects(&self.0, options))
     }
 
-    fn versions(&self, wanted: Wanted, version_after: String) -> Doing<'_, Page<ListedVersion>> {
-        Box::pin(listing::versions(&self.0, wanted, version_after))
+    fn list_versions(
+        &self,
+        options: ListOptions,
+        version_after: String,
+    ) -> StoreFuture<'_, Page<ListedVersion>> {
+        Box::pin(listing::versions(&self.0, options, version_after))
     }
 
     fn reseal<'a>(
         &'a self,
         bucket: &'a Bucket,
         key: &'a str,
-        stored: &'a Stored,
+        stored: &'a StoredObject,
         envelope: Vec<u8>,
-    ) -> Doing<'a, ()> {
+    ) -> StoreFuture<'a, ()> {
         Box::pin(writes::reseal(&self.0, bucket, key, stored, envelope))
     }
 
-    fn begin<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> Doing<'a, Upload> {
-        Box::pin(uploads::begin(&self.0, bucket, upload))
+    fn create_upload<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> StoreFuture<'a, Upload> {
+        Box::pin(uploads::create(&self.0, bucket, upload))
     }
 
-    fn upload<'a>(&'a self, bucket: &'a str, key: &'a str, id: &'a str) -> Doing<'a, Upload> {
+    fn find_upload<'a>(
+        &'a self,
+        bucket: &'a str,
+        key: &'a str,
+        id: &'a str,
+    ) -> StoreFuture<'a, Upload> {
         Box::pin(uploads::find(&self.0, bucket, key, id))
     }
 
@@ -264,35 +286,39 @@ impl Store for Remote {
         &'a self,
         upload: &'a Upload,
         number: u16,
-        content: u64,
-        arriving: &'a mut dyn Arriving,
-    ) -> Doing<'a, StoredPart> {
-        Box::pin(parts::put(&self.0, upload, number, content, arriving))
+        size: u64,
+        stream: &'a mut dyn SealedStream,
+    ) -> StoreFuture<'a, StoredPart> {
+        Box::pin(parts::put(&self.0, upload, number, size, stream))
     }
 
-    fn parts<'a>(
+    fn list_parts<'a>(
         &'a self,
         upload: &'a Upload,
         after: u16,
         max: usize,
-    ) -> Doing<'a, Vec<StoredPart>> {
+    ) -> StoreFuture<'a, Vec<StoredPart>> {
         Box::pin(parts::list(&self.0, upload, after, max))
     }
 
-    fn complete<'a>(
+    fn complete_upload<'a>(
         &'a self,
         upload: &'a Upload,
-        completing: Completing<'a>,
-    ) -> Doing<'a, Written> {
-        Box::pin(uploads::complete(&self.0, upload, completing))
+        completion: Completion<'a>,
+    ) -> StoreFuture<'a, WriteResult> {
+        Box::pin(uploads::complete(&self.0, upload, completion))
     }
 
-    fn abort<'a>(&'a self, upload: &'a Upload) -> Doing<'a, ()> {
+    fn abort_upload<'a>(&'a self, upload: &'a Upload) -> StoreFuture<'a, ()> {
         Box::pin(uploads::abort(&self.0, upload))
     }
 
-    fn uploads(&self, wanted: Wanted, upload_after: String) -> Doing<'_, Page<Upload>> {
-        Box::pin(uploads::list(&self.0, wanted, upload_after))
+    fn list_uploads(
+        &self,
+        options: ListOptions,
+        upload_after: String,
+    ) -> StoreFuture<'_, Page<Upload>> {
+        Box::pin(uploads::list(&self.0, options, upload_after))
     }
 }
 

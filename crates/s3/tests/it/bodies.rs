@@ -8,45 +8,47 @@ use http_body_util::BodyExt;
 use strongroom_base::env::{Clock, SystemClock};
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_s3::checksum::{Algorithm, Running};
+use strongroom_s3::checksum::{Algorithm, Hasher};
 
-use crate::gateway::Site;
+use crate::gateway::TestGateway;
 use crate::service::sign;
 
 const DIGEST: &str = "x-amz-content-sha256";
 
 fn checksum(algorithm: Algorithm, content: &[u8]) -> String {
-    let mut running = Running::new(algorithm);
-    running.update(content);
-    running.finish().text()
+    let mut hasher = Hasher::new(algorithm);
+    hasher.update(content);
+    hasher.finish().text()
 }
 
 #[tokio::test]
-async fn digests_and_checksums_are_compared_and_nothing_wrong_is_stored() {
-    let site = Site::new().await;
+async fn content_with_a_wrong_digest_or_checksum_is_not_stored() {
+    let gateway = TestGateway::new().await;
     let content = vec![3; 100_000];
     let (right, wrong) = (hex::encode(&sha256(&[&content])), hex::encode(&[0; 32]));
-    site.put("/orders/a", &[(DIGEST, &right)], &content).await;
-    let refused = site
+    gateway
+        .put("/orders/a", &[(DIGEST, &right)], &content)
+        .await;
+    let refused = gateway
         .send("PUT", "/orders/b", &[(DIGEST, &wrong)], content.clone())
         .await;
     assert_eq!(
         refused.error(),
         (400, "XAmzContentSHA256Mismatch".to_owned())
     );
-    let refused = site
+    let refused = gateway
         .send("PUT", "/orders/b", &[(DIGEST, "x")], content.clone())
         .await;
     assert_eq!(refused.error(), (400, "InvalidArgument".to_owned()));
     for algorithm in Algorithm::all() {
         let (name, right) = (algorithm.header(), checksum(algorithm, &content));
-        let put = site.put("/orders/a", &[(name, &right)], &content).await;
-        let read = site
+        let put = gateway.put("/orders/a", &[(name, &right)], &content).await;
+        let read = gateway
             .get("/orders/a", &[("x-amz-checksum-mode", "ENABLED")])
             .await;
         assert_eq!([put.header(name), read.header(name)], [Some(&*right); 2]);
         let wrong = checksum(algorithm, b"other");
-        let refused = site
+        let refused = gateway
             .send("PUT", "/orders/b", &[(name, &wrong)], content.clone())
             .await;
         assert_eq!(refused.error(), (400, "BadDigest".to_owned()));
@@ -57,16 +59,16 @@ async fn digests_and_checksums_are_compared_and_nothing_wrong_is_stored() {
         assert_eq!(refused.element("Message"), Some(text));
     }
     let wrong = STANDARD.encode([0; 16]);
-    let refused = site
+    let refused = gateway
         .send("PUT", "/orders/b", &[("content-md5", &wrong)], content)
         .await;
     assert_eq!(refused.error(), (400, "BadDigest".to_owned()));
-    assert_eq!(site.send("GET", "/orders/b", &[], "").await.status, 404);
+    assert_eq!(gateway.send("GET", "/orders/b", &[], "").await.status, 404);
 }
 
 #[tokio::test]
-async fn trailers_are_read_out_of_chunks() {
-    let site = Site::new().await;
+async fn trailing_checksums_are_verified() {
+    let gateway = TestGateway::new().await;
     let content = b"hello, world".repeat(9000);
     let body = |trailer: &str| {
         let mut body = Vec::new();
@@ -86,9 +88,9 @@ async fn trailers_are_read_out_of_chunks() {
         ("content-encoding", "aws-chunked"),
     ];
     let right = checksum(Algorithm::Crc32, &content);
-    let put = site.put("/orders/a", &headers, &body(&right)).await;
+    let put = gateway.put("/orders/a", &headers, &body(&right)).await;
     assert_eq!(put.header("x-amz-checksum-crc32"), Some(&*right));
-    let read = site.get("/orders/a", &[]).await;
+    let read = gateway.get("/orders/a", &[]).await;
     assert_eq!(
         (&*read.body, read.header("content-encoding")),
         (&*content, None)
@@ -99,10 +101,10 @@ async fn trailers_are_read_out_of_chunks() {
         (b"0\r\n\r\n".to_vec(), "InvalidRequest"),
         (b"zz\r\n".to_vec(), "IncompleteBody"),
     ] {
-        let refused = site.send("PUT", "/orders/b", &headers, body).await;
+        let refused = gateway.send("PUT", "/orders/b", &headers, body).await;
         assert_eq!(refused.error(), (400, code.to_owned()));
     }
-    assert_eq!(site.send("GET", "/orders/b", &[], "").await.status, 404);
+    assert_eq!(gateway.send("GET", "/orders/b", &[], "").await.status, 404);
 }
 
 /// A body of signed chunks, each of `size` bytes.
@@ -123,7 +125,7 @@ fn signed(content: &[u8], size: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn signed_chunks_are_verified_by_the_service_in_batches() {
-    let site = Site::new().await;
+    let gateway = TestGateway::new().await;
     let content: Vec<u8> = (0..70_000_u32).map(|at| at as u8).collect();
     let length = content.len().to_string();
     let headers = [
@@ -132,22 +134,22 @@ async fn signed_chunks_are_verified_by_the_service_in_batches() {
     ];
     // 1,401 chunks.
     let body = signed(&content, 50);
-    site.put("/orders/a", &headers, &body).await;
-    assert_eq!(site.get("/orders/a", &[]).await.body, content);
-    assert_eq!(site.service.state().verifications, 3);
+    gateway.put("/orders/a", &headers, &body).await;
+    assert_eq!(gateway.get("/orders/a", &[]).await.body, content);
+    assert_eq!(gateway.service.state().verifications, 3);
     for at in [body.len() / 2, body.len() - 10] {
         let mut changed = body.clone();
         changed[at] ^= 1;
-        let refused = site.send("PUT", "/orders/b", &headers, changed).await;
+        let refused = gateway.send("PUT", "/orders/b", &headers, changed).await;
         assert!(refused.status.is_client_error(), "{at}");
     }
-    assert_eq!(site.send("GET", "/orders/b", &[], "").await.status, 404);
+    assert_eq!(gateway.send("GET", "/orders/b", &[], "").await.status, 404);
 }
 
 #[tokio::test]
-async fn half_a_body_leaves_nothing_behind() {
-    let site = Site::new().await;
-    site.put("/orders/a", &[], b"first").await;
+async fn an_interrupted_upload_leaves_no_files() {
+    let gateway = TestGateway::new().await;
+    gateway.put("/orders/a", &[], b"first").await;
     for sent in [1, 10_000, 500_000] {
         let part = Frame::data(Bytes::from(vec![5; sent]));
         let broken = std::io::Error::other("the client goes away");
@@ -157,14 +159,14 @@ async fn half_a_body_leaves_nothing_behind() {
             ("x-strongroom-secure", "true"),
             ("content-length", "1000000"),
         ];
-        let reply = site
-            .send_as("PUT", "/orders/a", &headers, body.boxed_unsync())
+        let reply = gateway
+            .send_raw("PUT", "/orders/a", &headers, body.boxed_unsync())
             .await;
         assert!(reply.is_none_or(|reply| reply.status.is_client_error()));
     }
-    assert_eq!(site.get("/orders/a", &[]).await.body, "first");
+    assert_eq!(gateway.get("/orders/a", &[]).await.body, "first");
     let files = || {
-        let folder = site.folder.path().join("store/objects");
+        let folder = gateway.folder.path().join("store/objects");
         let runs = std::fs::read_dir(folder).unwrap().flatten();
         let folders = runs.flat_map(|run| std::fs::read_dir(run.path()).unwrap().flatten());
         folders
@@ -172,9 +174,9 @@ async fn half_a_body_leaves_nothing_behind() {
             .count()
     };
     // The gateway learns that a client went away a moment after the client did.
-    let begun = SystemClock.monotonic();
+    let started = SystemClock.monotonic();
     while files() > 0 {
-        assert!(SystemClock.monotonic().since(begun) < Duration::from_secs(10));
+        assert!(SystemClock.monotonic().since(started) < Duration::from_secs(10));
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }

@@ -3,27 +3,27 @@ use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_crypto::legacy_digest::Md5;
 
-use crate::gateway::Site;
+use crate::gateway::TestGateway;
 use crate::service::{KEY_ARN, Rule};
 
 const ARN: &str = "aws:s3:arn";
 
-async fn site(rule: Rule) -> Site {
-    let site = Site::new().await;
-    let mut state = site.service.state();
-    state.make_bucket("secret", Versioning::Never, rule);
+async fn gateway(rule: Rule) -> TestGateway {
+    let gateway = TestGateway::new().await;
+    let mut state = gateway.service.state();
+    state.create_bucket("secret", Versioning::Never, rule);
     drop(state);
-    site
+    gateway
 }
 
 #[tokio::test]
-async fn kms_is_called_as_who_writes_and_who_reads() {
-    let site = site(Rule::Kms).await;
+async fn kms_is_called_on_behalf_of_each_caller() {
+    let gateway = gateway(Rule::Kms).await;
     let context = [("x-amz-server-side-encryption-context", "e30=")];
-    let put = site.put("/secret/a", &context, b"content").await;
+    let put = gateway.put("/secret/a", &context, b"content").await;
     for reply in [
         &put,
-        &site.get("/secret/a", &[("authorization", "bob")]).await,
+        &gateway.get("/secret/a", &[("authorization", "bob")]).await,
     ] {
         for (name, value) in [
             ("x-amz-server-side-encryption", Some("aws:kms")),
@@ -37,10 +37,10 @@ async fn kms_is_called_as_who_writes_and_who_reads() {
         put.header("etag"),
         Some("\"9a0364b9e99bb480dd25e1f0284c8555\"")
     );
-    assert_eq!(site.get("/secret/a", &[]).await.body, "content");
+    assert_eq!(gateway.get("/secret/a", &[]).await.body, "content");
     // To tell what an object is takes no key.
-    site.send("HEAD", "/secret/a", &[], "").await;
-    let state = site.service.state();
+    gateway.send("HEAD", "/secret/a", &[], "").await;
+    let state = gateway.service.state();
     let calls: Vec<_> = state
         .kms_calls
         .iter()
@@ -60,22 +60,22 @@ async fn kms_is_called_as_who_writes_and_who_reads() {
 }
 
 #[tokio::test]
-async fn a_bucket_key_is_fetched_once_and_asked_about_each_time() {
-    let site = site(Rule::BucketKey).await;
+async fn a_bucket_key_is_cached_but_authorized_on_each_request() {
+    let gateway = gateway(Rule::BucketKey).await;
     for key in ["a", "b", "c"] {
         let target = format!("/secret/{key}");
-        let put = site.put(&target, &[], b"content").await;
+        let put = gateway.put(&target, &[], b"content").await;
         let enabled = put.header("x-amz-server-side-encryption-bucket-key-enabled");
         assert_eq!(enabled, Some("true"));
-        assert_eq!(site.get(&target, &[]).await.body, "content");
+        assert_eq!(gateway.get(&target, &[]).await.body, "content");
     }
     // Whoever did not write them has a call of their own.
     for key in ["a", "b"] {
         let headers = [("authorization", "bob")];
-        site.get(&format!("/secret/{key}"), &headers).await;
+        gateway.get(&format!("/secret/{key}"), &headers).await;
     }
     {
-        let state = site.service.state();
+        let state = gateway.service.state();
         let calls: Vec<_> = state
             .kms_calls
             .iter()
@@ -90,37 +90,41 @@ async fn a_bucket_key_is_fetched_once_and_asked_about_each_time() {
             (KEY_ARN, "arn:aws:s3:::secret")
         );
     }
-    site.service
+    gateway
+        .service
         .state()
         .denied
         .insert(("alice".to_owned(), "kms"));
-    let refused = site.send("GET", "/secret/a", &[], "").await;
+    let refused = gateway.send("GET", "/secret/a", &[], "").await;
     assert_eq!(refused.error(), (403, "AccessDenied".to_owned()));
 }
 
 #[tokio::test]
-async fn what_kms_refuses_is_not_stored() {
-    let site = site(Rule::Kms).await;
-    site.put("/secret/old", &[], b"x").await;
+async fn kms_errors_are_relayed_and_nothing_is_stored() {
+    let gateway = gateway(Rule::Kms).await;
+    gateway.put("/secret/old", &[], b"x").await;
     for (exception, status, code) in [
         ("DisabledException", 400, "KMS.DisabledException"),
         ("AccessDeniedException", 403, "AccessDenied"),
     ] {
-        site.service.state().kms_refuses = Some((exception, "because"));
+        gateway.service.state().kms_error = Some((exception, "because"));
         for (method, target) in [("PUT", "/secret/new"), ("GET", "/secret/old")] {
-            let refused = site.send(method, target, &[], "x").await;
+            let refused = gateway.send(method, target, &[], "x").await;
             assert_eq!(refused.error(), (status, code.to_owned()));
             assert_eq!(refused.element("Message").as_deref(), Some("because"));
         }
     }
-    site.service.state().kms_refuses = None;
-    assert_eq!(site.send("GET", "/secret/new", &[], "").await.status, 404);
+    gateway.service.state().kms_error = None;
+    assert_eq!(
+        gateway.send("GET", "/secret/new", &[], "").await.status,
+        404
+    );
 }
 
 #[tokio::test]
-async fn kms_is_for_who_signs_and_cannot_be_overheard() {
-    let site = site(Rule::Kms).await;
-    site.put("/secret/a", &[], b"x").await;
+async fn sse_kms_requires_a_signature_and_a_secure_transport() {
+    let gateway = gateway(Rule::Kms).await;
+    gateway.put("/secret/a", &[], b"x").await;
     let empty = || {
         use http_body_util::BodyExt;
         http_body_util::Empty::new()
@@ -128,8 +132,8 @@ async fn kms_is_for_who_signs_and_cannot_be_overheard() {
             .boxed_unsync()
     };
     let secure = [("x-strongroom-secure", "true")];
-    let anonymous = site
-        .send_as("GET", "/secret/a", &secure, empty())
+    let anonymous = gateway
+        .send_raw("GET", "/secret/a", &secure, empty())
         .await
         .unwrap();
     assert_eq!(anonymous.error(), (400, "InvalidArgument".to_owned()));
@@ -143,8 +147,8 @@ async fn kms_is_for_who_signs_and_cannot_be_overheard() {
         Some("Authorization")
     );
     let clear = [("authorization", "alice"), ("x-strongroom-secure", "false")];
-    let clear = site
-        .send_as("GET", "/secret/a", &clear, empty())
+    let clear = gateway
+        .send_raw("GET", "/secret/a", &clear, empty())
         .await
         .unwrap();
     assert!(
@@ -179,11 +183,11 @@ impl Customer {
 }
 
 #[tokio::test]
-async fn who_brings_a_key_has_to_bring_it_again() {
-    let site = site(Rule::Owned).await;
+async fn sse_c_objects_require_their_key() {
+    let gateway = gateway(Rule::Owned).await;
     let (right, wrong) = (Customer::new(1), Customer::new(2));
-    let put = site.put("/secret/a", &right.headers(), b"content").await;
-    let read = site.get("/secret/a", &right.headers()).await;
+    let put = gateway.put("/secret/a", &right.headers(), b"content").await;
+    let read = gateway.get("/secret/a", &right.headers()).await;
     assert_eq!(read.body, "content");
     for reply in [&put, &read] {
         let md5 = reply.header("x-amz-server-side-encryption-customer-key-md5");
@@ -195,7 +199,7 @@ async fn who_brings_a_key_has_to_bring_it_again() {
         );
         assert!(reply.header("x-amz-server-side-encryption").is_none());
     }
-    site.put("/secret/plain", &[], b"content").await;
+    gateway.put("/secret/plain", &[], b"content").await;
     for (target, headers, status, text) in [
         (
             "/secret/a",
@@ -216,10 +220,13 @@ async fn who_brings_a_key_has_to_bring_it_again() {
             "are not applicable to this object.",
         ),
     ] {
-        let refused = site.send("GET", target, headers, "").await;
+        let refused = gateway.send("GET", target, headers, "").await;
         assert_eq!(refused.status, status);
         assert!(refused.text().contains(text), "{}", refused.text());
-        assert_eq!(site.send("HEAD", target, headers, "").await.status, status);
+        assert_eq!(
+            gateway.send("HEAD", target, headers, "").await.status,
+            status
+        );
     }
     let [algorithm, key, _] = right.headers();
     let other = [
@@ -227,30 +234,30 @@ async fn who_brings_a_key_has_to_bring_it_again() {
         key,
         ("x-amz-server-side-encryption-customer-key-md5", &*wrong.md5),
     ];
-    let refused = site.send("PUT", "/secret/b", &other, "x").await;
+    let refused = gateway.send("PUT", "/secret/b", &other, "x").await;
     assert!(
         refused.text().contains("did not match the hash"),
         "{}",
         refused.text()
     );
-    let stored = site.stored().concat();
+    let stored = gateway.stored().concat();
     assert!(!stored.windows(32).any(|part| part == [1; 32]));
 }
 
 #[tokio::test]
-async fn a_copy_is_encrypted_as_its_new_place_wants() {
-    let site = site(Rule::Kms).await;
+async fn a_copy_uses_the_encryption_of_its_destination() {
+    let gateway = gateway(Rule::Kms).await;
     let content = vec![7; 100_000];
-    let put = site
+    let put = gateway
         .put("/orders/a", &[("content-type", "text/plain")], &content)
         .await;
     let source = ("x-amz-copy-source", "/orders/a");
-    let copied = site.put("/secret/b%2F%2Fc", &[source], b"").await;
+    let copied = gateway.put("/secret/b%2F%2Fc", &[source], b"").await;
     assert_eq!(
         copied.header("x-amz-server-side-encryption"),
         Some("aws:kms")
     );
-    let read = site.get("/secret/b//c", &[]).await;
+    let read = gateway.get("/secret/b//c", &[]).await;
     assert_eq!(
         (&*read.body, read.header("content-type")),
         (&*content, Some("text/plain"))
@@ -263,8 +270,8 @@ async fn a_copy_is_encrypted_as_its_new_place_wants() {
             ("x-amz-metadata-directive", "REPLACE"),
             ("x-amz-meta-a", "b"),
         ];
-        site.put(target, &headers, b"").await;
-        let read = site.get(target, &[]).await;
+        gateway.put(target, &headers, b"").await;
+        let read = gateway.get(target, &[]).await;
         assert_eq!(
             (&*read.body, read.header("x-amz-meta-a")),
             (&*content, Some("b"))
@@ -272,12 +279,12 @@ async fn a_copy_is_encrypted_as_its_new_place_wants() {
         assert_eq!(read.header("x-amz-server-side-encryption"), Some("AES256"));
     }
     // Its source may go.
-    site.send("DELETE", "/secret/b//c", &[], "").await;
-    assert_eq!(site.get("/orders/a", &[]).await.body, content);
-    let idle = site.send("PUT", "/orders/a", &[source], "").await;
+    gateway.send("DELETE", "/secret/b//c", &[], "").await;
+    assert_eq!(gateway.get("/orders/a", &[]).await.body, content);
+    let idle = gateway.send("PUT", "/orders/a", &[source], "").await;
     assert_eq!(idle.error(), (400, "InvalidRequest".to_owned()));
     let another = [source, ("x-amz-checksum-algorithm", "SHA256")];
-    let copied = site.put("/orders/e", &another, b"").await;
+    let copied = gateway.put("/orders/e", &another, b"").await;
     assert!(copied.element("ChecksumSHA256").is_some());
-    assert_eq!(site.get("/orders/e", &[]).await.body, content);
+    assert_eq!(gateway.get("/orders/e", &[]).await.body, content);
 }

@@ -21,7 +21,7 @@ use tokio::net::{UnixListener, UnixStream};
 use crate::service::{PEER, Rule, Service};
 
 /// A gateway and what belongs to it. All of it ends with this value.
-pub(crate) struct Site {
+pub(crate) struct TestGateway {
     pub(crate) folder: TempDir,
     pub(crate) service: Service,
     socket: PathBuf,
@@ -36,14 +36,14 @@ pub(crate) struct Reply {
     pub(crate) body: Bytes,
 }
 
-impl Site {
+impl TestGateway {
     /// With a folder, and the bucket `orders` whose objects the service's own keys encrypt.
     pub(crate) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let service = Service::start(folder.path());
         service
             .state()
-            .make_bucket("orders", Versioning::Never, Rule::Owned);
+            .create_bucket("orders", Versioning::Never, Rule::Owned);
         let store = Folder::open(&folder.path().join("store"), &Env::system()).unwrap();
         Self::with(folder, service, Arc::new(store)).await
     }
@@ -85,7 +85,7 @@ impl Site {
         let mut all: Vec<_> = usual.into_iter().filter(is_other).collect();
         all.extend_from_slice(headers);
         let body = Full::new(body.into());
-        self.send_as(
+        self.send_raw(
             method,
             target,
             &all,
@@ -96,7 +96,7 @@ impl Site {
     }
 
     /// Sends exactly this; nothing when the connection ended before there was a whole reply.
-    pub(crate) async fn send_as(
+    pub(crate) async fn send_raw(
         &self,
         method: &str,
         target: &str,
@@ -176,7 +176,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     entries.flat_map(below).collect()
 }
 
-impl Drop for Site {
+impl Drop for TestGateway {
     fn drop(&mut self) {
         self.serving.abort();
     }

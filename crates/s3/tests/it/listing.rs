@@ -1,26 +1,27 @@
-use crate::gateway::Site;
+use crate::gateway::TestGateway;
 
-async fn site(keys: &[&str]) -> Site {
-    let site = Site::new().await;
+async fn gateway(keys: &[&str]) -> TestGateway {
+    let gateway = TestGateway::new().await;
     for key in keys {
-        site.put(&format!("/orders/{key}"), &[], key.as_bytes())
+        gateway
+            .put(&format!("/orders/{key}"), &[], key.as_bytes())
             .await;
     }
-    site
+    gateway
 }
 
 #[tokio::test]
-async fn pages_follow_each_other_without_a_gap() {
+async fn pagination_returns_every_entry_once() {
     let keys = [
         "a", "a/", "a/b", "a/c/d", "a0", "b/1", "b/2", "b/3", "c", "\u{e4}",
     ];
-    let site = site(&keys.map(|key| key)).await;
-    let check = async |query: &str, wanted: &[&str]| {
+    let gateway = gateway(&keys.map(|key| key)).await;
+    let check = async |query: &str, expected: &[&str]| {
         for max in 1..=4 {
             let (mut found, mut token) = (Vec::new(), String::new());
             loop {
                 let target = format!("/orders?list-type=2&max-keys={max}{query}{token}");
-                let page = site.get(&target, &[]).await;
+                let page = gateway.get(&target, &[]).await;
                 let entries = [page.elements("Key"), common_prefixes(&page)].concat();
                 assert!(entries.len() <= max);
                 found.extend(entries);
@@ -30,7 +31,7 @@ async fn pages_follow_each_other_without_a_gap() {
                 }
             }
             found.sort();
-            assert_eq!(found, wanted, "{query} {max}");
+            assert_eq!(found, expected, "{query} {max}");
         }
     };
     check("", &keys).await;
@@ -48,12 +49,12 @@ fn common_prefixes(page: &crate::gateway::Reply) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_older_list_goes_on_behind_its_marker() {
-    let site = site(&["a", "b/1", "b/2", "c", "d"]).await;
+async fn list_objects_v1_continues_after_its_marker() {
+    let gateway = gateway(&["a", "b/1", "b/2", "c", "d"]).await;
     let (mut found, mut marker) = (Vec::new(), String::new());
     loop {
         let target = format!("/orders?delimiter=/&max-keys=2&marker={marker}");
-        let page = site.get(&target, &[]).await;
+        let page = gateway.get(&target, &[]).await;
         found.extend([page.elements("Key"), common_prefixes(&page)].concat());
         assert_eq!(page.element("MaxKeys").as_deref(), Some("2"));
         let Some(next) = page.element("NextMarker") else {
@@ -65,10 +66,12 @@ async fn the_older_list_goes_on_behind_its_marker() {
 }
 
 #[tokio::test]
-async fn an_entry_tells_what_synchronizing_clients_compare() {
-    let site = site(&["a"]).await;
-    let put = site.put("/orders/a", &[], &[0; 70_000]).await;
-    let page = site.get("/orders?list-type=2&fetch-owner=true", &[]).await;
+async fn entries_have_size_etag_and_time() {
+    let gateway = gateway(&["a"]).await;
+    let put = gateway.put("/orders/a", &[], &[0; 70_000]).await;
+    let page = gateway
+        .get("/orders?list-type=2&fetch-owner=true", &[])
+        .await;
     let etag = put.header("etag").unwrap().replace('"', "&quot;");
     for (name, value) in [
         ("Name", "orders"),
@@ -90,7 +93,7 @@ async fn an_entry_tells_what_synchronizing_clients_compare() {
         ("encoding-type=xml", "InvalidArgument"),
         ("continuation-token=%21", "InvalidArgument"),
     ] {
-        let refused = site
+        let refused = gateway
             .send("GET", &format!("/orders?list-type=2&{query}"), &[], "")
             .await;
         assert_eq!(refused.error(), (400, code.to_owned()), "{query}");

@@ -1,6 +1,6 @@
 use http_body_util::{BodyExt, Empty};
 
-use crate::gateway::Site;
+use crate::gateway::TestGateway;
 use crate::service::PEER;
 
 /// Nearly 200 KiB: four frames.
@@ -9,8 +9,8 @@ fn content() -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn an_object_is_read_as_it_was_written() {
-    let site = Site::new().await;
+async fn an_object_round_trips() {
+    let gateway = TestGateway::new().await;
     let headers = [
         ("content-type", "text/plain"),
         ("x-amz-meta-colour", "bl\u{fc}e"),
@@ -23,7 +23,7 @@ async fn an_object_is_read_as_it_was_written() {
         ("big", content()),
     ] {
         let target = format!("/orders/{key}");
-        let put = site.put(&target, &headers, &content).await;
+        let put = gateway.put(&target, &headers, &content).await;
         let md5 = {
             let mut md5 = strongroom_crypto::legacy_digest::Md5::new();
             md5.update(&content);
@@ -33,7 +33,7 @@ async fn an_object_is_read_as_it_was_written() {
         assert_eq!(put.header("x-amz-server-side-encryption"), Some("AES256"));
         assert!(put.header("x-amz-checksum-crc64nvme").is_some());
         for method in ["GET", "HEAD"] {
-            let read = site.send(method, &target, &[], "").await;
+            let read = gateway.send(method, &target, &[], "").await;
             assert_eq!(read.status, 200);
             let body = if method == "GET" { &*content } else { b"" };
             assert_eq!(read.body, body, "{method} {key}");
@@ -54,17 +54,17 @@ async fn an_object_is_read_as_it_was_written() {
             assert!(read.header("x-amz-checksum-crc64nvme").is_none());
         }
     }
-    let seen = site.service.state().admitted.pop().unwrap().head;
+    let seen = gateway.service.state().admitted.pop().unwrap().head;
     assert_eq!((seen.peer, seen.is_secure), (PEER, true));
 }
 
 #[tokio::test]
-async fn nothing_readable_is_stored() {
-    let site = Site::new().await;
+async fn no_plaintext_is_stored() {
+    let gateway = TestGateway::new().await;
     let content = b"not for the disk".repeat(10_000);
-    site.put("/orders/a", &[], &content).await;
-    site.put("/orders/b", &[], b"not for the disk").await;
-    let stored = site.stored();
+    gateway.put("/orders/a", &[], &content).await;
+    gateway.put("/orders/b", &[], b"not for the disk").await;
+    let stored = gateway.stored();
     assert!(stored.iter().any(|file| file.len() > content.len()));
     for file in stored {
         let found = file.windows(16).any(|part| part == b"not for the disk");
@@ -74,38 +74,38 @@ async fn nothing_readable_is_stored() {
 
 /// Here on the disk; `object::tests` changes every byte of an object.
 #[tokio::test]
-async fn what_was_changed_or_cut_on_the_disk_reaches_nobody() {
-    let site = Site::new().await;
+async fn modified_or_truncated_files_are_never_served() {
+    let gateway = TestGateway::new().await;
     let content = content();
-    site.put("/orders/a", &[], &content).await;
-    let path = site.largest_file();
+    gateway.put("/orders/a", &[], &content).await;
+    let path = gateway.largest_file();
     let stored = std::fs::read(&path).unwrap();
     assert!(stored.len() > content.len());
     let read = async || {
         let headers = [("authorization", "alice"), ("x-strongroom-secure", "true")];
         let nothing = Empty::new().map_err(|never| match never {});
-        let reply = site.send_as("GET", "/orders/a", &headers, nothing.boxed_unsync());
+        let reply = gateway.send_raw("GET", "/orders/a", &headers, nothing.boxed_unsync());
         reply.await.filter(|reply| reply.status == 200)
     };
     assert!(read().await.unwrap().body == content);
     let ends = [0, 31, 32, 65_583, 65_584, stored.len() - 1];
-    for place in (0..stored.len()).step_by(4_999).chain(ends) {
+    for offset in (0..stored.len()).step_by(4_999).chain(ends) {
         let mut changed = stored.clone();
-        changed[place] ^= 1;
+        changed[offset] ^= 1;
         std::fs::write(&path, &changed).unwrap();
-        assert!(read().await.is_none(), "{place}");
-        std::fs::write(&path, &stored[..place]).unwrap();
-        assert!(read().await.is_none(), "{place}");
+        assert!(read().await.is_none(), "{offset}");
+        std::fs::write(&path, &stored[..offset]).unwrap();
+        assert!(read().await.is_none(), "{offset}");
     }
     std::fs::write(&path, &stored).unwrap();
     assert!(read().await.unwrap().body == content);
 }
 
 #[tokio::test]
-async fn ranges_and_conditions_are_heeded() {
-    let site = Site::new().await;
+async fn ranges_and_preconditions_are_honoured() {
+    let gateway = TestGateway::new().await;
     let content = content();
-    let put = site.put("/orders/a", &[], &content).await;
+    let put = gateway.put("/orders/a", &[], &content).await;
     let etag = put.header("etag").unwrap();
     for (range, from, to) in [
         ("bytes=0-0", 0, 1),
@@ -114,14 +114,14 @@ async fn ranges_and_conditions_are_heeded() {
         ("bytes=-7", 199_993, 200_000),
     ] {
         let headers = [("range", range), ("x-amz-checksum-mode", "ENABLED")];
-        let read = site.get("/orders/a", &headers).await;
+        let read = gateway.get("/orders/a", &headers).await;
         assert_eq!(read.status, 206);
         assert_eq!(read.body, &content[from..to], "{range}");
-        let told = format!("bytes {from}-{}/200000", to - 1);
-        assert_eq!(read.header("content-range"), Some(&*told));
+        let content_range = format!("bytes {from}-{}/200000", to - 1);
+        assert_eq!(read.header("content-range"), Some(&*content_range));
         assert!(read.header("x-amz-checksum-crc64nvme").is_none());
     }
-    let whole = site
+    let whole = gateway
         .get("/orders/a", &[("x-amz-checksum-mode", "ENABLED")])
         .await;
     let checksum = whole.header("x-amz-checksum-crc64nvme");
@@ -136,28 +136,31 @@ async fn ranges_and_conditions_are_heeded() {
         ("if-modified-since", "Fri, 01 Jan 2100 00:00:00 GMT", 304),
         ("if-unmodified-since", "Thu, 01 Jan 1970 00:00:00 GMT", 412),
     ] {
-        let read = site.send("GET", "/orders/a", &[(name, value)], "").await;
+        let read = gateway.send("GET", "/orders/a", &[(name, value)], "").await;
         assert_eq!(read.status, status, "{name}: {value}");
     }
     for (name, value, code) in [
         ("if-none-match", "*", "PreconditionFailed"),
         ("if-match", "\"other\"", "PreconditionFailed"),
     ] {
-        let refused = site.send("PUT", "/orders/a", &[(name, value)], "b").await;
+        let refused = gateway
+            .send("PUT", "/orders/a", &[(name, value)], "b")
+            .await;
         assert_eq!(refused.error(), (412, code.to_owned()));
     }
-    site.put("/orders/a", &[("if-match", etag)], b"b").await;
-    site.put("/orders/new", &[("if-none-match", "*")], b"b")
+    gateway.put("/orders/a", &[("if-match", etag)], b"b").await;
+    gateway
+        .put("/orders/new", &[("if-none-match", "*")], b"b")
         .await;
-    let refused = site
+    let refused = gateway
         .send("PUT", "/orders/absent", &[("if-match", etag)], "b")
         .await;
     assert_eq!(refused.error(), (404, "NoSuchKey".to_owned()));
 }
 
 #[tokio::test]
-async fn names_are_names_and_never_paths() {
-    let site = Site::new().await;
+async fn keys_are_never_treated_as_paths() {
+    let gateway = TestGateway::new().await;
     let names = [
         "a/../b",
         "a//b",
@@ -178,21 +181,23 @@ async fn names_are_names_and_never_paths() {
         format!("/orders/{}", encoded.replace("%2F", "/"))
     };
     for name in names {
-        site.put(&encode(name), &[], name.as_bytes()).await;
+        gateway.put(&encode(name), &[], name.as_bytes()).await;
     }
     for name in names {
-        let read = site.get(&encode(name), &[]).await;
+        let read = gateway.get(&encode(name), &[]).await;
         assert_eq!(read.body, name.as_bytes());
     }
-    let listed = site.get("/orders?list-type=2&encoding-type=url", &[]).await;
+    let listed = gateway
+        .get("/orders?list-type=2&encoding-type=url", &[])
+        .await;
     let mut keys: Vec<String> = listed.elements("Key");
-    let mut wanted: Vec<String> = names
+    let mut expected: Vec<String> = names
         .map(|name| encode(name)[8..].replace("%20", "+"))
         .to_vec();
     keys.sort();
-    wanted.sort();
-    assert_eq!(keys, wanted);
-    let listed = site.get("/orders?list-type=2", &[]).await.text();
+    expected.sort();
+    assert_eq!(keys, expected);
+    let listed = gateway.get("/orders?list-type=2", &[]).await.text();
     for text in [
         "<Key>&#x1;&#xa;&#xd;&#x9;</Key>",
         "<Key>&lt;b&gt;&amp;amp;&quot;'</Key>",
@@ -208,14 +213,14 @@ async fn names_are_names_and_never_paths() {
     });
     let document = format!("<Delete><Quiet>true</Quiet>{}</Delete>", document.concat());
     let headers = [("x-amz-checksum-sha256", &*sha256(document.as_bytes()))];
-    let deleted = site
+    let deleted = gateway
         .send("POST", "/orders?delete", &headers, document)
         .await;
     assert_eq!(
         (deleted.status.as_u16(), deleted.elements("Error").len()),
         (200, 0)
     );
-    let listed = site.get("/orders?list-type=2", &[]).await;
+    let listed = gateway.get("/orders?list-type=2", &[]).await;
     assert_eq!(listed.element("KeyCount").as_deref(), Some("0"));
 }
 
@@ -226,9 +231,9 @@ fn sha256(bytes: &[u8]) -> String {
 }
 
 #[tokio::test]
-async fn what_is_missing_or_refused_is_told_to_who_may_know() {
-    let site = Site::new().await;
-    let missing = site.send("GET", "/orders/a", &[], "").await;
+async fn errors_reveal_only_permitted_information() {
+    let gateway = TestGateway::new().await;
+    let missing = gateway.send("GET", "/orders/a", &[], "").await;
     assert_eq!(missing.error(), (404, "NoSuchKey".to_owned()));
     assert_eq!(missing.element("Key").as_deref(), Some("a"));
     assert!(
@@ -236,78 +241,87 @@ async fn what_is_missing_or_refused_is_told_to_who_may_know() {
             .element("RequestId")
             .is_some_and(|id| Some(&*id) == missing.header("x-amz-request-id"))
     );
-    let nowhere = site.send("PUT", "/nowhere/a", &[], "x").await;
+    let nowhere = gateway.send("PUT", "/nowhere/a", &[], "x").await;
     assert_eq!(nowhere.error(), (404, "NoSuchBucket".to_owned()));
-    site.service
+    gateway
+        .service
         .state()
         .denied
         .insert(("alice".to_owned(), "list"));
-    let hidden = site.send("GET", "/orders/a", &[], "").await;
+    let hidden = gateway.send("GET", "/orders/a", &[], "").await;
     assert_eq!(hidden.error(), (403, "AccessDenied".to_owned()));
-    site.put("/orders/a", &[], b"x").await;
-    site.service
+    gateway.put("/orders/a", &[], b"x").await;
+    gateway
+        .service
         .state()
         .denied
         .insert(("alice".to_owned(), "read"));
     for method in ["GET", "HEAD"] {
-        let refused = site.send(method, "/orders/a", &[], "").await;
+        let refused = gateway.send(method, "/orders/a", &[], "").await;
         assert_eq!(refused.status, 403);
     }
-    site.service
+    gateway
+        .service
         .state()
         .denied
         .insert(("alice".to_owned(), "write"));
-    let refused = site.send("PUT", "/orders/a", &[], vec![0; 1 << 20]).await;
+    let refused = gateway
+        .send("PUT", "/orders/a", &[], vec![0; 1 << 20])
+        .await;
     assert_eq!(refused.error(), (403, "AccessDenied".to_owned()));
 }
 
 #[tokio::test]
-async fn objects_are_deleted_one_by_one_and_many_at_once() {
-    let site = Site::new().await;
+async fn objects_are_deleted_singly_and_in_batches() {
+    let gateway = TestGateway::new().await;
     for key in ["a", "b", "kept"] {
-        site.put(&format!("/orders/{key}"), &[], b"x").await;
+        gateway.put(&format!("/orders/{key}"), &[], b"x").await;
     }
     for _ in 0..2 {
-        let deleted = site.send("DELETE", "/orders/a", &[], "").await;
+        let deleted = gateway.send("DELETE", "/orders/a", &[], "").await;
         assert_eq!((deleted.status.as_u16(), deleted.body.len()), (204, 0));
     }
     let document = "<Delete><Object><Key>b</Key></Object><Object><Key>kept</Key></Object>\
         <Object><Key>never</Key></Object></Delete>";
-    let refused = site.send("POST", "/orders?delete", &[], document).await;
+    let refused = gateway.send("POST", "/orders?delete", &[], document).await;
     assert_eq!(refused.error(), (400, "InvalidRequest".to_owned()));
     let headers = [("x-amz-checksum-sha256", &*sha256(document.as_bytes()))];
-    let deleted = site
+    let deleted = gateway
         .send("POST", "/orders?delete=", &headers, document)
         .await;
     assert_eq!(deleted.elements("Key"), ["b", "kept", "never"]);
     assert_eq!(deleted.elements("Code"), ["AccessDenied"]);
-    let listed = site.get("/orders?list-type=2", &[]).await;
+    let listed = gateway.get("/orders?list-type=2", &[]).await;
     assert_eq!(listed.elements("Key"), ["kept"]);
 }
 
 #[tokio::test]
-async fn buckets_are_the_services_and_end_only_when_they_are_empty() {
-    let site = Site::new().await;
-    let made = site.send("PUT", "/letters", &[], "<a/>").await;
+async fn bucket_operations_are_forwarded_and_only_empty_buckets_are_deleted() {
+    let gateway = TestGateway::new().await;
+    let created = gateway.send("PUT", "/letters", &[], "<a/>").await;
     assert_eq!(
-        (made.status.as_u16(), made.header("location")),
+        (created.status.as_u16(), created.header("location")),
         (200, Some("/letters"))
     );
-    assert_eq!(made.body, "<a/>");
-    site.put("/letters/a", &[], b"x").await;
-    let full = site.send("DELETE", "/letters", &[], "").await;
+    assert_eq!(created.body, "<a/>");
+    gateway.put("/letters/a", &[], b"x").await;
+    let full = gateway.send("DELETE", "/letters", &[], "").await;
     assert_eq!(full.error(), (409, "BucketNotEmpty".to_owned()));
-    site.put("/letters/b", &[], b"x").await;
+    gateway.put("/letters/b", &[], b"x").await;
     for key in ["a", "b"] {
-        site.send("DELETE", &format!("/letters/{key}"), &[], "")
+        gateway
+            .send("DELETE", &format!("/letters/{key}"), &[], "")
             .await;
     }
-    assert_eq!(site.send("DELETE", "/letters", &[], "").await.status, 200);
-    let gone = site.send("GET", "/letters/a", &[], "").await;
+    assert_eq!(
+        gateway.send("DELETE", "/letters", &[], "").await.status,
+        200
+    );
+    let gone = gateway.send("GET", "/letters/a", &[], "").await;
     assert_eq!(gone.error(), (404, "NoSuchBucket".to_owned()));
     // Another of that name has nothing of the first.
-    site.send("PUT", "/letters", &[], "").await;
-    let listed = site.get("/letters?list-type=2", &[]).await;
+    gateway.send("PUT", "/letters", &[], "").await;
+    let listed = gateway.get("/letters?list-type=2", &[]).await;
     assert_eq!(listed.element("KeyCount").as_deref(), Some("0"));
-    site.put("/letters/a", &[], b"x").await;
+    gateway.put("/letters/a", &[], b"x").await;
 }

@@ -21,9 +21,9 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use strongroom_aws::s3::admission::{
-    Admit, AdmitAll, Admitted, Bucket, Caller, CarriedOut, CarryOut, ChunkClaim, Details, Done,
-    DryRun, FindRegion, KmsKey, MakeOwnedKey, Message, OpenOwnedKey, OwnedKey, Sealing,
-    VerifyChunks, Versioning,
+    Admit, AdmitAll, Admitted, Bucket, BucketRequest, BucketResponse, Caller, ChunkContext,
+    Details, Done, DryRun, Encryption, FindRegion, GenerateOwnedKey, KmsKey, Message, OwnedKey,
+    UnwrapOwnedKey, VerifyChunks, Versioning,
 };
 use strongroom_aws::s3::{Address, Code, Error};
 use strongroom_base::hex;
@@ -39,7 +39,7 @@ pub(crate) struct State {
     /// Who may not do what: a name and an action.
     pub(crate) denied: BTreeSet<(String, &'static str)>,
     /// The exception that KMS answers everything with.
-    pub(crate) kms_refuses: Option<(&'static str, &'static str)>,
+    pub(crate) kms_error: Option<(&'static str, &'static str)>,
     /// What KMS was called for: operation, caller, context.
     pub(crate) kms_calls: Vec<(String, String, BTreeMap<String, String>)>,
     /// What was asked with `Admit`.
@@ -47,7 +47,7 @@ pub(crate) struct State {
     /// How often chunks were verified.
     pub(crate) verifications: usize,
     keys: BTreeMap<String, (String, Value)>,
-    buckets_ever: u32,
+    buckets_created: u32,
 }
 
 /// How what is written into a bucket is encrypted.
@@ -106,10 +106,10 @@ impl Service {
             AdmitAll::PATH => reply::<AdmitAll>(&body, |AdmitAll(sent)| {
                 Ok(sent.into_iter().map(|one| state.admit(one)).collect())
             }),
-            CarryOut::PATH => reply::<CarryOut>(&body, |sent| state.carry_out(&sent)),
+            BucketRequest::PATH => reply::<BucketRequest>(&body, |sent| state.execute(&sent)),
             DryRun::PATH => reply::<DryRun>(&body, |DryRun(sent)| {
                 let before = state.buckets.clone();
-                let mut done = state.carry_out(&sent)?;
+                let mut done = state.execute(&sent)?;
                 done.bucket = done
                     .bucket
                     .and_then(|it| Some(before.get(&it.name)?.0.clone()));
@@ -118,11 +118,11 @@ impl Service {
             }),
             FindRegion::PATH => reply::<FindRegion>(&body, |_| Ok("us-east-1".to_owned())),
             VerifyChunks::PATH => reply::<VerifyChunks>(&body, |sent| state.verify(&sent)),
-            MakeOwnedKey::PATH => reply::<MakeOwnedKey>(&body, |sent| {
-                Ok(state.make_key(json!({ "bucket": sent.bucket })))
+            GenerateOwnedKey::PATH => reply::<GenerateOwnedKey>(&body, |sent| {
+                Ok(state.generate_key(json!({ "bucket": sent.bucket })))
             }),
-            OpenOwnedKey::PATH => reply::<OpenOwnedKey>(&body, |sent| {
-                state.open_key(&sent.sealed, &json!({ "bucket": sent.bucket }))
+            UnwrapOwnedKey::PATH => reply::<UnwrapOwnedKey>(&body, |sent| {
+                state.unwrap_key(&sent.sealed, &json!({ "bucket": sent.bucket }))
             }),
             _ => state.kms(&parts.headers, &body),
         };
@@ -152,11 +152,11 @@ fn header<'h>(headers: &'h [(String, String)], name: &str) -> Option<&'h str> {
 
 impl State {
     /// Makes a bucket with this rule.
-    pub(crate) fn make_bucket(&mut self, name: &str, versioning: Versioning, rule: Rule) {
-        self.buckets_ever += 1;
+    pub(crate) fn create_bucket(&mut self, name: &str, versioning: Versioning, rule: Rule) {
+        self.buckets_created += 1;
         let bucket = Bucket {
             name: name.to_owned(),
-            id: format!("{name}-{}", self.buckets_ever),
+            id: format!("{name}-{}", self.buckets_created),
             account: "111122223333".to_owned(),
             region: "us-east-1".to_owned(),
             partition: "aws".to_owned(),
@@ -168,7 +168,7 @@ impl State {
     fn admit(&mut self, sent: Admit<'static>) -> Result<Admitted, Error> {
         self.admitted.push(sent.clone());
         let uri: http::Uri = sent.head.target.parse().unwrap();
-        let address = Address::read(uri.path(), sent.head.host_bucket.as_deref()).unwrap();
+        let address = Address::parse(uri.path(), sent.head.host_bucket.as_deref()).unwrap();
         let name = address.bucket.clone().unwrap();
         let found = self.buckets.get(&name).cloned();
         let (bucket, rule) = found.ok_or_else(|| Error::from(Code::NoSuchBucket))?;
@@ -189,11 +189,11 @@ impl State {
         if let Some(key) = sent.object.as_ref().and_then(|it| it.bucket_key.as_ref()) {
             assert_eq!(key.id, KEY_ARN);
             if !may("kms") {
-                return Err(Error::of_kms("AccessDeniedException", "no key for you"));
+                return Err(Error::from_kms("AccessDeniedException", "no key for you"));
             }
         }
         let source = header(headers, "x-amz-copy-source").map(|source| {
-            let source = Address::read(source, None).unwrap().bucket.unwrap();
+            let source = Address::parse(source, None).unwrap().bucket.unwrap();
             self.buckets[&source].0.clone()
         });
         let is_chunked = header(headers, "x-amz-content-sha256")
@@ -204,7 +204,7 @@ impl State {
                 arn: caller.unwrap_or_default().to_owned(),
                 id: caller.unwrap_or_default().to_owned(),
             },
-            sealing: Some(sealing(headers, rule, &address)),
+            sealing: Some(encryption(headers, rule, &address)),
             source,
             refused: match &sent.details {
                 Details::Deletions { objects, .. } => (0..objects.len())
@@ -212,7 +212,7 @@ impl State {
                     .collect(),
                 _ => Vec::new(),
             },
-            chunks: is_chunked.then(|| ChunkClaim {
+            chunks: is_chunked.then(|| ChunkContext {
                 key: "chunks".to_owned(),
                 seed: "seed".to_owned(),
             }),
@@ -225,19 +225,19 @@ impl State {
         })
     }
 
-    fn carry_out(&mut self, sent: &CarryOut) -> Result<CarriedOut, Error> {
+    fn execute(&mut self, sent: &BucketRequest) -> Result<BucketResponse, Error> {
         let uri: http::Uri = sent.head.target.parse().unwrap();
-        let name = Address::read(uri.path(), None).unwrap().bucket;
+        let name = Address::parse(uri.path(), None).unwrap().bucket;
         let name = name.unwrap_or_default();
         let bucket = match sent.head.method.as_str() {
             "PUT" => {
-                self.make_bucket(&name, Versioning::Never, Rule::Owned);
+                self.create_bucket(&name, Versioning::Never, Rule::Owned);
                 Some(self.buckets[&name].0.clone())
             }
             "DELETE" => self.buckets.remove(&name).map(|(bucket, _)| bucket),
             _ => None,
         };
-        Ok(CarriedOut {
+        Ok(BucketResponse {
             status: 200,
             headers: vec![("location".to_owned(), format!("/{name}"))],
             body: String::from_utf8(sent.body.clone()).unwrap(),
@@ -258,7 +258,7 @@ impl State {
         Ok(Done {})
     }
 
-    fn make_key(&mut self, bound: Value) -> OwnedKey {
+    fn generate_key(&mut self, bound: Value) -> OwnedKey {
         let number = self.keys.len() as u8;
         let plaintext = STANDARD.encode([number; 32]);
         let sealed = STANDARD.encode(format!("sealed {number}"));
@@ -267,7 +267,7 @@ impl State {
         OwnedKey { plaintext, sealed }
     }
 
-    fn open_key(&mut self, sealed: &str, bound: &Value) -> Result<OwnedKey, Error> {
+    fn unwrap_key(&mut self, sealed: &str, bound: &Value) -> Result<OwnedKey, Error> {
         match self.keys.get(sealed) {
             Some((plaintext, known)) if known == bound => Ok(OwnedKey {
                 plaintext: plaintext.clone(),
@@ -283,18 +283,18 @@ impl State {
         let caller = text("authorization").replace("Strongroom-Forward ", "");
         let input: Value = serde_json::from_slice(body).unwrap();
         let context = input["EncryptionContext"].clone();
-        let told = serde_json::from_value(context.clone()).unwrap();
-        self.kms_calls.push((operation.clone(), caller, told));
+        let recorded = serde_json::from_value(context.clone()).unwrap();
+        self.kms_calls.push((operation.clone(), caller, recorded));
         let refuse = |name: &str, message: &str| {
             let body = json!({ "__type": name, "message": message });
             (StatusCode::BAD_REQUEST, serde_json::to_vec(&body).unwrap())
         };
-        if let Some((name, message)) = self.kms_refuses {
+        if let Some((name, message)) = self.kms_error {
             return refuse(name, message);
         }
         let key = match operation.as_str() {
-            "GenerateDataKey" => Ok(self.make_key(context)),
-            "Decrypt" => self.open_key(input["CiphertextBlob"].as_str().unwrap(), &context),
+            "GenerateDataKey" => Ok(self.generate_key(context)),
+            "Decrypt" => self.unwrap_key(input["CiphertextBlob"].as_str().unwrap(), &context),
             other => panic!("{other}"),
         };
         match key {
@@ -309,9 +309,9 @@ impl State {
     }
 }
 
-fn sealing(headers: &[(String, String)], rule: Rule, address: &Address) -> Sealing {
+fn encryption(headers: &[(String, String)], rule: Rule, address: &Address) -> Encryption {
     if header(headers, "x-amz-server-side-encryption-customer-algorithm").is_some() {
-        return Sealing::Customer;
+        return Encryption::Customer;
     }
     let is_bucket_key = rule == Rule::BucketKey;
     let rule = match header(headers, "x-amz-server-side-encryption") {
@@ -320,18 +320,18 @@ fn sealing(headers: &[(String, String)], rule: Rule, address: &Address) -> Seali
         _ => rule,
     };
     if rule == Rule::Owned {
-        return Sealing::Owned;
+        return Encryption::Owned;
     }
     let bucket = Address {
         key: None,
         ..address.clone()
     };
-    let about = if is_bucket_key { &bucket } else { address };
-    let mut context = BTreeMap::from([("aws:s3:arn".to_owned(), about.arn("aws"))]);
+    let resource = if is_bucket_key { &bucket } else { address };
+    let mut context = BTreeMap::from([("aws:s3:arn".to_owned(), resource.arn("aws"))]);
     if header(headers, "x-amz-server-side-encryption-context").is_some() {
         context.insert("project".to_owned(), "x".to_owned());
     }
-    Sealing::Kms {
+    Encryption::Kms {
         key: KmsKey {
             id: "alias/objects".to_owned(),
             context,

@@ -1,17 +1,17 @@
 use strongroom_aws::s3::admission::Versioning;
-use strongroom_s3::checksum::{Algorithm, Running};
+use strongroom_s3::checksum::{Algorithm, Hasher};
 
-use crate::gateway::{Reply, Site};
+use crate::gateway::{Reply, TestGateway};
 use crate::service::Rule;
 
 const PART: usize = 5 << 20;
 
-async fn begin(site: &Site, target: &str, headers: &[(&str, &str)]) -> String {
-    let begun = site
+async fn begin(gateway: &TestGateway, target: &str, headers: &[(&str, &str)]) -> String {
+    let started = gateway
         .send("POST", &format!("{target}?uploads"), headers, "")
         .await;
-    assert_eq!(begun.status, 200, "{}", begun.text());
-    begun.element("UploadId").unwrap()
+    assert_eq!(started.status, 200, "{}", started.text());
+    started.element("UploadId").unwrap()
 }
 
 fn document(parts: &[(u32, &str)]) -> String {
@@ -22,9 +22,9 @@ fn document(parts: &[(u32, &str)]) -> String {
     format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>")
 }
 
-async fn complete(site: &Site, target: &str, id: &str, parts: &[(u32, &str)]) -> Reply {
+async fn complete(gateway: &TestGateway, target: &str, id: &str, parts: &[(u32, &str)]) -> Reply {
     let target = format!("{target}?uploadId={id}");
-    site.send("POST", &target, &[], document(parts)).await
+    gateway.send("POST", &target, &[], document(parts)).await
 }
 
 fn part(number: u8, length: usize) -> Vec<u8> {
@@ -34,13 +34,14 @@ fn part(number: u8, length: usize) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn parts_become_an_object() {
-    let site = Site::new().await;
-    site.service
+async fn a_multipart_upload_completes_and_can_be_retried() {
+    let gateway = TestGateway::new().await;
+    gateway
+        .service
         .state()
-        .make_bucket("secret", Versioning::Never, Rule::Kms);
+        .create_bucket("secret", Versioning::Never, Rule::Kms);
     for target in ["/orders/big", "/secret/big"] {
-        let id = begin(&site, target, &[("content-type", "text/plain")]).await;
+        let id = begin(&gateway, target, &[("content-type", "text/plain")]).await;
         let contents = [
             (7_u8, part(7, PART)),
             (2, part(2, PART + 1)),
@@ -50,8 +51,8 @@ async fn parts_become_an_object() {
         for (number, content) in &contents {
             let target = format!("{target}?partNumber={number}&uploadId={id}");
             // One that is sent twice counts once.
-            site.put(&target, &[], b"first").await;
-            let put = site.put(&target, &[], content).await;
+            gateway.put(&target, &[], b"first").await;
+            let put = gateway.put(&target, &[], content).await;
             etags.push((u32::from(*number), put.header("etag").unwrap().to_owned()));
         }
         etags.sort();
@@ -59,55 +60,55 @@ async fn parts_become_an_object() {
             .iter()
             .map(|(number, etag)| (*number, &**etag))
             .collect();
-        let listed = site
+        let listed = gateway
             .get(&format!("{target}?uploadId={id}&max-parts=2"), &[])
             .await;
         assert_eq!(listed.elements("PartNumber"), ["2", "7"]);
         assert_eq!(listed.element("IsTruncated").as_deref(), Some("true"));
-        let uploads = site.get(&format!("{}?uploads", &target[..7]), &[]).await;
+        let uploads = gateway.get(&format!("{}?uploads", &target[..7]), &[]).await;
         assert_eq!(uploads.elements("UploadId"), [&*id]);
-        let done = complete(&site, target, &id, &parts).await;
+        let done = complete(&gateway, target, &id, &parts).await;
         assert_eq!(done.status, 200, "{}", done.text());
         assert!(done.element("ETag").unwrap().ends_with("-3&quot;"));
         let whole = [&*contents[1].1, &contents[0].1, &contents[2].1].concat();
-        let read = site
+        let read = gateway
             .get(target, &[("x-amz-checksum-mode", "ENABLED")])
             .await;
         assert!(read.body == whole);
         assert_eq!(read.header("content-type"), Some("text/plain"));
-        let mut running = Running::new(Algorithm::Crc64Nvme);
-        running.update(&whole);
-        let checksum = running.finish().text();
+        let mut hasher = Hasher::new(Algorithm::Crc64Nvme);
+        hasher.update(&whole);
+        let checksum = hasher.finish().text();
         assert_eq!(read.header("x-amz-checksum-crc64nvme"), Some(&*checksum));
         let (from, to) = (PART - 3, 2 * PART + 5);
         let range = format!("bytes={from}-{}", to - 1);
-        assert!(site.get(target, &[("range", &range)]).await.body == whole[from..to]);
-        let second = site.get(&format!("{target}?partNumber=2"), &[]).await;
+        assert!(gateway.get(target, &[("range", &range)]).await.body == whole[from..to]);
+        let second = gateway.get(&format!("{target}?partNumber=2"), &[]).await;
         assert!(second.body == contents[0].1);
         assert_eq!(second.header("x-amz-mp-parts-count"), Some("3"));
-        let size = site
+        let size = gateway
             .get(&format!("{}?list-type=2", &target[..7]), &[])
             .await;
         assert_eq!(size.element("Size"), Some(whole.len().to_string()));
         // Who got no answer asks again, as long as the object is there.
-        let again = complete(&site, target, &id, &parts).await;
+        let again = complete(&gateway, target, &id, &parts).await;
         assert_eq!((again.status, again.text()), (done.status, done.text()));
-        let other = complete(&site, target, &id, &parts[1..]).await;
+        let other = complete(&gateway, target, &id, &parts[1..]).await;
         assert_eq!(other.error(), (404, "NoSuchUpload".to_owned()));
-        site.put(target, &[], b"newer").await;
-        let late = complete(&site, target, &id, &parts).await;
+        gateway.put(target, &[], b"newer").await;
+        let late = complete(&gateway, target, &id, &parts).await;
         assert_eq!(late.error(), (404, "NoSuchUpload".to_owned()));
     }
 }
 
 #[tokio::test]
-async fn what_does_not_fit_is_refused_and_can_be_done_again() {
-    let site = Site::new().await;
-    let id = begin(&site, "/orders/a", &[]).await;
+async fn an_invalid_completion_leaves_the_upload_usable() {
+    let gateway = TestGateway::new().await;
+    let id = begin(&gateway, "/orders/a", &[]).await;
     let mut etags = Vec::new();
     for number in 1..=2 {
         let target = format!("/orders/a?partNumber={number}&uploadId={id}");
-        let put = site.put(&target, &[], b"short").await;
+        let put = gateway.put(&target, &[], b"short").await;
         etags.push(put.header("etag").unwrap().to_owned());
     }
     let (one, two) = (&*etags[0], &*etags[1]);
@@ -118,7 +119,7 @@ async fn what_does_not_fit_is_refused_and_can_be_done_again() {
         (&[(1, one), (2, two)], "EntityTooSmall"),
         (&[], "MalformedXML"),
     ] {
-        let refused = complete(&site, "/orders/a", &id, parts).await;
+        let refused = complete(&gateway, "/orders/a", &id, parts).await;
         assert_eq!(refused.error(), (400, code.to_owned()));
     }
     for (query, status) in [
@@ -127,61 +128,61 @@ async fn what_does_not_fit_is_refused_and_can_be_done_again() {
         ("partNumber=x", 400),
     ] {
         let target = format!("/orders/a?{query}&uploadId={id}");
-        assert_eq!(site.send("PUT", &target, &[], "x").await.status, status);
+        assert_eq!(gateway.send("PUT", &target, &[], "x").await.status, status);
     }
-    let done = complete(&site, "/orders/a", &id, &[(2, two)]).await;
+    let done = complete(&gateway, "/orders/a", &id, &[(2, two)]).await;
     assert_eq!(done.status, 200, "{}", done.text());
-    assert_eq!(site.get("/orders/a", &[]).await.body, "short");
+    assert_eq!(gateway.get("/orders/a", &[]).await.body, "short");
 }
 
 #[tokio::test]
 async fn an_aborted_upload_is_gone() {
-    let site = Site::new().await;
-    let id = begin(&site, "/orders/a", &[]).await;
+    let gateway = TestGateway::new().await;
+    let id = begin(&gateway, "/orders/a", &[]).await;
     let target = format!("/orders/a?partNumber=1&uploadId={id}");
-    site.put(&target, &[], &vec![1; 100_000]).await;
+    gateway.put(&target, &[], &vec![1; 100_000]).await;
     let abort = format!("/orders/a?uploadId={id}");
-    assert_eq!(site.send("DELETE", &abort, &[], "").await.status, 204);
+    assert_eq!(gateway.send("DELETE", &abort, &[], "").await.status, 204);
     for (method, target) in [("DELETE", &abort), ("PUT", &target), ("GET", &abort)] {
-        let gone = site.send(method, target, &[], "").await;
+        let gone = gateway.send(method, target, &[], "").await;
         assert_eq!(gone.error(), (404, "NoSuchUpload".to_owned()), "{method}");
     }
 }
 
 #[tokio::test]
 async fn parts_are_copied_and_checksums_chosen() {
-    let site = Site::new().await;
+    let gateway = TestGateway::new().await;
     let content = part(3, 200_000);
-    site.put("/orders/source", &[], &content).await;
+    gateway.put("/orders/source", &[], &content).await;
     let headers = [("x-amz-checksum-algorithm", "CRC32")];
-    let id = begin(&site, "/orders/a", &headers).await;
+    let id = begin(&gateway, "/orders/a", &headers).await;
     let target = format!("/orders/a?partNumber=1&uploadId={id}");
     let headers = [
         ("x-amz-copy-source", "orders/source"),
         ("x-amz-copy-source-range", "bytes=65000-165000"),
     ];
-    let copied = site.put(&target, &headers, b"").await;
+    let copied = gateway.put(&target, &headers, b"").await;
     let etag = copied.element("ETag").unwrap();
     assert!(copied.element("ChecksumCRC32").is_some());
     let mismatch = [("x-amz-checksum-sha1", "2jmj7l5rSw0yVb/vlWAYkK/YBwk=")];
-    let refused = site.send("PUT", &target, &mismatch, "x").await;
+    let refused = gateway.send("PUT", &target, &mismatch, "x").await;
     assert!(
         refused
             .text()
             .contains("expected checksum Type: crc32, actual checksum Type: sha1")
     );
-    let done = complete(&site, "/orders/a", &id, &[(1, &etag)]).await;
+    let done = complete(&gateway, "/orders/a", &id, &[(1, &etag)]).await;
     assert_eq!(done.element("ChecksumType").as_deref(), Some("COMPOSITE"));
-    let read = site
+    let read = gateway
         .get("/orders/a", &[("x-amz-checksum-mode", "ENABLED")])
         .await;
     assert!(read.body == content[65_000..=165_000]);
     assert!(read.header("x-amz-checksum-crc32").unwrap().ends_with("-1"));
-    let wanted = [(
+    let expected = [(
         "x-amz-object-attributes",
         "ETag,ObjectParts,ObjectSize,Checksum",
     )];
-    let attributes = site.get("/orders/a?attributes", &wanted).await;
+    let attributes = gateway.get("/orders/a?attributes", &expected).await;
     for (name, value) in [
         ("PartsCount", "1"),
         ("ObjectSize", "100001"),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quick_cache::sync::Cache;
-use strongroom_aws::s3::Link;
+use strongroom_aws::s3::SignatureV2;
 use strongroom_aws::sigv4::{AuthFailure, Claim, SigningKey, TERMINATOR};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, Secret, UnixMillis};
@@ -216,7 +216,7 @@ impl Signers {
     pub(crate) async fn verify_link(
         &self,
         state: &State,
-        link: &Link<'_>,
+        link: &SignatureV2<'_>,
         message: &[u8],
         home: &Region,
     ) -> Result<Option<Caller>, Unverified> {

@@ -11,10 +11,10 @@ use crate::operation::{ErrorForm, Limit, Most, Place, Service};
 use crate::request::json;
 use crate::threads::locks::LockClass;
 
-mod absent;
 mod admission;
 pub(crate) mod adoption;
-mod asker;
+mod authentication;
+mod bucket_operation;
 mod buckets;
 mod condition_keys;
 mod cors;
@@ -24,13 +24,13 @@ mod errors;
 pub(crate) mod events;
 mod keys;
 pub(crate) mod messages;
+mod object_encryption;
 mod object_request;
-mod one_bucket;
 pub(crate) mod owned_keys;
 mod permissions;
 mod policies;
-mod sealing;
 mod settings;
+mod unsupported_settings;
 
 /// S3.
 pub(crate) static SERVICE: Service = Service {
@@ -60,23 +60,23 @@ table! {
     "DeleteBucketTagging" json::<settings::DeleteBucketTagging>, Bucket ["s3:PutBucketTagging"], Mutation;
     "DeletePublicAccessBlock" json::<policies::DeletePublicAccessBlock>, Bucket ["s3:PutBucketPublicAccessBlock"], Mutation;
     "GetBucketAbac" json::<settings::GetBucketAbac>, Bucket ["s3:GetBucketAbac"], Read;
-    "GetBucketAccelerateConfiguration" json::<absent::Nothing<shapes::GetBucketAccelerateConfigurationRequest>>, Bucket ["s3:GetAccelerateConfiguration"], Read;
+    "GetBucketAccelerateConfiguration" json::<unsupported_settings::EmptySetting<shapes::GetBucketAccelerateConfigurationRequest>>, Bucket ["s3:GetAccelerateConfiguration"], Read;
     "GetBucketAcl" json::<settings::GetBucketAcl>, Bucket ["s3:GetBucketAcl"], Read;
     "GetBucketCors" json::<cors::GetBucketCors>, Bucket ["s3:GetBucketCORS"], Read;
     "GetBucketEncryption" json::<encryption::GetBucketEncryption>, Bucket ["s3:GetEncryptionConfiguration"], Read;
-    "GetBucketLifecycleConfiguration" json::<absent::NotThere<shapes::GetBucketLifecycleConfigurationRequest>>, Bucket ["s3:GetLifecycleConfiguration"], Read;
+    "GetBucketLifecycleConfiguration" json::<unsupported_settings::MissingSetting<shapes::GetBucketLifecycleConfigurationRequest>>, Bucket ["s3:GetLifecycleConfiguration"], Read;
     "GetBucketLocation" json::<buckets::GetBucketLocation>, Bucket ["s3:GetBucketLocation"], Read;
-    "GetBucketLogging" json::<absent::Nothing<shapes::GetBucketLoggingRequest>>, Bucket ["s3:GetBucketLogging"], Read;
-    "GetBucketNotificationConfiguration" json::<absent::Nothing<shapes::GetBucketNotificationConfigurationRequest>>, Bucket ["s3:GetBucketNotification"], Read;
+    "GetBucketLogging" json::<unsupported_settings::EmptySetting<shapes::GetBucketLoggingRequest>>, Bucket ["s3:GetBucketLogging"], Read;
+    "GetBucketNotificationConfiguration" json::<unsupported_settings::EmptySetting<shapes::GetBucketNotificationConfigurationRequest>>, Bucket ["s3:GetBucketNotification"], Read;
     "GetBucketOwnershipControls" json::<settings::GetBucketOwnershipControls>, Bucket ["s3:GetBucketOwnershipControls"], Read;
     "GetBucketPolicy" json::<policies::GetBucketPolicy>, Bucket ["s3:GetBucketPolicy"], Read;
     "GetBucketPolicyStatus" json::<policies::GetBucketPolicyStatus>, Bucket ["s3:GetBucketPolicyStatus"], Read;
-    "GetBucketReplication" json::<absent::NotThere<shapes::GetBucketReplicationRequest>>, Bucket ["s3:GetReplicationConfiguration"], Read;
+    "GetBucketReplication" json::<unsupported_settings::MissingSetting<shapes::GetBucketReplicationRequest>>, Bucket ["s3:GetReplicationConfiguration"], Read;
     "GetBucketRequestPayment" json::<settings::GetBucketRequestPayment>, Bucket ["s3:GetBucketRequestPayment"], Read;
     "GetBucketTagging" json::<settings::GetBucketTagging>, Bucket ["s3:GetBucketTagging"], Read;
     "GetBucketVersioning" json::<settings::GetBucketVersioning>, Bucket ["s3:GetBucketVersioning"], Read;
-    "GetBucketWebsite" json::<absent::NotThere<shapes::GetBucketWebsiteRequest>>, Bucket ["s3:GetBucketWebsite"], Read;
-    "GetObjectLockConfiguration" json::<absent::NotThere<shapes::GetObjectLockConfigurationRequest>>, Bucket ["s3:GetBucketObjectLockConfiguration"], Read;
+    "GetBucketWebsite" json::<unsupported_settings::MissingSetting<shapes::GetBucketWebsiteRequest>>, Bucket ["s3:GetBucketWebsite"], Read;
+    "GetObjectLockConfiguration" json::<unsupported_settings::MissingSetting<shapes::GetObjectLockConfigurationRequest>>, Bucket ["s3:GetBucketObjectLockConfiguration"], Read;
     "GetPublicAccessBlock" json::<policies::GetPublicAccessBlock>, Bucket ["s3:GetBucketPublicAccessBlock"], Read;
     "HeadBucket" json::<buckets::HeadBucket>, Bucket ["s3:ListBucket"], Read;
     "ListBuckets" json::<buckets::ListBuckets>, Account ["s3:ListAllMyBuckets"], Read;
@@ -170,7 +170,7 @@ const LIMITS: &[Limit] = &[
     ),
     Limit(
         "keys of DeleteObjects",
-        Most::Count(&admission::DELETED_MAX),
+        Most::Count(&admission::DELETIONS_MAX),
         "MalformedXML",
     ),
     Limit(

@@ -46,7 +46,7 @@ struct Document {
 
 impl Policy {
     /// Parses the base64 text of a policy. Errors: InvalidPolicyDocument.
-    pub(super) fn read(encoded: &str) -> Result<Self, Error> {
+    pub(super) fn parse(encoded: &str) -> Result<Self, Error> {
         let json = STANDARD.decode(encoded).ok();
         let json = json.and_then(|json| String::from_utf8(json).ok());
         let json = json.ok_or_else(|| invalid("it must be UTF-8 JSON in base64."))?;

@@ -18,7 +18,7 @@ fn read(line: &str, headers: &[(&str, &str)]) -> Result<Request, Code> {
         host_bucket: None,
         form: None,
     };
-    Request::read(&head).map_err(|error| error.code)
+    Request::parse(&head).map_err(|error| error.code)
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn parameters_select_the_operation_or_are_refused() {
         ("GET /b?a=1&a=2", Err(Code::InvalidUri)),
         ("GET //k", Err(Code::InvalidUri)),
     ] {
-        let operation = read(line, &[]).map(|request| request.row.operation);
+        let operation = read(line, &[]).map(|request| request.route.operation);
         assert_eq!(operation, expected, "{line}");
     }
 }

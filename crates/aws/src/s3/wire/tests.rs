@@ -5,7 +5,7 @@ use strongroom_base::UnixMillis;
 use super::super::admission::Head;
 use super::super::shapes::*;
 use super::super::{Code, Request};
-use super::{Answer, answer, input};
+use super::{Response, input, response};
 use crate::shape::{self, NoOutput, Shape};
 
 fn read<S: Shape>(target: &str, headers: &[(&str, &str)], body: &str) -> Result<S, Code> {
@@ -25,24 +25,24 @@ fn read<S: Shape>(target: &str, headers: &[(&str, &str)], body: &str) -> Result<
         form: None,
         host_bucket: None,
     };
-    let request = Request::read(&head).map_err(|error| error.code)?;
+    let request = Request::parse(&head).map_err(|error| error.code)?;
     let json = input(&request, body.as_bytes(), S::MODEL).map_err(|error| error.code)?;
     shape::decode_json(&json).map_err(|_| Code::MalformedXml)
 }
 
-fn written<S: Shape>(operation: &str, output: &S) -> Answer {
-    answer(operation, S::MODEL, &shape::encode(output))
+fn serialize<S: Shape>(operation: &str, output: &S) -> Response {
+    response(operation, S::MODEL, &shape::encode(output))
 }
 
 fn body<S: Shape>(operation: &str, output: &S) -> String {
-    let Answer { body, .. } = written(operation, output);
+    let Response { body, .. } = serialize(operation, output);
     let head = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
     let body = body.strip_prefix(head).unwrap();
     body.replace(" xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"", "")
 }
 
 #[test]
-fn members_come_from_where_they_stand() {
+fn members_are_read_from_their_locations() {
     let encryption: PutBucketEncryptionRequest = read(
         "/orders?encryption",
         &[("x-amz-expected-bucket-owner", "111122223333")],
@@ -90,7 +90,7 @@ fn members_come_from_where_they_stand() {
 }
 
 #[test]
-fn what_no_shape_has_is_refused() {
+fn unknown_members_are_rejected() {
     let check = |body: &str| {
         let read = read::<PutBucketTaggingRequest>("/b?tagging", &[], body);
         assert_eq!(read.err(), Some(Code::MalformedXml), "{body}");
@@ -116,7 +116,7 @@ fn what_no_shape_has_is_refused() {
 }
 
 #[test]
-fn answers_are_written_as_clients_read_them() {
+fn responses_are_serialized_as_clients_expect() {
     let bucket = Bucket {
         name: Some("a<b".into()),
         creation_date: Some(CreationDate(UnixMillis(1_795_341_600_999))),
@@ -179,29 +179,29 @@ fn answers_are_written_as_clients_read_them() {
          <Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\"><ID>1</ID></Grantee>\
          <Permission>FULL_CONTROL</Permission></Grant></AccessControlList></AccessControlPolicy>"
     );
-    let logging = answer("GetBucketLogging", NoOutput::MODEL, b"");
+    let logging = response("GetBucketLogging", NoOutput::MODEL, b"");
     assert!(logging.body.ends_with("<BucketLoggingStatus xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"></BucketLoggingStatus>"));
     let head = HeadBucketOutput {
         bucket_region: Some("eu-west-1".into()),
         access_point_alias: Some(AccessPointAlias(false)),
         bucket_arn: None,
     };
-    let told = written("HeadBucket", &head);
-    assert_eq!(told.body, "");
+    let serialized = serialize("HeadBucket", &head);
+    assert_eq!(serialized.body, "");
     let named = |name: &str, value: &str| (name.to_owned(), value.to_owned());
     assert_eq!(
-        told.headers,
+        serialized.headers,
         [
             named("x-amz-access-point-alias", "false"),
             named("x-amz-bucket-region", "eu-west-1")
         ]
     );
     assert_eq!(
-        answer("DeleteBucket", NoOutput::MODEL, b""),
-        Answer::default()
+        response("DeleteBucket", NoOutput::MODEL, b""),
+        Response::default()
     );
     let policy = GetBucketPolicyOutput {
         policy: Some("{\"a\":\"<\"}".into()),
     };
-    assert_eq!(written("GetBucketPolicy", &policy).body, "{\"a\":\"<\"}");
+    assert_eq!(serialize("GetBucketPolicy", &policy).body, "{\"a\":\"<\"}");
 }

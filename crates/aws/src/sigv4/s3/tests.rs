@@ -24,7 +24,7 @@ fn request(method: &str, target: &str, headers: &[(&str, &str)]) -> Request {
         form: None,
         host_bucket: None,
     };
-    Request::read(&head).ok().unwrap()
+    Request::parse(&head).ok().unwrap()
 }
 
 fn seconds(basic: &str) -> i64 {

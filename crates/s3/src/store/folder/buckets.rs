@@ -8,7 +8,7 @@ use quick_cache::sync::Cache;
 use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 
-use crate::store::{Binding, Refusal};
+use crate::store::{Binding, StoreError};
 
 /// The number of buckets whose binding is cached.
 const VERIFIED_MAX: usize = 10_000;
@@ -44,24 +44,24 @@ impl Buckets {
     }
 
     /// Fails if the name holds the contents of another bucket.
-    pub(super) fn verify(&self, database: &Connection, bucket: &Bucket) -> Result<(), Refusal> {
+    pub(super) fn verify(&self, database: &Connection, bucket: &Bucket) -> Result<(), StoreError> {
         match find(database, &bucket.name)? {
             Some(row) if row.id == bucket.id => self.verified.insert(bucket.name.clone(), row.id),
-            Some(row) if is_in_use(database, row.number)? => return Err(Refusal::Foreign),
+            Some(row) if is_in_use(database, row.number)? => return Err(StoreError::ForeignBucket),
             _ => {}
         }
         Ok(())
     }
 
     /// Returns the bucket's row for a write, and creates it if necessary.
-    pub(super) fn bind(&self, database: &Connection, bucket: &Bucket) -> Result<Row, Refusal> {
+    pub(super) fn bind(&self, database: &Connection, bucket: &Bucket) -> Result<Row, StoreError> {
         if self.closed().contains(&bucket.id) {
-            return Err(Refusal::NoSuchBucket);
+            return Err(StoreError::NoSuchBucket);
         }
         match find(database, &bucket.name)? {
             Some(row) if row.id == bucket.id && row.has_owner => return Ok(row),
             Some(row) if row.id != bucket.id && is_in_use(database, row.number)? => {
-                return Err(Refusal::Foreign);
+                return Err(StoreError::ForeignBucket);
             }
             _ => {}
         }
@@ -78,7 +78,7 @@ impl Buckets {
             versioning
         ];
         database.execute(upsert, row)?;
-        find(database, &bucket.name)?.ok_or(Refusal::NoSuchBucket)
+        find(database, &bucket.name)?.ok_or(StoreError::NoSuchBucket)
     }
 
     pub(super) fn set_versioning(
@@ -86,7 +86,7 @@ impl Buckets {
         database: &Connection,
         bucket: &Bucket,
         versioning: Versioning,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), StoreError> {
         let number = self.bind(database, bucket)?.number;
         let update = "UPDATE buckets SET versioning=?2 WHERE number=?1";
         database.execute(update, [number, encode(versioning)])?;
@@ -94,11 +94,11 @@ impl Buckets {
     }
 
     /// Rejects all further writes to a bucket, unless it has objects.
-    pub(super) fn close(&self, database: &Connection, bucket: &Bucket) -> Result<(), Refusal> {
+    pub(super) fn close(&self, database: &Connection, bucket: &Bucket) -> Result<(), StoreError> {
         if let Some(row) = find(database, &bucket.name)?.filter(|row| row.id == bucket.id)
             && has_objects(database, row.number)?
         {
-            return Err(Refusal::NotEmpty);
+            return Err(StoreError::NotEmpty);
         }
         self.closed().insert(bucket.id.clone());
         Ok(())
@@ -109,7 +109,7 @@ impl Buckets {
     }
 
     /// Removes a closed bucket and aborts its uploads.
-    pub(super) fn remove(&self, database: &Connection, bucket: &Bucket) -> Result<(), Refusal> {
+    pub(super) fn remove(&self, database: &Connection, bucket: &Bucket) -> Result<(), StoreError> {
         let Some(row) = find(database, &bucket.name)?.filter(|row| row.id == bucket.id) else {
             return Ok(());
         };
@@ -132,9 +132,9 @@ impl Buckets {
 }
 
 /// Fails if a bucket of this name has objects or uploads.
-pub(super) fn require_unused(database: &Connection, name: &str) -> Result<(), Refusal> {
+pub(super) fn require_unused(database: &Connection, name: &str) -> Result<(), StoreError> {
     match find(database, name)? {
-        Some(row) if is_in_use(database, row.number)? => Err(Refusal::Foreign),
+        Some(row) if is_in_use(database, row.number)? => Err(StoreError::ForeignBucket),
         _ => Ok(()),
     }
 }
@@ -172,7 +172,7 @@ pub(super) fn bindings(database: &Connection) -> rusqlite::Result<Vec<(String, B
     rows.collect()
 }
 
-fn find(database: &Connection, name: &str) -> Result<Option<Row>, Refusal> {
+fn find(database: &Connection, name: &str) -> Result<Option<Row>, StoreError> {
     let select = "SELECT number, versioning, id, account IS NOT NULL FROM buckets WHERE name=?1";
     let row = database.prepare_cached(select)?.query_row([name], |row| {
         Ok(Row {

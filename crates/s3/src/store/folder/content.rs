@@ -6,13 +6,13 @@ use rusqlite::{Connection, params};
 
 use super::files::FileName;
 use crate::object::content_bytes;
-use crate::store::Refusal;
+use crate::store::StoreError;
 
 /// Content that is not longer than this lies in the database: a file of its own would take two more writes to the disk.
-pub(super) const SHORT_BYTES_MAX: usize = 16 << 10;
+pub(super) const INLINE_BYTES_MAX: usize = 16 << 10;
 
 /// In place of the number of a content: the bytes are in the object's row. Numbers begin with 1.
-pub(super) const HERE: i64 = 0;
+pub(super) const INLINE: i64 = 0;
 
 /// A stretch of stored bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -22,14 +22,14 @@ pub(super) enum Segment {
     File(#[n(0)] FileName, #[n(1)] u64),
     /// Here.
     #[n(1)]
-    Here(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
+    Inline(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
 }
 
 impl Segment {
     pub(super) fn bytes(&self) -> u64 {
         match self {
             Self::File(_, bytes) => *bytes,
-            Self::Here(bytes) => bytes.len() as u64,
+            Self::Inline(bytes) => bytes.len() as u64,
         }
     }
 }
@@ -39,8 +39,8 @@ impl Segment {
 pub(super) struct Segments(#[n(0)] pub(super) Vec<Segment>);
 
 impl Segments {
-    pub(super) fn decode(bytes: &[u8]) -> Result<Self, Refusal> {
-        minicbor::decode(bytes).map_err(|_| Refusal::Damaged("where a content lies"))
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, StoreError> {
+        minicbor::decode(bytes).map_err(|_| StoreError::Corrupt("where a content lies"))
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -56,7 +56,7 @@ impl Segments {
 
     /// Fails unless the stored lengths are those of `size` bytes of content. There is either one
     /// piece, or a piece for each part and then the tail.
-    pub(super) fn check_size(&self, size: u64) -> Result<(), Refusal> {
+    pub(super) fn check_size(&self, size: u64) -> Result<(), StoreError> {
         let pieces = match self.0.as_slice() {
             [parts @ .., _tail] if !parts.is_empty() => parts,
             whole => whole,
@@ -64,17 +64,17 @@ impl Segments {
         let add = |sum: u64, piece: &Segment| sum.checked_add(content_bytes(piece.bytes())?);
         match pieces.iter().try_fold(0, add) == Some(size) {
             true => Ok(()),
-            false => Err(Refusal::Damaged("the size of an object")),
+            false => Err(StoreError::Corrupt("the size of an object")),
         }
     }
 
     /// The bytes that lie in the database.
-    pub(super) fn here(&self) -> Vec<u8> {
-        let here = self.0.iter().filter_map(|segment| match segment {
-            Segment::Here(bytes) => Some(bytes.as_slice()),
+    pub(super) fn inline_bytes(&self) -> Vec<u8> {
+        let inline = self.0.iter().filter_map(|segment| match segment {
+            Segment::Inline(bytes) => Some(bytes.as_slice()),
             Segment::File(..) => None,
         });
-        here.collect::<Vec<_>>().concat()
+        inline.collect::<Vec<_>>().concat()
     }
 
     pub(super) fn have_files(&self) -> bool {
@@ -84,7 +84,7 @@ impl Segments {
     pub(super) fn files(&self) -> impl Iterator<Item = FileName> {
         self.0.iter().filter_map(|segment| match segment {
             Segment::File(name, _) => Some(*name),
-            Segment::Here(_) => None,
+            Segment::Inline(_) => None,
         })
     }
 }
@@ -98,26 +98,26 @@ pub(super) fn encoded<T: Encode<()>>(value: &T) -> Vec<u8> {
 }
 
 /// Notes a content that one object or part has.
-pub(super) fn insert(database: &Connection, segments: &Segments) -> Result<i64, Refusal> {
+pub(super) fn insert(database: &Connection, segments: &Segments) -> Result<i64, StoreError> {
     let insert = "INSERT INTO contents(users, has_files, segments) VALUES(1, ?1, ?2)";
     let mut insert = database.prepare_cached(insert)?;
     Ok(insert.insert(params![segments.have_files(), segments.encode()])?)
 }
 
 /// One more object has this content, which has files: others are copied.
-pub(super) fn share(database: &Connection, content: i64) -> Result<(), Refusal> {
+pub(super) fn share(database: &Connection, content: i64) -> Result<(), StoreError> {
     // The caller's pin has kept the files, even if the source was deleted meanwhile.
     let share = "UPDATE contents SET users=users+1 WHERE number=?1 AND has_files=1";
     match database.prepare_cached(share)?.execute([content])? {
-        0 => Err(Refusal::Replaced),
+        0 => Err(StoreError::Replaced),
         _ => Ok(()),
     }
 }
 
 /// One object or part less has this content. When nobody has it, it is removed: at once if no file belongs to it, since whoever reads it
 /// has all of it in memory.
-pub(super) fn release(database: &Connection, content: i64) -> Result<(), Refusal> {
-    if content == HERE {
+pub(super) fn release(database: &Connection, content: i64) -> Result<(), StoreError> {
+    if content == INLINE {
         return Ok(());
     }
     let delete = "DELETE FROM contents WHERE number=?1 AND has_files=0";
@@ -129,13 +129,13 @@ pub(super) fn release(database: &Connection, content: i64) -> Result<(), Refusal
 }
 
 /// Whether there are contents that nobody has, whose files remain to be removed.
-pub(super) fn has_unused(database: &Connection) -> Result<bool, Refusal> {
+pub(super) fn has_unused(database: &Connection) -> Result<bool, StoreError> {
     let unused = "SELECT 1 FROM contents WHERE users=0 LIMIT 1";
     Ok(database.prepare_cached(unused)?.exists([])?)
 }
 
 /// Takes the content of a part, whose files get a new owner.
-pub(super) fn take(database: &Connection, content: i64) -> Result<Segments, Refusal> {
+pub(super) fn take(database: &Connection, content: i64) -> Result<Segments, StoreError> {
     let mut take =
         database.prepare_cached("DELETE FROM contents WHERE number=?1 RETURNING segments")?;
     let segments: Vec<u8> = take.query_row([content], |row| row.get(0))?;

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 
 use super::Folder;
-use super::content::{SHORT_BYTES_MAX, Segment, Segments};
+use super::content::{INLINE_BYTES_MAX, Segment, Segments};
 use super::files::{Files, NewFile};
 use super::removal::Pin;
 use crate::object::aligned;
-use crate::store::{Arriving, Data, Doing, Reading, Refusal, Source};
+use crate::store::{Data, DataReader, SealedStream, Source, StoreError, StoreFuture};
 
 /// How much is gathered before it is written.
 const WRITE_BYTES: usize = 256 << 10;
@@ -24,37 +24,40 @@ impl Folder {
     /// Stores what arrives. The file, if there is one, is on the disk, and goes unless it is kept.
     pub(super) async fn receive(
         &self,
-        arriving: &mut dyn Arriving,
-    ) -> Result<(Segments, NewFile), Refusal> {
-        let (mut waiting, mut bytes) = (Vec::new(), 0_usize);
+        stream: &mut dyn SealedStream,
+    ) -> Result<(Segments, NewFile), StoreError> {
+        let (mut buffered, mut bytes) = (Vec::new(), 0_usize);
         let (mut file, mut written) = (None, 0_u64);
-        while let Some(part) = arriving.next().await? {
+        while let Some(part) = stream.next().await? {
             bytes = bytes.saturating_add(part.len());
-            waiting.push(part);
+            buffered.push(part);
             if bytes >= WRITE_BYTES {
-                file = Some(self.write(file, std::mem::take(&mut waiting)).await?);
+                file = Some(self.write(file, std::mem::take(&mut buffered)).await?);
                 written = written.saturating_add(std::mem::take(&mut bytes) as u64);
             }
         }
-        if file.is_none() && bytes <= SHORT_BYTES_MAX {
-            let here = Segment::Here(waiting.concat());
-            return Ok((Segments(vec![here]), NewFile::none()));
+        if file.is_none() && bytes <= INLINE_BYTES_MAX {
+            let inline = Segment::Inline(buffered.concat());
+            return Ok((Segments(vec![inline]), NewFile::none()));
         }
-        let file = self.write(file, waiting).await?;
+        let file = self.write(file, buffered).await?;
         written = written.saturating_add(bytes as u64);
         let file = blocking(move || file.sync().map(|()| file)).await?;
         let name = file
             .name()
-            .ok_or(Refusal::Damaged("a file without a name"))?;
+            .ok_or(StoreError::Corrupt("a file without a name"))?;
         Ok((Segments(vec![Segment::File(name, written)]), file))
     }
 
     /// The same of what is there already.
-    pub(super) async fn keep(&self, bytes: Bytes) -> Result<(Segments, NewFile), Refusal> {
-        self.receive(&mut There(Some(bytes))).await
+    pub(super) async fn receive_bytes(
+        &self,
+        bytes: Bytes,
+    ) -> Result<(Segments, NewFile), StoreError> {
+        self.receive(&mut Buffered(Some(bytes))).await
     }
 
-    async fn write(&self, file: Option<NewFile>, parts: Vec<Bytes>) -> Result<NewFile, Refusal> {
+    async fn write(&self, file: Option<NewFile>, parts: Vec<Bytes>) -> Result<NewFile, StoreError> {
         let files = Arc::clone(&self.files);
         blocking(move || {
             let mut new = match file {
@@ -71,10 +74,10 @@ impl Folder {
 }
 
 /// Bytes that need not arrive.
-struct There(Option<Bytes>);
+struct Buffered(Option<Bytes>);
 
-impl Arriving for There {
-    fn next(&mut self) -> Doing<'_, Option<Bytes>> {
+impl SealedStream for Buffered {
+    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(async { Ok(self.0.take()) })
     }
 
@@ -86,18 +89,18 @@ impl Arriving for There {
 /// Does something that waits for the disk.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, Refusal> {
+) -> Result<T, StoreError> {
     let done = tokio::task::spawn_blocking(work).await;
-    let done = done.map_err(|_| Refusal::Failed("a thread of the store ended".to_owned()))?;
-    done.map_err(Refusal::from)
+    let done = done.map_err(|_| StoreError::Failed("a thread of the store ended".to_owned()))?;
+    done.map_err(StoreError::from)
 }
 
-impl From<io::Error> for Refusal {
+impl From<io::Error> for StoreError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full,
-            io::ErrorKind::UnexpectedEof => Self::Damaged("a file that is too short"),
-            io::ErrorKind::NotFound => Self::Damaged("a file that is gone"),
+            io::ErrorKind::UnexpectedEof => Self::Corrupt("a file that is too short"),
+            io::ErrorKind::NotFound => Self::Corrupt("a file that is gone"),
             _ => Self::Failed(error.to_string()),
         }
     }
@@ -122,15 +125,15 @@ impl FolderData {
 }
 
 impl Data for FolderData {
-    fn read(&self, range: Range<u64>) -> Box<dyn Reading> {
+    fn read(&self, range: Range<u64>) -> Box<dyn DataReader> {
         Box::new(FolderReading {
             files: Arc::clone(&self.files),
             segments: Arc::clone(&self.segments),
             _pin: Arc::clone(&self.pin),
-            at: 0,
+            position: 0,
             segment: 0,
             skipped: range.start,
-            left: range.end.saturating_sub(range.start),
+            remaining: range.end.saturating_sub(range.start),
             file: None,
         })
     }
@@ -139,7 +142,7 @@ impl Data for FolderData {
         // What lies in the database is overwritten in its place, so nobody shares it.
         match self.segments.have_files() {
             true => Source::Content(self.pin.content()),
-            false => Source::Bytes(self.segments.here().into()),
+            false => Source::Bytes(self.segments.inline_bytes().into()),
         }
     }
 }
@@ -151,10 +154,10 @@ struct FolderReading {
     _pin: Arc<Pin>,
     /// Which segment comes next, and how far it was read.
     segment: usize,
-    at: u64,
+    position: u64,
     /// How much is still to be passed over, and to be read.
     skipped: u64,
-    left: u64,
+    remaining: u64,
     /// The file of the segment, once it is open.
     file: Option<File>,
 }
@@ -164,46 +167,49 @@ impl FolderReading {
     fn advance<'s>(
         &mut self,
         segments: &'s Segments,
-    ) -> Result<Option<(&'s Segment, Range<u64>)>, Refusal> {
-        while self.left > 0 {
+    ) -> Result<Option<(&'s Segment, Range<u64>)>, StoreError> {
+        while self.remaining > 0 {
             let segment = segments.0.get(self.segment);
-            let segment = segment.ok_or(Refusal::Damaged("an object that is too short"))?;
-            let rest = segment.bytes().saturating_sub(self.at);
+            let segment = segment.ok_or(StoreError::Corrupt("an object that is too short"))?;
+            let rest = segment.bytes().saturating_sub(self.position);
             if self.skipped >= rest {
                 self.skipped = self.skipped.saturating_sub(rest);
-                (self.segment, self.at, self.file) = (self.segment.saturating_add(1), 0, None);
+                (self.segment, self.position, self.file) =
+                    (self.segment.saturating_add(1), 0, None);
                 continue;
             }
-            let start = self.at.saturating_add(std::mem::take(&mut self.skipped));
-            let end = segment.bytes().min(start.saturating_add(self.left));
+            let start = self
+                .position
+                .saturating_add(std::mem::take(&mut self.skipped));
+            let end = segment.bytes().min(start.saturating_add(self.remaining));
             // Frames that are read as wholes need not be put together.
             let end = end.min(aligned(start, READ_BYTES));
-            self.left = self.left.saturating_sub(end.saturating_sub(start));
-            self.at = end;
+            self.remaining = self.remaining.saturating_sub(end.saturating_sub(start));
+            self.position = end;
             return Ok(Some((segment, start..end)));
         }
         Ok(None)
     }
 }
 
-impl Reading for FolderReading {
-    fn next(&mut self) -> Doing<'_, Option<BytesMut>> {
+impl DataReader for FolderReading {
+    fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>> {
         Box::pin(async move {
             let segments = Arc::clone(&self.segments);
             let Some((segment, range)) = self.advance(&segments)? else {
                 return Ok(None);
             };
-            let place = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
+            let offset = |position: u64| usize::try_from(position).unwrap_or(usize::MAX);
             let name = match segment {
                 Segment::File(name, _) => *name,
-                Segment::Here(bytes) => {
-                    let part = bytes.get(place(range.start)..place(range.end));
+                Segment::Inline(bytes) => {
+                    let part = bytes.get(offset(range.start)..offset(range.end));
                     return Ok(Some(part.unwrap_or_default().into()));
                 }
             };
             let (files, open) = (Arc::clone(&self.files), self.file.take());
             // Made here: threads that wait for disks are many, and each would keep memory for the next time.
-            let mut read = BytesMut::zeroed(place(range.end.saturating_sub(range.start)));
+            let mut read = BytesMut::zeroed(offset(range.end.saturating_sub(range.start)));
             let (file, read) = blocking(move || {
                 let file = match open {
                     Some(file) => file,

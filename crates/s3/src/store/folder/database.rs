@@ -16,8 +16,8 @@ use strongroom_base::Instant;
 use strongroom_base::env::{Clock, SystemClock};
 
 use super::OpenError;
-use super::files::{make_folder, run_after};
-use crate::store::Refusal;
+use super::files::{create_directory, run_after};
+use crate::store::StoreError;
 
 pub(super) const FILE: &str = "index.db";
 const LOCK_FILE: &str = "lock";
@@ -26,8 +26,8 @@ const APPLICATION_ID: i64 = 0x5352_7333;
 /// The first that is released.
 const SCHEMA_VERSION: i64 = 2;
 /// How long to wait for a process that is just ending.
-const LOCK_TIME_MAX: Duration = Duration::from_secs(5);
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// How many connections stay open when nobody reads.
 const IDLE_READERS_MAX: usize = 16;
 const CACHED_STATEMENTS_MAX: usize = 64;
@@ -69,8 +69,8 @@ pub(super) struct Lock(File);
 
 impl Lock {
     /// Makes the folder at `path` unless it is there, and locks it.
-    pub(super) fn take(path: &Path) -> Result<Self, OpenError> {
-        make_folder(path)?;
+    pub(super) fn acquire(path: &Path) -> Result<Self, OpenError> {
+        create_directory(path)?;
         let file = OpenOptions::new()
             .read(true)
             .write(true)
@@ -78,12 +78,12 @@ impl Lock {
             .truncate(false)
             .mode(0o600)
             .open(path.join(LOCK_FILE))?;
-        let begun = SystemClock.monotonic();
+        let started = SystemClock.monotonic();
         loop {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => return Ok(Self(file)),
-                Err(Errno::WOULDBLOCK) if waited(begun) < LOCK_TIME_MAX => {
-                    std::thread::park_timeout(LOOK_AGAIN);
+                Err(Errno::WOULDBLOCK) if waited(started) < LOCK_TIMEOUT => {
+                    std::thread::park_timeout(LOCK_RETRY_INTERVAL);
                 }
                 Err(Errno::WOULDBLOCK) => return Err(OpenError::InUse),
                 Err(error) => return Err(OpenError::Io(error.into())),
@@ -99,8 +99,8 @@ impl Drop for Lock {
     }
 }
 
-fn waited(begun: Instant) -> Duration {
-    SystemClock.monotonic().since(begun)
+fn waited(started: Instant) -> Duration {
+    SystemClock.monotonic().since(started)
 }
 
 /// An open database.
@@ -118,7 +118,7 @@ impl Database {
         create(&path)?;
         let connection = connect(&path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
         connection.pragma_update(None, "journal_mode", "WAL")?;
-        lay_out(&connection)?;
+        ensure_schema(&connection)?;
         if !connection.table_exists(None, "tombstones")? {
             connection.execute_batch(&format!("BEGIN;{EXTENSIONS}COMMIT;"))?;
         }
@@ -134,7 +134,7 @@ impl Database {
         let readers = Readers {
             path,
             idle: Mutex::default(),
-            careful: AtomicU32::new(0),
+            offloaded: AtomicU32::new(0),
         };
         Ok(Self {
             connection,
@@ -147,18 +147,18 @@ impl Database {
 /// Opens the existing index of `folder` without taking its lock.
 pub(super) fn open_read_only(folder: &Path) -> Result<Connection, OpenError> {
     let connection = connect(&folder.join(FILE), OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    lay_out(&connection)?;
+    ensure_schema(&connection)?;
     Ok(connection)
 }
 
 /// Makes an empty file unless there is one: SQLite gives its other files the mode of this one.
 pub(super) fn create(path: &Path) -> io::Result<()> {
-    let made = OpenOptions::new()
+    let created = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(path);
-    match made {
+    match created {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
         _ => Ok(()),
     }
@@ -176,7 +176,7 @@ fn connect(path: &Path, access: OpenFlags) -> Result<Connection, Error> {
     Ok(connection)
 }
 
-fn lay_out(connection: &Connection) -> Result<(), OpenError> {
+fn ensure_schema(connection: &Connection) -> Result<(), OpenError> {
     let number = |name: &str| connection.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
     match (number("application_id")?, number("user_version")?) {
         (APPLICATION_ID, SCHEMA_VERSION) => Ok(()),
@@ -189,7 +189,7 @@ fn lay_out(connection: &Connection) -> Result<(), OpenError> {
             connection.execute_batch(&format!("BEGIN;{SCHEMA}{header}COMMIT;"))?;
             Ok(())
         }
-        _ => Err(OpenError::Damaged("it is no index of objects".to_owned())),
+        _ => Err(OpenError::Corrupt("it is no index of objects".to_owned())),
     }
 }
 
@@ -203,52 +203,52 @@ fn begin_run(connection: &Connection) -> Result<i64, Error> {
 }
 
 /// What a look into memory takes at most. A thread of its own would cost a small object a tenth more.
-const QUICK: Duration = Duration::from_millis(2);
+const INLINE_LOOKUP_TIME_MAX: Duration = Duration::from_millis(2);
 /// After a longer one, so many others are left to threads that may wait.
-const CAREFUL_LOOKS: u32 = 1000;
+const OFFLOADED_LOOKUPS: u32 = 1000;
 
 /// Connections that read.
 pub(super) struct Readers {
     path: PathBuf,
     idle: Mutex<Vec<Connection>>,
     /// How many looks still go to other threads, as the disk was waited for lately.
-    careful: AtomicU32,
+    offloaded: AtomicU32,
 }
 
 impl Readers {
     /// Reads on a thread that may wait for the disk.
     pub(super) async fn read<T: Send + 'static>(
         self: &Arc<Self>,
-        read: impl FnOnce(&Connection) -> Result<T, Refusal> + Send + 'static,
-    ) -> Result<T, Refusal> {
+        read: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
         let readers = Arc::clone(self);
-        let done = tokio::task::spawn_blocking(move || readers.read_here(read)).await;
-        done.unwrap_or_else(|_| Err(Refusal::Failed("a reader of index.db ended".to_owned())))
+        let done = tokio::task::spawn_blocking(move || readers.read_blocking(read)).await;
+        done.unwrap_or_else(|_| Err(StoreError::Failed("a reader of index.db ended".to_owned())))
     }
 
     /// Reads a row or two: on this thread, while what is read lies in memory.
-    pub(super) async fn look<T: Send + 'static>(
+    pub(super) async fn lookup<T: Send + 'static>(
         self: &Arc<Self>,
-        read: impl FnOnce(&Connection) -> Result<T, Refusal> + Send + 'static,
-    ) -> Result<T, Refusal> {
-        let less = |looks: u32| looks.checked_sub(1);
+        read: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let decrement = |lookups: u32| lookups.checked_sub(1);
         let order = Ordering::Relaxed;
-        if self.careful.fetch_update(order, order, less).is_ok() {
+        if self.offloaded.fetch_update(order, order, decrement).is_ok() {
             return self.read(read).await;
         }
-        let began = SystemClock.monotonic();
-        let found = self.read_here(read);
-        if SystemClock.monotonic().since(began) > QUICK {
-            self.careful.store(CAREFUL_LOOKS, order);
+        let started = SystemClock.monotonic();
+        let found = self.read_blocking(read);
+        if SystemClock.monotonic().since(started) > INLINE_LOOKUP_TIME_MAX {
+            self.offloaded.store(OFFLOADED_LOOKUPS, order);
         }
         found
     }
 
     /// Reads on this thread.
-    pub(super) fn read_here<T>(
+    pub(super) fn read_blocking<T>(
         &self,
-        read: impl FnOnce(&Connection) -> Result<T, Refusal>,
-    ) -> Result<T, Refusal> {
+        read: impl FnOnce(&Connection) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         let idle = self.idle().pop();
         let connection = match idle {
             Some(connection) => connection,
@@ -274,12 +274,12 @@ impl From<Error> for OpenError {
             Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied | ErrorCode::DiskFull) => {
                 Self::Io(io::Error::other(error))
             }
-            _ => Self::Damaged(error.to_string()),
+            _ => Self::Corrupt(error.to_string()),
         }
     }
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for StoreError {
     fn from(error: Error) -> Self {
         match error.sqlite_error_code() {
             Some(ErrorCode::DiskFull) => Self::Full,

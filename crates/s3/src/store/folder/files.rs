@@ -16,7 +16,7 @@ use super::content::Segments;
 
 const FOLDER: &str = "objects";
 /// How many files are in one folder.
-const FOLDER_FILES: u64 = 1 << 14;
+const FILES_PER_DIRECTORY: u64 = 1 << 14;
 
 /// A file of the folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
@@ -31,7 +31,7 @@ impl FileName {
     /// The file's path relative to the folder of objects.
     pub(super) fn relative_path(self) -> PathBuf {
         let Self { run, number } = self;
-        format!("{FOLDER}/{run}/{}/{number}", number / FOLDER_FILES).into()
+        format!("{FOLDER}/{run}/{}/{number}", number / FILES_PER_DIRECTORY).into()
     }
 }
 
@@ -45,7 +45,7 @@ pub(super) struct Files {
 impl Files {
     pub(super) fn open(path: &Path, run: i64) -> io::Result<Self> {
         let folder = path.join(FOLDER);
-        make_folder(&folder)?;
+        create_directory(&folder)?;
         Ok(Self {
             folder,
             run,
@@ -54,7 +54,7 @@ impl Files {
     }
 
     pub(super) fn path(&self, name: FileName) -> PathBuf {
-        let folder = self.folder(name.run, name.number / FOLDER_FILES);
+        let folder = self.folder(name.run, name.number / FILES_PER_DIRECTORY);
         folder.join(name.number.to_string())
     }
 
@@ -72,13 +72,13 @@ impl Files {
         let path = self.path(name);
         let file = match create_file(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                make_folder(&self.folder.join(self.run.to_string()))?;
-                make_folder(&self.folder(self.run, number / FOLDER_FILES))?;
+                create_directory(&self.folder.join(self.run.to_string()))?;
+                create_directory(&self.folder(self.run, number / FILES_PER_DIRECTORY))?;
                 create_file(&path)?
             }
             created => created?,
         };
-        Ok(NewFile(Some(Unkept { path, name, file })))
+        Ok(NewFile(Some(Uncommitted { path, name, file })))
     }
 
     /// Whether a backup holds the lock of [`retain`].
@@ -118,7 +118,7 @@ impl Files {
         let mut known = HashSet::new();
         while let Some(row) = rows.next()? {
             let segments = Segments::decode(&row.get::<_, Vec<u8>>(0)?);
-            let segments = segments.map_err(|_| OpenError::Damaged("a content".to_owned()))?;
+            let segments = segments.map_err(|_| OpenError::Corrupt("a content".to_owned()))?;
             known.extend(segments.files().filter(|file| file.run == run));
         }
         for folder in entries(&self.folder.join(run.to_string()))? {
@@ -137,9 +137,9 @@ impl Files {
 }
 
 /// A file that nothing leads to yet. Dropped, it is removed.
-pub(super) struct NewFile(Option<Unkept>);
+pub(super) struct NewFile(Option<Uncommitted>);
 
-struct Unkept {
+struct Uncommitted {
     path: PathBuf,
     name: FileName,
     file: File,
@@ -152,40 +152,40 @@ impl NewFile {
     }
 
     pub(super) fn name(&self) -> Option<FileName> {
-        self.0.as_ref().map(|unkept| unkept.name)
+        self.0.as_ref().map(|uncommitted| uncommitted.name)
     }
 
     pub(super) fn file(&mut self) -> Option<&mut File> {
-        self.0.as_mut().map(|unkept| &mut unkept.file)
+        self.0.as_mut().map(|uncommitted| &mut uncommitted.file)
     }
 
     /// Brings content and name to the disk.
     pub(super) fn sync(&self) -> io::Result<()> {
-        let Some(unkept) = &self.0 else {
+        let Some(uncommitted) = &self.0 else {
             return Ok(());
         };
-        unkept.file.sync_all()?;
-        sync_folder_of(&unkept.path)
+        uncommitted.file.sync_all()?;
+        sync_parent(&uncommitted.path)
     }
 
     /// From now on something leads to it.
-    pub(super) fn keep(mut self) {
+    pub(super) fn persist(mut self) {
         self.0 = None;
     }
 }
 
 impl Drop for NewFile {
     fn drop(&mut self) {
-        if let Some(unkept) = &self.0 {
+        if let Some(uncommitted) = &self.0 {
             // What cannot be removed now is found when the folder is opened again.
-            let _ = fs::remove_file(&unkept.path);
+            let _ = fs::remove_file(&uncommitted.path);
         }
     }
 }
 
 /// Keeps the gateway from removing files that are still in use now, until the result is dropped.
 pub(super) fn retain(folder: &Path) -> io::Result<File> {
-    make_folder(&folder.join(FOLDER))?;
+    create_directory(&folder.join(FOLDER))?;
     let directory = File::open(folder.join(FOLDER))?;
     directory.lock_shared()?;
     Ok(directory)
@@ -216,16 +216,16 @@ fn create_file(path: &Path) -> io::Result<File> {
 }
 
 /// Makes a folder that only its owner may enter, unless it is there; once this returns its name is durable.
-pub(super) fn make_folder(path: &Path) -> io::Result<()> {
+pub(super) fn create_directory(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
-        Ok(()) => sync_folder_of(path),
+        Ok(()) => sync_parent(path),
         // Whoever made it may still be at bringing its name to the disk.
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => sync_folder_of(path),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => sync_parent(path),
         Err(error) => Err(error),
     }
 }
 
-fn sync_folder_of(path: &Path) -> io::Result<()> {
+fn sync_parent(path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => File::open(folder)?.sync_all(),
         _ => File::open(".")?.sync_all(),

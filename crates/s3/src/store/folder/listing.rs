@@ -6,14 +6,14 @@ use strongroom_aws::s3::{Code, Error};
 use super::objects::{self, listed};
 use super::tombstones;
 use crate::store::{
-    After, Entry, Listed, ListedVersion, NULL_VERSION, PAGE_ENTRIES_MAX, Page, Refusal, Upload,
-    Wanted,
+    Entry, ListOptions, ListedObject, ListedVersion, NULL_VERSION, PAGE_ENTRIES_MAX, Page,
+    PageMarker, StoreError, Upload,
 };
 
 /// How many rows are read at first where a delimiter may make one entry of them.
 const ROWS_MIN: usize = 16;
 /// No text in UTF-8 has this byte.
-const BEHIND_ALL: &[u8] = &[0xff];
+const AFTER_ALL_KEYS: &[u8] = &[0xff];
 
 /// Where a list is: behind this key, or at it behind this id.
 #[derive(Clone)]
@@ -37,15 +37,15 @@ trait Item {
         None
     }
     /// The position behind it.
-    fn behind(&self) -> Position;
+    fn next_position(&self) -> Position;
 }
 
-impl Item for Listed {
+impl Item for ListedObject {
     fn key(&self) -> &str {
         &self.key
     }
 
-    fn behind(&self) -> Position {
+    fn next_position(&self) -> Position {
         Position::at(next_key(&self.key))
     }
 }
@@ -59,7 +59,7 @@ impl Item for Upload {
         &self.key
     }
 
-    fn behind(&self) -> Position {
+    fn next_position(&self) -> Position {
         Position {
             key: self.key.clone().into_bytes(),
             id: self.id.clone(),
@@ -68,12 +68,15 @@ impl Item for Upload {
 }
 
 /// A page of objects.
-pub(super) fn objects(database: &Connection, wanted: &Wanted) -> Result<Page<Listed>, Refusal> {
+pub(super) fn objects(
+    database: &Connection,
+    options: &ListOptions,
+) -> Result<Page<ListedObject>, StoreError> {
     let select = "SELECT key, etag, modified, size FROM objects
          WHERE bucket=?1 AND current=1 AND key>=?2 AND key<?3 ORDER BY key LIMIT ?4";
     let mut select = database.prepare_cached(select)?;
-    let bucket = number(database, &wanted.bucket)?;
-    page(wanted, start(wanted), |from, end, rows| {
+    let bucket = number(database, &options.bucket)?;
+    page(options, start(options), |from, end, rows| {
         let rows = i64::try_from(rows).unwrap_or(i64::MAX);
         let found = select.query_map(params![bucket, from.key, end, rows], listed)?;
         Ok(found.collect::<Result<_, _>>()?)
@@ -83,37 +86,37 @@ pub(super) fn objects(database: &Connection, wanted: &Wanted) -> Result<Page<Lis
 /// A page of uploads.
 pub(super) fn uploads(
     database: &Connection,
-    wanted: &Wanted,
+    options: &ListOptions,
     upload_after: &str,
-) -> Result<Page<Upload>, Refusal> {
+) -> Result<Page<Upload>, StoreError> {
     let select = "SELECT upload FROM uploads
          WHERE bucket=?1 AND (key, id)>(?2, ?3) AND key<?4 ORDER BY key, id LIMIT ?5";
     let mut select = database.prepare_cached(select)?;
-    let bucket = number(database, &wanted.bucket)?;
-    let from = match &wanted.after {
-        After::Key(key) if !upload_after.is_empty() && *key >= wanted.prefix => Position {
+    let bucket = number(database, &options.bucket)?;
+    let from = match &options.after {
+        PageMarker::Key(key) if !upload_after.is_empty() && *key >= options.prefix => Position {
             key: key.clone().into_bytes(),
             id: upload_after.to_owned(),
         },
-        _ => start(wanted),
+        _ => start(options),
     };
-    page(wanted, from, |from, end, rows| {
+    page(options, from, |from, end, rows| {
         let rows = i64::try_from(rows).unwrap_or(i64::MAX);
         let found = params![bucket, from.key, from.id, end, rows];
         let found = select.query_map(found, |row| row.get::<_, Vec<u8>>(0))?;
-        let damaged = |_| Refusal::Damaged("an upload");
-        let read = |upload: rusqlite::Result<Vec<u8>>| minicbor::decode(&upload?).map_err(damaged);
+        let corrupt = |_| StoreError::Corrupt("an upload");
+        let read = |upload: rusqlite::Result<Vec<u8>>| minicbor::decode(&upload?).map_err(corrupt);
         found.map(read).collect()
     })
 }
 
 /// A version in its place among those of its key.
-struct Placed {
+struct NumberedVersion {
     version: ListedVersion,
     number: i64,
 }
 
-impl Item for Placed {
+impl Item for NumberedVersion {
     fn id(&self) -> Option<&str> {
         Some(&self.version.version)
     }
@@ -122,7 +125,7 @@ impl Item for Placed {
         &self.version.object.key
     }
 
-    fn behind(&self) -> Position {
+    fn next_position(&self) -> Position {
         Position {
             key: self.key().as_bytes().to_vec(),
             id: self.number.to_string(),
@@ -133,30 +136,30 @@ impl Item for Placed {
 /// A page of versions.
 pub(super) fn versions(
     database: &Connection,
-    wanted: &Wanted,
+    options: &ListOptions,
     version_after: &str,
-) -> Result<Page<ListedVersion>, Refusal> {
+) -> Result<Page<ListedVersion>, StoreError> {
     let select = "SELECT o.key, o.etag, o.modified, o.size, o.version, o.content IS NULL, o.number,
          o.number=(SELECT max(number) FROM objects WHERE bucket=o.bucket AND key=o.key)
          FROM objects AS o WHERE o.bucket=?1 AND o.key>=?2 AND (o.key>?2 OR o.number<?3) AND o.key<?4
          ORDER BY o.key, o.number DESC LIMIT ?5";
     let mut select = database.prepare_cached(select)?;
-    let bucket = number(database, &wanted.bucket)?;
-    let from = match &wanted.after {
-        After::Key(key) if !version_after.is_empty() && *key >= wanted.prefix => {
+    let bucket = number(database, &options.bucket)?;
+    let from = match &options.after {
+        PageMarker::Key(key) if !version_after.is_empty() && *key >= options.prefix => {
             let key = key.as_bytes().to_vec();
             let id = version_position(database, bucket, &key, version_after)?.to_string();
             Position { key, id }
         }
-        _ => start(wanted),
+        _ => start(options),
     };
-    let page = page(wanted, from, |from, end, rows| {
+    let page = page(options, from, |from, end, rows| {
         let rows = i64::try_from(rows).unwrap_or(i64::MAX);
         // Without an id, all versions of the key come.
         let before = from.id.parse().unwrap_or(i64::MAX);
         let found = select.query_map(params![bucket, from.key, before, end, rows], |row| {
             let version: Option<String> = row.get(4)?;
-            Ok(Placed {
+            Ok(NumberedVersion {
                 version: ListedVersion {
                     version: version.unwrap_or_else(|| NULL_VERSION.to_owned()),
                     is_latest: row.get(7)?,
@@ -169,7 +172,7 @@ pub(super) fn versions(
         Ok(found.collect::<Result<_, _>>()?)
     })?;
     let entries = page.entries.into_iter().map(|entry| match entry {
-        Entry::One(placed) => Entry::One(placed.version),
+        Entry::Item(numbered) => Entry::Item(numbered.version),
         Entry::Prefix(prefix) => Entry::Prefix(prefix),
     });
     Ok(Page {
@@ -185,7 +188,7 @@ fn version_position(
     bucket: i64,
     key: &[u8],
     version: &str,
-) -> Result<i64, Refusal> {
+) -> Result<i64, StoreError> {
     if let Some(number) = objects::number(database, bucket, key, version)? {
         return Ok(number);
     }
@@ -193,7 +196,7 @@ fn version_position(
         Some(position) => Ok(position),
         // An unversioned object leaves no tombstone, and has no older versions.
         None if version == NULL_VERSION => Ok(0),
-        None => Err(Refusal::Content(Error::new(
+        None => Err(StoreError::Client(Error::new(
             Code::InvalidArgument,
             "The version-id-marker is unknown or has expired. Start the listing again.",
         ))),
@@ -201,33 +204,33 @@ fn version_position(
 }
 
 /// The number of a bucket; one that none has if nothing was ever written into it.
-fn number(database: &Connection, bucket: &str) -> Result<i64, Refusal> {
+fn number(database: &Connection, bucket: &str) -> Result<i64, StoreError> {
     let mut number = database.prepare_cached("SELECT number FROM buckets WHERE name=?1")?;
     let number = number.query_row([bucket], |row| row.get(0)).optional()?;
     Ok(number.unwrap_or_default())
 }
 
-fn start(wanted: &Wanted) -> Position {
-    let after = match &wanted.after {
-        After::Nothing => Vec::new(),
-        After::Key(key) => next_key(key),
-        After::Prefix(prefix) => behind_prefix(prefix),
+fn start(options: &ListOptions) -> Position {
+    let after = match &options.after {
+        PageMarker::Start => Vec::new(),
+        PageMarker::Key(key) => next_key(key),
+        PageMarker::Prefix(prefix) => prefix_end(prefix),
     };
-    Position::at(after.max(wanted.prefix.clone().into_bytes()))
+    Position::at(after.max(options.prefix.clone().into_bytes()))
 }
 
 /// Gathers a page from rows, which `fetch` reads from a position on, below a key, so many at most.
 fn page<T: Item>(
-    wanted: &Wanted,
+    options: &ListOptions,
     mut from: Position,
-    mut fetch: impl FnMut(&Position, &[u8], usize) -> Result<Vec<T>, Refusal>,
-) -> Result<Page<T>, Refusal> {
-    let max = wanted.max.min(PAGE_ENTRIES_MAX);
-    let end = match wanted.prefix.as_str() {
-        "" => BEHIND_ALL.to_vec(),
-        prefix => behind_prefix(prefix),
+    mut fetch: impl FnMut(&Position, &[u8], usize) -> Result<Vec<T>, StoreError>,
+) -> Result<Page<T>, StoreError> {
+    let max = options.max.min(PAGE_ENTRIES_MAX);
+    let end = match options.prefix.as_str() {
+        "" => AFTER_ALL_KEYS.to_vec(),
+        prefix => prefix_end(prefix),
     };
-    let mut rows = match wanted.delimiter.as_str() {
+    let mut rows = match options.delimiter.as_str() {
         "" => max.saturating_add(1),
         _ => ROWS_MIN,
     };
@@ -243,12 +246,12 @@ fn page<T: Item>(
     loop {
         let found = fetch(&from, &end, rows)?;
         let is_last = found.len() < rows;
-        let mut is_passed = false;
+        let mut ended_in_prefix = false;
         for item in found {
-            if let Some(After::Prefix(prefix)) = &next
+            if let Some(PageMarker::Prefix(prefix)) = &next
                 && item.key().starts_with(prefix)
             {
-                is_passed = true;
+                ended_in_prefix = true;
                 continue;
             }
             if entries.len() == max {
@@ -258,24 +261,24 @@ fn page<T: Item>(
                     next_id,
                 });
             }
-            is_passed = false;
-            from = item.behind();
-            if let Some(prefix) = common_prefix(wanted, item.key()) {
-                from = Position::at(behind_prefix(prefix));
-                next = Some(After::Prefix(prefix.to_owned()));
+            ended_in_prefix = false;
+            from = item.next_position();
+            if let Some(prefix) = common_prefix(options, item.key()) {
+                from = Position::at(prefix_end(prefix));
+                next = Some(PageMarker::Prefix(prefix.to_owned()));
                 next_id = None;
                 entries.push(Entry::Prefix(prefix.to_owned()));
             } else {
-                next = Some(After::Key(item.key().to_owned()));
+                next = Some(PageMarker::Key(item.key().to_owned()));
                 next_id = item.id().map(str::to_owned);
-                entries.push(Entry::One(item));
+                entries.push(Entry::Item(item));
             }
         }
         if is_last {
             break;
         }
         // Where one prefix took all the rest, others may as well.
-        rows = match is_passed {
+        rows = match ended_in_prefix {
             true => ROWS_MIN,
             false => rows
                 .saturating_mul(2)
@@ -291,11 +294,11 @@ fn page<T: Item>(
 }
 
 /// The prefix of keys that are one entry, if this key is one of them.
-fn common_prefix<'k>(wanted: &Wanted, key: &'k str) -> Option<&'k str> {
-    let rest = key.get(wanted.prefix.len()..)?;
-    let delimiter = Some(wanted.delimiter.as_str()).filter(|delimiter| !delimiter.is_empty())?;
+fn common_prefix<'k>(options: &ListOptions, key: &'k str) -> Option<&'k str> {
+    let rest = key.get(options.prefix.len()..)?;
+    let delimiter = Some(options.delimiter.as_str()).filter(|delimiter| !delimiter.is_empty())?;
     let length = rest.find(delimiter)?.checked_add(delimiter.len())?;
-    key.get(..wanted.prefix.len().checked_add(length)?)
+    key.get(..options.prefix.len().checked_add(length)?)
 }
 
 /// The first key behind `key`.
@@ -306,12 +309,12 @@ fn next_key(key: &str) -> Vec<u8> {
 }
 
 /// What all keys that begin with `prefix` are below, and no others behind them.
-fn behind_prefix(prefix: &str) -> Vec<u8> {
-    let mut behind = prefix.as_bytes().to_vec();
+fn prefix_end(prefix: &str) -> Vec<u8> {
+    let mut end = prefix.as_bytes().to_vec();
     // The last byte of a text in UTF-8 is never the highest.
-    match behind.last_mut() {
+    match end.last_mut() {
         Some(last) => *last = last.saturating_add(1),
-        None => behind = BEHIND_ALL.to_vec(),
+        None => end = AFTER_ALL_KEYS.to_vec(),
     }
-    behind
+    end
 }

@@ -7,11 +7,11 @@ use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_base::UnixMillis;
 
 use super::buckets::Buckets;
-use super::content::{self, HERE, Segment, Segments, encoded};
+use super::content::{self, INLINE, Segment, Segments, encoded};
 use super::tombstones;
 use crate::store::{
-    Attributes, Condition, Data, DeleteCondition, Deleted, Found, Listed, NULL_VERSION, Refusal,
-    Stored, Written,
+    Attributes, Condition, Data, DeleteCondition, DeleteResult, ListedObject, Lookup, NULL_VERSION,
+    StoreError, StoredObject, WriteResult,
 };
 
 /// Finds what has the key ?2 in the bucket called ?1.
@@ -33,47 +33,47 @@ pub(super) struct Object {
     /// The version ID, used if versioning is enabled.
     pub(super) version: String,
     pub(super) modified: UnixMillis,
-    pub(super) content: u64,
+    pub(super) size: u64,
     pub(super) etag: String,
     pub(super) attributes: Attributes,
     pub(super) condition: Condition,
 }
 
 /// The newest version or delete marker of a key.
-struct Newest {
+struct Latest {
     number: i64,
     content: Option<i64>,
     has_version: bool,
 }
 
-fn newest(database: &Connection, bucket: i64, key: &[u8]) -> Result<Option<Newest>, Refusal> {
+fn latest(database: &Connection, bucket: i64, key: &[u8]) -> Result<Option<Latest>, StoreError> {
     let select = "SELECT number, content, version IS NOT NULL FROM objects
          WHERE bucket=?1 AND key=?2 ORDER BY number DESC LIMIT 1";
-    let newest = database
+    let latest = database
         .prepare_cached(select)?
         .query_row(params![bucket, key], |row| {
-            Ok(Newest {
+            Ok(Latest {
                 number: row.get(0)?,
                 content: row.get(1)?,
                 has_version: row.get(2)?,
             })
         });
-    Ok(newest.optional()?)
+    Ok(latest.optional()?)
 }
 
 /// The versioning state that applies to a write. The state at admission is stale after a slow
 /// upload or a restore of the server, so the state that preserves the most wins.
-fn effective(admitted: Versioning, recorded: Versioning, newest: Option<&Newest>) -> Versioning {
-    match (admitted, recorded, newest) {
+fn effective(admitted: Versioning, recorded: Versioning, latest: Option<&Latest>) -> Versioning {
+    match (admitted, recorded, latest) {
         (Versioning::Enabled, ..) | (_, Versioning::Enabled, _) => Versioning::Enabled,
         (Versioning::Suspended, ..) | (_, Versioning::Suspended, _) => Versioning::Suspended,
         (
             ..,
-            Some(Newest {
+            Some(Latest {
                 has_version: true, ..
             }),
         ) => Versioning::Enabled,
-        (.., Some(Newest { content: None, .. })) => Versioning::Suspended,
+        (.., Some(Latest { content: None, .. })) => Versioning::Suspended,
         _ => Versioning::Never,
     }
 }
@@ -89,7 +89,7 @@ pub(super) fn number(
     bucket: i64,
     key: &[u8],
     version: &str,
-) -> Result<Option<i64>, Refusal> {
+) -> Result<Option<i64>, StoreError> {
     // Only `=` can use the partial index of version IDs.
     let number = match column(version) {
         Some(_) => "SELECT number FROM objects WHERE bucket=?1 AND key=?2 AND version=?3",
@@ -107,13 +107,13 @@ pub(super) fn find(
     key: &str,
     version: Option<&str>,
     data: impl FnOnce(i64, Segments) -> Arc<dyn Data>,
-) -> Result<Found, Refusal> {
+) -> Result<Lookup, StoreError> {
     let key = key.as_bytes();
-    let (mut newest, mut named);
+    let (mut latest, mut named);
     let mut rows = match version {
         None => {
-            newest = database.prepare_cached(find!("ORDER BY o.number DESC LIMIT 1"))?;
-            newest.query(params![bucket, key])?
+            latest = database.prepare_cached(find!("ORDER BY o.number DESC LIMIT 1"))?;
+            latest.query(params![bucket, key])?
         }
         Some(version) => {
             named = database.prepare_cached(match column(version) {
@@ -124,7 +124,7 @@ pub(super) fn find(
         }
     };
     match rows.next()? {
-        None => Ok(Found::Nothing),
+        None => Ok(Lookup::Missing),
         Some(row) => read(row, data),
     }
 }
@@ -133,50 +133,50 @@ pub(super) fn find(
 fn read(
     row: &Row<'_>,
     data: impl FnOnce(i64, Segments) -> Arc<dyn Data>,
-) -> Result<Found, Refusal> {
+) -> Result<Lookup, StoreError> {
     let version: Option<String> = row.get(0)?;
     let version = version.unwrap_or_else(|| NULL_VERSION.to_owned());
     let Some(content) = row.get(5)? else {
-        return Ok(Found::Marker(version));
+        return Ok(Lookup::DeleteMarker(version));
     };
     let blob = |column| {
         row.get_ref(column)?
             .as_blob()
             .map_err(rusqlite::Error::from)
     };
-    let damaged = |_| Refusal::Damaged("the attributes of an object");
+    let corrupt = |_| StoreError::Corrupt("the attributes of an object");
     let segments = match content {
-        HERE => Segments(vec![Segment::Here(blob(6)?.to_vec())]),
+        INLINE => Segments(vec![Segment::Inline(blob(6)?.to_vec())]),
         _ => Segments::decode(blob(7)?)?,
     };
     let size = row.get::<_, i64>(3)?.cast_unsigned();
     segments.check_size(size)?;
-    Ok(Found::Object(Box::new(Stored {
+    Ok(Lookup::Object(Box::new(StoredObject {
         version,
         etag: row.get(1)?,
         modified: UnixMillis(row.get(2)?),
-        content: size,
-        stored: segments.bytes(),
-        attributes: minicbor::decode(blob(4)?).map_err(damaged)?,
+        size,
+        stored_size: segments.bytes(),
+        attributes: minicbor::decode(blob(4)?).map_err(corrupt)?,
         data: data(content, segments),
     })))
 }
 
 /// What an object is made of.
-pub(super) enum Made {
+pub(super) enum ObjectData {
     /// Bytes that nothing leads to yet.
     New(Segments),
     /// A content that is noted already.
-    Noted(i64),
+    Existing(i64),
 }
 
-impl Made {
+impl ObjectData {
     /// The columns `content` and `here` of the object.
-    fn into_columns(self, database: &Connection) -> Result<(i64, Option<Vec<u8>>), Refusal> {
+    fn into_columns(self, database: &Connection) -> Result<(i64, Option<Vec<u8>>), StoreError> {
         match self {
-            Self::Noted(content) => Ok((content, None)),
+            Self::Existing(content) => Ok((content, None)),
             Self::New(mut segments) => match segments.0.as_mut_slice() {
-                [Segment::Here(bytes)] => Ok((HERE, Some(std::mem::take(bytes)))),
+                [Segment::Inline(bytes)] => Ok((INLINE, Some(std::mem::take(bytes)))),
                 _ => Ok((content::insert(database, &segments)?, None)),
             },
         }
@@ -188,32 +188,32 @@ pub(super) fn write(
     database: &Connection,
     buckets: &Buckets,
     object: &Object,
-    made: Made,
-) -> Result<Written, Refusal> {
+    data: ObjectData,
+) -> Result<WriteResult, StoreError> {
     let (bucket, key) = (
         buckets.bind(database, &object.bucket)?,
         object.key.as_bytes(),
     );
-    let newest = newest(database, bucket.number, key)?;
+    let latest = latest(database, bucket.number, key)?;
     if object.condition != Condition::default() {
-        let current = describe(database, newest.as_ref().map(|it| it.number))?;
+        let current = describe(database, latest.as_ref().map(|it| it.number))?;
         object
             .condition
             .check(current.as_ref().map(|it| it.etag.as_str()))?;
     }
-    let versioning = effective(object.bucket.versioning, bucket.versioning, newest.as_ref());
+    let versioning = effective(object.bucket.versioning, bucket.versioning, latest.as_ref());
     let version = (versioning == Versioning::Enabled).then_some(object.version.as_str());
-    match newest {
-        Some(newest) if versioning == Versioning::Never => {
-            overwrite(database, &newest, object, made)?
+    match latest {
+        Some(latest) if versioning == Versioning::Never => {
+            overwrite(database, &latest, object, data)?
         }
         Some(_) => {
-            make_way(database, bucket.number, key, version)?;
-            insert(database, bucket.number, version, object, made)?;
+            retire_current(database, bucket.number, key, version)?;
+            insert(database, bucket.number, version, object, data)?;
         }
-        None => insert(database, bucket.number, version, object, made)?,
+        None => insert(database, bucket.number, version, object, data)?,
     }
-    Ok(Written {
+    Ok(WriteResult {
         etag: object.etag.clone(),
         version: (versioning != Versioning::Never)
             .then(|| version.unwrap_or(NULL_VERSION).to_owned()),
@@ -226,10 +226,10 @@ fn insert(
     bucket: i64,
     version: Option<&str>,
     object: &Object,
-    made: Made,
-) -> Result<(), Refusal> {
+    data: ObjectData,
+) -> Result<(), StoreError> {
     let key = object.key.as_bytes();
-    let (content, here) = made.into_columns(database)?;
+    let (content, here) = data.into_columns(database)?;
     let insert = "INSERT INTO objects(bucket, key, version, current, modified, size, etag, content, attributes, here)
          VALUES(?1, ?2, ?3, 1, ?4, ?5, ?6, ?7, ?8, ?9)";
     database.prepare_cached(insert)?.execute(params![
@@ -237,7 +237,7 @@ fn insert(
         key,
         version,
         object.modified.0,
-        object.content.cast_signed(),
+        object.size.cast_signed(),
         object.etag,
         content,
         encoded(&object.attributes),
@@ -249,17 +249,17 @@ fn insert(
 /// Where no versions are kept, an object stays in its row: what leads to it need not change.
 fn overwrite(
     database: &Connection,
-    present: &Newest,
+    latest: &Latest,
     object: &Object,
-    made: Made,
-) -> Result<(), Refusal> {
-    content::release(database, present.content.unwrap_or(HERE))?;
-    let (content, here) = made.into_columns(database)?;
+    data: ObjectData,
+) -> Result<(), StoreError> {
+    content::release(database, latest.content.unwrap_or(INLINE))?;
+    let (content, here) = data.into_columns(database)?;
     let overwrite = "UPDATE objects SET modified=?2, size=?3, etag=?4, content=?5, attributes=?6, here=?7 WHERE number=?1";
     database.prepare_cached(overwrite)?.execute(params![
-        present.number,
+        latest.number,
         object.modified.0,
-        object.content.cast_signed(),
+        object.size.cast_signed(),
         object.etag,
         content,
         encoded(&object.attributes),
@@ -269,7 +269,10 @@ fn overwrite(
 }
 
 /// The object in the row `number`, unless that is a delete marker.
-fn describe(database: &Connection, number: Option<i64>) -> Result<Option<Listed>, Refusal> {
+fn describe(
+    database: &Connection,
+    number: Option<i64>,
+) -> Result<Option<ListedObject>, StoreError> {
     let select =
         "SELECT key, etag, modified, size FROM objects WHERE number=?1 AND content IS NOT NULL";
     let object = database.prepare_cached(select)?.query_row([number], listed);
@@ -277,22 +280,22 @@ fn describe(database: &Connection, number: Option<i64>) -> Result<Option<Listed>
 }
 
 /// Reads the columns `key, etag, modified, size`.
-pub(super) fn listed(row: &Row<'_>) -> rusqlite::Result<Listed> {
-    Ok(Listed {
+pub(super) fn listed(row: &Row<'_>) -> rusqlite::Result<ListedObject> {
+    Ok(ListedObject {
         key: String::from_utf8(row.get(0)?).unwrap_or_default(),
         etag: row.get(1)?,
         modified: UnixMillis(row.get(2)?),
-        content: row.get::<_, i64>(3)?.cast_unsigned(),
+        size: row.get::<_, i64>(3)?.cast_unsigned(),
     })
 }
 
 /// What comes next is the newest of its key. Without a version it takes the place of the one that has none.
-fn make_way(
+fn retire_current(
     database: &Connection,
     bucket: i64,
     key: &[u8],
     version: Option<&str>,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     if version.is_none()
         && let Some(null) = number(database, bucket, key, NULL_VERSION)?
     {
@@ -306,7 +309,7 @@ fn make_way(
 }
 
 /// Removes the row `number`, and returns whether it was a delete marker.
-fn remove(database: &Connection, number: i64) -> Result<bool, Refusal> {
+fn remove(database: &Connection, number: i64) -> Result<bool, StoreError> {
     let mut remove =
         database.prepare_cached("DELETE FROM objects WHERE number=?1 RETURNING content")?;
     let content: Option<i64> = remove.query_row([number], |row| row.get(0))?;
@@ -331,27 +334,27 @@ pub(super) fn delete(
     database: &Connection,
     buckets: &Buckets,
     deletion: &Deletion,
-) -> Result<Deleted, Refusal> {
+) -> Result<DeleteResult, StoreError> {
     let row = buckets.bind(database, &deletion.bucket)?;
     let (bucket, key) = (row.number, deletion.key.as_bytes());
     if let Some(version) = &deletion.version {
         return delete_version(database, bucket, key, version, &deletion.condition);
     }
-    let newest = newest(database, bucket, key)?;
-    let current = describe(database, newest.as_ref().map(|it| it.number))?;
+    let latest = latest(database, bucket, key)?;
+    let current = describe(database, latest.as_ref().map(|it| it.number))?;
     deletion.condition.check(current.as_ref())?;
-    let version = match effective(deletion.bucket.versioning, row.versioning, newest.as_ref()) {
+    let version = match effective(deletion.bucket.versioning, row.versioning, latest.as_ref()) {
         Versioning::Never => {
-            if let Some(newest) = newest {
-                remove(database, newest.number)?;
+            if let Some(latest) = latest {
+                remove(database, latest.number)?;
                 promote(database, bucket, key)?;
             }
-            return Ok(Deleted::default());
+            return Ok(DeleteResult::default());
         }
         Versioning::Enabled => Some(deletion.marker.as_str()),
         Versioning::Suspended => None,
     };
-    make_way(database, bucket, key, version)?;
+    retire_current(database, bucket, key, version)?;
     let mark =
         "INSERT INTO objects(bucket, key, version, current, modified, size, etag, attributes)
          VALUES(?1, ?2, ?3, 0, ?4, 0, '', x'')";
@@ -359,7 +362,7 @@ pub(super) fn delete(
     database
         .prepare_cached(mark)?
         .execute(params![bucket, key, version, now])?;
-    Ok(Deleted {
+    Ok(DeleteResult {
         version: Some(version.unwrap_or(NULL_VERSION).to_owned()),
         is_marker: true,
     })
@@ -371,7 +374,7 @@ fn delete_version(
     key: &[u8],
     version: &str,
     condition: &DeleteCondition,
-) -> Result<Deleted, Refusal> {
+) -> Result<DeleteResult, StoreError> {
     let number = number(database, bucket, key, version)?;
     condition.check(describe(database, number)?.as_ref())?;
     let mut is_marker = false;
@@ -380,14 +383,14 @@ fn delete_version(
         tombstones::insert(database, bucket, key, version, number)?;
         promote(database, bucket, key)?;
     }
-    Ok(Deleted {
+    Ok(DeleteResult {
         version: Some(version.to_owned()),
         is_marker,
     })
 }
 
 /// After a version was deleted, the newest one left is what its key leads to.
-fn promote(database: &Connection, bucket: i64, key: &[u8]) -> Result<(), Refusal> {
+fn promote(database: &Connection, bucket: i64, key: &[u8]) -> Result<(), StoreError> {
     let promote = "UPDATE objects SET current=1 WHERE content IS NOT NULL AND number=
          (SELECT number FROM objects WHERE bucket=?1 AND key=?2 ORDER BY number DESC LIMIT 1)";
     database
@@ -401,19 +404,19 @@ pub(super) fn change(
     database: &Connection,
     bucket: i64,
     key: &str,
-    stored: &Stored,
+    stored: &StoredObject,
     change: impl FnOnce(&mut Attributes),
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let number = number(database, bucket, key.as_bytes(), &stored.version)?;
     let find = "SELECT attributes FROM objects WHERE number=?1 AND content IS NOT NULL";
     let found = database
         .prepare_cached(find)?
         .query_row([number], |row| row.get(0));
-    let attributes: Vec<u8> = found.optional()?.ok_or(Refusal::Replaced)?;
+    let attributes: Vec<u8> = found.optional()?.ok_or(StoreError::Replaced)?;
     let mut attributes: Attributes = minicbor::decode(&attributes)
-        .map_err(|_| Refusal::Damaged("the attributes of an object"))?;
+        .map_err(|_| StoreError::Corrupt("the attributes of an object"))?;
     if attributes.envelope != stored.attributes.envelope {
-        return Err(Refusal::Replaced);
+        return Err(StoreError::Replaced);
     }
     change(&mut attributes);
     let set = "UPDATE objects SET attributes=?2 WHERE number=?1";

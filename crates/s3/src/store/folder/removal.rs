@@ -13,22 +13,22 @@ use super::content::Segments;
 use super::database::Readers;
 use super::files::Files;
 use super::writer::Writer;
-use crate::store::Refusal;
+use crate::store::StoreError;
 
 /// How many contents are looked at before their rows are deleted.
-const BATCH: usize = 64;
+const BATCH_CONTENTS: usize = 64;
 
 /// Has the remover look for work.
 #[derive(Clone)]
-pub(super) struct Wake(SyncSender<()>);
+pub(super) struct Waker(SyncSender<()>);
 
 /// What wakes, and what is woken.
-pub(super) fn wake() -> (Wake, Receiver<()>) {
-    let (wake, woken) = sync_channel(1);
-    (Wake(wake), woken)
+pub(super) fn waker() -> (Waker, Receiver<()>) {
+    let (waker, wakeups) = sync_channel(1);
+    (Waker(waker), wakeups)
 }
 
-impl Wake {
+impl Waker {
     pub(super) fn wake(&self) {
         // If there is no room, it is about to look.
         let _ = self.0.try_send(());
@@ -40,7 +40,7 @@ pub(super) struct Pins {
     /// Held while a content is found and pinned.
     gate: RwLock<()>,
     pinned: Mutex<BTreeMap<i64, Pinned>>,
-    wake: Wake,
+    waker: Waker,
 }
 
 #[derive(Default)]
@@ -51,11 +51,11 @@ struct Pinned {
 }
 
 impl Pins {
-    pub(super) fn new(wake: Wake) -> Self {
+    pub(super) fn new(waker: Waker) -> Self {
         Self {
             gate: RwLock::default(),
             pinned: Mutex::default(),
-            wake,
+            waker,
         }
     }
 
@@ -65,7 +65,7 @@ impl Pins {
     }
 
     /// Whether the content is being read; then its last reader wakes the remover.
-    fn is_read(&self, content: i64) -> bool {
+    fn is_pinned(&self, content: i64) -> bool {
         let mut pinned = self.pinned();
         let read = pinned.get_mut(&content);
         read.map(|pinned| pinned.is_unused = true).is_some()
@@ -110,7 +110,7 @@ impl Drop for Pin {
         pinned.remove(&self.content);
         drop(pinned);
         if is_unused {
-            self.pins.wake.wake();
+            self.pins.waker.wake();
         }
     }
 }
@@ -128,8 +128,8 @@ impl Removal {
     fn unreachable(
         &self,
         candidates: Vec<(i64, Segments)>,
-    ) -> Result<Vec<(i64, Segments)>, Refusal> {
-        self.readers.read_here(|database| {
+    ) -> Result<Vec<(i64, Segments)>, StoreError> {
+        self.readers.read_blocking(|database| {
             let unused = "SELECT 1 FROM contents WHERE number=?1 AND users=0";
             let mut unused = database.prepare_cached(unused)?;
             let _gate = self
@@ -139,7 +139,7 @@ impl Removal {
                 .unwrap_or_else(PoisonError::into_inner);
             let mut unreachable = Vec::new();
             for (content, segments) in candidates {
-                if !self.pins.is_read(content) && unused.exists([content])? {
+                if !self.pins.is_pinned(content) && unused.exists([content])? {
                     unreachable.push((content, segments));
                 }
             }
@@ -147,10 +147,12 @@ impl Removal {
         })
     }
 
-    fn remove_unused(&self) -> Result<(), Refusal> {
+    fn remove_unused(&self) -> Result<(), StoreError> {
         let mut after = 0;
         loop {
-            let unused = self.readers.read_here(|database| unused(database, after))?;
+            let unused = self
+                .readers
+                .read_blocking(|database| unused(database, after))?;
             let Some((last, _)) = unused.last() else {
                 return Ok(());
             };
@@ -171,7 +173,7 @@ impl Removal {
                     .try_for_each(|file| self.files.remove(file))?;
                 removed.push(content);
             }
-            self.writer.change_here(move |database| {
+            self.writer.change_blocking(move |database| {
                 let mut delete = database.prepare_cached("DELETE FROM contents WHERE number=?1")?;
                 for content in &removed {
                     delete.execute([content])?;
@@ -183,10 +185,10 @@ impl Removal {
 }
 
 /// Contents behind `after` that nobody has.
-fn unused(database: &Connection, after: i64) -> Result<Vec<(i64, Segments)>, Refusal> {
+fn unused(database: &Connection, after: i64) -> Result<Vec<(i64, Segments)>, StoreError> {
     let unused = "SELECT number, segments FROM contents WHERE users=0 AND number>?1 ORDER BY number LIMIT ?2";
     let mut unused = database.prepare_cached(unused)?;
-    let mut rows = unused.query((after, i64::try_from(BATCH).unwrap_or(1)))?;
+    let mut rows = unused.query((after, i64::try_from(BATCH_CONTENTS).unwrap_or(1)))?;
     let mut found = Vec::new();
     while let Some(row) = rows.next()? {
         let segments = row.get_ref(1)?.as_blob().map_err(rusqlite::Error::from)?;
@@ -197,20 +199,20 @@ fn unused(database: &Connection, after: i64) -> Result<Vec<(i64, Segments)>, Ref
 
 /// The thread that removes. Dropped, it ends; what is left to remove, it finds when it is started again.
 pub(super) struct Remover {
-    ends: Arc<AtomicBool>,
-    wake: Wake,
+    is_stopping: Arc<AtomicBool>,
+    waker: Waker,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Remover {
-    pub(super) fn start(removal: Removal, wake: Wake, woken: Receiver<()>) -> io::Result<Self> {
-        let ends = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&ends);
+    pub(super) fn start(removal: Removal, waker: Waker, wakeups: Receiver<()>) -> io::Result<Self> {
+        let is_stopping = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::clone(&is_stopping);
         let run = move || {
-            while woken.recv().is_ok() && !told.load(Ordering::Acquire) {
-                if let Err(refusal) = removal.remove_unused() {
+            while wakeups.recv().is_ok() && !should_stop.load(Ordering::Acquire) {
+                if let Err(error) = removal.remove_unused() {
                     tracing::warn!(
-                        %refusal,
+                        %error,
                         "files of deleted objects could not be removed yet"
                     );
                 }
@@ -218,15 +220,19 @@ impl Remover {
         };
         let thread = std::thread::Builder::new().name("objects-remover".to_owned());
         let thread = Some(thread.spawn(run)?);
-        wake.wake();
-        Ok(Self { ends, wake, thread })
+        waker.wake();
+        Ok(Self {
+            is_stopping,
+            waker,
+            thread,
+        })
     }
 }
 
 impl Drop for Remover {
     fn drop(&mut self) {
-        self.ends.store(true, Ordering::Release);
-        self.wake.wake();
+        self.is_stopping.store(true, Ordering::Release);
+        self.waker.wake();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }

@@ -5,17 +5,17 @@ use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::Env;
 
 use super::{Folder, OpenError};
-use crate::store::contract::{Site, all, bucket, piece, put, read, writing};
-use crate::store::{Found, Store, Summary};
+use crate::store::contract::{Subject, all, bucket, new_object, piece, put, read};
+use crate::store::{Lookup, Store, Summary};
 
 fn open(path: &Path) -> Arc<Folder> {
     Arc::new(Folder::open(path, &Env::system()).unwrap())
 }
 
 #[tokio::test]
-async fn a_folder_keeps_the_contract() {
+async fn a_folder_satisfies_the_contract() {
     let folder = tempfile::tempdir().unwrap();
-    all(&Site {
+    all(&Subject {
         store: open(&folder.path().join("store")),
         has_versions: true,
     })
@@ -34,7 +34,7 @@ fn files(folder: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
-async fn what_was_written_is_there_when_it_is_opened_again_and_orphans_are_not() {
+async fn reopening_keeps_objects_and_removes_orphans() {
     let folder = tempfile::tempdir().unwrap();
     let orders = bucket("orders", Versioning::Never);
     let long = vec![7; 100_000];
@@ -55,28 +55,28 @@ async fn what_was_written_is_there_when_it_is_opened_again_and_orphans_are_not()
 }
 
 #[tokio::test]
-async fn what_is_read_stays_until_it_is_read() {
+async fn files_are_removed_only_after_their_last_reader() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     let orders = bucket("orders", Versioning::Never);
     let long = vec![7; 1_000_000];
     put(&*store, &orders, "a", &long).await.unwrap();
-    let Found::Object(found) = store.find("orders", "a", None).await.unwrap() else {
+    let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
         panic!("it was written");
     };
     put(&*store, &orders, "a", &piece(0, 1)).await.unwrap();
     // Whoever removes files has had the chance to.
     put(&*store, &orders, "b", b"x").await.unwrap();
-    let mut reading = found.data.read(0..1_000_000);
+    let mut reader = found.data.read(0..1_000_000);
     let mut bytes = Vec::new();
-    while let Some(part) = reading.next().await.unwrap() {
+    while let Some(part) = reader.next().await.unwrap() {
         bytes.extend_from_slice(&part);
     }
     assert!(bytes == long);
-    drop((reading, found));
+    drop((reader, found));
     let objects = folder.path().join("objects");
-    let begun = std::iter::repeat_with(|| files(&objects).len());
-    for count in begun.take(5000) {
+    let counts = std::iter::repeat_with(|| files(&objects).len());
+    for count in counts.take(5000) {
         if count == 0 {
             return;
         }
@@ -86,16 +86,16 @@ async fn what_is_read_stays_until_it_is_read() {
 }
 
 #[tokio::test]
-async fn a_short_object_is_overwritten_in_its_place_and_copied_as_it_was_found() {
+async fn a_small_object_is_overwritten_in_place_and_copied_from_its_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     let orders = bucket("orders", Versioning::Never);
     put(&*store, &orders, "a", &piece(0, 2)).await.unwrap();
-    let Found::Object(found) = store.find("orders", "a", None).await.unwrap() else {
+    let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
         panic!("it was written");
     };
     put(&*store, &orders, "a", &piece(0, 3)).await.unwrap();
-    let copy = writing(&orders, "b");
+    let copy = new_object(&orders, "b");
     store.copy(copy, &found, Summary::default()).await.unwrap();
     assert_eq!(read(&*store, "orders", "a").await, piece(0, 3));
     assert_eq!(read(&*store, "orders", "b").await, piece(0, 2));
@@ -111,7 +111,7 @@ async fn a_short_object_is_overwritten_in_its_place_and_copied_as_it_was_found()
 }
 
 #[tokio::test]
-async fn a_folder_of_another_version_is_left_alone() {
+async fn other_schema_versions_are_rejected() {
     let folder = tempfile::tempdir().unwrap();
     drop(open(folder.path()));
     let index = rusqlite::Connection::open(folder.path().join("index.db")).unwrap();
@@ -125,11 +125,11 @@ async fn a_folder_of_another_version_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_folder_of_others_is_left_alone() {
+async fn a_foreign_index_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("index.db"), b"no database").unwrap();
     let refused = Folder::open(folder.path(), &Env::system());
-    assert!(matches!(refused.err(), Some(OpenError::Damaged(_))));
+    assert!(matches!(refused.err(), Some(OpenError::Corrupt(_))));
 }
 
 #[tokio::test]
@@ -140,12 +140,12 @@ async fn a_copy_succeeds_after_its_source_was_replaced() {
     put(&*store, &orders, "a", &piece(100_000, 1))
         .await
         .unwrap();
-    let Found::Object(found) = store.find("orders", "a", None).await.unwrap() else {
+    let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
         panic!("it was written");
     };
     put(&*store, &orders, "a", &piece(0, 2)).await.unwrap();
-    let mut copy = writing(&orders, "b");
-    copy.content = found.content;
+    let mut copy = new_object(&orders, "b");
+    copy.size = found.size;
     store.copy(copy, &found, Summary::default()).await.unwrap();
     drop((found, store));
     assert!(read(&*open(folder.path()), "orders", "b").await == piece(100_000, 1));

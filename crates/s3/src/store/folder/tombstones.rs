@@ -4,7 +4,7 @@
 use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_crypto::digest::sha256;
 
-use crate::store::Refusal;
+use crate::store::StoreError;
 
 /// The number of most recent deletions that are remembered.
 const TOMBSTONES_MAX: i64 = 250_000;
@@ -15,7 +15,7 @@ pub(super) fn insert(
     key: &[u8],
     version: &str,
     position: i64,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let insert = "INSERT OR REPLACE INTO tombstones(digest, position) VALUES(?1, ?2)";
     let digest = digest(bucket, key, version);
     let number = database
@@ -31,7 +31,7 @@ pub(super) fn position(
     bucket: i64,
     key: &[u8],
     version: &str,
-) -> Result<Option<i64>, Refusal> {
+) -> Result<Option<i64>, StoreError> {
     let mut select = database.prepare_cached("SELECT position FROM tombstones WHERE digest=?1")?;
     let position = select.query_row([digest(bucket, key, version)], |row| row.get(0));
     Ok(position.optional()?)

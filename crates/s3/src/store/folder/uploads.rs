@@ -4,9 +4,13 @@ use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_base::UnixMillis;
 
 use super::content::{self, Segments, encoded};
-use crate::store::{Refusal, StoredPart, Upload};
+use crate::store::{StoreError, StoredPart, Upload};
 
-pub(super) fn begin(database: &Connection, bucket: i64, upload: &Upload) -> Result<(), Refusal> {
+pub(super) fn create(
+    database: &Connection,
+    bucket: i64,
+    upload: &Upload,
+) -> Result<(), StoreError> {
     let insert = "INSERT INTO uploads(id, bucket, key, upload) VALUES(?1, ?2, ?3, ?4)";
     let key = upload.key.as_bytes();
     let row = params![upload.id, bucket, key, encoded(upload)];
@@ -19,22 +23,22 @@ pub(super) fn find(
     bucket: &str,
     key: &str,
     id: &str,
-) -> Result<Upload, Refusal> {
+) -> Result<Upload, StoreError> {
     let find = "SELECT upload FROM uploads AS u JOIN buckets AS b ON b.number=u.bucket
          WHERE u.id=?1 AND u.key=?2 AND b.name=?3";
     let mut find = database.prepare_cached(find)?;
     let found = find.query_row(params![id, key.as_bytes(), bucket], |row| {
         row.get::<_, Vec<u8>>(0)
     });
-    let found = found.optional()?.ok_or(Refusal::NoSuchUpload)?;
-    minicbor::decode(&found).map_err(|_| Refusal::Damaged("an upload"))
+    let found = found.optional()?.ok_or(StoreError::NoSuchUpload)?;
+    minicbor::decode(&found).map_err(|_| StoreError::Corrupt("an upload"))
 }
 
 /// The number of an upload that is still there.
-fn number(database: &Connection, id: &str) -> Result<i64, Refusal> {
+fn number(database: &Connection, id: &str) -> Result<i64, StoreError> {
     let mut number = database.prepare_cached("SELECT number FROM uploads WHERE id=?1")?;
     let number = number.query_row([id], |row| row.get(0)).optional()?;
-    number.ok_or(Refusal::NoSuchUpload)
+    number.ok_or(StoreError::NoSuchUpload)
 }
 
 pub(super) fn put_part(
@@ -42,9 +46,9 @@ pub(super) fn put_part(
     id: &str,
     part: &StoredPart,
     segments: &Segments,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let upload = number(database, id)?;
-    drop_part(database, upload, part.number)?;
+    remove_part(database, upload, part.number)?;
     let content = content::insert(database, segments)?;
     let insert = "INSERT INTO parts(upload, number, modified, size, etag, checksum, content)
          VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)";
@@ -52,7 +56,7 @@ pub(super) fn put_part(
         upload,
         part.number,
         part.modified.0,
-        part.content.cast_signed(),
+        part.size.cast_signed(),
         part.etag,
         part.checksum,
         content,
@@ -61,7 +65,7 @@ pub(super) fn put_part(
 }
 
 /// Drops the part of this number, if there is one.
-fn drop_part(database: &Connection, upload: i64, number: u16) -> Result<(), Refusal> {
+fn remove_part(database: &Connection, upload: i64, number: u16) -> Result<(), StoreError> {
     let delete = "DELETE FROM parts WHERE upload=?1 AND number=?2 RETURNING content";
     let mut delete = database.prepare_cached(delete)?;
     let dropped = delete.query_row(params![upload, number], |row| row.get(0));
@@ -76,7 +80,7 @@ pub(super) fn parts(
     id: &str,
     after: u16,
     max: usize,
-) -> Result<Vec<StoredPart>, Refusal> {
+) -> Result<Vec<StoredPart>, StoreError> {
     let select = "SELECT number, etag, modified, size, checksum FROM parts
          WHERE upload=?1 AND number>?2 ORDER BY number LIMIT ?3";
     let mut select = database.prepare_cached(select)?;
@@ -86,7 +90,7 @@ pub(super) fn parts(
             number: row.get(0)?,
             etag: row.get(1)?,
             modified: UnixMillis(row.get(2)?),
-            content: row.get::<_, i64>(3)?.cast_unsigned(),
+            size: row.get::<_, i64>(3)?.cast_unsigned(),
             checksum: row.get(4)?,
         })
     })?;
@@ -99,7 +103,7 @@ pub(super) fn complete(
     id: &str,
     parts: &[StoredPart],
     tail: Segments,
-) -> Result<i64, Refusal> {
+) -> Result<i64, StoreError> {
     let upload = number(database, id)?;
     let take = "DELETE FROM parts WHERE upload=?1 AND number=?2 AND etag=?3 RETURNING content";
     let mut take = database.prepare_cached(take)?;
@@ -107,9 +111,9 @@ pub(super) fn complete(
     for part in parts {
         let taken = take.query_row(params![upload, part.number, part.etag], |row| row.get(0));
         // It was sent again meanwhile.
-        let taken = taken.optional()?.ok_or(Refusal::NoSuchPart)?;
+        let taken = taken.optional()?.ok_or(StoreError::NoSuchPart)?;
         let taken = content::take(database, taken)?;
-        taken.check_size(part.content)?;
+        taken.check_size(part.size)?;
         segments.0.extend(taken.0);
     }
     segments.0.extend(tail.0);
@@ -117,7 +121,7 @@ pub(super) fn complete(
     content::insert(database, &segments)
 }
 
-pub(super) fn abort(database: &Connection, id: &str) -> Result<(), Refusal> {
+pub(super) fn abort(database: &Connection, id: &str) -> Result<(), StoreError> {
     let upload = number(database, id)?;
     for statement in [
         "UPDATE contents SET users=users-1 WHERE number IN (SELECT content FROM parts WHERE upload=?1)",

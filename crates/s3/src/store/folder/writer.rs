@@ -10,8 +10,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::content;
 use super::files::NewFile;
-use super::removal::Wake;
-use crate::store::Refusal;
+use super::removal::Waker;
+use crate::store::StoreError;
 
 /// How many changes may wait; more have to wait to wait.
 const QUEUE_CHANGES_MAX: usize = 1024;
@@ -19,13 +19,13 @@ const QUEUE_CHANGES_MAX: usize = 1024;
 const BATCH_CHANGES_MAX: usize = 256;
 
 /// Makes a change, if there is a transaction for it, and is told later what became of it.
-type Change = Box<dyn FnOnce(Option<&Connection>) -> Answer + Send>;
-type Answer = Box<dyn FnOnce(Ended) + Send>;
+type Change = Box<dyn FnOnce(Option<&Connection>) -> Notify + Send>;
+type Notify = Box<dyn FnOnce(Commit) + Send>;
 
 /// How a transaction ended.
 #[derive(Clone, Copy)]
-enum Ended {
-    OnDisk,
+enum Commit {
+    Durable,
     /// Nothing was changed, since there is no room.
     Full,
     Failed,
@@ -39,7 +39,7 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Starts it. `released` is woken when contents are without users.
-    pub(super) fn start(connection: Connection, released: Wake) -> io::Result<Self> {
+    pub(super) fn start(connection: Connection, released: Waker) -> io::Result<Self> {
         let (queue, changes) = mpsc::channel(QUEUE_CHANGES_MAX);
         let run = move || run(&connection, changes, &released);
         let thread = std::thread::Builder::new().name("objects-writer".to_owned());
@@ -53,23 +53,23 @@ impl Writer {
     pub(super) async fn change<T: Send + 'static>(
         &self,
         file: NewFile,
-        change: impl FnOnce(&Connection) -> Result<T, Refusal> + Send + 'static,
-    ) -> Result<T, Refusal> {
-        let (change, told) = prepare(file, change);
+        change: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let (change, receiver) = prepare(file, change);
         let queue = self.queue().ok_or_else(closed)?;
         queue.send(change).await.map_err(|_| closed())?;
-        told.await.unwrap_or_else(|_| Err(closed()))
+        receiver.await.unwrap_or_else(|_| Err(closed()))
     }
 
     /// The same for threads that wait.
-    pub(super) fn change_here<T: Send + 'static>(
+    pub(super) fn change_blocking<T: Send + 'static>(
         &self,
-        change: impl FnOnce(&Connection) -> Result<T, Refusal> + Send + 'static,
-    ) -> Result<T, Refusal> {
-        let (change, told) = prepare(NewFile::none(), change);
+        change: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let (change, receiver) = prepare(NewFile::none(), change);
         let queue = self.queue().ok_or_else(closed)?;
         queue.blocking_send(change).map_err(|_| closed())?;
-        told.blocking_recv().unwrap_or_else(|_| Err(closed()))
+        receiver.blocking_recv().unwrap_or_else(|_| Err(closed()))
     }
 
     fn queue(&self) -> Option<mpsc::Sender<Change>> {
@@ -93,42 +93,42 @@ impl Drop for Writer {
     }
 }
 
-fn closed() -> Refusal {
-    Refusal::Failed("the writer of index.db has ended".to_owned())
+fn closed() -> StoreError {
+    StoreError::Failed("the writer of index.db has ended".to_owned())
 }
 
 fn prepare<T: Send + 'static>(
     file: NewFile,
-    change: impl FnOnce(&Connection) -> Result<T, Refusal> + Send + 'static,
-) -> (Change, oneshot::Receiver<Result<T, Refusal>>) {
-    let (tell, told) = oneshot::channel();
+    change: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
+) -> (Change, oneshot::Receiver<Result<T, StoreError>>) {
+    let (sender, receiver) = oneshot::channel();
     let change: Change = Box::new(move |database| {
         let outcome = match database {
-            Some(database) => alone(database, change),
-            None => Err(Refusal::Failed("there is no transaction".to_owned())),
+            Some(database) => in_savepoint(database, change),
+            None => Err(StoreError::Failed("there is no transaction".to_owned())),
         };
-        Box::new(move |ended| {
-            let outcome = match ended {
-                Ended::OnDisk => outcome,
-                Ended::Full => Err(Refusal::Full),
-                Ended::Failed => Err(Refusal::Failed("index.db cannot be written".to_owned())),
+        Box::new(move |commit_result| {
+            let outcome = match commit_result {
+                Commit::Durable => outcome,
+                Commit::Full => Err(StoreError::Full),
+                Commit::Failed => Err(StoreError::Failed("index.db cannot be written".to_owned())),
             };
             // Also if nobody waits any more: the change is made.
             match &outcome {
-                Ok(_) => file.keep(),
+                Ok(_) => file.persist(),
                 Err(_) => drop(file),
             }
-            let _nobody_waits = tell.send(outcome);
+            let _cancelled = sender.send(outcome);
         })
     });
-    (change, told)
+    (change, receiver)
 }
 
 /// Makes a change that fails without the others of its transaction.
-fn alone<T>(
+fn in_savepoint<T>(
     database: &Connection,
-    change: impl FnOnce(&Connection) -> Result<T, Refusal>,
-) -> Result<T, Refusal> {
+    change: impl FnOnce(&Connection) -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
     execute(database, "SAVEPOINT change")?;
     let outcome = change(database);
     // If there is no transaction any more, all of it is undone, and everybody is told.
@@ -145,21 +145,23 @@ fn execute(database: &Connection, statement: &str) -> rusqlite::Result<()> {
     database.prepare_cached(statement)?.execute([]).map(drop)
 }
 
-fn run(database: &Connection, mut changes: mpsc::Receiver<Change>, released: &Wake) {
+fn run(database: &Connection, mut changes: mpsc::Receiver<Change>, released: &Waker) {
     while let Some(first) = changes.blocking_recv() {
         if let Err(error) = execute(database, "BEGIN IMMEDIATE") {
-            first(None)(of(&error));
+            first(None)(failed_commit(&error));
             continue;
         }
-        let mut answers = vec![first(Some(database))];
-        while answers.len() < BATCH_CHANGES_MAX && !database.is_autocommit() {
+        let mut notifiers = vec![first(Some(database))];
+        while notifiers.len() < BATCH_CHANGES_MAX && !database.is_autocommit() {
             match changes.try_recv() {
-                Ok(change) => answers.push(change(Some(database))),
+                Ok(change) => notifiers.push(change(Some(database))),
                 Err(_) => break,
             }
         }
-        let ended = commit(database);
-        answers.into_iter().for_each(|answer| answer(ended));
+        let commit_result = commit(database);
+        notifiers
+            .into_iter()
+            .for_each(|notify| notify(commit_result));
         // If that cannot be read, the remover finds out why.
         if content::has_unused(database).unwrap_or(true) {
             released.wake();
@@ -167,26 +169,26 @@ fn run(database: &Connection, mut changes: mpsc::Receiver<Change>, released: &Wa
     }
 }
 
-fn commit(database: &Connection) -> Ended {
+fn commit(database: &Connection) -> Commit {
     if database.is_autocommit() {
         // SQLite has undone everything, which it does where there is no room.
-        return Ended::Full;
+        return Commit::Full;
     }
     match execute(database, "COMMIT") {
-        Ok(()) => Ended::OnDisk,
+        Ok(()) => Commit::Durable,
         Err(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull) => {
             // A failure leaves nothing to undo.
             let _ = execute(database, "ROLLBACK");
-            Ended::Full
+            Commit::Full
         }
         Err(error) => fatal(&error),
     }
 }
 
-fn of(error: &Error) -> Ended {
+fn failed_commit(error: &Error) -> Commit {
     match error.sqlite_error_code() {
-        Some(ErrorCode::DiskFull) => Ended::Full,
-        _ => Ended::Failed,
+        Some(ErrorCode::DiskFull) => Commit::Full,
+        _ => Commit::Failed,
     }
 }
 

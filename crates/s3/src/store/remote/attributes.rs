@@ -6,16 +6,16 @@ use http::HeaderMap;
 use strongroom_aws::s3::{Code, Error};
 use strongroom_aws::uri::encode;
 
-use super::requests::parse;
+use super::client::parse;
 use crate::reply;
 use crate::request::latin1;
-use crate::store::{Attributes, Condition, Refusal};
+use crate::store::{Attributes, Condition, StoreError};
 use crate::xml::Xml;
 
 /// Has the envelope and, behind a dot, the sealed checksum.
 const ENVELOPE: &str = "x-amz-meta-strongroom";
 const METADATA_PREFIX: &str = "x-amz-meta-";
-const KEPT: [&str; 7] = [
+const STORED_HEADERS: [&str; 7] = [
     "cache-control",
     "content-disposition",
     "content-encoding",
@@ -26,16 +26,19 @@ const KEPT: [&str; 7] = [
 ];
 
 /// The headers of a write.
-pub(super) fn written(
+pub(super) fn to_headers(
     attributes: &Attributes,
     condition: &Condition,
-) -> Result<HeaderMap, Refusal> {
+) -> Result<HeaderMap, StoreError> {
     if attributes.headers.iter().any(|(name, _)| name == ENVELOPE) {
         let message = format!("The gateway reserves {ENVELOPE}. Use another metadata name.");
-        return Err(Refusal::Content(Error::new(Code::InvalidArgument, message)));
+        return Err(StoreError::Client(Error::new(
+            Code::InvalidArgument,
+            message,
+        )));
     }
     if attributes.has_unknown_tags {
-        return Err(Refusal::Denied);
+        return Err(StoreError::Denied);
     }
     let mut headers = conditions(condition)?;
     let mut envelope = STANDARD.encode(&attributes.envelope);
@@ -45,7 +48,7 @@ pub(super) fn written(
     }
     let envelope = (ENVELOPE.to_owned(), envelope);
     for (name, value) in attributes.headers.iter().chain([&envelope]) {
-        reply::insert(&mut headers, name, value).map_err(Refusal::Content)?;
+        reply::insert(&mut headers, name, value).map_err(StoreError::Client)?;
     }
     let mut tags = String::new();
     for (key, value) in &attributes.tags {
@@ -57,38 +60,38 @@ pub(super) fn written(
         encode(value.as_bytes(), &mut tags);
     }
     if !tags.is_empty() {
-        reply::insert(&mut headers, "x-amz-tagging", &tags).map_err(Refusal::Content)?;
+        reply::insert(&mut headers, "x-amz-tagging", &tags).map_err(StoreError::Client)?;
     }
     Ok(headers)
 }
 
 /// What a write depends on.
-pub(super) fn conditions(condition: &Condition) -> Result<HeaderMap, Refusal> {
+pub(super) fn conditions(condition: &Condition) -> Result<HeaderMap, StoreError> {
     let mut headers = HeaderMap::new();
     let etag = condition.etag.as_ref().map(|etag| format!("\"{etag}\""));
     let absent = condition.is_absent.then(|| "*".to_owned());
     for (name, value) in [("if-match", etag), ("if-none-match", absent)] {
         if let Some(value) = value {
-            reply::insert(&mut headers, name, &value).map_err(Refusal::Content)?;
+            reply::insert(&mut headers, name, &value).map_err(StoreError::Client)?;
         }
     }
     Ok(headers)
 }
 
 /// What an answer tells of an object, but for its tags.
-pub(super) fn read(headers: &HeaderMap) -> Result<Attributes, Refusal> {
+pub(super) fn from_headers(headers: &HeaderMap) -> Result<Attributes, StoreError> {
     let mut attributes = Attributes::default();
     for (name, value) in headers {
         let (name, value) = (name.as_str(), latin1(value.as_bytes()));
         if name == ENVELOPE {
             let decode = |text: &str| {
                 let bytes = STANDARD.decode(text);
-                bytes.map_err(|_| Refusal::Damaged("the envelope of an object"))
+                bytes.map_err(|_| StoreError::Corrupt("the envelope of an object"))
             };
             let (envelope, checksum) = value.split_once('.').unwrap_or((&value, ""));
             attributes.envelope = decode(envelope)?;
             attributes.checksum = decode(checksum)?;
-        } else if KEPT.contains(&name) || name.starts_with(METADATA_PREFIX) {
+        } else if STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX) {
             attributes
                 .headers
                 .push((name.to_owned(), value.into_owned()));
@@ -96,7 +99,7 @@ pub(super) fn read(headers: &HeaderMap) -> Result<Attributes, Refusal> {
     }
     match attributes.envelope.is_empty() {
         false => Ok(attributes),
-        true => Err(Refusal::Damaged("an object that no gateway stored")),
+        true => Err(StoreError::Corrupt("an object that no gateway stored")),
     }
 }
 
@@ -114,7 +117,7 @@ pub(super) fn write_tags(tags: &[(String, String)]) -> String {
 }
 
 /// The tags in a document.
-pub(super) fn read_tags(document: &[u8]) -> Result<Vec<(String, String)>, Refusal> {
+pub(super) fn read_tags(document: &[u8]) -> Result<Vec<(String, String)>, StoreError> {
     let (mut tags, mut key, mut value) = (Vec::new(), String::new(), String::new());
     parse(document, "Tagging", |path, text| match path {
         "TagSet/Tag/Key" => key = text,

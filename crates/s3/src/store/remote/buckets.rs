@@ -12,13 +12,13 @@ use strongroom_base::Instant;
 use tokio::sync::OwnedRwLockReadGuard;
 use tracing::warn;
 
-use super::listing::{Kind, Query};
-use super::requests::{
-    Target, failed, is_unavailable, is_unsupported, nothing, parse, refusal, unsupported,
+use super::client::{
+    Target, empty_body, failed, from_response, is_unavailable, is_unsupported, parse, unsupported,
     version_id,
 };
+use super::listing::{Kind, Query};
 use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup};
-use crate::store::{Binding, Doing, NULL_VERSION, Refusal};
+use crate::store::{Binding, NULL_VERSION, StoreError, StoreFuture};
 use crate::xml::Xml;
 
 /// The Region whose buckets have no location constraint.
@@ -44,7 +44,7 @@ pub(super) struct Verified {
     swept: Instant,
 }
 
-pub(super) async fn verify(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), Refusal> {
+pub(super) async fn verify(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), StoreError> {
     bind(inner, bucket).await.map(drop)
 }
 
@@ -52,7 +52,7 @@ pub(super) async fn verify(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), Re
 pub(super) async fn enter(
     inner: &Arc<Inner>,
     bucket: &Bucket,
-) -> Result<OwnedRwLockReadGuard<()>, Refusal> {
+) -> Result<OwnedRwLockReadGuard<()>, StoreError> {
     let guard = inner.locks.shared(&bucket.name).await;
     let mut recorded = bind(inner, bucket).await?;
     if (bucket.versioning, recorded) == (Versioning::Enabled, Versioning::Suspended) {
@@ -60,7 +60,7 @@ pub(super) async fn enter(
         let binding = read_binding(inner, &bucket.name).await?;
         recorded = binding.map_or(Versioning::Never, |binding| binding.versioning);
         if recorded == Versioning::Suspended {
-            return Err(Refusal::Content(Error::new(
+            return Err(StoreError::Client(Error::new(
                 Code::ServiceUnavailable,
                 "Versioning was suspended in the backing store. \
                  Try again, or call PutBucketVersioning if the server was restored.",
@@ -70,7 +70,7 @@ pub(super) async fn enter(
     // Earlier releases enabled versioning on the server only.
     if (bucket.versioning, recorded) == (Versioning::Enabled, Versioning::Never) {
         match forward_versioning(inner, bucket, Versioning::Enabled).await {
-            Err(refusal) if is_unavailable(&refusal) => {
+            Err(error) if is_unavailable(&error) => {
                 warn!(
                     bucket = bucket.name,
                     "the store keeps no versions; enable versioning there"
@@ -85,7 +85,7 @@ pub(super) async fn enter(
 }
 
 /// Checks the binding, and returns the versioning state that was last forwarded to the store.
-async fn bind(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Versioning, Refusal> {
+async fn bind(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Versioning, StoreError> {
     if let Some(cached) = inner.buckets.get(&bucket.name)
         && cached.binding.id == bucket.id
         && inner.clock.monotonic().since(cached.read) < BINDING_LIFETIME
@@ -98,12 +98,12 @@ async fn bind(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Versioning, Refusal
         .await;
     let versioning = match read_binding(inner, &bucket.name).await? {
         Some(binding) if binding.id == bucket.id => binding.versioning,
-        Some(_) => return Err(Refusal::Foreign),
+        Some(_) => return Err(StoreError::ForeignBucket),
         // The server has the bucket, so an earlier release created it or an operator adopted it.
         None => {
             // Reads must keep working with a store that is full or read-only.
-            if let Err(refusal) = write_binding(inner, bucket, Versioning::Never).await {
-                warn!(%refusal, bucket = bucket.name, "the bucket's binding could not be stored");
+            if let Err(error) = write_binding(inner, bucket, Versioning::Never).await {
+                warn!(%error, bucket = bucket.name, "the bucket's binding could not be stored");
             }
             Versioning::Never
         }
@@ -142,18 +142,18 @@ fn binding(bucket: &Bucket, versioning: Versioning) -> Binding {
     }
 }
 
-pub(super) async fn read_binding(inner: &Inner, name: &str) -> Result<Option<Binding>, Refusal> {
+pub(super) async fn read_binding(inner: &Inner, name: &str) -> Result<Option<Binding>, StoreError> {
     let document = match inner
-        .requests
+        .client
         .call(Method::GET, &Target::new(name, BINDING_KEY))
         .await
     {
-        Err(Refusal::NoSuchObject) => return Ok(None),
+        Err(StoreError::NoSuchObject) => return Ok(None),
         document => document?,
     };
     match serde_json::from_slice(&document) {
         Ok(Record::V1(binding)) => Ok(Some(binding)),
-        Err(_) => Err(Refusal::Damaged(BINDING_KEY)),
+        Err(_) => Err(StoreError::Corrupt(BINDING_KEY)),
     }
 }
 
@@ -161,11 +161,11 @@ async fn write_binding(
     inner: &Inner,
     bucket: &Bucket,
     versioning: Versioning,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let record = serde_json::to_vec(&Record::V1(binding(bucket, versioning)));
     let record = record.map_err(|error| failed(&error))?;
     inner
-        .requests
+        .client
         .put_document(&Target::new(&bucket.name, BINDING_KEY), record)
         .await
 }
@@ -173,19 +173,19 @@ async fn write_binding(
 pub(super) async fn create(
     inner: &Arc<Inner>,
     name: &str,
-    commit: Doing<'_, Bucket>,
-) -> Result<(), Refusal> {
+    commit: StoreFuture<'_, Bucket>,
+) -> Result<(), StoreError> {
     let target = Target::new(name, "");
     // In us-east-1, CreateBucket succeeds for an existing bucket of the same owner.
-    match inner.requests.head(&target).await?.0 {
-        StatusCode::OK | StatusCode::MOVED_PERMANENTLY => return Err(Refusal::Foreign),
+    match inner.client.head(&target).await?.0 {
+        StatusCode::OK | StatusCode::MOVED_PERMANENTLY => return Err(StoreError::ForeignBucket),
         // After 403, CreateBucket distinguishes a taken name from invalid credentials.
         StatusCode::NOT_FOUND | StatusCode::FORBIDDEN => create_in_store(inner, name).await?,
-        status => return Err(refusal(status, &[])),
+        status => return Err(from_response(status, &[])),
     }
     match commit.await {
         Ok(bucket) => verify(inner, &bucket).await,
-        Err(refusal) => {
+        Err(error) => {
             // Another gateway may have created the same bucket at the same time.
             if Query::new(Kind::Objects, name, "")
                 .next_page(inner)
@@ -193,15 +193,15 @@ pub(super) async fn create(
                 .rows
                 .is_empty()
             {
-                inner.requests.call(Method::DELETE, &target).await?;
+                inner.client.call(Method::DELETE, &target).await?;
             }
-            Err(refusal)
+            Err(error)
         }
     }
 }
 
-pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), Refusal> {
-    if let Err(Refusal::NoSuchBucket) = read_binding(inner, &bucket.name).await {
+pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), StoreError> {
+    if let Err(StoreError::NoSuchBucket) = read_binding(inner, &bucket.name).await {
         inner.buckets.remove(&bucket.name);
         create_in_store(inner, &bucket.name).await?;
     }
@@ -209,15 +209,15 @@ pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), Re
 }
 
 /// Creates the bucket in the store's Region, which is unrelated to its Region on the server.
-async fn create_in_store(inner: &Inner, name: &str) -> Result<(), Refusal> {
+async fn create_in_store(inner: &Inner, name: &str) -> Result<(), StoreError> {
     let target = Target::new(name, "");
-    if inner.requests.region == DEFAULT_REGION {
-        return inner.requests.call(Method::PUT, &target).await.map(drop);
+    if inner.client.region == DEFAULT_REGION {
+        return inner.client.call(Method::PUT, &target).await.map(drop);
     }
     let mut xml = Xml::result("CreateBucketConfiguration");
-    xml.text("LocationConstraint", &inner.requests.region);
+    xml.text("LocationConstraint", &inner.client.region);
     inner
-        .requests
+        .client
         .put_document(&target, xml.finish().into())
         .await
 }
@@ -225,18 +225,18 @@ async fn create_in_store(inner: &Inner, name: &str) -> Result<(), Refusal> {
 pub(super) async fn delete(
     inner: &Arc<Inner>,
     bucket: &Bucket,
-    commit: Doing<'_, ()>,
-) -> Result<(), Refusal> {
+    commit: StoreFuture<'_, ()>,
+) -> Result<(), StoreError> {
     let _closed = inner.locks.exclusive(&bucket.name).await;
     match read_binding(inner, &bucket.name).await {
         Ok(Some(binding)) if binding.id != bucket.id => return commit.await,
-        Err(Refusal::NoSuchBucket) => return commit.await,
+        Err(StoreError::NoSuchBucket) => return commit.await,
         binding => binding?,
     };
     require_empty(inner, bucket).await?;
     commit.await?;
-    if let Err(refusal) = purge(inner, bucket).await {
-        warn!(%refusal, bucket = bucket.name, "a deleted bucket remains in the store; adopt it or delete it there");
+    if let Err(error) = purge(inner, bucket).await {
+        warn!(%error, bucket = bucket.name, "a deleted bucket remains in the store; adopt it or delete it there");
         // With its binding, objects that another gateway wrote meanwhile can be adopted.
         cleanup::logged(write_binding(inner, bucket, bucket.versioning)).await;
     }
@@ -246,30 +246,30 @@ pub(super) async fn delete(
 
 /// Returns the kind of listing that shows everything in the bucket. This check cannot be left to
 /// the store: SeaweedFS deletes buckets with their contents.
-async fn require_empty(inner: &Inner, bucket: &Bucket) -> Result<Kind, Refusal> {
+async fn require_empty(inner: &Inner, bucket: &Bucket) -> Result<Kind, StoreError> {
     for kind in [Kind::Objects, Kind::Versions] {
         match Query::new(kind, &bucket.name, "")
             .has_client_keys(inner)
             .await
         {
-            Ok(true) => return Err(Refusal::NotEmpty),
+            Ok(true) => return Err(StoreError::NotEmpty),
             Ok(false) => {}
-            Err(Refusal::Denied)
+            Err(StoreError::Denied)
                 if kind == Kind::Versions && bucket.versioning == Versioning::Never =>
             {
                 return Ok(Kind::Objects);
             }
-            Err(refusal) if kind == Kind::Versions && is_unsupported(&refusal) => {
+            Err(error) if kind == Kind::Versions && is_unsupported(&error) => {
                 return Ok(Kind::Objects);
             }
-            Err(refusal) => return Err(refusal),
+            Err(error) => return Err(error),
         }
     }
     Ok(Kind::Versions)
 }
 
 /// Removes the uploads, the gateway's own objects, and then the bucket.
-async fn purge(inner: &Inner, bucket: &Bucket) -> Result<(), Refusal> {
+async fn purge(inner: &Inner, bucket: &Bucket) -> Result<(), StoreError> {
     let objects = require_empty(inner, bucket).await?;
     for (kind, prefix, id) in [
         (Kind::Uploads, "", "uploadId"),
@@ -278,7 +278,7 @@ async fn purge(inner: &Inner, bucket: &Bucket) -> Result<(), Refusal> {
         let mut query = Query::new(kind, &bucket.name, prefix);
         while query.has_more() {
             let page = match query.next_page(inner).await {
-                Err(refusal) if kind == Kind::Uploads && is_unavailable(&refusal) => break,
+                Err(error) if kind == Kind::Uploads && is_unavailable(&error) => break,
                 page => page?,
             };
             for row in page.rows {
@@ -288,13 +288,13 @@ async fn purge(inner: &Inner, bucket: &Bucket) -> Result<(), Refusal> {
                 } else {
                     target.with(id, &row.id)
                 };
-                inner.requests.call(Method::DELETE, &target).await?;
+                inner.client.call(Method::DELETE, &target).await?;
             }
         }
     }
     require_empty(inner, bucket).await?;
     inner
-        .requests
+        .client
         .call(Method::DELETE, &Target::new(&bucket.name, ""))
         .await
         .map(drop)
@@ -304,8 +304,8 @@ pub(super) async fn set_versioning(
     inner: &Arc<Inner>,
     bucket: &Bucket,
     versioning: Versioning,
-    commit: Doing<'_, ()>,
-) -> Result<(), Refusal> {
+    commit: StoreFuture<'_, ()>,
+) -> Result<(), StoreError> {
     let _no_writes = inner.locks.exclusive(&bucket.name).await;
     verify(inner, bucket).await?;
     let changed = async {
@@ -322,23 +322,23 @@ pub(super) async fn set_versioning(
 async fn forward_versioning(
     inner: &Arc<Inner>,
     bucket: &Bucket,
-    wanted: Versioning,
-) -> Result<(), Refusal> {
+    options: Versioning,
+) -> Result<(), StoreError> {
     let _binding = inner
         .locks
         .exclusive(&Target::new(&bucket.name, BINDING_KEY).path())
         .await;
-    let is_enabled = wanted == Versioning::Enabled;
+    let is_enabled = options == Versioning::Enabled;
     let mut xml = Xml::result("VersioningConfiguration");
     xml.text("Status", if is_enabled { "Enabled" } else { "Suspended" });
     let target = Target::new(&bucket.name, "").with("versioning", "");
     match inner
-        .requests
+        .client
         .put_document(&target, xml.finish().into())
         .await
     {
         // An operator may have set it in the store.
-        Err(refusal) if is_unavailable(&refusal) => {}
+        Err(error) if is_unavailable(&error) => {}
         sent => sent?,
     }
     if creates_versions(inner, &bucket.name).await? != is_enabled {
@@ -346,31 +346,31 @@ async fn forward_versioning(
             "this change of versioning, or the gateway may not make it",
         ));
     }
-    write_binding(inner, bucket, wanted).await?;
-    remember(inner, bucket, wanted);
+    write_binding(inner, bucket, options).await?;
+    remember(inner, bucket, options);
     Ok(())
 }
 
 /// Whether writes get version IDs. Without permission to ask, a temporary object shows it.
-pub(super) async fn creates_versions(inner: &Arc<Inner>, name: &str) -> Result<bool, Refusal> {
+pub(super) async fn creates_versions(inner: &Arc<Inner>, name: &str) -> Result<bool, StoreError> {
     match versioning(inner, name).await {
-        Err(Refusal::Denied) => {}
+        Err(StoreError::Denied) => {}
         state => return Ok(state? == Versioning::Enabled),
     }
     let probe = Target::new(name, &format!("{}probe", cleanup::STAGED_PREFIX));
-    let answer = inner
-        .requests
-        .send(Method::PUT, &probe, HeaderMap::new(), nothing());
-    let (headers, _) = answer.await?.document().await?;
-    cleanup::Cleanup::of_object(inner, &probe).run().await;
+    let response = inner
+        .client
+        .send(Method::PUT, &probe, HeaderMap::new(), empty_body());
+    let (headers, _) = response.await?.document().await?;
+    cleanup::Cleanup::for_object(inner, &probe).run().await;
     Ok(version_id(&headers) != NULL_VERSION)
 }
 
-pub(super) async fn versioning(inner: &Inner, name: &str) -> Result<Versioning, Refusal> {
+pub(super) async fn versioning(inner: &Inner, name: &str) -> Result<Versioning, StoreError> {
     let target = Target::new(name, "").with("versioning", "");
     let mut versioning = Versioning::Never;
-    let document = match inner.requests.call(Method::GET, &target).await {
-        Err(refusal) if is_unsupported(&refusal) => return Ok(versioning),
+    let document = match inner.client.call(Method::GET, &target).await {
+        Err(error) if is_unsupported(&error) => return Ok(versioning),
         document => document?,
     };
     parse(&document, "VersioningConfiguration", |path, text| {
@@ -383,11 +383,8 @@ pub(super) async fn versioning(inner: &Inner, name: &str) -> Result<Versioning, 
     Ok(versioning)
 }
 
-pub(super) async fn names(inner: &Inner) -> Result<Vec<String>, Refusal> {
-    let document = inner
-        .requests
-        .call(Method::GET, &Target::new("", ""))
-        .await?;
+pub(super) async fn names(inner: &Inner) -> Result<Vec<String>, StoreError> {
+    let document = inner.client.call(Method::GET, &Target::new("", "")).await?;
     let mut names = Vec::new();
     parse(&document, "ListAllMyBucketsResult", |path, text| {
         if path == "Buckets/Bucket/Name" {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use http::Method;
 use tracing::warn;
 
+use super::client::{Target, header};
 use super::listing::{Kind, Query};
-use super::requests::{Target, text};
 use super::{Inner, OWN_PREFIX, concurrently};
-use crate::store::{Doing, Refusal, Upload};
+use crate::store::{StoreError, StoreFuture, Upload};
 
 /// Bodies that are not verified yet.
 pub(super) const STAGED_PREFIX: &str = ".strongroom/staged/";
@@ -28,19 +28,19 @@ const SETTLING_TIME: Duration = Duration::from_secs(2);
 const VERSIONS_MAX: usize = 100;
 
 /// Runs a cleanup when it is dropped, so that a cancelled request leaves nothing behind.
-pub(super) struct Cleanup(Option<Doing<'static, ()>>);
+pub(super) struct Cleanup(Option<StoreFuture<'static, ()>>);
 
 impl Cleanup {
-    pub(super) fn new(task: impl Future<Output = Result<(), Refusal>> + Send + 'static) -> Self {
+    pub(super) fn new(task: impl Future<Output = Result<(), StoreError>> + Send + 'static) -> Self {
         Self(Some(Box::pin(task)))
     }
 
-    pub(super) fn of_object(inner: &Arc<Inner>, target: &Target) -> Self {
+    pub(super) fn for_object(inner: &Arc<Inner>, target: &Target) -> Self {
         Self::new(remove(Arc::clone(inner), target.clone()))
     }
 
     /// A store may keep the beginning of an interrupted body, and show it only a moment later.
-    pub(super) fn of_interrupted_put(inner: &Arc<Inner>, target: &Target) -> Self {
+    pub(super) fn for_interrupted_put(inner: &Arc<Inner>, target: &Target) -> Self {
         let removal = remove(Arc::clone(inner), target.clone());
         Self::new(async move {
             tokio::time::sleep(SETTLING_TIME).await;
@@ -49,9 +49,9 @@ impl Cleanup {
     }
 
     /// Aborts the store's multipart upload `target`.
-    pub(super) fn of_upload(inner: &Inner, target: &Target) -> Self {
-        let (requests, target) = (Arc::clone(&inner.requests), target.clone());
-        Self::new(async move { requests.call(Method::DELETE, &target).await.map(drop) })
+    pub(super) fn for_upload(inner: &Inner, target: &Target) -> Self {
+        let (client, target) = (Arc::clone(&inner.client), target.clone());
+        Self::new(async move { client.call(Method::DELETE, &target).await.map(drop) })
     }
 
     pub(super) async fn run(mut self) {
@@ -73,23 +73,23 @@ impl Drop for Cleanup {
     }
 }
 
-pub(super) async fn logged(task: impl Future<Output = Result<(), Refusal>>) {
+pub(super) async fn logged(task: impl Future<Output = Result<(), StoreError>>) {
     match task.await {
-        Ok(()) | Err(Refusal::NoSuchBucket | Refusal::NoSuchUpload) => {}
-        Err(refusal) => warn!(%refusal, "temporary data could not be removed from the store"),
+        Ok(()) | Err(StoreError::NoSuchBucket | StoreError::NoSuchUpload) => {}
+        Err(error) => warn!(%error, "temporary data could not be removed from the store"),
     }
 }
 
 /// Removes an object with all its versions, and leaves no delete marker.
-pub(super) async fn remove(inner: Arc<Inner>, target: Target) -> Result<(), Refusal> {
+pub(super) async fn remove(inner: Arc<Inner>, target: Target) -> Result<(), StoreError> {
     for _ in 0..VERSIONS_MAX {
-        let Some(headers) = inner.requests.stat(&target).await? else {
+        let Some(headers) = inner.client.stat(&target).await? else {
             break;
         };
-        let version = text(&headers, "x-amz-version-id");
+        let version = header(&headers, "x-amz-version-id");
         inner
-            .requests
-            .call(Method::DELETE, &target.of_version(version.as_deref()))
+            .client
+            .call(Method::DELETE, &target.with_version(version.as_deref()))
             .await?;
         if version.is_none() {
             break;
@@ -103,7 +103,7 @@ pub(super) async fn remove_all(
     inner: Arc<Inner>,
     bucket: String,
     prefix: String,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let mut query = Query::new(Kind::Objects, &bucket, &prefix);
     while query.has_more() {
         let mut tasks = Vec::new();
@@ -118,7 +118,7 @@ pub(super) async fn remove_all(
 }
 
 /// Removes the leftovers of killed gateways, and of uploads that the store has expired.
-pub(super) async fn sweep(inner: Arc<Inner>, bucket: String) -> Result<(), Refusal> {
+pub(super) async fn sweep(inner: Arc<Inner>, bucket: String) -> Result<(), StoreError> {
     let cutoff = inner
         .now()
         .seconds()
@@ -152,25 +152,25 @@ pub(super) async fn read_record(
     inner: &Inner,
     bucket: &str,
     folder: &str,
-) -> Result<Upload, Refusal> {
+) -> Result<Upload, StoreError> {
     let target = Target::new(bucket, &format!("{folder}{RECORD}"));
-    match inner.requests.call(Method::GET, &target).await {
-        Err(Refusal::NoSuchObject | Refusal::NoSuchBucket) => Err(Refusal::NoSuchUpload),
-        record => minicbor::decode(&record?).map_err(|_| Refusal::Damaged("an upload's record")),
+    match inner.client.call(Method::GET, &target).await {
+        Err(StoreError::NoSuchObject | StoreError::NoSuchBucket) => Err(StoreError::NoSuchUpload),
+        record => minicbor::decode(&record?).map_err(|_| StoreError::Corrupt("an upload's record")),
     }
 }
 
-async fn is_active(inner: &Inner, bucket: &str, folder: &str) -> Result<bool, Refusal> {
+async fn is_active(inner: &Inner, bucket: &str, folder: &str) -> Result<bool, StoreError> {
     let listed = async {
         let upload = read_record(inner, bucket, folder).await?;
         let target = Target::new(bucket, &upload.key).with("uploadId", &upload.id);
         inner
-            .requests
+            .client
             .call(Method::GET, &target.with("max-parts", 1))
             .await
     };
     match listed.await {
-        Err(Refusal::NoSuchUpload) => Ok(false),
+        Err(StoreError::NoSuchUpload) => Ok(false),
         listed => listed.map(|_| true),
     }
 }

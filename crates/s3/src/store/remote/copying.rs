@@ -5,28 +5,28 @@ use http::{HeaderMap, Method};
 use strongroom_aws::time::parse_iso8601;
 
 use super::cleanup::Cleanup;
+use super::client::{Target, element, empty_body, etag, full_body, header, header_map};
 use super::data::as_replaced;
-use super::requests::{Target, element, etag, header_map, nothing, text, whole};
 use super::{Inner, REQUEST_BYTES_MAX, attributes};
-use crate::store::{Attributes, Condition, Refusal, Writing, Written};
+use crate::store::{Attributes, Condition, NewObject, StoreError, WriteResult};
 use crate::xml::Xml;
 
 /// The source of a copy.
-pub(super) struct Original {
+pub(super) struct CopySource {
     pub(super) target: Target,
     pub(super) etag: String,
     pub(super) length: u64,
 }
 
-impl Original {
-    fn headers(&self) -> Result<HeaderMap, Refusal> {
+impl CopySource {
+    fn headers(&self) -> Result<HeaderMap, StoreError> {
         header_map(&[("x-amz-copy-source", &self.target.path())])
     }
 
-    async fn require_unchanged(&self, inner: &Inner) -> Result<(), Refusal> {
-        match inner.requests.stat(&self.target).await? {
+    async fn require_unchanged(&self, inner: &Inner) -> Result<(), StoreError> {
+        match inner.client.stat(&self.target).await? {
             Some(headers) if etag(&headers)? == self.etag => Ok(()),
-            _ => Err(Refusal::Replaced),
+            _ => Err(StoreError::Replaced),
         }
     }
 }
@@ -35,58 +35,60 @@ impl Original {
 /// them in CompleteMultipartUpload.
 pub(super) async fn copy(
     inner: &Inner,
-    writing: &Writing<'_>,
-    original: &Original,
-) -> Result<Written, Refusal> {
-    let target = Target::new(&writing.bucket.name, writing.key);
-    if writing.condition == Condition::default() && original.length <= REQUEST_BYTES_MAX {
-        match copy_whole(inner, &target, writing, original).await {
+    new_object: &NewObject<'_>,
+    source: &CopySource,
+) -> Result<WriteResult, StoreError> {
+    let target = Target::new(&new_object.bucket.name, new_object.key);
+    if new_object.condition == Condition::default() && source.length <= REQUEST_BYTES_MAX {
+        match copy_whole(inner, &target, new_object, source).await {
             Ok(written) => return Ok(written),
             // SeaweedFS also fails the precondition for an unchanged multipart source.
-            Err(Refusal::Replaced) => original.require_unchanged(inner).await?,
+            Err(StoreError::Replaced) => source.require_unchanged(inner).await?,
             // S3 answers 404 for a deleted source, other stores 400.
-            Err(Refusal::Content(error)) => {
-                original.require_unchanged(inner).await?;
-                return Err(Refusal::Content(error));
+            Err(StoreError::Client(error)) => {
+                source.require_unchanged(inner).await?;
+                return Err(StoreError::Client(error));
             }
-            Err(refusal) => return Err(refusal),
+            Err(error) => return Err(error),
         }
     }
-    copy_in_parts(inner, &target, writing, original).await
+    copy_in_parts(inner, &target, new_object, source).await
 }
 
 async fn copy_whole(
     inner: &Inner,
     target: &Target,
-    writing: &Writing<'_>,
-    original: &Original,
-) -> Result<Written, Refusal> {
-    let quoted = format!("\"{}\"", original.etag);
+    new_object: &NewObject<'_>,
+    source: &CopySource,
+) -> Result<WriteResult, StoreError> {
+    let quoted = format!("\"{}\"", source.etag);
     // The store copies the tags that the gateway may not read.
-    let tagging = if writing.attributes.has_unknown_tags {
+    let tagging = if new_object.attributes.has_unknown_tags {
         "COPY"
     } else {
         "REPLACE"
     };
     let known = Attributes {
         has_unknown_tags: false,
-        ..writing.attributes.clone()
+        ..new_object.attributes.clone()
     };
-    let mut headers = attributes::written(&known, &writing.condition)?;
-    headers.extend(original.headers()?);
+    let mut headers = attributes::to_headers(&known, &new_object.condition)?;
+    headers.extend(source.headers()?);
     headers.extend(header_map(&[
         ("x-amz-copy-source-if-match", quoted.as_str()),
         ("x-amz-metadata-directive", "REPLACE"),
         ("x-amz-tagging-directive", tagging),
     ])?);
-    let answer = inner.requests.send(Method::PUT, target, headers, nothing());
-    let (headers, document) = answer
+    let response = inner
+        .client
+        .send(Method::PUT, target, headers, empty_body());
+    let (headers, document) = response
         .await
         .map_err(as_replaced)?
         .document()
         .await
         .map_err(as_replaced)?;
-    let mut written = written(
+    let mut written = write_result(
         inner,
         &headers,
         element(&document, "CopyObjectResult", "ETag")?,
@@ -101,21 +103,21 @@ async fn copy_whole(
 async fn copy_in_parts(
     inner: &Inner,
     target: &Target,
-    writing: &Writing<'_>,
-    original: &Original,
-) -> Result<Written, Refusal> {
+    new_object: &NewObject<'_>,
+    source: &CopySource,
+) -> Result<WriteResult, StoreError> {
     let upload = target.with(
         "uploadId",
-        initiate(inner, target, &writing.attributes).await?,
+        initiate(inner, target, &new_object.attributes).await?,
     );
-    let abort = Cleanup::of_upload(inner, &upload);
+    let abort = Cleanup::for_upload(inner, &upload);
     let mut parts = Vec::new();
-    for (number, index) in (1..=u16::MAX).zip(0..original.length.div_ceil(REQUEST_BYTES_MAX)) {
-        let mut headers = original.headers()?;
+    for (number, index) in (1..=u16::MAX).zip(0..source.length.div_ceil(REQUEST_BYTES_MAX)) {
+        let mut headers = source.headers()?;
         // S3 API, UploadPartCopy: a range requires a source of more than 5 MB.
-        if original.length > REQUEST_BYTES_MAX {
+        if source.length > REQUEST_BYTES_MAX {
             let start = index * REQUEST_BYTES_MAX;
-            let last = original.length.min(start + REQUEST_BYTES_MAX) - 1;
+            let last = source.length.min(start + REQUEST_BYTES_MAX) - 1;
             headers.extend(header_map(&[(
                 "x-amz-copy-source-range",
                 &format!("bytes={start}-{last}"),
@@ -123,19 +125,19 @@ async fn copy_in_parts(
         }
         let part = upload.with("partNumber", number);
         let copied = match inner
-            .requests
-            .send(Method::PUT, &part, headers, nothing())
+            .client
+            .send(Method::PUT, &part, headers, empty_body())
             .await
         {
-            Ok(answer) => answer.document().await,
-            Err(refusal) => Err(refusal),
+            Ok(response) => response.document().await,
+            Err(error) => Err(error),
         };
         // The envelope opens only the content that was found.
-        original.require_unchanged(inner).await?;
+        source.require_unchanged(inner).await?;
         let (_, document) = copied?;
         parts.push((number, element(&document, "CopyPartResult", "ETag")?));
     }
-    let written = assemble(inner, &upload, &parts, &writing.condition).await?;
+    let written = assemble(inner, &upload, &parts, &new_object.condition).await?;
     abort.dismiss();
     Ok(written)
 }
@@ -145,13 +147,13 @@ pub(super) async fn initiate(
     inner: &Inner,
     target: &Target,
     attributes: &Attributes,
-) -> Result<String, Refusal> {
-    let headers = attributes::written(attributes, &Condition::default())?;
+) -> Result<String, StoreError> {
+    let headers = attributes::to_headers(attributes, &Condition::default())?;
     let target = target.with("uploads", "");
-    let answer = inner
-        .requests
-        .send(Method::POST, &target, headers, nothing());
-    let (_, document) = answer.await?.document().await?;
+    let response = inner
+        .client
+        .send(Method::POST, &target, headers, empty_body());
+    let (_, document) = response.await?.document().await?;
     element(&document, "InitiateMultipartUploadResult", "UploadId")
 }
 
@@ -161,25 +163,25 @@ pub(super) async fn assemble(
     upload: &Target,
     parts: &[(u16, String)],
     condition: &Condition,
-) -> Result<Written, Refusal> {
+) -> Result<WriteResult, StoreError> {
     let mut xml = Xml::result("CompleteMultipartUpload");
     for (number, etag) in parts {
         xml.open("Part").text("PartNumber", number);
         xml.text("ETag", format!("\"{etag}\"")).close();
     }
     let headers = attributes::conditions(condition)?;
-    let answer = inner
-        .requests
-        .send(Method::POST, upload, headers, whole(xml.finish()));
-    let (headers, document) = answer.await?.document().await?;
+    let response = inner
+        .client
+        .send(Method::POST, upload, headers, full_body(xml.finish()));
+    let (headers, document) = response.await?.document().await?;
     let etag = element(&document, "CompleteMultipartUploadResult", "ETag")?;
-    Ok(written(inner, &headers, etag))
+    Ok(write_result(inner, &headers, etag))
 }
 
-pub(super) fn written(inner: &Inner, headers: &HeaderMap, etag: String) -> Written {
-    Written {
+pub(super) fn write_result(inner: &Inner, headers: &HeaderMap, etag: String) -> WriteResult {
+    WriteResult {
         etag,
-        version: text(headers, "x-amz-version-id"),
+        version: header(headers, "x-amz-version-id"),
         modified: inner.now(),
     }
 }

@@ -7,15 +7,15 @@ use bytes::BytesMut;
 use http::{Method, StatusCode};
 
 use super::Inner;
-use super::requests::{Answer, Requests, Target, etag, failed, header_map, nothing};
+use super::client::{Client, Response, Target, empty_body, etag, failed, header_map};
 use crate::object::content_bytes;
-use crate::reader::footer;
-use crate::store::{Data, Doing, Reading, Refusal, Source};
+use crate::reader::read_footer;
+use crate::store::{Data, DataReader, Source, StoreError, StoreFuture};
 
 /// The stored bytes of the object with this ETag.
 #[derive(Clone)]
 pub(super) struct RemoteData {
-    requests: Arc<Requests>,
+    client: Arc<Client>,
     target: Target,
     etag: String,
     length: u64,
@@ -24,7 +24,7 @@ pub(super) struct RemoteData {
 impl RemoteData {
     pub(super) fn new(inner: &Inner, target: Target, etag: String, length: u64) -> Self {
         Self {
-            requests: Arc::clone(&inner.requests),
+            client: Arc::clone(&inner.client),
             target,
             etag,
             length,
@@ -32,7 +32,7 @@ impl RemoteData {
     }
 
     /// The size of the content, from the stored length or the footer of a multipart object.
-    pub(super) async fn content_size(&self, inner: &Inner) -> Result<u64, Refusal> {
+    pub(super) async fn content_size(&self, inner: &Inner) -> Result<u64, StoreError> {
         if let Some(size) = content_bytes(self.length) {
             return Ok(size);
         }
@@ -40,43 +40,43 @@ impl RemoteData {
         if let Some(size) = inner.lengths.get(&name) {
             return Ok(size);
         }
-        let size = footer(self, self.length).await?.content;
+        let size = read_footer(self, self.length).await?.content;
         inner.lengths.insert(name, size);
         Ok(size)
     }
 
-    async fn get(&self, range: &Range<u64>) -> Result<Answer, Refusal> {
+    async fn get(&self, range: &Range<u64>) -> Result<Response, StoreError> {
         let bytes = format!("bytes={}-{}", range.start, range.end.saturating_sub(1));
         // No If-Match: SeaweedFS compares it with the current version, whichever is requested.
         let headers = header_map(&[("range", &bytes)])?;
-        let answer = self
-            .requests
-            .send(Method::GET, &self.target, headers, nothing());
-        let answer = answer.await.map_err(as_replaced)?;
-        if etag(&answer.headers)? != self.etag {
-            return Err(Refusal::Replaced);
+        let response = self
+            .client
+            .send(Method::GET, &self.target, headers, empty_body());
+        let response = response.await.map_err(as_replaced)?;
+        if etag(&response.headers)? != self.etag {
+            return Err(StoreError::Replaced);
         }
-        if answer.status != StatusCode::PARTIAL_CONTENT && *range != (0..self.length) {
+        if response.status != StatusCode::PARTIAL_CONTENT && *range != (0..self.length) {
             return Err(failed(&"the Range header was ignored"));
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 
 /// Interprets the failure of a request for an object that was found earlier.
-pub(super) fn as_replaced(refusal: Refusal) -> Refusal {
-    match refusal {
-        Refusal::Condition | Refusal::NoSuchObject => Refusal::Replaced,
+pub(super) fn as_replaced(error: StoreError) -> StoreError {
+    match error {
+        StoreError::PreconditionFailed | StoreError::NoSuchObject => StoreError::Replaced,
         other => other,
     }
 }
 
 impl Data for RemoteData {
-    fn read(&self, range: Range<u64>) -> Box<dyn Reading> {
+    fn read(&self, range: Range<u64>) -> Box<dyn DataReader> {
         Box::new(RemoteReading {
             data: self.clone(),
             range,
-            answer: None,
+            response: None,
         })
     }
 
@@ -89,20 +89,20 @@ struct RemoteReading {
     data: RemoteData,
     /// The bytes that have not arrived yet.
     range: Range<u64>,
-    answer: Option<Answer>,
+    response: Option<Response>,
 }
 
-impl Reading for RemoteReading {
-    fn next(&mut self) -> Doing<'_, Option<BytesMut>> {
+impl DataReader for RemoteReading {
+    fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>> {
         Box::pin(async move {
             if self.range.is_empty() {
                 return Ok(None);
             }
-            let answer = match &mut self.answer {
-                Some(answer) => answer,
-                None => self.answer.insert(self.data.get(&self.range).await?),
+            let response = match &mut self.response {
+                Some(response) => response,
+                None => self.response.insert(self.data.get(&self.range).await?),
             };
-            let bytes = answer
+            let bytes = response
                 .next()
                 .await?
                 .ok_or_else(|| failed(&"a response is too short"))?;
@@ -110,7 +110,7 @@ impl Reading for RemoteReading {
             self.range.start = self.range.start.saturating_add(length);
             if self.range.is_empty() {
                 // Reading the end of the body returns the connection to the pool.
-                answer.next().await?;
+                response.next().await?;
             }
             Ok(Some(bytes.into()))
         })

@@ -7,9 +7,9 @@ use http::StatusCode;
 use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::requests::{Target, refusal, text};
+use super::client::{Target, from_response, header};
 use super::{BINDING_KEY, Inner, OWN_PREFIX};
-use crate::store::{Refusal, Writing};
+use crate::store::{NewObject, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
     backslashes, leading or repeated slashes, and the segments '.' and '..'.";
@@ -17,7 +17,7 @@ const NESTED: &str = "The backing store cannot keep this key, because the part b
     the key of another object. Use another key.";
 
 /// Fails if the store would change another key than `key`.
-pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), Refusal> {
+pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     check_spelling(inner, bucket, key).await?;
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
         return Ok(());
@@ -39,12 +39,12 @@ pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Resul
 /// Fails if the store would lose the object `a` by turning it into the directory of `a/b`.
 pub(super) async fn check_ancestors(
     inner: &Arc<Inner>,
-    writing: &Writing<'_>,
-) -> Result<(), Refusal> {
-    let (bucket, mut key) = (writing.bucket.name.as_str(), writing.key);
+    new_object: &NewObject<'_>,
+) -> Result<(), StoreError> {
+    let (bucket, mut key) = (new_object.bucket.name.as_str(), new_object.key);
     while let Some((ancestor, _)) = key.rsplit_once('/') {
         if is_path_like(inner, bucket).await? && exists(inner, bucket, ancestor).await? {
-            return require_nesting(inner, bucket, &writing.version).await;
+            return require_nesting(inner, bucket, &new_object.version).await;
         }
         key = ancestor;
     }
@@ -52,16 +52,16 @@ pub(super) async fn check_ancestors(
 }
 
 /// Tries it with temporary objects: it depends on the store's release and the bucket's versioning.
-async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Result<(), Refusal> {
+async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Result<(), StoreError> {
     let name = format!("{STAGED_PREFIX}{unique}-{}", inner.clock.now().0);
     let (outer, nested) = (
         Target::new(bucket, &name),
         Target::new(bucket, &format!("{name}/x")),
     );
-    let remove_outer = Cleanup::of_object(inner, &outer);
-    let remove_nested = Cleanup::of_object(inner, &nested);
-    inner.requests.put_document(&outer, vec![0]).await?;
-    inner.requests.put_document(&nested, vec![0]).await?;
+    let remove_outer = Cleanup::for_object(inner, &outer);
+    let remove_nested = Cleanup::for_object(inner, &nested);
+    inner.client.put_document(&outer, vec![0]).await?;
+    inner.client.put_document(&nested, vec![0]).await?;
     let has_survived = exists(inner, bucket, &name).await?;
     remove_nested.run().await;
     remove_outer.run().await;
@@ -69,30 +69,30 @@ async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Resu
         return Ok(());
     }
     let directory = Target::new(bucket, &format!("{name}/"));
-    Cleanup::of_object(inner, &directory).run().await;
+    Cleanup::for_object(inner, &directory).run().await;
     Err(invalid(NESTED))
 }
 
-async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, Refusal> {
+async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
     if let Some(known) = inner.is_path_like.get() {
         return Ok(*known);
     }
     let probe = Target::new(bucket, &BINDING_KEY.replace('/', "//"));
-    let (status, _) = inner.requests.head(&probe).await?;
+    let (status, _) = inner.client.head(&probe).await?;
     if status.is_server_error() {
-        return Err(refusal(status, &[]));
+        return Err(from_response(status, &[]));
     }
     Ok(*inner.is_path_like.get_or_init(|| status.is_success()))
 }
 
 /// Whether a gateway's object has this key. A directory has no length.
-async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, Refusal> {
-    let headers = inner.requests.stat(&Target::new(bucket, key)).await?;
-    let length = headers.and_then(|headers| text(&headers, "content-length"));
+async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
+    let headers = inner.client.stat(&Target::new(bucket, key)).await?;
+    let length = headers.and_then(|headers| header(&headers, "content-length"));
     Ok(length.is_some_and(|length| length != "0"))
 }
 
-async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), Refusal> {
+async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     let has_segment = |segment| key.split('/').any(|it| it == segment);
     // The store normalizes a spelling if the bucket's binding can be found with it.
     for (is_used, spelling) in [
@@ -109,9 +109,9 @@ async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), Re
             || format!("/{BINDING_KEY}"),
             |it| BINDING_KEY.replace('/', it),
         );
-        match inner.requests.head(&Target::new(bucket, &probe)).await?.0 {
+        match inner.client.head(&Target::new(bucket, &probe)).await?.0 {
             StatusCode::NOT_FOUND => {}
-            status if status.is_server_error() => return Err(refusal(status, &[])),
+            status if status.is_server_error() => return Err(from_response(status, &[])),
             _ => return Err(invalid(ALIASED)),
         }
     }
@@ -120,7 +120,7 @@ async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), Re
 
 /// Fails if the store would resolve a key or prefix to something other than a client's object in
 /// this bucket. Objects that were stored under an alias stay readable.
-pub(super) async fn check_read(inner: &Inner, bucket: &str, key: &str) -> Result<(), Refusal> {
+pub(super) async fn check_read(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     let mut depth = 0_usize;
     for segment in key.split(['/', '\\']) {
         match segment {
@@ -137,6 +137,6 @@ pub(super) async fn check_read(inner: &Inner, bucket: &str, key: &str) -> Result
     Ok(())
 }
 
-fn invalid(message: &str) -> Refusal {
-    Refusal::Content(Error::new(Code::InvalidRequest, message))
+fn invalid(message: &str) -> StoreError {
+    StoreError::Client(Error::new(Code::InvalidRequest, message))
 }

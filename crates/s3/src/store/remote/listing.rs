@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use http::Method;
 use strongroom_aws::s3::Code;
-use strongroom_aws::s3::address::decoded;
+use strongroom_aws::s3::address::percent_decode;
 use strongroom_aws::time::parse_iso8601;
 use strongroom_base::UnixMillis;
 
+use super::client::{Target, etag, failed, header, parse};
 use super::data::RemoteData;
-use super::requests::{Target, etag, failed, parse, text};
 use super::{Inner, OWN_PREFIX, concurrently, key_names};
-use crate::store::{After, Entry, Listed, ListedVersion, PAGE_ENTRIES_MAX, Page, Refusal, Wanted};
+use crate::store::{
+    Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker, StoreError,
+};
 
 /// The most requests that are sent to fill one page.
 const REQUESTS_MAX: usize = 16;
@@ -74,12 +76,12 @@ impl<'q> Query<'q> {
         self.marker.is_some()
     }
 
-    pub(super) async fn next_page(&mut self, inner: &Inner) -> Result<Rows, Refusal> {
+    pub(super) async fn next_page(&mut self, inner: &Inner) -> Result<Rows, StoreError> {
         let Some(marker) = self.marker.take() else {
             return Ok(Rows::default());
         };
         let document = inner
-            .requests
+            .client
             .call(Method::GET, &self.target(&marker))
             .await?;
         let (rows, next) = read(self.kind, &document)?;
@@ -94,7 +96,7 @@ impl<'q> Query<'q> {
     }
 
     /// Whether the listing has any key that is not the gateway's own.
-    pub(super) async fn has_client_keys(mut self, inner: &Inner) -> Result<bool, Refusal> {
+    pub(super) async fn has_client_keys(mut self, inner: &Inner) -> Result<bool, StoreError> {
         while self.has_more() {
             let rows = self.next_page(inner).await?.rows;
             if rows.iter().any(|row| !row.key.starts_with(OWN_PREFIX)) {
@@ -136,7 +138,7 @@ impl<'q> Query<'q> {
 }
 
 /// Parses a page, and returns the marker of the next one.
-fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>), Refusal> {
+fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>), StoreError> {
     let root = match kind {
         Kind::Objects => "ListBucketResult",
         Kind::Versions => "ListVersionsResult",
@@ -189,30 +191,32 @@ fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>),
 
 fn decode(name: &str) -> String {
     let name = name.replace('+', " ");
-    decoded(&name).map_or_else(|_| name.clone(), std::borrow::Cow::into_owned)
+    percent_decode(&name).map_or_else(|_| name.clone(), std::borrow::Cow::into_owned)
 }
 
 /// Lists one page for a client. `convert` turns a row into an entry, or drops it.
 pub(super) async fn page<T, F>(
     inner: &Inner,
     kind: Kind,
-    wanted: &Wanted,
+    options: &ListOptions,
     id_after: String,
     convert: impl Fn(Row) -> F,
-) -> Result<Page<T>, Refusal>
+) -> Result<Page<T>, StoreError>
 where
     T: Send + 'static,
-    F: Future<Output = Result<Option<T>, Refusal>> + Send + 'static,
+    F: Future<Output = Result<Option<T>, StoreError>> + Send + 'static,
 {
-    key_names::check_read(inner, &wanted.bucket, &wanted.prefix).await?;
-    let max = wanted.max.min(PAGE_ENTRIES_MAX);
-    let mut query = Query::new(kind, &wanted.bucket, &wanted.prefix);
-    query.delimiter = &wanted.delimiter;
-    match &wanted.after {
-        _ if max == 0 || wanted.prefix.starts_with(OWN_PREFIX) => query.marker = None,
+    key_names::check_read(inner, &options.bucket, &options.prefix).await?;
+    let max = options.max.min(PAGE_ENTRIES_MAX);
+    let mut query = Query::new(kind, &options.bucket, &options.prefix);
+    query.delimiter = &options.delimiter;
+    match &options.after {
+        _ if max == 0 || options.prefix.starts_with(OWN_PREFIX) => query.marker = None,
         // S3 API, ListObjects: a marker that is a common prefix stands for all its keys.
-        After::Key(key) | After::Prefix(key) => query.marker = Some((key.clone(), id_after)),
-        After::Nothing => {}
+        PageMarker::Key(key) | PageMarker::Prefix(key) => {
+            query.marker = Some((key.clone(), id_after))
+        }
+        PageMarker::Start => {}
     }
     let mut entries = Vec::new();
     for _ in 0..REQUESTS_MAX {
@@ -221,12 +225,12 @@ where
             break;
         }
         let Rows { mut rows, prefixes } = query.next_page(inner).await?;
-        rows.retain(|row| row.key.starts_with(&wanted.prefix) && !row.key.starts_with(OWN_PREFIX));
+        rows.retain(|row| row.key.starts_with(&options.prefix) && !row.key.starts_with(OWN_PREFIX));
         let tasks: Vec<F> = rows.into_iter().map(&convert).collect();
         let converted = concurrently(tasks).await?;
-        entries.extend(converted.into_iter().flatten().map(Entry::One));
+        entries.extend(converted.into_iter().flatten().map(Entry::Item));
         for prefix in prefixes {
-            if !is_own_prefix(inner, kind, &wanted.bucket, &prefix).await? {
+            if !is_own_prefix(inner, kind, &options.bucket, &prefix).await? {
                 entries.push(Entry::Prefix(prefix));
             }
         }
@@ -240,7 +244,7 @@ where
     let (next, next_id) = query.marker.unzip();
     Ok(Page {
         entries,
-        next: next.map(After::Key),
+        next: next.map(PageMarker::Key),
         next_id: next_id.filter(|id| !id.is_empty()),
     })
 }
@@ -251,7 +255,7 @@ async fn is_own_prefix(
     kind: Kind,
     bucket: &str,
     prefix: &str,
-) -> Result<bool, Refusal> {
+) -> Result<bool, StoreError> {
     Ok(prefix.starts_with(OWN_PREFIX)
         || OWN_PREFIX.starts_with(prefix)
             && !Query::new(kind, bucket, prefix)
@@ -259,21 +263,24 @@ async fn is_own_prefix(
                 .await?)
 }
 
-pub(super) async fn objects(inner: &Arc<Inner>, wanted: Wanted) -> Result<Page<Listed>, Refusal> {
+pub(super) async fn objects(
+    inner: &Arc<Inner>,
+    options: ListOptions,
+) -> Result<Page<ListedObject>, StoreError> {
     let convert = |row| {
-        let object = measure(Arc::clone(inner), wanted.bucket.clone(), row);
+        let object = measure(Arc::clone(inner), options.bucket.clone(), row);
         async move { object.await.map(Some) }
     };
-    page(inner, Kind::Objects, &wanted, String::new(), convert).await
+    page(inner, Kind::Objects, &options, String::new(), convert).await
 }
 
 pub(super) async fn versions(
     inner: &Arc<Inner>,
-    wanted: Wanted,
+    options: ListOptions,
     version_after: String,
-) -> Result<Page<ListedVersion>, Refusal> {
+) -> Result<Page<ListedVersion>, StoreError> {
     let convert = |row: Row| {
-        let (inner, bucket) = (Arc::clone(inner), wanted.bucket.clone());
+        let (inner, bucket) = (Arc::clone(inner), options.bucket.clone());
         async move {
             Ok(Some(ListedVersion {
                 version: row.id.clone(),
@@ -283,36 +290,40 @@ pub(super) async fn versions(
             }))
         }
     };
-    page(inner, Kind::Versions, &wanted, version_after, convert).await
+    page(inner, Kind::Versions, &options, version_after, convert).await
 }
 
 /// Replaces the stored length with the size of the content.
-async fn measure(inner: Arc<Inner>, bucket: String, mut row: Row) -> Result<Listed, Refusal> {
+async fn measure(
+    inner: Arc<Inner>,
+    bucket: String,
+    mut row: Row,
+) -> Result<ListedObject, StoreError> {
     let version = Some(row.id.as_str()).filter(|id| !id.is_empty());
-    let target = Target::new(&bucket, &row.key).of_version(version);
+    let target = Target::new(&bucket, &row.key).with_version(version);
     let data = RemoteData::new(&inner, target.clone(), row.etag.clone(), row.size);
     let mut size = data.content_size(&inner).await;
     // The listed ETag is stale after a write, and SeaweedFS lists multipart versions with another.
-    if matches!(size, Err(Refusal::Replaced))
-        && let Some(headers) = inner.requests.stat(&target).await?
+    if matches!(size, Err(StoreError::Replaced))
+        && let Some(headers) = inner.client.stat(&target).await?
     {
-        let length = text(&headers, "content-length").and_then(|length| length.parse().ok());
+        let length = header(&headers, "content-length").and_then(|length| length.parse().ok());
         row.size = length.unwrap_or(row.size);
         row.etag = etag(&headers)?;
         let data = RemoteData::new(&inner, target, row.etag.clone(), row.size);
         size = data.content_size(&inner).await;
     }
-    let content = match size {
+    let size = match size {
         // A delete marker, or an object that is replaced, archived or not the gateway's.
-        Err(Refusal::Replaced | Refusal::Damaged(_)) => row.size,
-        Err(Refusal::Content(error)) if error.code == Code::InvalidRequest => row.size,
+        Err(StoreError::Replaced | StoreError::Corrupt(_)) => row.size,
+        Err(StoreError::Client(error)) if error.code == Code::InvalidRequest => row.size,
         size => size?,
     };
     let modified = row.modified.unwrap_or(UnixMillis(0));
-    Ok(Listed {
+    Ok(ListedObject {
         key: row.key,
         etag: row.etag,
         modified,
-        content,
+        size,
     })
 }

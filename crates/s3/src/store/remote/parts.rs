@@ -15,11 +15,11 @@ use strongroom_base::{UnixMillis, hex};
 use strongroom_crypto::digest::sha256;
 
 use super::cleanup::{self, RECORD, UPLOADS_PREFIX};
+use super::client::{Target, buffer, etag, failed, full_body, parse};
 use super::listing::{Kind, Query, Row};
-use super::requests::{Target, etag, failed, gather, parse, whole};
-use super::{HELD_BYTES_MAX, Inner, writes};
+use super::{BUFFERED_BYTES_MAX, Inner, writes};
 use crate::object::content_bytes;
-use crate::store::{Arriving, Refusal, StoredPart, Upload};
+use crate::store::{SealedStream, StoreError, StoredPart, Upload};
 
 /// S3 User Guide, "Amazon S3 multipart upload limits": the minimum of all parts but the last.
 pub(super) const PART_BYTES_MIN: u64 = 5 << 20;
@@ -50,54 +50,53 @@ fn receipt(number: u16, etag: &str) -> String {
 }
 
 /// Fails if the upload was completed or aborted, which SeaweedFS does not report itself.
-pub(super) async fn require_active(inner: &Inner, upload: &Upload) -> Result<(), Refusal> {
-    let record = inner.requests.stat(&own(upload, RECORD)).await?;
-    record.map(drop).ok_or(Refusal::NoSuchUpload)
+pub(super) async fn require_active(inner: &Inner, upload: &Upload) -> Result<(), StoreError> {
+    let record = inner.client.stat(&own(upload, RECORD)).await?;
+    record.map(drop).ok_or(StoreError::NoSuchUpload)
 }
 
 pub(super) async fn put(
     inner: &Arc<Inner>,
     upload: &Upload,
     number: u16,
-    content: u64,
-    arriving: &mut dyn Arriving,
-) -> Result<StoredPart, Refusal> {
-    let length = writes::request_length(content)?;
+    size: u64,
+    stream: &mut dyn SealedStream,
+) -> Result<StoredPart, StoreError> {
+    let length = writes::request_length(size)?;
     require_active(inner, upload).await?;
-    let is_held = content < PART_BYTES_MIN;
+    let is_held = size < PART_BYTES_MIN;
     let part = match is_held {
         true => held(upload, number),
         false => target(upload).with("partNumber", number),
     };
-    let (requests, headers) = (&inner.requests, HeaderMap::new());
-    let answer = match length <= HELD_BYTES_MAX {
+    let (client, headers) = (&inner.client, HeaderMap::new());
+    let response = match length <= BUFFERED_BYTES_MAX {
         true => {
-            requests
-                .send(Method::PUT, &part, headers, whole(gather(arriving).await?))
+            client
+                .send(
+                    Method::PUT,
+                    &part,
+                    headers,
+                    full_body(buffer(stream).await?),
+                )
                 .await?
         }
-        false => {
-            requests
-                .send_arriving(&part, headers, length, arriving)
-                .await?
-        }
+        false => client.send_stream(&part, headers, length, stream).await?,
     };
-    let etag = etag(&answer.document().await?.0)?;
-    let checksum = arriving.summary().checksum;
+    let etag = etag(&response.document().await?.0)?;
+    let checksum = stream.summary().checksum;
     let name = format!(
         "{}.{}",
         receipt(number, &etag),
         URL_SAFE_NO_PAD.encode(&checksum)
     );
-    requests
-        .put_document(&own(upload, &name), Vec::new())
-        .await?;
+    client.put_document(&own(upload, &name), Vec::new()).await?;
     if !is_held {
         // An earlier part with this number may have been short.
         cleanup::remove(Arc::clone(inner), held(upload, number)).await?;
     }
     let active = require_active(inner, upload).await;
-    if let Err(Refusal::NoSuchUpload) = active {
+    if let Err(StoreError::NoSuchUpload) = active {
         // The upload ended while this part arrived.
         remove_folder(inner, upload).await;
     }
@@ -105,7 +104,7 @@ pub(super) async fn put(
         number,
         etag,
         modified: inner.now(),
-        content,
+        size,
         checksum,
     })
 }
@@ -130,7 +129,7 @@ pub(super) async fn list(
     upload: &Upload,
     after: u16,
     max: usize,
-) -> Result<Vec<StoredPart>, Refusal> {
+) -> Result<Vec<StoredPart>, StoreError> {
     require_active(inner, upload).await?;
     let mut rows = in_store(inner, upload, after).await?;
     let (folder, mut receipts) = (folder(&upload.key, &upload.id), HashMap::new());
@@ -140,7 +139,8 @@ pub(super) async fn list(
             let name = row.key.strip_prefix(&folder).unwrap_or_default();
             if let Some((receipt, checksum)) = name.rsplit_once('.') {
                 let checksum = URL_SAFE_NO_PAD.decode(checksum);
-                let checksum = checksum.map_err(|_| Refusal::Damaged("the receipt of a part"))?;
+                let checksum =
+                    checksum.map_err(|_| StoreError::Corrupt("the receipt of a part"))?;
                 receipts.insert(receipt.to_owned(), checksum);
             } else if let Some(Ok(number)) = name.strip_prefix("part-").map(str::parse) {
                 rows.push((number, row));
@@ -155,7 +155,7 @@ pub(super) async fn list(
                 number,
                 etag: row.etag,
                 modified: row.modified.unwrap_or(UnixMillis(0)),
-                content: content_bytes(row.size).unwrap_or_default(),
+                size: content_bytes(row.size).unwrap_or_default(),
                 checksum: checksum.unwrap_or_default(),
             };
             parts.insert(number, part);
@@ -169,11 +169,11 @@ async fn in_store(
     inner: &Inner,
     upload: &Upload,
     mut after: u16,
-) -> Result<Vec<(u16, Row)>, Refusal> {
+) -> Result<Vec<(u16, Row)>, StoreError> {
     let mut parts = Vec::new();
     loop {
         let list = target(upload).with("part-number-marker", after);
-        let document = inner.requests.call(Method::GET, &list).await?;
+        let document = inner.client.call(Method::GET, &list).await?;
         let (mut number, mut row, mut is_truncated) = (0, Row::default(), false);
         parse(&document, "ListPartsResult", |path, text| match path {
             "IsTruncated" => is_truncated = text == "true",

@@ -9,9 +9,9 @@ use tokio::net::TcpListener;
 
 use super::{Remote, RemoteOptions};
 use crate::http::{Listener, serve};
-use crate::store::contract::{Site, all};
+use crate::store::contract::{Subject, all};
 use crate::store::folder::Folder;
-use crate::store::{Refusal, Store};
+use crate::store::{Store, StoreError};
 use crate::{Gateway, Options, Service};
 
 #[allow(dead_code, reason = "the tests of the whole gateway use all of it")]
@@ -34,11 +34,11 @@ fn remote(address: SocketAddr) -> Remote {
 
 /// The other S3 is a gateway, too: with a folder, and a service that trusts everybody.
 #[tokio::test]
-async fn another_s3_keeps_the_contract() {
+async fn a_remote_store_satisfies_the_contract() {
     let folder = tempfile::tempdir().unwrap();
     let mock = service::Service::start(folder.path());
     mock.state()
-        .make_bucket("orders", Versioning::Never, service::Rule::Owned);
+        .create_bucket("orders", Versioning::Never, service::Rule::Owned);
     let env = Env::system();
     let gateway = Gateway::new(Options {
         service: Service::new(mock.socket.clone(), Arc::clone(&env.clock)),
@@ -55,7 +55,7 @@ async fn another_s3_keeps_the_contract() {
         Workers::default(),
         std::future::pending(),
     ));
-    all(&Site {
+    all(&Subject {
         store: Arc::new(remote(address)),
         has_versions: false,
     })
@@ -63,13 +63,13 @@ async fn another_s3_keeps_the_contract() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_is_away_or_does_not_answer_is_a_failure() {
+async fn an_unreachable_or_unresponsive_store_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     // It accepts and says nothing: what is waited for is time alone.
     let slow = remote(address).find("orders", "a", None).await;
-    assert!(matches!(slow, Err(Refusal::Failed(_))));
+    assert!(matches!(slow, Err(StoreError::Failed(_))));
     drop(listener);
-    let away = remote(address).find("orders", "a", None).await;
-    assert!(matches!(away, Err(Refusal::Failed(_))));
+    let unreachable = remote(address).find("orders", "a", None).await;
+    assert!(matches!(unreachable, Err(StoreError::Failed(_))));
 }

@@ -9,33 +9,33 @@ use strongroom_aws::s3::admission::Bucket;
 use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, RECORD, read_record};
+use super::client::{Target, empty_body, etag, failed, full_body};
 use super::listing::{self, Kind, Row};
 use super::parts::{self, PART_BYTES_MIN, folder, own, target};
-use super::requests::{Target, etag, failed, nothing, whole};
 use super::{Inner, buckets, copying, key_names, writes};
 use crate::object::stored_bytes;
-use crate::store::{Completing, Page, Refusal, StoredPart, Upload, Wanted, Written};
+use crate::store::{Completion, ListOptions, Page, StoreError, StoredPart, Upload, WriteResult};
 
 /// S3 User Guide, "Amazon S3 multipart upload limits".
 const NUMBER_MAX: u16 = 10_000;
 
-pub(super) async fn begin(
+pub(super) async fn create(
     inner: &Arc<Inner>,
     bucket: &Bucket,
     mut upload: Upload,
-) -> Result<Upload, Refusal> {
+) -> Result<Upload, StoreError> {
     let _guard = buckets::enter(inner, bucket).await?;
     key_names::check_write(inner, &bucket.name, &upload.key).await?;
     writes::require_tagging(inner, bucket, &upload.attributes).await?;
     let object = Target::new(&bucket.name, &upload.key);
     upload.id = copying::initiate(inner, &object, &upload.attributes).await?;
-    upload.begun = inner.now().0;
+    upload.initiated = inner.now().0;
     upload.has_receipts = Some(true);
-    let abort = Cleanup::of_upload(inner, &target(&upload));
+    let abort = Cleanup::for_upload(inner, &target(&upload));
     let mut record = Vec::new();
     minicbor::encode(&upload, &mut record).map_err(|error| failed(&error))?;
     inner
-        .requests
+        .client
         .put_document(&own(&upload, RECORD), record)
         .await?;
     abort.dismiss();
@@ -48,7 +48,7 @@ pub(super) async fn find(
     bucket: &str,
     key: &str,
     id: &str,
-) -> Result<Upload, Refusal> {
+) -> Result<Upload, StoreError> {
     let folder = folder(key, id);
     let name = format!("{bucket}/{folder}");
     let upload = match inner.uploads.get(&name) {
@@ -56,7 +56,7 @@ pub(super) async fn find(
         None => read_record(inner, bucket, &folder).await?,
     };
     if (&*upload.bucket, &*upload.key, &*upload.id) != (bucket, key, id) {
-        return Err(Refusal::NoSuchUpload);
+        return Err(StoreError::NoSuchUpload);
     }
     inner.uploads.insert(name, upload.clone());
     Ok(upload)
@@ -65,58 +65,66 @@ pub(super) async fn find(
 /// Lists the uploads that have a record: the store's own list names the gateway as initiator.
 pub(super) async fn list(
     inner: &Arc<Inner>,
-    wanted: Wanted,
+    options: ListOptions,
     upload_after: String,
-) -> Result<Page<Upload>, Refusal> {
+) -> Result<Page<Upload>, StoreError> {
     let convert = |row: Row| {
-        let (inner, bucket) = (Arc::clone(inner), wanted.bucket.clone());
+        let (inner, bucket) = (Arc::clone(inner), options.bucket.clone());
         async move {
             match find(&inner, &bucket, &row.key, &row.id).await {
-                Err(Refusal::NoSuchUpload) => Ok(None),
+                Err(StoreError::NoSuchUpload) => Ok(None),
                 found => found.map(Some),
             }
         }
     };
-    listing::page(inner, Kind::Uploads, &wanted, upload_after, convert).await
+    listing::page(inner, Kind::Uploads, &options, upload_after, convert).await
 }
 
 pub(super) async fn complete(
     inner: &Arc<Inner>,
     upload: &Upload,
-    completing: Completing<'_>,
-) -> Result<Written, Refusal> {
-    let guard = writes::prepare(inner, &completing.writing).await?;
+    completion: Completion<'_>,
+) -> Result<WriteResult, StoreError> {
+    let guard = writes::prepare(inner, &completion.new_object).await?;
     parts::require_active(inner, upload).await?;
-    let (last, before) = completing.parts.split_last().ok_or(Refusal::NoSuchPart)?;
-    let (sent, number, tail) = if last.content < PART_BYTES_MIN {
+    let (last, before) = completion
+        .parts
+        .split_last()
+        .ok_or(StoreError::NoSuchPart)?;
+    let (sent, number, tail) = if last.size < PART_BYTES_MIN {
         let held = read_held(inner, upload, last).await?;
-        (before, last.number, [held, completing.tail].concat().into())
+        (before, last.number, [held, completion.tail].concat().into())
     } else {
         (
-            completing.parts,
+            completion.parts,
             free_number(inner, upload, last.number).await?,
-            completing.tail,
+            completion.tail,
         )
     };
     let part = target(upload).with("partNumber", number);
-    let answer = inner
-        .requests
-        .send(Method::PUT, &part, HeaderMap::new(), whole(tail));
-    let (headers, _) = answer.await?.document().await?;
+    let response = inner
+        .client
+        .send(Method::PUT, &part, HeaderMap::new(), full_body(tail));
+    let (headers, _) = response.await?.document().await?;
     let mut all: Vec<_> = sent
         .iter()
         .map(|part| (part.number, part.etag.clone()))
         .collect();
     all.push((number, etag(&headers)?));
-    let written =
-        copying::assemble(inner, &target(upload), &all, &completing.writing.condition).await?;
+    let written = copying::assemble(
+        inner,
+        &target(upload),
+        &all,
+        &completion.new_object.condition,
+    )
+    .await?;
     parts::remove_folder(inner, upload).await;
     drop(guard);
     Ok(written)
 }
 
 /// A part number for the tail. It replaces no part, because the completion may still fail.
-async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, Refusal> {
+async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, StoreError> {
     let later = parts::list(inner, upload, last, usize::from(NUMBER_MAX)).await?;
     let is_free = |number: &u16| {
         later
@@ -127,40 +135,40 @@ async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, R
         .find(is_free)
         .ok_or_else(|| {
             let text = "This store needs the last part number itself: use numbers up to 9999.";
-            Refusal::Content(Error::new(Code::InvalidArgument, text))
+            StoreError::Client(Error::new(Code::InvalidArgument, text))
         })
 }
 
 /// Reads a held part, unless it was uploaded again meanwhile.
-async fn read_held(inner: &Inner, upload: &Upload, part: &StoredPart) -> Result<Bytes, Refusal> {
+async fn read_held(inner: &Inner, upload: &Upload, part: &StoredPart) -> Result<Bytes, StoreError> {
     let held = parts::held(upload, part.number);
-    let answer = match inner
-        .requests
-        .send(Method::GET, &held, HeaderMap::new(), nothing())
+    let response = match inner
+        .client
+        .send(Method::GET, &held, HeaderMap::new(), empty_body())
         .await
     {
-        Err(Refusal::NoSuchObject) => return Err(Refusal::NoSuchPart),
-        answer => answer?,
+        Err(StoreError::NoSuchObject) => return Err(StoreError::NoSuchPart),
+        response => response?,
     };
-    if etag(&answer.headers)? != part.etag {
-        return Err(Refusal::NoSuchPart);
+    if etag(&response.headers)? != part.etag {
+        return Err(StoreError::NoSuchPart);
     }
-    let bytes = answer.bytes().await?;
-    match u64::try_from(bytes.len()) == Ok(stored_bytes(part.content)) {
+    let bytes = response.bytes().await?;
+    match u64::try_from(bytes.len()) == Ok(stored_bytes(part.size)) {
         true => Ok(bytes),
         false => Err(failed(&"a part has the wrong length")),
     }
 }
 
-pub(super) async fn abort(inner: &Arc<Inner>, upload: &Upload) -> Result<(), Refusal> {
+pub(super) async fn abort(inner: &Arc<Inner>, upload: &Upload) -> Result<(), StoreError> {
     // Excludes a concurrent completion.
     let _guard = inner
         .locks
         .exclusive(&Target::new(&upload.bucket, &upload.key).path())
         .await;
     parts::require_active(inner, upload).await?;
-    let aborted = inner.requests.call(Method::DELETE, &target(upload)).await;
-    if let Ok(_) | Err(Refusal::NoSuchUpload) = aborted {
+    let aborted = inner.client.call(Method::DELETE, &target(upload)).await;
+    if let Ok(_) | Err(StoreError::NoSuchUpload) = aborted {
         parts::remove_folder(inner, upload).await;
     }
     aborted.map(drop)

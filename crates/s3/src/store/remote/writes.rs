@@ -10,23 +10,25 @@ use strongroom_aws::s3::{Code, Error};
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::copying::{self, Original};
-use super::requests::{
-    Target, etag, gather, is_unsupported, nothing, refusal, text, unsupported, version_id, whole,
+use super::client::{
+    Target, buffer, empty_body, etag, from_response, full_body, header, is_unsupported,
+    unsupported, version_id,
 };
+use super::copying::{self, CopySource};
 use super::{
-    BINDING_KEY, HELD_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names, lookup,
+    BINDING_KEY, BUFFERED_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names,
+    lookup,
 };
 use crate::object::{content_bytes, stored_bytes};
 use crate::store::{
-    Arriving, Attributes, Condition, DeleteCondition, Deleted, Deleting, Listed, NULL_VERSION,
-    Refusal, Source, Stored, Writing, Written,
+    Attributes, Condition, DeleteCondition, DeleteRequest, DeleteResult, ListedObject,
+    NULL_VERSION, NewObject, SealedStream, Source, StoreError, StoredObject, WriteResult,
 };
 
 /// Excludes this gateway's other changes of a key, and the deletion of its bucket.
 pub(super) type Guard = (OwnedRwLockReadGuard<()>, OwnedRwLockWriteGuard<()>);
 
-async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, Refusal> {
+async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, StoreError> {
     // The key comes first: a reader that pauses its writers must not hold up the whole bucket.
     let key_guard = inner
         .locks
@@ -38,16 +40,19 @@ async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, R
 }
 
 /// Locks the key of a write and checks its preconditions.
-pub(super) async fn prepare(inner: &Arc<Inner>, writing: &Writing<'_>) -> Result<Guard, Refusal> {
-    let guard = lock(inner, writing.bucket, writing.key).await?;
-    key_names::check_ancestors(inner, writing).await?;
-    require_tagging(inner, writing.bucket, &writing.attributes).await?;
-    if writing.condition != Condition::default() {
+pub(super) async fn prepare(
+    inner: &Arc<Inner>,
+    new_object: &NewObject<'_>,
+) -> Result<Guard, StoreError> {
+    let guard = lock(inner, new_object.bucket, new_object.key).await?;
+    key_names::check_ancestors(inner, new_object).await?;
+    require_tagging(inner, new_object.bucket, &new_object.attributes).await?;
+    if new_object.condition != Condition::default() {
         let current = inner
-            .requests
-            .stat(&Target::new(&writing.bucket.name, writing.key))
+            .client
+            .stat(&Target::new(&new_object.bucket.name, new_object.key))
             .await?;
-        writing
+        new_object
             .condition
             .check(current.as_ref().map(etag).transpose()?.as_deref())?;
     }
@@ -59,20 +64,20 @@ pub(super) async fn require_tagging(
     inner: &Inner,
     bucket: &Bucket,
     attributes: &Attributes,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     if attributes.tags.is_empty() {
         return Ok(());
     }
     let probe = Target::new(&bucket.name, BINDING_KEY).with("tagging", "");
-    match inner.requests.call(Method::GET, &probe).await {
-        Ok(_) | Err(Refusal::NoSuchObject | Refusal::Denied) => Ok(()),
-        Err(refusal) if is_unsupported(&refusal) => Err(unsupported("object tags")),
-        Err(refusal) => Err(refusal),
+    match inner.client.call(Method::GET, &probe).await {
+        Ok(_) | Err(StoreError::NoSuchObject | StoreError::Denied) => Ok(()),
+        Err(error) if is_unsupported(&error) => Err(unsupported("object tags")),
+        Err(error) => Err(error),
     }
 }
 
 /// The encrypted length of `content` bytes, if the store accepts that much in one request.
-pub(super) fn request_length(content: u64) -> Result<u64, Refusal> {
+pub(super) fn request_length(content: u64) -> Result<u64, StoreError> {
     let length = stored_bytes(content);
     if length <= REQUEST_BYTES_MAX {
         return Ok(length);
@@ -80,57 +85,57 @@ pub(super) fn request_length(content: u64) -> Result<u64, Refusal> {
     let message = "Once encrypted, the body exceeds the backing store's 5 GiB. Use smaller parts.";
     let max = content_bytes(REQUEST_BYTES_MAX).unwrap_or_default();
     let error = Error::new(Code::EntityTooLarge, message).with("ProposedSize", content.to_string());
-    Err(Refusal::Content(
+    Err(StoreError::Client(
         error.with("MaxSizeAllowed", max.to_string()),
     ))
 }
 
 pub(super) async fn put(
     inner: &Arc<Inner>,
-    mut writing: Writing<'_>,
-    arriving: &mut dyn Arriving,
-) -> Result<Written, Refusal> {
-    let length = request_length(writing.content)?;
-    if length > HELD_BYTES_MAX {
-        return put_staged(inner, writing, length, arriving).await;
+    mut new_object: NewObject<'_>,
+    stream: &mut dyn SealedStream,
+) -> Result<WriteResult, StoreError> {
+    let length = request_length(new_object.size)?;
+    if length > BUFFERED_BYTES_MAX {
+        return put_staged(inner, new_object, length, stream).await;
     }
-    let body = whole(gather(arriving).await?);
-    writing.attributes.checksum = arriving.summary().checksum;
-    let headers = attributes::written(&writing.attributes, &writing.condition)?;
-    let _guard = prepare(inner, &writing).await?;
-    let target = Target::new(&writing.bucket.name, writing.key);
-    let answer = inner.requests.send(Method::PUT, &target, headers, body);
-    let (headers, _) = answer.await?.document().await?;
-    Ok(copying::written(inner, &headers, etag(&headers)?))
+    let body = full_body(buffer(stream).await?);
+    new_object.attributes.checksum = stream.summary().checksum;
+    let headers = attributes::to_headers(&new_object.attributes, &new_object.condition)?;
+    let _guard = prepare(inner, &new_object).await?;
+    let target = Target::new(&new_object.bucket.name, new_object.key);
+    let response = inner.client.send(Method::PUT, &target, headers, body);
+    let (headers, _) = response.await?.document().await?;
+    Ok(copying::write_result(inner, &headers, etag(&headers)?))
 }
 
 /// Streams a body to a temporary object, and copies that once all of it is verified.
 async fn put_staged(
     inner: &Arc<Inner>,
-    mut writing: Writing<'_>,
+    mut new_object: NewObject<'_>,
     length: u64,
-    arriving: &mut dyn Arriving,
-) -> Result<Written, Refusal> {
+    stream: &mut dyn SealedStream,
+) -> Result<WriteResult, StoreError> {
     let staged = Target::new(
-        &writing.bucket.name,
-        &format!("{STAGED_PREFIX}{}", writing.version),
+        &new_object.bucket.name,
+        &format!("{STAGED_PREFIX}{}", new_object.version),
     );
-    let cleanup = Cleanup::of_object(inner, &staged);
-    let if_interrupted = Cleanup::of_interrupted_put(inner, &staged);
+    let cleanup = Cleanup::for_object(inner, &staged);
+    let if_interrupted = Cleanup::for_interrupted_put(inner, &staged);
     let written = async {
-        let answer = inner
-            .requests
-            .send_arriving(&staged, HeaderMap::new(), length, arriving);
-        let (headers, _) = answer.await?.document().await?;
+        let response = inner
+            .client
+            .send_stream(&staged, HeaderMap::new(), length, stream);
+        let (headers, _) = response.await?.document().await?;
         if_interrupted.dismiss();
-        writing.attributes.checksum = arriving.summary().checksum;
-        let original = Original {
+        new_object.attributes.checksum = stream.summary().checksum;
+        let copy_source = CopySource {
             target: staged.clone(),
             etag: etag(&headers)?,
             length,
         };
-        let _guard = prepare(inner, &writing).await?;
-        copying::copy(inner, &writing, &original).await
+        let _guard = prepare(inner, &new_object).await?;
+        copying::copy(inner, &new_object, &copy_source).await
     };
     let written = written.await;
     cleanup.run().await;
@@ -139,21 +144,21 @@ async fn put_staged(
 
 pub(super) async fn copy(
     inner: &Arc<Inner>,
-    writing: Writing<'_>,
-    from: &Stored,
-) -> Result<Written, Refusal> {
-    let _guard = prepare(inner, &writing).await?;
-    copying::copy(inner, &writing, &original(from)?).await
+    new_object: NewObject<'_>,
+    from: &StoredObject,
+) -> Result<WriteResult, StoreError> {
+    let _guard = prepare(inner, &new_object).await?;
+    copying::copy(inner, &new_object, &copy_source(from)?).await
 }
 
-fn original(stored: &Stored) -> Result<Original, Refusal> {
+fn copy_source(stored: &StoredObject) -> Result<CopySource, StoreError> {
     let Source::Remote(target) = stored.data.source() else {
-        return Err(Refusal::Damaged("an object of another store"));
+        return Err(StoreError::Corrupt("an object of another store"));
     };
-    Ok(Original {
+    Ok(CopySource {
         target,
         etag: stored.etag.clone(),
-        length: stored.stored,
+        length: stored.stored_size,
     })
 }
 
@@ -162,17 +167,17 @@ pub(super) async fn reseal(
     inner: &Arc<Inner>,
     bucket: &Bucket,
     key: &str,
-    stored: &Stored,
+    stored: &StoredObject,
     envelope: Vec<u8>,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let _guard = lock(inner, bucket, key).await?;
     let target = Target::new(&bucket.name, key);
-    let current = inner.requests.stat(&target).await?;
+    let current = inner.client.stat(&target).await?;
     if stored.version != NULL_VERSION
         || current.is_none_or(|headers| version_id(&headers) != NULL_VERSION)
         || buckets::creates_versions(inner, &bucket.name).await?
     {
-        return Err(Refusal::Content(Error::new(
+        return Err(StoreError::Client(Error::new(
             Code::InvalidRequest,
             "The backing store cannot change the encryption of a version in place. \
              Copy the object with the new key, then delete the old version.",
@@ -184,15 +189,15 @@ pub(super) async fn reseal(
         ..stored.attributes.clone()
     };
     lookup::read_tags(inner, &target, &mut attributes).await?;
-    let writing = Writing {
+    let new_object = NewObject {
         bucket,
         key,
         version: String::new(),
         attributes,
-        content: stored.content,
+        size: stored.size,
         condition: Condition::default(),
     };
-    copying::copy(inner, &writing, &original(stored)?)
+    copying::copy(inner, &new_object, &copy_source(stored)?)
         .await
         .map(drop)
 }
@@ -201,55 +206,59 @@ pub(super) async fn set_tags(
     inner: &Arc<Inner>,
     bucket: &Bucket,
     key: &str,
-    stored: &Stored,
+    stored: &StoredObject,
     tags: Vec<(String, String)>,
-) -> Result<(), Refusal> {
+) -> Result<(), StoreError> {
     let _guard = lock(inner, bucket, key).await?;
     let is_versioned = stored.version != NULL_VERSION || bucket.versioning != Versioning::Never;
-    let target = Target::new(&bucket.name, key).of_version(is_versioned.then_some(&stored.version));
+    let target =
+        Target::new(&bucket.name, key).with_version(is_versioned.then_some(&stored.version));
     lookup::require_unchanged(inner, &target, stored).await?;
     let target = target.with("tagging", "");
     inner
-        .requests
+        .client
         .put_document(&target, attributes::write_tags(&tags).into())
         .await
 }
 
-pub(super) async fn delete(inner: &Arc<Inner>, deleting: Deleting<'_>) -> Result<Deleted, Refusal> {
-    let _guard = lock(inner, deleting.bucket, deleting.key).await?;
-    let target = Target::new(&deleting.bucket.name, deleting.key).of_version(deleting.version);
-    let absent = Deleted {
-        version: deleting.version.map(str::to_owned),
+pub(super) async fn delete(
+    inner: &Arc<Inner>,
+    deletion: DeleteRequest<'_>,
+) -> Result<DeleteResult, StoreError> {
+    let _guard = lock(inner, deletion.bucket, deletion.key).await?;
+    let target = Target::new(&deletion.bucket.name, deletion.key).with_version(deletion.version);
+    let absent = DeleteResult {
+        version: deletion.version.map(str::to_owned),
         is_marker: false,
     };
-    if let Some(version) = deleting.version {
+    if let Some(version) = deletion.version {
         // A store that ignores the version ID would delete the current object.
-        let (status, headers) = inner.requests.head(&target).await?;
+        let (status, headers) = inner.client.head(&target).await?;
         if status.is_success() && version_id(&headers) != version {
-            return deleting.condition.check(None).map(|()| absent);
+            return deletion.condition.check(None).map(|()| absent);
         }
         if status.is_server_error() {
-            return Err(refusal(status, &[]));
+            return Err(from_response(status, &[]));
         }
     }
-    let etag = check_deletion(inner, &target, &deleting).await?;
+    let etag = check_deletion(inner, &target, &deletion).await?;
     // The store would compare the ETag with the current version, not with the named one.
-    let etag = etag.filter(|_| deleting.version.is_none());
+    let etag = etag.filter(|_| deletion.version.is_none());
     let headers = attributes::conditions(&Condition {
         is_absent: false,
         etag,
     })?;
     let (headers, _) = match inner
-        .requests
-        .send(Method::DELETE, &target, headers, nothing())
+        .client
+        .send(Method::DELETE, &target, headers, empty_body())
         .await
     {
-        Err(Refusal::NoSuchObject) => return deleting.condition.check(None).map(|()| absent),
-        answer => answer?.document().await?,
+        Err(StoreError::NoSuchObject) => return deletion.condition.check(None).map(|()| absent),
+        response => response?.document().await?,
     };
-    Ok(Deleted {
-        version: text(&headers, "x-amz-version-id").or(absent.version),
-        is_marker: text(&headers, "x-amz-delete-marker").as_deref() == Some("true"),
+    Ok(DeleteResult {
+        version: header(&headers, "x-amz-version-id").or(absent.version),
+        is_marker: header(&headers, "x-amz-delete-marker").as_deref() == Some("true"),
     })
 }
 
@@ -257,26 +266,26 @@ pub(super) async fn delete(inner: &Arc<Inner>, deleting: Deleting<'_>) -> Result
 async fn check_deletion(
     inner: &Inner,
     target: &Target,
-    deleting: &Deleting<'_>,
-) -> Result<Option<String>, Refusal> {
-    if deleting.condition == DeleteCondition::default() {
+    deletion: &DeleteRequest<'_>,
+) -> Result<Option<String>, StoreError> {
+    if deletion.condition == DeleteCondition::default() {
         return Ok(None);
     }
-    let Some(headers) = inner.requests.stat(target).await? else {
-        return deleting.condition.check(None).map(|()| None);
+    let Some(headers) = inner.client.stat(target).await? else {
+        return deletion.condition.check(None).map(|()| None);
     };
-    let Stored {
+    let StoredObject {
         etag,
         modified,
-        content,
+        size,
         ..
     } = lookup::describe(inner, target, &headers).await?;
-    let object = Listed {
-        key: deleting.key.to_owned(),
+    let object = ListedObject {
+        key: deletion.key.to_owned(),
         etag,
         modified,
-        content,
+        size,
     };
-    deleting.condition.check(Some(&object))?;
+    deletion.condition.check(Some(&object))?;
     Ok(Some(object.etag))
 }

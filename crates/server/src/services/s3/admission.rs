@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use strongroom_aws::s3::admission::{
-    Admit, Admitted, Bucket as ToldBucket, Caller as ToldCaller, Details, Found, Sealing,
-    Versioning,
+    Admit, Admitted, Bucket as GatewayBucket, Caller as GatewayCaller, Details, Encryption,
+    ObjectState, Versioning,
 };
 use strongroom_aws::s3::input::Acl;
 use strongroom_aws::s3::{Code, Error, Operation, Request};
 use strongroom_base::id::Region;
 
-use super::asker::Asker;
-use super::buckets::FIRST_REGION;
-use super::errors::told;
+use super::authentication::Authentication;
+use super::buckets::DEFAULT_REGION;
+use super::errors::s3_error;
 use super::object_request::ObjectRequest;
-use super::{decision, events, keys, sealing};
+use super::{decision, events, keys, object_encryption};
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::request::settled;
@@ -23,25 +23,25 @@ use crate::storage::records::VersioningRecord;
 use crate::threads::aside::aside;
 
 /// The most keys of one DeleteObjects (S3 API).
-pub(super) const DELETED_MAX: usize = 1000;
+pub(super) const DELETIONS_MAX: usize = 1000;
 /// Beyond so many, deciding takes longer than others may wait.
-const DELETED_AT_ONCE: usize = 64;
+const INLINE_DELETIONS_MAX: usize = 64;
 
 /// Decides on a request for an object or a listing. Checks the signature, the bucket, the
 /// policies and the KMS keys in this order, and returns the first error.
-pub(super) async fn admit(kms: &Kms, asked: &Admit<'_>) -> Result<Admitted, Error> {
-    let parsed = Request::read(&asked.head)?;
-    check_details(&parsed, &asked.details)?;
+pub(super) async fn admit(kms: &Kms, admission: &Admit<'_>) -> Result<Admitted, Error> {
+    let parsed = Request::parse(&admission.head)?;
+    check_details(&parsed, &admission.details)?;
     let name = parsed.address.bucket.as_deref();
     let bucket = find(kms, name.ok_or(Code::MethodNotAllowed)?);
-    let asker = Asker::of(kms, &parsed, &region_of(bucket.as_ref().ok())?).await;
-    let (bucket, admitted) = match (&bucket, asker) {
+    let auth = Authentication::verify(kms, &parsed, &region_of(bucket.as_ref().ok())?).await;
+    let (bucket, admitted) = match (&bucket, auth) {
         (Err(_), Err(error)) => return Err(error),
         (Err(error), Ok(_)) => return Err(error.clone()),
         (Ok(bucket), Err(error)) => (bucket, Err(error)),
-        (Ok(bucket), Ok(asker)) => (
+        (Ok(bucket), Ok(auth)) => (
             bucket,
-            admit_authenticated(kms, asked, &parsed, &asker, bucket).await,
+            admit_authenticated(kms, admission, &parsed, &auth, bucket).await,
         ),
     };
     admitted.map_err(|error| error.in_region(bucket.record.region.as_str()))
@@ -49,7 +49,10 @@ pub(super) async fn admit(kms: &Kms, asked: &Admit<'_>) -> Result<Admitted, Erro
 
 /// The bucket with this name. Errors: NoSuchBucket.
 pub(super) fn find(kms: &Kms, name: &str) -> Result<Arc<Bucket>, Error> {
-    let found = kms.records.bucket(name).map_err(|failure| told(&failure))?;
+    let found = kms
+        .records
+        .bucket(name)
+        .map_err(|failure| s3_error(&failure))?;
     found.ok_or_else(|| Error::from(Code::NoSuchBucket).with("BucketName", name))
 }
 
@@ -57,14 +60,16 @@ pub(super) fn find(kms: &Kms, name: &str) -> Result<Arc<Bucket>, Error> {
 pub(super) fn region_of(bucket: Option<&Arc<Bucket>>) -> Result<Region, Error> {
     match bucket {
         Some(bucket) => Ok(bucket.record.region.clone()),
-        None => FIRST_REGION.parse().map_err(|_| Code::InternalError.into()),
+        None => DEFAULT_REGION
+            .parse()
+            .map_err(|_| Code::InternalError.into()),
     }
 }
 
 /// What the gateway is told of a bucket.
-pub(super) fn shown(bucket: &Bucket) -> ToldBucket {
+pub(super) fn to_gateway_bucket(bucket: &Bucket) -> GatewayBucket {
     let record = &bucket.record;
-    ToldBucket {
+    GatewayBucket {
         name: record.name.clone(),
         id: record.id.clone(),
         account: record.account.to_string(),
@@ -80,8 +85,8 @@ pub(super) fn shown(bucket: &Bucket) -> ToldBucket {
 
 /// Refuses a question that lacks inputs on which a policy may depend.
 fn check_details(parsed: &Request, details: &Details) -> Result<(), Error> {
-    match (parsed.row.operation, details) {
-        (_, Details::Deletions { objects, .. }) if objects.len() > DELETED_MAX => {
+    match (parsed.route.operation, details) {
+        (_, Details::Deletions { objects, .. }) if objects.len() > DELETIONS_MAX => {
             Err(Code::MalformedXml.into())
         }
         (
@@ -97,32 +102,32 @@ fn check_details(parsed: &Request, details: &Details) -> Result<(), Error> {
 
 async fn admit_authenticated(
     kms: &Kms,
-    asked: &Admit<'_>,
+    admission: &Admit<'_>,
     parsed: &Request,
-    asker: &Asker,
+    auth: &Authentication,
     bucket: &Bucket,
 ) -> Result<Admitted, Error> {
-    asker.require_region(bucket)?;
-    let caller = asker.caller.clone();
+    auth.require_region(bucket)?;
+    let caller = auth.caller.clone();
     let source_bucket = match &parsed.input.source {
         Some(source) => kms
             .records
             .bucket(&source.bucket)
-            .map_err(|failure| told(&failure))?,
+            .map_err(|failure| s3_error(&failure))?,
         None => None,
     };
     let request = ObjectRequest {
         kms,
-        asked,
+        admission,
         parsed,
-        asker,
+        auth,
         caller: caller.unwrap_or_else(|| Caller::anonymous(bucket.record.account)),
-        source: asker.source(&asked.head, parsed),
+        source: auth.source(&admission.head, parsed),
         bucket,
         arn: parsed.address.arn(bucket.record.region.partition()),
         source_bucket,
     };
-    if matches!(&asked.details, Details::Deletions { objects, .. } if objects.len() > DELETED_AT_ONCE)
+    if matches!(&admission.details, Details::Deletions { objects, .. } if objects.len() > INLINE_DELETIONS_MAX)
     {
         aside().await;
     }
@@ -145,27 +150,27 @@ async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
     }
     check_buckets(request)?;
     let allowed = settled(&kms.records, || decision::decide(request)).await;
-    let allowed = allowed.map_err(|failure| told(&failure))?;
-    if parsed.row.operation.starts_object() && parsed.input.acl == Acl::Other {
+    let allowed = allowed.map_err(|failure| s3_error(&failure))?;
+    if parsed.route.operation.starts_object() && parsed.input.acl == Acl::Other {
         return Err(Code::AccessControlListNotSupported.into());
     }
-    let sealing = choose_sealing(request).await?;
+    let encryption = choose_encryption(request).await?;
     let has_key_access = decrypts(parsed);
     if has_key_access {
         check_keys(request).await?;
     }
-    let signer = request.asker.caller.as_ref();
+    let signer = request.auth.caller.as_ref();
     Ok(Admitted {
-        caller: ToldCaller {
+        caller: GatewayCaller {
             account: signer.map(|caller| caller.account.to_string()),
             arn: caller.arn.clone(),
             id: format!("{} {}", caller.user_id, caller.access_key_id),
         },
-        bucket: shown(request.bucket),
-        source: request.source_bucket.as_deref().map(shown),
-        sealing,
+        bucket: to_gateway_bucket(request.bucket),
+        source: request.source_bucket.as_deref().map(to_gateway_bucket),
+        sealing: encryption,
         refused: allowed.refused,
-        chunks: request.asker.chunks.clone(),
+        chunks: request.auth.chunks.clone(),
         session: forward_session(request),
         may_list: allowed.may_list,
         may_count_tags: allowed.may_count_tags,
@@ -194,8 +199,8 @@ fn check_buckets(request: &ObjectRequest<'_>) -> Result<(), Error> {
 
 /// Returns the session with which the gateway calls KMS on behalf of the caller.
 fn forward_session(request: &ObjectRequest<'_>) -> Option<String> {
-    let signer = request.asker.caller.as_ref()?;
-    sealing::require_version_4(request.asker).ok()?;
+    let signer = request.auth.caller.as_ref()?;
+    object_encryption::require_sigv4(request.auth).ok()?;
     let buckets = std::iter::once(request.bucket).chain(request.source_bucket.as_deref());
     let mut regions: Vec<_> = buckets.map(|bucket| bucket.record.region.clone()).collect();
     regions.dedup();
@@ -208,32 +213,33 @@ fn forward_session(request: &ObjectRequest<'_>) -> Option<String> {
 }
 
 /// Chooses the encryption of a new object, and checks the caller's access to a bucket key.
-async fn choose_sealing(request: &ObjectRequest<'_>) -> Result<Option<Sealing>, Error> {
+async fn choose_encryption(request: &ObjectRequest<'_>) -> Result<Option<Encryption>, Error> {
     let ObjectRequest {
         parsed,
-        asked,
-        asker,
+        admission,
+        auth,
         bucket,
         ..
     } = request;
-    if !parsed.row.operation.starts_object() {
+    if !parsed.route.operation.starts_object() {
         return Ok(None);
     }
-    let sealing = sealing::of(parsed, &asked.head, asker, bucket, &request.arn)?;
-    if let Sealing::Kms {
+    let encryption =
+        object_encryption::choose(parsed, &admission.head, auth, bucket, &request.arn)?;
+    if let Encryption::Kms {
         key,
         is_bucket_key: true,
-    } = &sealing
+    } = &encryption
     {
         keys::require_data_keys(request, key).await?;
     }
-    Ok(Some(sealing))
+    Ok(Some(encryption))
 }
 
 /// Returns whether the operation is certain to need the key of an existing object or upload. If
 /// another one turns out to need it, the gateway calls KMS.
 fn decrypts(parsed: &Request) -> bool {
-    match parsed.row.operation {
+    match parsed.route.operation {
         Operation::HeadObject => parsed.input.wants_checksum,
         Operation::GetObjectAttributes
         | Operation::ListParts
@@ -248,14 +254,14 @@ fn decrypts(parsed: &Request) -> bool {
 
 /// Checks the KMS permissions for which the gateway may not call KMS itself.
 async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
-    if let Some(found) = &request.asked.object {
+    if let Some(found) = &request.admission.object {
         let bucket = request.source_bucket.as_deref().unwrap_or(request.bucket);
         check_bucket_key(request, bucket, found).await?;
     }
-    match &request.asked.details {
+    match &request.admission.details {
         Details::Upload { state, .. } => check_bucket_key(request, request.bucket, state).await,
-        Details::KeyChange { from, to } if request.asked.object.is_some() => {
-            sealing::require_version_4(request.asker)?;
+        Details::KeyChange { from, to } if request.admission.object.is_some() => {
+            object_encryption::require_sigv4(request.auth)?;
             // S3 API, UpdateObjectEncryption: keys of other accounts are for organizations.
             if to.id.split(':').nth(4) != Some(request.bucket.record.account.as_str()) {
                 let message = "The KMS key must be one of the account that owns the bucket.";
@@ -270,11 +276,11 @@ async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
 async fn check_bucket_key(
     request: &ObjectRequest<'_>,
     bucket: &Bucket,
-    found: &Found,
+    found: &ObjectState,
 ) -> Result<(), Error> {
     let Some(key) = &found.bucket_key else {
         return Ok(());
     };
-    sealing::require_version_4(request.asker)?;
+    object_encryption::require_sigv4(request.auth)?;
     keys::require_decryption(request, &bucket.record.region, key).await
 }

@@ -6,7 +6,7 @@ use strongroom_audit::{Record, Resource, Value};
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::hex;
 
-use super::buckets::{default_record, is_name};
+use super::buckets::{default_record, is_valid_name};
 use crate::access::guardrails::{Unchanged, existing};
 use crate::audit::server_events;
 use crate::failure::Failure;
@@ -39,7 +39,7 @@ pub(crate) async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged
         .region
         .parse()
         .map_err(|_| refused("the Region is invalid"))?;
-    if !is_name(&adoption.name) {
+    if !is_valid_name(&adoption.name) {
         return Err(refused("the bucket name is invalid"));
     }
     let mut record = default_record(kms, account, region, &adoption.name);

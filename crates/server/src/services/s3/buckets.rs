@@ -8,7 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::shapes::{
-    AccessPointAlias, Bucket as ShownBucket, Buckets, CreateBucketOutput, CreateBucketRequest,
+    AccessPointAlias, Bucket as ApiBucket, Buckets, CreateBucketOutput, CreateBucketRequest,
     CreationDate, DeleteBucketRequest, GetBucketLocationOutput, GetBucketLocationRequest,
     HeadBucketOutput, HeadBucketRequest, ListBucketsOutput, ListBucketsRequest, MaxBuckets,
     ObjectLockEnabledForBucket, ObjectOwnership, TagSet,
@@ -19,7 +19,7 @@ use strongroom_base::hex;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Cursor;
 
-use super::one_bucket::{owner, refusal, targets};
+use super::bucket_operation::{owner, refusal, targets};
 use super::{encryption, settings};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
@@ -36,15 +36,15 @@ use crate::storage::scan;
 /// The most buckets of an account (S3 User Guide, "General purpose bucket quotas").
 pub(super) const BUCKETS_MAX: usize = 10_000;
 /// The Region whose buckets have no location constraint, and where making one's own bucket again succeeds.
-pub(super) const FIRST_REGION: &str = "us-east-1";
+pub(super) const DEFAULT_REGION: &str = "us-east-1";
 /// What `EU` means as a location constraint.
 const EUROPE: &str = "eu-west-1";
 /// What names of buckets must not begin and end with (S3 User Guide, "General purpose bucket naming rules").
-const RESERVED_BEGINNINGS: &[&str] = &["xn--", "sthree-", "amzn-s3-demo-"];
-const RESERVED_ENDS: &[&str] = &["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"];
+const RESERVED_PREFIXES: &[&str] = &["xn--", "sthree-", "amzn-s3-demo-"];
+const RESERVED_SUFFIXES: &[&str] = &["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"];
 
 /// Whether a bucket can have this name.
-pub(super) fn is_name(name: &str) -> bool {
+pub(super) fn is_valid_name(name: &str) -> bool {
     let is_alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let is_label = |label: &str| {
         let ends = [label.bytes().next(), label.bytes().next_back()];
@@ -54,8 +54,8 @@ pub(super) fn is_name(name: &str) -> bool {
     (3..=63).contains(&name.len())
         && name.split('.').all(is_label)
         && name.parse::<Ipv4Addr>().is_err()
-        && !RESERVED_BEGINNINGS.iter().any(|one| name.starts_with(one))
-        && !RESERVED_ENDS.iter().any(|one| name.ends_with(one))
+        && !RESERVED_PREFIXES.iter().any(|one| name.starts_with(one))
+        && !RESERVED_SUFFIXES.iter().any(|one| name.ends_with(one))
 }
 
 /// S3 API, CreateBucket.
@@ -97,23 +97,23 @@ impl Operation for CreateBucket {
     }
 
     fn check(input: &CreateBucketRequest) -> Result<(), Refusal> {
-        if !is_name(input.bucket.as_str()) {
+        if !is_valid_name(input.bucket.as_str()) {
             return Err(refusal(Code::InvalidBucketName));
         }
-        let not_here = |text| Err(Refusal::new(Code::NotImplemented, text));
+        let not_implemented = |text| Err(Refusal::new(Code::NotImplemented, text));
         if input.object_lock_enabled_for_bucket == Some(ObjectLockEnabledForBucket(true)) {
-            return not_here(text::NO_OBJECT_LOCK);
+            return not_implemented(text::NO_OBJECT_LOCK);
         }
         if input
             .bucket_namespace
             .as_ref()
             .is_some_and(|one| one.as_str() != "global")
         {
-            return not_here(Code::NotImplemented.message());
+            return not_implemented(Code::NotImplemented.message());
         }
         match input.object_ownership {
             None | Some(ObjectOwnership::BucketOwnerEnforced) => {}
-            Some(_) => return not_here(text::OTHER_OWNERSHIP),
+            Some(_) => return not_implemented(text::OTHER_OWNERSHIP),
         }
         let grants = [
             input.grant_full_control.is_some(),
@@ -138,10 +138,10 @@ impl Operation for CreateBucket {
             request::lock_and_reauthorize(request, super::BUCKETS_LOCK, &call.caller.account)
                 .await?;
         let input = request.input();
-        let region = place(input, &call.region)?;
+        let region = bucket_region(input, &call.region)?;
         let name = input.bucket.as_str();
         if let Some(known) = call.kms.records.bucket(name)? {
-            return exists(call, &known);
+            return existing_bucket(call, &known);
         }
         let count = call.kms.records.count_buckets(&call.caller.account).await?;
         if count >= BUCKETS_MAX {
@@ -161,41 +161,41 @@ fn tags(input: &CreateBucketRequest) -> Option<&TagSet> {
 
 /// Where the bucket is to be: a request to the first Region can name any, one to another only that. Errors:
 /// IllegalLocationConstraintException, InvalidLocationConstraint.
-fn place(input: &CreateBucketRequest, called: &Region) -> Result<Region, Failure> {
+fn bucket_region(input: &CreateBucketRequest, endpoint_region: &Region) -> Result<Region, Failure> {
     let configuration = input.create_bucket_configuration.as_ref();
     let constraint = configuration.and_then(|all| all.location_constraint.as_ref());
     let constraint = constraint
         .map(|one| one.as_str())
         .filter(|one| !one.is_empty());
     let illegal = |text: String| Err(refuse_with(Code::IllegalLocationConstraintException, text));
-    let is_first = called.as_str() == FIRST_REGION;
+    let is_default = endpoint_region.as_str() == DEFAULT_REGION;
     let named = match constraint {
-        None if is_first => return Ok(called.clone()),
+        None if is_default => return Ok(endpoint_region.clone()),
         None => return illegal(text::UNSPECIFIED_LOCATION.to_owned()),
         Some("EU") => EUROPE,
         Some(named) => named,
     };
-    if named == called.as_str() && !is_first {
-        return Ok(called.clone());
+    if named == endpoint_region.as_str() && !is_default {
+        return Ok(endpoint_region.clone());
     }
-    if !is_first {
+    if !is_default {
         return illegal(text::other_location(named));
     }
     let region: Option<Region> = named.parse().ok();
     let region = region.filter(|region| {
-        region.as_str() != FIRST_REGION && region.partition() == called.partition()
+        region.as_str() != DEFAULT_REGION && region.partition() == endpoint_region.partition()
     });
     region.ok_or_else(|| refusal(Code::InvalidLocationConstraint).into())
 }
 
 /// S3 API, CreateBucket, "Errors": in the first Region one's own bucket can be made again.
-fn exists(call: &Call<'_>, known: &Arc<Bucket>) -> Result<CreateBucketOutput, Failure> {
+fn existing_bucket(call: &Call<'_>, known: &Arc<Bucket>) -> Result<CreateBucketOutput, Failure> {
     let record = &known.record;
     if record.account != call.caller.account {
         return Err(refusal(Code::BucketAlreadyExists).into());
     }
-    let is_first = |region: &Region| region.as_str() == FIRST_REGION;
-    match is_first(&call.region) && is_first(&record.region) {
+    let is_default = |region: &Region| region.as_str() == DEFAULT_REGION;
+    match is_default(&call.region) && is_default(&record.region) {
         true => Ok(created(record)),
         false => Err(refusal(Code::BucketAlreadyOwnedByYou).into()),
     }
@@ -222,7 +222,7 @@ pub(super) fn default_record(
         name: name.to_owned(),
         id: hex::encode(&env.random_bytes::<16>()),
         created: env.clock.now().into(),
-        encryption: encryption::first_rule(kms),
+        encryption: encryption::default_rule(kms),
         policy: None,
         public_access: Some(PublicAccessRecord::ALL),
         ownership: Some(OwnershipRecord::BucketOwnerEnforced),
@@ -293,7 +293,7 @@ impl Operation for GetBucketLocation {
     async fn run(request: Authorized<'_, Self>) -> Result<GetBucketLocationOutput, Failure> {
         let region = request.bucket()?.record.region.as_str();
         Ok(GetBucketLocationOutput {
-            location_constraint: (region != FIRST_REGION).then(|| region.into()),
+            location_constraint: (region != DEFAULT_REGION).then(|| region.into()),
         })
     }
 }
@@ -313,7 +313,7 @@ impl Operation for ListBuckets {
         let (input, account) = (request.input(), request.caller().account);
         let after = input.continuation_token.as_ref();
         let after = after
-            .map(|token| begins_after(token.as_str()))
+            .map(|token| decode_token(token.as_str()))
             .transpose()?;
         let records = &request.kms().records;
         let read =
@@ -327,23 +327,23 @@ impl Operation for ListBuckets {
                 && after.as_ref().is_none_or(|after| bucket.name > *after)
         });
         owned.sort_unstable_by(|one, other| one.name.cmp(&other.name));
-        let most = input.max_buckets.map_or(BUCKETS_MAX, |MaxBuckets(most)| {
-            usize::try_from(most).unwrap_or(BUCKETS_MAX)
+        let limit = input.max_buckets.map_or(BUCKETS_MAX, |MaxBuckets(limit)| {
+            usize::try_from(limit).unwrap_or(BUCKETS_MAX)
         });
-        let has_more = owned.len() > most;
-        owned.truncate(most);
+        let has_more = owned.len() > limit;
+        owned.truncate(limit);
         let token = owned.last().filter(|_| has_more);
         let token = token.map(|last| URL_SAFE_NO_PAD.encode(&last.name).into());
         // S3 API, Bucket: the Region is for those who ask for more than the whole list.
-        let is_plain = *input == ListBucketsRequest::default();
-        let shown = owned.iter().map(|bucket| ShownBucket {
+        let has_no_parameters = *input == ListBucketsRequest::default();
+        let buckets = owned.iter().map(|bucket| ApiBucket {
             name: Some(bucket.name.as_str().into()),
             creation_date: Some(CreationDate(bucket.created.into())),
-            bucket_region: (!is_plain).then(|| bucket.region.as_str().into()),
+            bucket_region: (!has_no_parameters).then(|| bucket.region.as_str().into()),
             bucket_arn: Some(bucket_arn(&bucket.region, &bucket.name).into()),
         });
         Ok(ListBucketsOutput {
-            buckets: Some(Buckets(shown.collect())),
+            buckets: Some(Buckets(buckets.collect())),
             owner: Some(owner(&account)),
             continuation_token: token,
             prefix: input.prefix.clone(),
@@ -352,7 +352,7 @@ impl Operation for ListBuckets {
 }
 
 /// Errors: InvalidArgument of what no list gave.
-fn begins_after(token: &str) -> Result<String, Failure> {
+fn decode_token(token: &str) -> Result<String, Failure> {
     let name = URL_SAFE_NO_PAD.decode(token).ok();
     let name = name.and_then(|name| String::from_utf8(name).ok());
     name.ok_or_else(|| refusal(Code::InvalidArgument).into())

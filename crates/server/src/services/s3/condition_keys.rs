@@ -8,9 +8,9 @@ use strongroom_aws::s3::Operation;
 use strongroom_aws::s3::admission::Details;
 use strongroom_aws::s3::input::Tagging;
 
+use super::object_encryption::{ALGORITHM, KMS_KEY};
 use super::object_request::ObjectRequest;
 use super::permissions::Permission;
-use super::sealing::{ALGORITHM, KMS_KEY};
 use crate::access::authorize::Keys;
 use crate::access::resolve::{self, Naming, Reference};
 
@@ -31,7 +31,7 @@ pub(super) fn fill<'r>(
     permission: &Permission<'r>,
     keys: &mut Keys<'r>,
 ) {
-    let operation = request.parsed.row.operation;
+    let operation = request.parsed.route.operation;
     keys.maybe("s3:versionid", permission.version);
     keys.maybe("s3:if-match", permission.if_match);
     for key in HEADER_KEYS {
@@ -56,7 +56,7 @@ pub(super) fn fill<'r>(
     let pair = |(key, value): &'r (String, String)| (key.as_str(), value.as_str());
     keys.new_object_tags(request.new_tags().iter().map(pair));
     keys.object_tags(permission.existing_tags.iter().map(pair));
-    let object = request.asked.object.as_ref();
+    let object = request.admission.object.as_ref();
     if object.is_some_and(|object| object.has_unknown_tags) {
         keys.undetermined_prefix("s3:existingobjecttag/");
         if request.parsed.input.tagging == Tagging::Copied {
@@ -76,7 +76,7 @@ fn fill_listing<'r>(request: &'r ObjectRequest<'r>, keys: &mut Keys<'r>) {
 }
 
 fn fill_encryption<'r>(request: &'r ObjectRequest<'r>, keys: &mut Keys<'r>) {
-    let (algorithm, key) = match &request.asked.details {
+    let (algorithm, key) = match &request.admission.details {
         Details::KeyChange { to, .. } => (Some(Cow::from("aws:kms")), Some(Cow::from(&to.id))),
         _ => (
             request.policy_header(ALGORITHM),

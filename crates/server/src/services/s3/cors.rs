@@ -13,8 +13,8 @@ use strongroom_aws::s3::{Code, Error};
 use strongroom_aws::shape::{self, NoOutput};
 use strongroom_aws::text::s3 as text;
 
-use super::errors::told;
-use super::one_bucket::{change, refusal, targets};
+use super::bucket_operation::{change, refusal, targets};
+use super::errors::s3_error;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::Failure;
 use crate::kms::Kms;
@@ -91,7 +91,7 @@ impl Operation for DeleteBucketCors {
 /// Applies the first rule that matches `request`.
 pub(super) fn evaluate(kms: &Kms, request: &MatchCors) -> Result<CorsMatch, Error> {
     let bucket = kms.records.bucket(&request.bucket);
-    let bucket = bucket.map_err(|failure| told(&failure))?;
+    let bucket = bucket.map_err(|failure| s3_error(&failure))?;
     let rules = bucket
         .as_ref()
         .and_then(|bucket| bucket.record.cors.as_ref());

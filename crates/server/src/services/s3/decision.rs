@@ -43,7 +43,7 @@ pub(super) fn decide(request: &ObjectRequest<'_>) -> Result<Allowed, Failure> {
         }
     }
     let mut refused = Vec::new();
-    if let Details::Deletions { objects, .. } = &request.asked.details {
+    if let Details::Deletions { objects, .. } = &request.admission.details {
         for (index, object) in objects.iter().enumerate() {
             if !evaluation.allows(&permissions::of_deletion(request.bucket, object))? {
                 refused.push(index);

@@ -12,7 +12,7 @@ use strongroom_aws::s3::shapes::{
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::s3 as text;
 
-use super::one_bucket::{change, refusal, targets};
+use super::bucket_operation::{change, refusal, targets};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::Failure;
 use crate::kms::Kms;
@@ -20,7 +20,7 @@ use crate::storage::records::{EncryptionKeys, EncryptionRuleRecord};
 
 /// The rule of a new bucket. Since April 2026 it refuses keys that clients bring; older tutorials expect a development server to take
 /// them.
-pub(super) fn first_rule(kms: &Kms) -> EncryptionRuleRecord {
+pub(super) fn default_rule(kms: &Kms) -> EncryptionRuleRecord {
     EncryptionRuleRecord {
         keys: EncryptionKeys::Owned,
         kms_key: None,
@@ -41,7 +41,7 @@ impl Operation for GetBucketEncryption {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetBucketEncryptionOutput, Failure> {
-        let rule = shown(&request.bucket()?.record.encryption);
+        let rule = to_api(&request.bucket()?.record.encryption);
         Ok(GetBucketEncryptionOutput {
             server_side_encryption_configuration: Some(ServerSideEncryptionConfiguration {
                 rules: ServerSideEncryptionRules(vec![rule]),
@@ -50,7 +50,7 @@ impl Operation for GetBucketEncryption {
     }
 }
 
-fn shown(rule: &EncryptionRuleRecord) -> ServerSideEncryptionRule {
+fn to_api(rule: &EncryptionRuleRecord) -> ServerSideEncryptionRule {
     let blocked = match rule.blocks_customer_keys {
         true => EncryptionType::SseC,
         false => EncryptionType::None,

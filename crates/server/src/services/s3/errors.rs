@@ -6,7 +6,7 @@ use strongroom_aws::s3::{Code, Error};
 use crate::failure::Failure;
 
 /// The error of an operation of S3.
-pub(super) fn told(failure: &Failure) -> Error {
+pub(super) fn s3_error(failure: &Failure) -> Error {
     let Refusal { exception, message } = failure.refusal();
     let code = match exception {
         Exception::S3(code) => code,
@@ -26,7 +26,7 @@ pub(super) fn told(failure: &Failure) -> Error {
 }
 
 /// What KMS said of a key.
-pub(super) fn told_by_kms(failure: &Failure) -> Error {
+pub(super) fn kms_error(failure: &Failure) -> Error {
     let Refusal { exception, message } = failure.refusal();
-    Error::of_kms(exception.name(), message.unwrap_or_default())
+    Error::from_kms(exception.name(), message.unwrap_or_default())
 }

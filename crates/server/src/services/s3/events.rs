@@ -5,7 +5,7 @@ use strongroom_audit::Outcome as Recorded;
 use strongroom_aws::s3::admission::{Details, Outcome, ReportOutcome};
 use strongroom_aws::s3::{Code, Error, Operation};
 
-use super::errors::told;
+use super::errors::s3_error;
 use super::object_request::ObjectRequest;
 use crate::audit::data_event::DataEvent;
 use crate::audit::pending_events::{Events, Full, Subject};
@@ -31,14 +31,16 @@ const RECORDED_HEADERS: &[&str] = &[
 
 /// Keeps the events of an admitted request. Returns whether any trail selected one.
 pub(super) fn begin(request: &ObjectRequest<'_>) -> Result<bool, Error> {
-    let events = select(request).map_err(|failure| told(&failure))?;
+    let events = select(request).map_err(|failure| s3_error(&failure))?;
     if events.is_empty() {
         return Ok(false);
     }
     let kms = request.kms;
-    let added =
-        kms.pending_events
-            .add(kms.env.clock.monotonic(), &request.asked.request_id, events);
+    let added = kms.pending_events.add(
+        kms.env.clock.monotonic(),
+        &request.admission.request_id,
+        events,
+    );
     added.map(|()| true).map_err(|Full| Code::SlowDown.into())
 }
 
@@ -48,16 +50,16 @@ pub(super) async fn record_refusal(
     error: &Error,
 ) -> Result<(), Error> {
     let kms = request.kms;
-    let selected = select(request).map_err(|failure| told(&failure))?;
+    let selected = select(request).map_err(|failure| s3_error(&failure))?;
     let mut events = kms
         .pending_events
-        .take(&request.asked.request_id)
+        .take(&request.admission.request_id)
         .unwrap_or_default();
     events.extend(selected);
     let events = events.into_values().map(|event| (event, failed(error)));
     write_all(kms, events.collect())
         .await
-        .map_err(|failure| told(&failure))
+        .map_err(|failure| s3_error(&failure))
 }
 
 /// Writes the events of an admitted request. Errors: ServiceUnavailable if a restart lost them.
@@ -67,7 +69,7 @@ pub(super) async fn finish(kms: &Kms, report: &ReportOutcome) -> Result<(), Erro
     let events = events.map(|(subject, event)| (event, outcome(report, subject)));
     write_all(kms, events.collect())
         .await
-        .map_err(|failure| told(&failure))
+        .map_err(|failure| s3_error(&failure))
 }
 
 /// Writes the events whose outcome the gateway has not reported in time.
@@ -100,17 +102,17 @@ fn select(request: &ObjectRequest<'_>) -> Result<Events<DataEvent>, Failure> {
         .filter(|(name, _)| RECORDED_HEADERS.contains(name));
     let parameters: Vec<_> = parameters.chain(headers).collect();
     let call = ObjectCall {
-        operation: match parsed.row.operation {
+        operation: match parsed.route.operation {
             // CloudTrail has one event name for both versions.
             Operation::ListObjectsV2 => Operation::ListObjects.name(),
             operation => operation.name(),
         },
-        read_only: parsed.row.is_read_only(),
+        read_only: parsed.route.is_read_only(),
         caller: &request.caller,
         source: &request.source,
         bucket: request.bucket,
         key: parsed.address.key.as_deref(),
-        request_id: &request.asked.request_id,
+        request_id: &request.admission.request_id,
         parameters: &parameters,
     };
     let mut events = Events::new();
@@ -131,7 +133,7 @@ fn select(request: &ObjectRequest<'_>) -> Result<Events<DataEvent>, Failure> {
         };
         add(Subject::CopySource, &read)?;
     }
-    if let Details::Deletions { offset, objects } = &request.asked.details {
+    if let Details::Deletions { offset, objects } = &request.admission.details {
         for (index, object) in objects.iter().enumerate() {
             let version = object.version.as_deref().map(|id| ("versionId", id));
             let deletion = ObjectCall {

@@ -8,7 +8,7 @@ use strongroom_aws::s3::admission::KmsKey;
 use strongroom_aws::s3::{Error, PRINCIPAL};
 use strongroom_base::id::Region;
 
-use super::errors::{told, told_by_kms};
+use super::errors::{kms_error, s3_error};
 use super::object_request::ObjectRequest;
 use crate::call::{Call, Source, Via};
 use crate::failure::Failure;
@@ -28,7 +28,7 @@ pub(super) async fn require_decryption(
     let call = call(request, "Decrypt", region)?;
     let decided =
         uses::require_decryption(&call, &input(key, ("CiphertextBlob", PLACEHOLDER))).await;
-    decided.map_err(|failure| told_by_kms(&failure))
+    decided.map_err(|failure| kms_error(&failure))
 }
 
 /// Checks that the caller may generate data keys under `key`. Errors: KMS's.
@@ -38,7 +38,7 @@ pub(super) async fn require_data_keys(
 ) -> Result<(), Error> {
     let call = call(request, "GenerateDataKey", &request.bucket.record.region)?;
     let decided = uses::require_data_keys(&call, &input(key, ("KeySpec", "AES_256"))).await;
-    decided.map_err(|failure| told_by_kms(&failure))
+    decided.map_err(|failure| kms_error(&failure))
 }
 
 /// Checks `kms:Encrypt` and `kms:ReEncrypt*` (S3 API, UpdateObjectEncryption, "Permissions").
@@ -50,7 +50,7 @@ pub(super) async fn require_key_change(
     let region = &request.bucket.record.region;
     let encrypt = call(request, "Encrypt", region)?;
     let decided = uses::require_encryption(&encrypt, &input(to, ("Plaintext", PLACEHOLDER))).await;
-    decided.map_err(|failure| told_by_kms(&failure))?;
+    decided.map_err(|failure| kms_error(&failure))?;
     // An SSE-S3 object has no KMS key, so both permissions apply to the new one.
     let from = from.unwrap_or(to);
     let input = Json::Object(vec![
@@ -62,7 +62,7 @@ pub(super) async fn require_key_change(
     ]);
     let re_encrypt = call(request, "ReEncrypt", region)?;
     let decided = uses::require_re_encryption(&re_encrypt, &input).await;
-    decided.map_err(|failure| told_by_kms(&failure))
+    decided.map_err(|failure| kms_error(&failure))
 }
 
 /// The call that S3 would make for the caller.
@@ -71,7 +71,7 @@ fn call<'c>(
     operation: &str,
     region: &Region,
 ) -> Result<Call<'c>, Error> {
-    let row = find(&KMS, operation).ok_or_else(|| told(&Failure::Conflict))?;
+    let row = find(&KMS, operation).ok_or_else(|| s3_error(&Failure::Conflict))?;
     let source = Source {
         address: Ipv4Addr::LOCALHOST.into(),
         user_agent: PRINCIPAL.to_owned(),

@@ -8,11 +8,11 @@ use base64::engine::general_purpose::STANDARD;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 use strongroom_aws::s3::admission::{
-    AdmitAll, CarriedOut, CarryOut, Done, DryRun, FindRegion, MakeOwnedKey, MatchCors, Message,
-    OpenOwnedKey, OwnedKey, ReportOutcome, VerifyChunks,
+    AdmitAll, BucketRequest, BucketResponse, Done, DryRun, FindRegion, GenerateOwnedKey, MatchCors,
+    Message, OwnedKey, ReportOutcome, UnwrapOwnedKey, VerifyChunks,
 };
-use strongroom_aws::s3::operation::{Carrier, Level};
-use strongroom_aws::s3::wire::{self, Answer};
+use strongroom_aws::s3::operation::{Executor, Level};
+use strongroom_aws::s3::wire::{self, Response};
 use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
 use strongroom_aws::sigv4::s3::Chunks;
 use strongroom_aws::text::s3 as text;
@@ -21,9 +21,9 @@ use strongroom_base::id::uuid;
 use strongroom_crypto::digest::sha256;
 use zeroize::Zeroize;
 
-use super::admission::{admit, find, region_of, shown};
-use super::asker::Asker;
-use super::errors::told;
+use super::admission::{admit, find, region_of, to_gateway_bucket};
+use super::authentication::Authentication;
+use super::errors::s3_error;
 use super::{SERVICE, cors, events, owned_keys};
 use crate::call::Call;
 use crate::identity::Caller;
@@ -37,21 +37,21 @@ use crate::storage::buckets::Bucket;
 pub(crate) const PREFIX: &str = "/strongroom/s3/";
 
 /// Answers the message that was sent to `path`: the status, and the body.
-pub(crate) async fn answer(kms: &Kms, path: &str, body: &[u8]) -> (StatusCode, Vec<u8>) {
-    let answered = match path {
-        AdmitAll::PATH => admitted(kms, body).await,
-        FindRegion::PATH => region(kms, body),
-        ReportOutcome::PATH => reported(kms, body).await,
+pub(crate) async fn handle(kms: &Kms, path: &str, body: &[u8]) -> (StatusCode, Vec<u8>) {
+    let result = match path {
+        AdmitAll::PATH => admit_all(kms, body).await,
+        FindRegion::PATH => find_region(kms, body),
+        ReportOutcome::PATH => report_outcome(kms, body).await,
         MatchCors::PATH => {
-            read(body).and_then(|sent| written::<MatchCors>(&cors::evaluate(kms, &sent)?))
+            decode(body).and_then(|message| encode::<MatchCors>(&cors::evaluate(kms, &message)?))
         }
-        CarryOut::PATH | DryRun::PATH => carried_out(kms, path, body).await,
-        VerifyChunks::PATH => read(body).and_then(|sent| verified(kms, &sent)),
-        MakeOwnedKey::PATH => made(kms, body).await,
-        OpenOwnedKey::PATH => opened(kms, body).await,
+        BucketRequest::PATH | DryRun::PATH => bucket_request(kms, path, body).await,
+        VerifyChunks::PATH => decode(body).and_then(|message| verify_chunks(kms, &message)),
+        GenerateOwnedKey::PATH => generate_key(kms, body).await,
+        UnwrapOwnedKey::PATH => unwrap_key(kms, body).await,
         _ => Err(Code::MethodNotAllowed.into()),
     };
-    answered.map_or_else(|error| refusal(&error), |body| (StatusCode::OK, body))
+    result.map_or_else(|error| refusal(&error), |body| (StatusCode::OK, body))
 }
 
 /// The answer that says no.
@@ -61,95 +61,95 @@ pub(crate) fn refusal(error: &Error) -> (StatusCode, Vec<u8>) {
     (status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body)
 }
 
-fn read<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
+fn decode<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
     // What cannot be read is not repeated: it may hold a client's key.
     serde_json::from_slice(body).map_err(|_| Code::InvalidRequest.into())
 }
 
-fn written<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
+fn encode<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
     serde_json::to_vec(reply).map_err(|_| Code::InternalError.into())
 }
 
-async fn admitted(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let AdmitAll(asked) = read(body)?;
-    let mut answers = Vec::with_capacity(asked.len());
-    for one in &asked {
-        answers.push(admit(kms, one).await);
+async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let AdmitAll(batch) = decode(body)?;
+    let mut results = Vec::with_capacity(batch.len());
+    for admission in &batch {
+        results.push(admit(kms, admission).await);
     }
-    written::<AdmitAll>(&answers)
+    encode::<AdmitAll>(&results)
 }
 
-fn region(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let FindRegion { bucket } = read(body)?;
-    written::<FindRegion>(&find(kms, &bucket)?.record.region.to_string())
+fn find_region(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let FindRegion { bucket } = decode(body)?;
+    encode::<FindRegion>(&find(kms, &bucket)?.record.region.to_string())
 }
 
-async fn reported(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let report: ReportOutcome = read(body)?;
+async fn report_outcome(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let report: ReportOutcome = decode(body)?;
     events::finish(kms, &report).await?;
-    written::<ReportOutcome>(&Done {})
+    encode::<ReportOutcome>(&Done {})
 }
 
 /// Errors: SignatureDoesNotMatch, also of uploads that are not known any more.
-fn verified(kms: &Kms, sent: &VerifyChunks) -> Result<Vec<u8>, Error> {
-    let upload = kms.forwards.upload(&kms.env, &sent.claim.key);
+fn verify_chunks(kms: &Kms, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
+    let upload = kms.forwards.upload(&kms.env, &message.claim.key);
     let upload = upload.ok_or(Code::SignatureDoesNotMatch)?;
     let (timestamp, scope) = (upload.timestamp, &upload.scope);
-    let mut chunks = Chunks::after(&upload.key, timestamp, scope, &sent.claim.seed);
-    for chunk in &sent.chunks {
+    let mut chunks = Chunks::after(&upload.key, timestamp, scope, &message.claim.seed);
+    for chunk in &message.chunks {
         chunks.verify(&chunk.digest, &chunk.signature)?;
     }
-    if let Some(trailer) = &sent.trailer {
+    if let Some(trailer) = &message.trailer {
         chunks.verify_trailer(&trailer.digest, &trailer.signature)?;
     }
-    written::<VerifyChunks>(&Done {})
+    encode::<VerifyChunks>(&Done {})
 }
 
-async fn made(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let MakeOwnedKey { bucket } = read(body)?;
-    let made = owned_keys::make(kms, &bucket).await;
-    shown_once(made.map_err(|failure| told(&failure))?)
+async fn generate_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let GenerateOwnedKey { bucket } = decode(body)?;
+    let generated = owned_keys::generate(kms, &bucket).await;
+    encode_and_zeroize(generated.map_err(|failure| s3_error(&failure))?)
 }
 
 /// Errors: AccessDenied of what no bucket with this id ever got.
-async fn opened(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let OpenOwnedKey { bucket, sealed } = read(body)?;
-    let opened = owned_keys::open(kms, &bucket, &sealed).await;
-    let opened = opened.map_err(|failure| told(&failure))?;
-    shown_once(opened.ok_or(Code::AccessDenied)?)
+async fn unwrap_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let UnwrapOwnedKey { bucket, sealed } = decode(body)?;
+    let opened = owned_keys::unwrap(kms, &bucket, &sealed).await;
+    let opened = opened.map_err(|failure| s3_error(&failure))?;
+    encode_and_zeroize(opened.ok_or(Code::AccessDenied)?)
 }
 
-fn shown_once(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
-    let body = written::<MakeOwnedKey>(&key);
+fn encode_and_zeroize(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
+    let body = encode::<GenerateOwnedKey>(&key);
     key.plaintext.zeroize();
     body
 }
 
 /// Carries out an operation on buckets. Its errors are in the answer, as the client gets them.
-async fn carried_out(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
-    let sent: CarryOut = read(body)?;
+async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let message: BucketRequest = decode(body)?;
     let request_id = uuid(&*kms.env.random);
     let host_id = STANDARD.encode(sha256(&[request_id.as_bytes()]));
-    let mut done = match carry_out(kms, path, &sent, &request_id).await {
-        Ok(done) => done,
-        Err(error) => refused(kms, &sent, &error, &request_id, &host_id),
+    let mut response = match execute(kms, path, &message, &request_id).await {
+        Ok(response) => response,
+        Err(error) => error_response(kms, &message, &error, &request_id, &host_id),
     };
     let ids = [("x-amz-request-id", request_id), ("x-amz-id-2", host_id)];
     let ids = ids.map(|(name, id)| (name.to_owned(), id));
-    done.headers.extend(ids);
-    written::<CarryOut>(&done)
+    response.headers.extend(ids);
+    encode::<BucketRequest>(&response)
 }
 
-fn refused(
+fn error_response(
     kms: &Kms,
-    sent: &CarryOut,
+    message: &BucketRequest,
     error: &Error,
     request_id: &str,
     host_id: &str,
-) -> CarriedOut {
-    let path = sent.head.target.split('?').next().unwrap_or_default();
+) -> BucketResponse {
+    let path = message.head.target.split('?').next().unwrap_or_default();
     // SDKs follow a bucket to its Region; of HEAD there is no body to say it.
-    let address = Address::read(path, sent.head.host_bucket.as_deref()).unwrap_or_default();
+    let address = Address::parse(path, message.head.host_bucket.as_deref()).unwrap_or_default();
     let bucket = address.bucket.and_then(|name| find(kms, &name).ok());
     let region = bucket.map(|it| {
         (
@@ -159,11 +159,11 @@ fn refused(
     });
     let mut headers: Vec<(String, String)> = region.into_iter().collect();
     let mut body = String::new();
-    if sent.head.method != "HEAD" {
+    if message.head.method != "HEAD" {
         headers.push(("content-type".to_owned(), "application/xml".to_owned()));
         body = error.body(path, request_id, host_id);
     }
-    CarriedOut {
+    BucketResponse {
         status: error.code.status(),
         headers,
         body,
@@ -171,32 +171,32 @@ fn refused(
     }
 }
 
-async fn carry_out(
+async fn execute(
     kms: &Kms,
     path: &str,
-    sent: &CarryOut,
+    message: &BucketRequest,
     request_id: &str,
-) -> Result<CarriedOut, Error> {
-    let request = Request::read(&sent.head)?;
-    let row = request.row;
-    if row.carrier != Carrier::Service {
+) -> Result<BucketResponse, Error> {
+    let request = Request::parse(&message.head)?;
+    let route = request.route;
+    if route.executor != Executor::Service {
         return Err(Code::MethodNotAllowed.into());
     }
-    let bucket = existing(kms, &request, row.level, row.operation);
+    let bucket = existing_bucket(kms, &request, route.level, route.operation);
     let known = bucket.as_ref().ok().and_then(Option::as_ref);
-    let asker = Asker::of(kms, &request, &region_of(known)?).await?;
-    require_digest(&request, &sent.body)?;
+    let auth = Authentication::verify(kms, &request, &region_of(known)?).await?;
+    require_digest(&request, &message.body)?;
     let bucket = bucket?;
     if let Some(bucket) = &bucket {
-        asker.require_region(bucket)?;
+        auth.require_region(bucket)?;
     }
-    let name = row.operation.name();
+    let name = route.operation.name();
     let known = services::find(&SERVICE, name).ok_or(Code::MethodNotAllowed)?;
     let op = &known.op;
     let mut models = SERVICE.shapes.iter();
     let model = models.find(|model| model.name == name);
     let model = model.ok_or(Code::MethodNotAllowed)?;
-    let (caller, region) = match (&asker.caller, &asker.region, &bucket) {
+    let (caller, region) = match (&auth.caller, &auth.region, &bucket) {
         (Some(caller), Some(region), _) => (caller.clone(), region.clone()),
         (Some(caller), None, Some(bucket)) if op.audit == AuditClass::Read => {
             (caller.clone(), bucket.record.region.clone())
@@ -208,38 +208,38 @@ async fn carry_out(
         }
         _ => return Err(Code::AccessDenied.into()),
     };
-    let input = Input::Json(wire::input(&request, &sent.body, model.input)?);
-    let source = asker.source(&sent.head, &request);
+    let input = Input::Json(wire::input(&request, &message.body, model.input)?);
+    let source = auth.source(&message.head, &request);
     let mut call = Call::new(kms, op, caller, region, request_id, source, input);
     call.is_dry_run = path == DryRun::PATH;
-    let answered = request::answer(&call, known.run).await;
-    let output = answered.map_err(|failure| {
-        let error = told(&failure);
+    let result = request::answer(&call, known.run).await;
+    let output = result.map_err(|failure| {
+        let error = s3_error(&failure);
         match &request.address.bucket {
             Some(bucket) => error.with("BucketName", bucket),
             None => error,
         }
     })?;
-    let Answer { headers, body } = wire::answer(name, model.output, &output);
-    Ok(CarriedOut {
-        status: if sent.head.method == "DELETE" {
+    let Response { headers, body } = wire::response(name, model.output, &output);
+    Ok(BucketResponse {
+        status: if message.head.method == "DELETE" {
             204
         } else {
             200
         },
         headers,
         body,
-        bucket: match row.operation {
-            Operation::CreateBucket => made_bucket(kms, &request)?,
+        bucket: match route.operation {
+            Operation::CreateBucket => created_bucket(kms, &request)?,
             Operation::DeleteBucket | Operation::PutBucketVersioning => bucket,
             _ => None,
         }
-        .map(|bucket| shown(&bucket)),
+        .map(|bucket| to_gateway_bucket(&bucket)),
     })
 }
 
 /// The bucket that an operation is about, unless it makes one. Errors: NoSuchBucket.
-fn existing(
+fn existing_bucket(
     kms: &Kms,
     request: &Request,
     level: Level,
@@ -253,9 +253,11 @@ fn existing(
     }
 }
 
-fn made_bucket(kms: &Kms, request: &Request) -> Result<Option<Arc<Bucket>>, Error> {
+fn created_bucket(kms: &Kms, request: &Request) -> Result<Option<Arc<Bucket>>, Error> {
     let name = request.address.bucket.as_deref().unwrap_or_default();
-    kms.records.bucket(name).map_err(|failure| told(&failure))
+    kms.records
+        .bucket(name)
+        .map_err(|failure| s3_error(&failure))
 }
 
 /// Errors: XAmzContentSHA256Mismatch; NotImplemented of bodies in chunks, which no client sends for these operations.

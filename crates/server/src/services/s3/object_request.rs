@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_aws::s3::admission::{Admit, Details, INHERITED_HEADERS};
 use strongroom_aws::s3::{Request, Source as CopySource};
 
-use super::asker::Asker;
+use super::authentication::Authentication;
 use crate::call::Source;
 use crate::identity::Caller;
 use crate::kms::Kms;
@@ -15,9 +15,9 @@ use crate::storage::buckets::Bucket;
 /// A request that the gateway wants to execute.
 pub(super) struct ObjectRequest<'r> {
     pub kms: &'r Kms,
-    pub asked: &'r Admit<'r>,
+    pub admission: &'r Admit<'r>,
     pub parsed: &'r Request,
-    pub asker: &'r Asker,
+    pub auth: &'r Authentication,
     /// The signer, or the anonymous caller.
     pub caller: Caller,
     pub source: Source,
@@ -38,12 +38,15 @@ impl ObjectRequest<'_> {
 
     /// Returns the tags of the object that is read: for a copy, those of the source.
     pub(super) fn existing_tags(&self) -> &[(String, String)] {
-        self.asked.object.as_ref().map_or(&[], |found| &found.tags)
+        self.admission
+            .object
+            .as_ref()
+            .map_or(&[], |found| &found.tags)
     }
 
     /// Returns the tags that the request gives to its object.
     pub(super) fn new_tags(&self) -> &[(String, String)] {
-        match &self.asked.details {
+        match &self.admission.details {
             Details::Tags(tags) => tags,
             Details::Upload { state, .. } => &state.tags,
             Details::None | Details::Deletions { .. } | Details::KeyChange { .. } => {
@@ -54,7 +57,7 @@ impl ObjectRequest<'_> {
 
     /// Returns a header as policies see it: parts inherit the settings of their upload.
     pub(super) fn policy_header(&self, name: &str) -> Option<Cow<'_, str>> {
-        if let Details::Upload { headers, .. } = &self.asked.details
+        if let Details::Upload { headers, .. } = &self.admission.details
             && INHERITED_HEADERS.contains(&name)
             && let Some((_, value)) = headers.iter().find(|(known, _)| known == name)
         {

@@ -35,26 +35,26 @@ pub(crate) async fn prepare(kms: &Kms) -> Result<(), Failure> {
 }
 
 /// A new wrapping key for the bucket with this id.
-pub(super) async fn make(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failure> {
+pub(super) async fn generate(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failure> {
     let context = &context(bucket);
-    let make = |token: Vec<u8>| async move {
+    let generate = |token: Vec<u8>| async move {
         let command = GenerateDataKey {
             token: &token,
             context,
             length: WRAPPING_KEY_BYTES,
             recipient: &[],
         };
-        let made = kms.key_process.call(&command).await?;
+        let generated = kms.key_process.call(&command).await?;
         Ok(OwnedKey {
-            plaintext: STANDARD.encode(made.plaintext.expose()),
-            sealed: STANDARD.encode(&made.ciphertext),
+            plaintext: STANDARD.encode(generated.plaintext.expose()),
+            sealed: STANDARD.encode(&generated.ciphertext),
         })
     };
-    with_token(kms, make).await
+    with_token(kms, generate).await
 }
 
 /// Opens a wrapping key of the bucket with this id; `None` of what is none.
-pub(super) async fn open(
+pub(super) async fn unwrap(
     kms: &Kms,
     bucket: &str,
     sealed: &str,
@@ -63,7 +63,7 @@ pub(super) async fn open(
         return Ok(None);
     };
     let (context, ciphertext) = (&context(bucket), &ciphertext);
-    let open = |token: Vec<u8>| async move {
+    let decrypt = |token: Vec<u8>| async move {
         let command = Decrypt {
             token: &token,
             scheme: EncryptionScheme::Symmetric,
@@ -80,7 +80,7 @@ pub(super) async fn open(
             Err(error) => Err(error.into()),
         }
     };
-    with_token(kms, open).await
+    with_token(kms, decrypt).await
 }
 
 /// Uses the token of the service's key, and reads it again if its domain key was replaced since.
@@ -88,14 +88,14 @@ async fn with_token<T, F: Future<Output = Result<T, Failure>>>(
     kms: &Kms,
     work: impl Fn(Vec<u8>) -> F,
 ) -> Result<T, Failure> {
-    let mut refused = Failure::Conflict;
+    let mut error = Failure::Conflict;
     for _ in 0..ATTEMPTS_MAX {
         match work(token(kms).await?).await {
-            Err(stale @ Failure::Stale(_)) => refused = stale,
+            Err(stale @ Failure::Stale(_)) => error = stale,
             done => return done,
         }
     }
-    Err(refused)
+    Err(error)
 }
 
 fn context(bucket: &str) -> Vec<u8> {

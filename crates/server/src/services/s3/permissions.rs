@@ -64,7 +64,7 @@ impl<'r> Permission<'r> {
 
 /// Returns the permissions for the whole request. DeleteObjects has none; see [`of_deletion`].
 pub(super) fn of_request<'r>(request: &'r ObjectRequest<'r>) -> Vec<Permission<'r>> {
-    let (operation, input) = (request.parsed.row.operation, &request.parsed.input);
+    let (operation, input) = (request.parsed.route.operation, &request.parsed.input);
     let target = target(request);
     let mut all = match operation {
         Operation::DeleteObjects => return Vec::new(),
@@ -112,28 +112,28 @@ pub(super) fn of_deletion<'r>(bucket: &'r Bucket, object: &'r Deletion) -> Vec<P
 
 /// Returns the permission to learn that the object is missing, if the request found none.
 pub(super) fn to_learn_absence<'r>(request: &'r ObjectRequest<'r>) -> Option<Permission<'r>> {
-    let row = request.parsed.row;
-    let needs_object = match row.operation {
+    let route = request.parsed.route;
+    let needs_object = match route.operation {
         Operation::CopyObject | Operation::UploadPartCopy | Operation::UpdateObjectEncryption => {
             true
         }
         Operation::DeleteObject => false,
-        _ => row.version_action.is_some(),
+        _ => route.version_action.is_some(),
     };
     let bucket = request.source_bucket.as_deref().unwrap_or(request.bucket);
-    (needs_object && request.asked.object.is_none())
+    (needs_object && request.admission.object.is_none())
         .then(|| Permission::new("s3:ListBucket", bucket, bucket.arn().into()))
 }
 
 /// Returns the permission to receive `x-amz-tagging-count`, if the response would have it.
 pub(super) fn to_count_tags<'r>(request: &'r ObjectRequest<'r>) -> Option<Permission<'r>> {
-    let operation = request.parsed.row.operation;
+    let operation = request.parsed.route.operation;
     let is_download = matches!(operation, Operation::GetObject | Operation::HeadObject);
     (is_download && !request.existing_tags().is_empty()).then(|| target(request).read_tags())
 }
 
 fn target<'r>(request: &'r ObjectRequest<'r>) -> Permission<'r> {
-    let (row, input) = (request.parsed.row, &request.parsed.input);
+    let (route, input) = (request.parsed.route, &request.parsed.input);
     let version = input.version.as_deref();
     let object = Permission {
         version,
@@ -142,9 +142,9 @@ fn target<'r>(request: &'r ObjectRequest<'r>) -> Permission<'r> {
             None => request.existing_tags(),
         },
         if_match: request.parsed.header("if-match"),
-        ..Permission::new(row.action, request.bucket, request.arn.as_str().into())
+        ..Permission::new(route.action, request.bucket, request.arn.as_str().into())
     };
-    object.with_either(row.action, row.version_action.unwrap_or(row.action))
+    object.with_either(route.action, route.version_action.unwrap_or(route.action))
 }
 
 fn to_delete<'r>(object: &Permission<'r>) -> Vec<Permission<'r>> {

@@ -14,7 +14,7 @@ use strongroom_aws::text::s3 as text;
 use strongroom_policy::bucket::{is_public, validate};
 use strongroom_policy::{Grammar, Policy, PolicyError};
 
-use super::one_bucket::{change, refusal, targets};
+use super::bucket_operation::{change, refusal, targets};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::identity::{Identity, bind_or_name, show};
@@ -51,23 +51,23 @@ impl Operation for GetBucketPolicy {
         let document = record.policy.as_ref();
         let document = document.ok_or_else(|| refusal(Code::NoSuchBucketPolicy))?;
         let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
-        let shown = show(&request.kms().records, &policy, record.region.partition())?;
+        let readable = show(&request.kms().records, &policy, record.region.partition())?;
         Ok(GetBucketPolicyOutput {
-            policy: Some(compact(&shown.to_pretty()).into()),
+            policy: Some(compact(&readable.to_pretty()).into()),
         })
     }
 }
 
 /// JSON without the white space between its parts, as S3 shows policies.
 fn compact(json: &str) -> String {
-    let (mut is_text, mut is_escaped) = (false, false);
-    let kept = json.chars().filter(|letter| {
-        let is_kept = is_text || !letter.is_ascii_whitespace();
-        if *letter == '"' && !is_escaped {
-            is_text = !is_text;
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    let kept = json.chars().filter(|character| {
+        let keep = is_in_string || !character.is_ascii_whitespace();
+        if *character == '"' && !is_escaped {
+            is_in_string = !is_in_string;
         }
-        is_escaped = is_text && *letter == '\\' && !is_escaped;
-        is_kept
+        is_escaped = is_in_string && *character == '\\' && !is_escaped;
+        keep
     });
     kept.collect()
 }

@@ -18,7 +18,7 @@ use strongroom_aws::s3::shapes::{
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::s3 as text;
 
-use super::one_bucket::{change, owner, refusal, targets};
+use super::bucket_operation::{change, owner, refusal, targets};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::Failure;
 use crate::storage::records::{OwnershipRecord, TagRecord, VersioningRecord};
@@ -38,14 +38,14 @@ pub(super) fn condition_keys<'i>(tags: Option<&'i TagSet>, keys: &mut Keys<'i>) 
 pub(super) fn check_tags(tags: Option<&TagSet>) -> Result<(), Refusal> {
     let tags = tags.map_or(&[][..], |tags| &tags.0);
     let keys: BTreeSet<&str> = tags.iter().map(|tag| tag.key.as_str()).collect();
-    let is_sound = |tag: &Tag| {
+    let is_valid = |tag: &Tag| {
         let (key, value) = (tag.key.as_str(), tag.value.as_str());
         key.chars().count() <= TAG_KEY_CHARACTERS_MAX
             && value.chars().count() <= TAG_VALUE_CHARACTERS_MAX
             && !key.to_ascii_lowercase().starts_with("aws:")
     };
-    let are_sound = tags.len() <= TAGS_MAX && keys.len() == tags.len() && tags.iter().all(is_sound);
-    match are_sound {
+    let are_valid = tags.len() <= TAGS_MAX && keys.len() == tags.len() && tags.iter().all(is_valid);
+    match are_valid {
         true => Ok(()),
         false => Err(refusal(Code::InvalidTag)),
     }
@@ -77,12 +77,12 @@ impl Operation for GetBucketTagging {
         if tags.is_empty() {
             return Err(refusal(Code::NoSuchTagSet).into());
         }
-        let shown = tags.iter().map(|tag| Tag {
+        let tags = tags.iter().map(|tag| Tag {
             key: tag.key.as_str().into(),
             value: tag.value.as_str().into(),
         });
         Ok(GetBucketTaggingOutput {
-            tag_set: TagSet(shown.collect()),
+            tag_set: TagSet(tags.collect()),
         })
     }
 }
@@ -107,7 +107,7 @@ impl Operation for PutBucketTagging {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        require_free_tags(&request)?;
+        require_abac_disabled(&request)?;
         let tags = records(Some(&request.input().tagging.tag_set));
         change(&request, |record| record.tags = tags).await
     }
@@ -125,13 +125,13 @@ impl Operation for DeleteBucketTagging {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
-        require_free_tags(&request)?;
+        require_abac_disabled(&request)?;
         change(&request, |record| record.tags.clear()).await
     }
 }
 
 /// S3 API, PutBucketAbac: tags that decide about access are not changed by whoever may tag for other reasons.
-fn require_free_tags<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
+fn require_abac_disabled<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
     match request.bucket()?.record.tags_decide {
         true => Err(Refusal::new(Code::InvalidRequest, text::TAGS_DECIDE).into()),
         false => Ok(()),

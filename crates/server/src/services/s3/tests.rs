@@ -6,13 +6,13 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 use serde_json::{Value, json};
 use strongroom_aws::s3::Error;
 use strongroom_aws::s3::admission::{
-    Admit, AdmitAll, Admitted, CarriedOut, CarryOut, Details, Found, Head, Message,
+    Admit, AdmitAll, Admitted, BucketRequest, BucketResponse, Details, Head, Message, ObjectState,
 };
 use strongroom_aws::sigv4::{self, Credentials};
 use strongroom_base::{Clock, hex};
 use strongroom_crypto::digest::sha256;
 
-use super::messages::answer;
+use super::messages::handle;
 use crate::services::iam;
 use crate::storage::records::{InlinePolicyRecord, PoliciesRecord};
 use crate::workbench::{Bench, people};
@@ -41,7 +41,7 @@ fn root() -> Client {
 }
 
 /// The root of the other account.
-fn stranger() -> Client {
+fn other_root() -> Client {
     client(OTHER, "test")
 }
 
@@ -123,7 +123,7 @@ impl Bench {
     /// Sends a message of the gateway.
     async fn message<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).unwrap();
-        let (status, body) = answer(&self.kms, M::PATH, &body).await;
+        let (status, body) = handle(&self.kms, M::PATH, &body).await;
         if status.is_success() {
             return Ok(serde_json::from_slice(&body).unwrap());
         }
@@ -133,20 +133,26 @@ impl Bench {
     }
 
     /// Asks one question.
-    async fn ask(&self, question: Admit<'static>) -> Result<Admitted, Error> {
-        let mut answers = self.message(&AdmitAll(vec![question])).await?;
-        assert_eq!(answers.len(), 1);
-        answers.remove(0)
+    async fn admit_one(&self, admission: Admit<'static>) -> Result<Admitted, Error> {
+        let mut results = self.message(&AdmitAll(vec![admission])).await?;
+        assert_eq!(results.len(), 1);
+        results.remove(0)
     }
 
     /// Sends a request about buckets.
-    async fn carry_out(&self, who: &Client, method: &str, target: &str, body: &str) -> CarriedOut {
-        self.carry_out_with(who, head(method, target, &[]), body)
+    async fn execute(
+        &self,
+        who: &Client,
+        method: &str,
+        target: &str,
+        body: &str,
+    ) -> BucketResponse {
+        self.execute_with(who, head(method, target, &[]), body)
             .await
     }
 
-    async fn carry_out_with(&self, who: &Client, head: Head, body: &str) -> CarriedOut {
-        let message = CarryOut {
+    async fn execute_with(&self, who: &Client, head: Head, body: &str) -> BucketResponse {
+        let message = BucketRequest {
             head: who.signed(self, head, body.as_bytes()),
             body: body.as_bytes().to_vec(),
         };
@@ -154,34 +160,32 @@ impl Bench {
     }
 
     /// Makes a bucket of the account that others are made in.
-    async fn make_bucket(&self, name: &str) {
-        let made = self
-            .carry_out(&root(), "PUT", &format!("/{name}"), "")
-            .await;
-        assert_eq!(made.status, 200, "{}", made.body);
+    async fn create_bucket(&self, name: &str) {
+        let created = self.execute(&root(), "PUT", &format!("/{name}"), "").await;
+        assert_eq!(created.status, 200, "{}", created.body);
     }
 
     /// Gives a bucket this policy, whoever it lets in.
     async fn open_bucket(&self, name: &str, statements: &Value) {
         let block = format!("/{name}?publicAccessBlock");
-        let deleted = self.carry_out(&root(), "DELETE", &block, "").await;
+        let deleted = self.execute(&root(), "DELETE", &block, "").await;
         assert_eq!(deleted.status, 204, "{}", deleted.body);
         let put = format!("/{name}?policy");
         let put = self
-            .carry_out(&root(), "PUT", &put, &policy(statements))
+            .execute(&root(), "PUT", &put, &policy(statements))
             .await;
         assert_eq!(put.status, 200, "{}", put.body);
     }
 
     /// Asks whether whoever sends `head` may do this: it is sent as it is.
     async fn admit_sent(&self, head: Head) -> Result<Admitted, Error> {
-        let question = Admit {
+        let admission = Admit {
             head: Cow::Owned(head),
             object: None,
             request_id: "1".into(),
             details: Details::None,
         };
-        self.ask(question).await
+        self.admit_one(admission).await
     }
 
     /// Asks whether `who` may do this.
@@ -193,15 +197,15 @@ impl Bench {
         &self,
         who: &Client,
         head: Head,
-        object: Option<Found>,
+        object: Option<ObjectState>,
     ) -> Result<Admitted, Error> {
-        let question = Admit {
+        let admission = Admit {
             head: Cow::Owned(who.signed(self, head, b"")),
             object,
             request_id: "1".into(),
             details: Details::None,
         };
-        self.ask(question).await
+        self.admit_one(admission).await
     }
 
     /// A new user with these statements as policy, and an access key.
@@ -217,29 +221,29 @@ impl Bench {
         self.store(&people::user(entity, policies)).await;
         let named = [("UserName", name)];
         let root = self.root();
-        let made = self
+        let created = self
             .query_with(&root, &iam::SERVICE, "CreateAccessKey", &named)
             .await;
-        let made = made.unwrap();
-        client(made.one("AccessKeyId"), made.one("SecretAccessKey"))
+        let created = created.unwrap();
+        client(created.one("AccessKeyId"), created.one("SecretAccessKey"))
     }
 }
 
 /// The table here and the one that the gateway goes by say the same.
 #[test]
 fn both_tables_have_the_same_operations_and_actions() {
-    use strongroom_aws::s3::operation::{Carrier, ROWS};
-    let mut carried: Vec<_> = ROWS
+    use strongroom_aws::s3::operation::{Executor, ROUTES};
+    let mut routes: Vec<_> = ROUTES
         .iter()
-        .filter(|row| row.carrier == Carrier::Service)
+        .filter(|route| route.executor == Executor::Service)
         .collect();
-    carried.sort_by_key(|row| row.operation.name());
-    assert_eq!(carried.len(), super::OPERATIONS.len());
-    for (row, served) in carried.iter().zip(super::OPERATIONS) {
-        assert_eq!(row.operation.name(), served.op.name);
+    routes.sort_by_key(|route| route.operation.name());
+    assert_eq!(routes.len(), super::OPERATIONS.len());
+    for (route, served) in routes.iter().zip(super::OPERATIONS) {
+        assert_eq!(route.operation.name(), served.op.name);
         assert_eq!(
             served.op.actions.first(),
-            Some(&row.action),
+            Some(&route.action),
             "{}",
             served.op.name
         );

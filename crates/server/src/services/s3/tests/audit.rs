@@ -6,20 +6,20 @@ use crate::workbench::Bench;
 
 /// The caller's event of `record`.
 fn event(record: &Record) -> Value {
-    let told = cloudtrail::events(record).remove(0).json();
-    serde_json::from_str(&told).unwrap()
+    let json = cloudtrail::events(record).remove(0).json();
+    serde_json::from_str(&json).unwrap()
 }
 
 #[tokio::test]
-async fn what_is_done_with_buckets_is_recorded_and_what_with_objects_is_not() {
+async fn only_bucket_operations_are_audited_by_default() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let bucket = "arn:aws:s3:::orders";
     let statement = to(OTHER, allow("s3:GetBucketTagging", bucket));
     bench.open_bucket("orders", &json!([statement])).await;
     let dave = json!([allow("s3:GetObject", "*")]);
     let dave = bench.add_client("dave", &dave).await;
-    let denied = bench.carry_out(&dave, "DELETE", "/orders", "").await;
+    let denied = bench.execute(&dave, "DELETE", "/orders", "").await;
     assert_eq!(denied.status, 403);
     let get = head("GET", "/orders/a", &[]);
     assert!(bench.admit(&dave, get.clone()).await.is_ok());
@@ -34,11 +34,14 @@ async fn what_is_done_with_buckets_is_recorded_and_what_with_objects_is_not() {
         assert!(found.next().is_none(), "{name}");
         event
     };
-    let made = find("CreateBucket");
-    assert_eq!(made["eventSource"], "s3.amazonaws.com");
-    assert_eq!(made["sourceIPAddress"], "203.0.113.7");
-    assert_eq!(made["requestParameters"], json!({"bucketName": "orders"}));
-    assert_eq!(made["resources"][0]["ARN"], bucket);
+    let created = find("CreateBucket");
+    assert_eq!(created["eventSource"], "s3.amazonaws.com");
+    assert_eq!(created["sourceIPAddress"], "203.0.113.7");
+    assert_eq!(
+        created["requestParameters"],
+        json!({"bucketName": "orders"})
+    );
+    assert_eq!(created["resources"][0]["ARN"], bucket);
     assert_eq!(find("DeleteBucketPublicAccessBlock")["readOnly"], false);
     let policy = &find("PutBucketPolicy")["requestParameters"]["bucketPolicy"];
     assert_eq!(policy["Statement"], json!([statement]));

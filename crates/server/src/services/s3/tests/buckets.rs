@@ -1,14 +1,14 @@
 use serde_json::json;
-use strongroom_aws::s3::admission::{CarriedOut, CarryOut};
+use strongroom_aws::s3::admission::{BucketRequest, BucketResponse};
 
-use super::{Client, OTHER, REGION, allow, deny, head, policy, root, stranger, to};
+use super::{Client, OTHER, REGION, allow, deny, head, other_root, policy, root, to};
 use crate::workbench::Bench;
 
 /// The status, and the code of an error.
-fn end(done: &CarriedOut) -> (u16, &str) {
-    let code = done.body.split_once("<Code>");
+fn status_and_code(response: &BucketResponse) -> (u16, &str) {
+    let code = response.body.split_once("<Code>");
     let code = code.and_then(|(_, rest)| rest.split_once("</Code>"));
-    (done.status, code.map_or("", |(code, _)| code))
+    (response.status, code.map_or("", |(code, _)| code))
 }
 
 async fn check(
@@ -17,29 +17,35 @@ async fn check(
     method: &str,
     target: &str,
     body: &str,
-    wanted: (u16, &str),
+    expected: (u16, &str),
 ) {
-    let done = bench.carry_out(who, method, target, body).await;
-    assert_eq!(end(&done), wanted, "{method} {target}: {}", done.body);
+    let response = bench.execute(who, method, target, body).await;
+    assert_eq!(
+        status_and_code(&response),
+        expected,
+        "{method} {target}: {}",
+        response.body
+    );
 }
 
 #[tokio::test]
-async fn buckets_come_and_go() {
+async fn buckets_are_created_listed_and_deleted() {
     let bench = Bench::new().await;
-    let made = bench.carry_out(&root(), "PUT", "/orders", "").await;
-    assert_eq!(end(&made), (200, ""));
+    let created = bench.execute(&root(), "PUT", "/orders", "").await;
+    assert_eq!(status_and_code(&created), (200, ""));
     assert!(
-        made.headers
+        created
+            .headers
             .contains(&("location".to_owned(), "/orders".to_owned()))
     );
-    let bucket = made.bucket.unwrap();
+    let bucket = created.bucket.unwrap();
     assert_eq!((bucket.region.as_str(), bucket.id.len()), (REGION, 32));
 
     // Names are unique among all accounts; in the first Region one's own can be made again.
     check(&bench, &root(), "PUT", "/orders", "", (200, "")).await;
     check(
         &bench,
-        &stranger(),
+        &other_root(),
         "PUT",
         "/orders",
         "",
@@ -50,7 +56,7 @@ async fn buckets_come_and_go() {
         region: "eu-west-1",
         ..root()
     };
-    let there = "<CreateBucketConfiguration><LocationConstraint>eu-west-1</LocationConstraint></CreateBucketConfiguration>";
+    let configuration = "<CreateBucketConfiguration><LocationConstraint>eu-west-1</LocationConstraint></CreateBucketConfiguration>";
     check(
         &bench,
         &europe,
@@ -60,13 +66,13 @@ async fn buckets_come_and_go() {
         (400, "IllegalLocationConstraintException"),
     )
     .await;
-    check(&bench, &europe, "PUT", "/archive", there, (200, "")).await;
+    check(&bench, &europe, "PUT", "/archive", configuration, (200, "")).await;
     check(
         &bench,
         &europe,
         "PUT",
         "/archive",
-        there,
+        configuration,
         (409, "BucketAlreadyOwnedByYou"),
     )
     .await;
@@ -80,7 +86,7 @@ async fn buckets_come_and_go() {
     )
     .await;
 
-    let list = bench.carry_out(&root(), "GET", "/", "").await;
+    let list = bench.execute(&root(), "GET", "/", "").await;
     let names: Vec<_> = list
         .body
         .split("<Name>")
@@ -90,27 +96,25 @@ async fn buckets_come_and_go() {
     assert_eq!(names, ["archive", "orders"]);
     assert!(list.body.contains("<BucketArn>arn:aws:s3:::orders<"));
     assert!(!list.body.contains("<BucketRegion>"), "{}", list.body);
-    let page = bench.carry_out(&root(), "GET", "/?max-buckets=1", "").await;
+    let page = bench.execute(&root(), "GET", "/?max-buckets=1", "").await;
     let (_, token) = page.body.split_once("<ContinuationToken>").unwrap();
     let next = format!(
         "/?max-buckets=1&continuation-token={}",
         token.split('<').next().unwrap()
     );
-    let next = bench.carry_out(&root(), "GET", &next, "").await;
+    let next = bench.execute(&root(), "GET", &next, "").await;
     assert!(next.body.contains("<Name>orders</Name>") && !next.body.contains("ContinuationToken"));
-    let other = bench.carry_out(&stranger(), "GET", "/", "").await;
+    let other = bench.execute(&other_root(), "GET", "/", "").await;
     assert!(!other.body.contains("<Name>"), "{}", other.body);
 
-    let location = bench
-        .carry_out(&europe, "GET", "/archive?location", "")
-        .await;
+    let location = bench.execute(&europe, "GET", "/archive?location", "").await;
     assert!(
         location.body.contains(">eu-west-1</LocationConstraint>"),
         "{}",
         location.body
     );
     // SDKs follow a bucket to its Region.
-    let elsewhere = bench.carry_out(&root(), "HEAD", "/archive", "").await;
+    let elsewhere = bench.execute(&root(), "HEAD", "/archive", "").await;
     assert_eq!((elsewhere.status, elsewhere.body.as_str()), (400, ""));
     assert!(
         elsewhere
@@ -120,14 +124,14 @@ async fn buckets_come_and_go() {
 
     check(
         &bench,
-        &stranger(),
+        &other_root(),
         "DELETE",
         "/orders",
         "",
         (403, "AccessDenied"),
     )
     .await;
-    let deleted = bench.carry_out(&root(), "DELETE", "/orders", "").await;
+    let deleted = bench.execute(&root(), "DELETE", "/orders", "").await;
     assert_eq!(
         (deleted.status, deleted.bucket.unwrap().id),
         (204, bucket.id.clone())
@@ -141,16 +145,16 @@ async fn buckets_come_and_go() {
         (404, "NoSuchBucket"),
     )
     .await;
-    let again = bench.carry_out(&stranger(), "PUT", "/orders", "").await;
+    let again = bench.execute(&other_root(), "PUT", "/orders", "").await;
     assert_ne!(again.bucket.unwrap().id, bucket.id);
 }
 
 #[tokio::test]
-async fn settings_are_those_of_new_buckets_until_they_are_changed() {
+async fn settings_have_defaults_and_can_be_changed() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let kms = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>alias/a</KMSMasterKeyID></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>true</BucketKeyEnabled></Rule></ServerSideEncryptionConfiguration>";
-    let kms_shown = "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>alias/a</KMSMasterKeyID></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>true</BucketKeyEnabled><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule>";
+    let kms_returned = "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>alias/a</KMSMasterKeyID></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>true</BucketKeyEnabled><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule>";
     let owned = "<Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault><BucketKeyEnabled>false</BucketKeyEnabled><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule>";
     let all_blocked = "<BlockPublicAcls>true</BlockPublicAcls><IgnorePublicAcls>true</IgnorePublicAcls><BlockPublicPolicy>true</BlockPublicPolicy><RestrictPublicBuckets>true</RestrictPublicBuckets>";
     let enforced = "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>";
@@ -158,7 +162,7 @@ async fn settings_are_those_of_new_buckets_until_they_are_changed() {
     let versions = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
     // The setting, what it is at first, a change of it, what it is then, and how it can be taken away.
     for (setting, first, change, then, deleted) in [
-        ("encryption", owned, kms, kms_shown, Some(owned)),
+        ("encryption", owned, kms, kms_returned, Some(owned)),
         (
             "publicAccessBlock",
             all_blocked,
@@ -190,7 +194,7 @@ async fn settings_are_those_of_new_buckets_until_they_are_changed() {
     ] {
         let target = format!("/orders?{setting}");
         let who = root();
-        let read = || bench.carry_out(&who, "GET", &target, "");
+        let read = || bench.execute(&who, "GET", &target, "");
         let found = read().await.body;
         assert!(found.contains(first), "{setting}: {found}");
         check(&bench, &root(), "PUT", &target, change, (200, "")).await;
@@ -205,10 +209,10 @@ async fn settings_are_those_of_new_buckets_until_they_are_changed() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_set_is_told_as_never_set() {
+async fn unsupported_settings_read_as_unconfigured() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
-    for (setting, wanted) in [
+    bench.create_bucket("orders").await;
+    for (setting, expected) in [
         ("lifecycle", (404, "NoSuchLifecycleConfiguration")),
         ("cors", (404, "NoSuchCORSConfiguration")),
         ("website", (404, "NoSuchWebsiteConfiguration")),
@@ -232,13 +236,16 @@ async fn what_cannot_be_set_is_told_as_never_set() {
             "GET",
             &format!("/orders?{setting}"),
             "",
-            wanted,
+            expected,
         )
         .await;
     }
     let refused = (400, "AccessControlListNotSupported");
     let acl = head("PUT", "/orders?acl", &[("x-amz-acl", "private")]);
-    assert_eq!(end(&bench.carry_out_with(&root(), acl, "").await), refused);
+    assert_eq!(
+        status_and_code(&bench.execute_with(&root(), acl, "").await),
+        refused
+    );
     let dsse = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms:dsse</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
     check(
         &bench,
@@ -274,9 +281,9 @@ async fn what_cannot_be_set_is_told_as_never_set() {
 }
 
 #[tokio::test]
-async fn policies_are_bound_to_the_bucket_and_to_who_there_is() {
+async fn policies_must_name_the_bucket_and_existing_principals() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let dave = bench
         .add_client("dave", &json!([allow("s3:ListAllMyBuckets", "*")]))
         .await;
@@ -291,7 +298,7 @@ async fn policies_are_bound_to_the_bucket_and_to_who_there_is() {
         let bench = &bench;
         async move {
             bench
-                .carry_out(&root(), "PUT", "/orders?policy", &document)
+                .execute(&root(), "PUT", "/orders?policy", &document)
                 .await
         }
     };
@@ -310,17 +317,21 @@ async fn policies_are_bound_to_the_bucket_and_to_who_there_is() {
         // All public access is blocked at first.
         (read("*", bucket), "AccessDenied"),
     ] {
-        assert_eq!(end(&put(document.clone()).await).1, code, "{document}");
+        assert_eq!(
+            status_and_code(&put(document.clone()).await).1,
+            code,
+            "{document}"
+        );
     }
     assert_eq!(put(read(&arn, bucket)).await.status, 200);
-    let shown = bench.carry_out(&root(), "GET", "/orders?policy", "").await;
+    let returned = bench.execute(&root(), "GET", "/orders?policy", "").await;
     assert!(
-        shown.body.starts_with(r#"{"Statement":[{"#) && shown.body.contains(&arn),
+        returned.body.starts_with(r#"{"Statement":[{"#) && returned.body.contains(&arn),
         "{}",
-        shown.body
+        returned.body
     );
     let status = bench
-        .carry_out(&root(), "GET", "/orders?policyStatus", "")
+        .execute(&root(), "GET", "/orders?policyStatus", "")
         .await;
     assert!(
         status.body.contains("<IsPublic>false</IsPublic>"),
@@ -336,9 +347,7 @@ async fn policies_are_bound_to_the_bucket_and_to_who_there_is() {
         (404, "NoSuchTagSet"),
     )
     .await;
-    let denied = bench
-        .carry_out(&dave, "GET", "/orders?encryption", "")
-        .await;
+    let denied = bench.execute(&dave, "GET", "/orders?encryption", "").await;
     let text = format!(
         "User: {arn} is not authorized to perform: s3:GetEncryptionConfiguration on resource: &quot;{bucket}&quot; because no identity-based policy allows the s3:GetEncryptionConfiguration action"
     );
@@ -368,26 +377,35 @@ async fn policies_are_bound_to_the_bucket_and_to_who_there_is() {
 }
 
 #[tokio::test]
-async fn who_signs_nothing_may_look_where_a_policy_says_so() {
+async fn anonymous_callers_can_only_read_settings_that_a_policy_allows() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let unsigned = |method: &'static str| {
-        let message = CarryOut {
+        let message = BucketRequest {
             head: head(method, "/orders?tagging", &[]),
             body: b"<Tagging><TagSet/></Tagging>".to_vec(),
         };
         let bench = &bench;
         async move { bench.message(&message).await.unwrap() }
     };
-    assert_eq!(end(&unsigned("GET").await), (403, "AccessDenied"));
+    assert_eq!(
+        status_and_code(&unsigned("GET").await),
+        (403, "AccessDenied")
+    );
     let all = json!([to("*", allow("s3:*", "arn:aws:s3:::orders"))]);
     bench.open_bucket("orders", &all).await;
-    assert_eq!(end(&unsigned("GET").await), (404, "NoSuchTagSet"));
-    assert_eq!(end(&unsigned("PUT").await), (403, "AccessDenied"));
-    let stranger = stranger();
+    assert_eq!(
+        status_and_code(&unsigned("GET").await),
+        (404, "NoSuchTagSet")
+    );
+    assert_eq!(
+        status_and_code(&unsigned("PUT").await),
+        (403, "AccessDenied")
+    );
+    let other_root = other_root();
     check(
         &bench,
-        &stranger,
+        &other_root,
         "GET",
         "/orders?tagging",
         "",
@@ -400,7 +418,7 @@ async fn who_signs_nothing_may_look_where_a_policy_says_so() {
         &[("x-amz-expected-bucket-owner", OTHER)],
     );
     assert_eq!(
-        end(&bench.carry_out_with(&stranger, expected, "").await).1,
+        status_and_code(&bench.execute_with(&other_root, expected, "").await).1,
         "AccessDenied"
     );
 }

@@ -3,7 +3,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderValue, Method, Uri};
 use serde_json::{Value, json};
 use strongroom_aws::s3::Code;
-use strongroom_aws::s3::admission::{Found, KmsKey, MakeOwnedKey, OpenOwnedKey};
+use strongroom_aws::s3::admission::{GenerateOwnedKey, KmsKey, ObjectState, UnwrapOwnedKey};
 use strongroom_base::Clock;
 
 use super::{ACCOUNT, REGION, allow, head, root};
@@ -46,17 +46,17 @@ impl Bench {
     }
 
     async fn add_kms_key(&self) -> String {
-        let made = self.call("CreateKey", &json!({})).await.unwrap();
-        made["KeyMetadata"]["Arn"].as_str().unwrap().to_owned()
+        let created = self.call("CreateKey", &json!({})).await.unwrap();
+        created["KeyMetadata"]["Arn"].as_str().unwrap().to_owned()
     }
 }
 
 const S3: &str = "s3.amazonaws.com";
 
 #[tokio::test]
-async fn a_session_is_the_callers_own_until_they_lose_the_right() {
+async fn a_session_has_only_the_callers_current_permissions() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let key = bench.add_kms_key().await;
     let mut through_s3 = allow("kms:*", "*");
     through_s3["Condition"] =
@@ -70,11 +70,11 @@ async fn a_session_is_the_callers_own_until_they_lose_the_right() {
         .unwrap();
     let session = admitted.session.unwrap();
     let input = json!({"KeyId": key, "KeySpec": "AES_256"});
-    let (status, made) = bench
+    let (status, created) = bench
         .forwarded(S3, &session, "GenerateDataKey", &input)
         .await;
-    assert_eq!(status, 200, "{made}");
-    let decrypt = json!({"CiphertextBlob": made["CiphertextBlob"]});
+    assert_eq!(status, 200, "{created}");
+    let decrypt = json!({"CiphertextBlob": created["CiphertextBlob"]});
     let (status, _) = bench.forwarded(S3, &session, "Decrypt", &decrypt).await;
     assert_eq!(status, 200);
 
@@ -94,35 +94,35 @@ async fn a_session_is_the_callers_own_until_they_lose_the_right() {
             &input,
         ),
     ] {
-        let (status, answer) = bench.forwarded(principal, session, operation, input).await;
-        assert_eq!(status, 400, "{principal} {operation}: {answer}");
+        let (status, result) = bench.forwarded(principal, session, operation, input).await;
+        assert_eq!(status, 400, "{principal} {operation}: {result}");
     }
     bench.delete_user(ACCOUNT, "dave").await;
-    let (status, answer) = bench
+    let (status, result) = bench
         .forwarded(S3, &session, "GenerateDataKey", &input)
         .await;
-    assert_eq!(status, 400, "{answer}");
+    assert_eq!(status, 400, "{result}");
 }
 
 #[tokio::test]
-async fn a_session_ends_after_five_minutes() {
+async fn a_session_expires_after_five_minutes() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let key = json!({"KeyId": bench.add_kms_key().await});
     let admitted = bench
         .admit(&root(), head("GET", "/orders/a", &[]))
         .await
         .unwrap();
     let session = admitted.session.unwrap();
-    for (time, wanted) in [(299, 200), (1, 400)] {
+    for (time, expected) in [(299, 200), (1, 400)] {
         bench.clock.run(Duration::from_secs(time));
-        let (status, answer) = bench.forwarded(S3, &session, "DescribeKey", &key).await;
-        assert_eq!(status, wanted, "{answer}");
+        let (status, result) = bench.forwarded(S3, &session, "DescribeKey", &key).await;
+        assert_eq!(status, expected, "{result}");
     }
 }
 
 #[tokio::test]
-async fn a_session_ends_with_the_credentials_behind_it() {
+async fn a_session_expires_with_its_credentials() {
     let bench = Bench::new().await;
     let key = json!({"KeyId": bench.add_kms_key().await});
     let root = SessionOf::Root(ACCOUNT.parse().unwrap());
@@ -133,20 +133,20 @@ async fn a_session_ends_with_the_credentials_behind_it() {
     });
     let regions = vec![REGION.parse().unwrap()];
     let session = bench.kms.forwards.begin(&bench.kms.env, &caller, regions);
-    for (time, wanted) in [(59, 200), (1, 400)] {
+    for (time, expected) in [(59, 200), (1, 400)] {
         bench.clock.run(Duration::from_secs(time));
-        let (status, answer) = bench.forwarded(S3, &session, "DescribeKey", &key).await;
-        assert_eq!(status, wanted, "{answer}");
+        let (status, result) = bench.forwarded(S3, &session, "DescribeKey", &key).await;
+        assert_eq!(status, expected, "{result}");
     }
 }
 
 #[tokio::test]
-async fn who_uses_a_bucket_key_must_have_rights_on_its_key_now() {
+async fn a_bucket_key_requires_current_kms_permissions() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let key = bench.add_kms_key().await;
-    let rights = json!([allow("s3:*", "*"), allow("kms:GenerateDataKey", "*")]);
-    let writer = bench.add_client("writer", &rights).await;
+    let permissions = json!([allow("s3:*", "*"), allow("kms:GenerateDataKey", "*")]);
+    let writer = bench.add_client("writer", &permissions).await;
     let put = || {
         head(
             "PUT",
@@ -160,7 +160,7 @@ async fn who_uses_a_bucket_key_must_have_rights_on_its_key_now() {
     };
     let found = || {
         let context = [("aws:s3:arn".to_owned(), "arn:aws:s3:::orders".to_owned())];
-        Some(Found {
+        Some(ObjectState {
             has_unknown_tags: false,
             tags: Vec::new(),
             bucket_key: Some(KmsKey {
@@ -197,30 +197,30 @@ async fn who_uses_a_bucket_key_must_have_rights_on_its_key_now() {
         "KMS.DisabledException".to_owned(),
         format!("{key} is disabled."),
     );
-    for answer in [
+    for result in [
         bench.admit(&root(), put()).await,
         bench.admit_found(&root(), get, found()).await,
     ] {
-        let error = answer.unwrap_err();
+        let error = result.unwrap_err();
         assert_eq!((error.name(), error.message), disabled);
     }
 }
 
 #[tokio::test]
-async fn keys_of_s3_open_for_their_bucket_only_and_outlive_the_domain_key() {
+async fn sse_s3_keys_are_bound_to_their_bucket_and_survive_domain_key_rotation() {
     let bench = Bench::new().await;
-    let make = MakeOwnedKey {
+    let generate = GenerateOwnedKey {
         bucket: "0f".to_owned(),
     };
-    let made = bench.message(&make).await.unwrap();
-    let open = |bucket: &str| OpenOwnedKey {
+    let created = bench.message(&generate).await.unwrap();
+    let open = |bucket: &str| UnwrapOwnedKey {
         bucket: bucket.to_owned(),
-        sealed: made.sealed.clone(),
+        sealed: created.sealed.clone(),
     };
-    assert_eq!(made.plaintext.len(), 44);
+    assert_eq!(created.plaintext.len(), 44);
     let bench = bench.replace_domain_key().await;
     let opened = bench.message(&open("0f")).await.unwrap();
-    assert_eq!(opened.plaintext, made.plaintext);
+    assert_eq!(opened.plaintext, created.plaintext);
     let refused = bench.message(&open("f0")).await.err();
     assert_eq!(refused.map(|error| error.code), Some(Code::AccessDenied));
     // It stands in nobody's lists.

@@ -2,9 +2,9 @@ use std::borrow::Cow;
 
 use serde_json::json;
 use strongroom_aws::s3::Code;
-use strongroom_aws::s3::admission::{Admit, Deletion, Details, Found, Sealing};
+use strongroom_aws::s3::admission::{Admit, Deletion, Details, Encryption, ObjectState};
 
-use super::{ACCOUNT, Client, allow, client, deny, head, root, stranger, to};
+use super::{ACCOUNT, Client, allow, client, deny, head, other_root, root, to};
 use crate::workbench::Bench;
 
 const OBJECTS: &str = "arn:aws:s3:::orders/*";
@@ -13,16 +13,16 @@ const READ: &str = "s3:GetObject";
 /// Who asks for an object, in a bucket of which policy.
 async fn check(bench: &Bench, who: Option<&Client>, bucket: &str, expected: Result<(), Code>) {
     let get = head("GET", &format!("/{bucket}/a"), &[]);
-    let answer = match who {
+    let result = match who {
         Some(who) => bench.admit(who, get).await,
         None => bench.admit_sent(get).await,
     };
-    let answer = answer.map(drop).map_err(|error| error.code);
-    assert_eq!(answer, expected, "{who:?} {bucket}");
+    let result = result.map(drop).map_err(|error| error.code);
+    assert_eq!(result, expected, "{who:?} {bucket}");
 }
 
 #[tokio::test]
-async fn identity_and_bucket_policies_together_say_who_may_read() {
+async fn identity_and_bucket_policies_together_control_reads() {
     let bench = Bench::new().await;
     let all = format!("arn:aws:s3:::{}", "*");
     let reader = bench
@@ -65,37 +65,37 @@ async fn identity_and_bucket_policies_together_say_who_may_read() {
             [Ok(()), denied, Ok(()), Ok(()), Ok(())],
         ),
     ] {
-        bench.make_bucket(bucket).await;
+        bench.create_bucket(bucket).await;
         if !statements.is_null() {
             bench.open_bucket(bucket, &statements).await;
         }
-        let askers = [
+        let callers = [
             Some(root()),
             Some(reader.clone()),
             Some(nobody.clone()),
-            Some(stranger()),
+            Some(other_root()),
             None,
         ];
-        for (who, expected) in askers.iter().zip(expected) {
+        for (who, expected) in callers.iter().zip(expected) {
             check(&bench, who.as_ref(), bucket, expected).await;
         }
     }
     // A public bucket that is restricted is its account's only.
     let block = "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>";
     let put = bench
-        .carry_out(&root(), "PUT", "/public?publicAccessBlock", block)
+        .execute(&root(), "PUT", "/public?publicAccessBlock", block)
         .await;
     assert_eq!(put.status, 200);
     check(&bench, Some(&reader), "public", Ok(())).await;
-    check(&bench, Some(&stranger()), "public", denied).await;
+    check(&bench, Some(&other_root()), "public", denied).await;
     check(&bench, None, "public", denied).await;
     check(&bench, Some(&root()), "absent", Err(Code::NoSuchBucket)).await;
 }
 
 #[tokio::test]
-async fn requests_are_admitted_with_what_the_gateway_needs() {
+async fn admission_verifies_the_signature_and_describes_the_caller() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let admitted = bench
         .admit(&root(), head("GET", "/orders/a%20b?x-id=GetObject", &[]))
         .await
@@ -125,15 +125,15 @@ async fn requests_are_admitted_with_what_the_gateway_needs() {
 }
 
 #[tokio::test]
-async fn conditions_ask_for_what_the_request_says() {
+async fn condition_keys_have_the_values_of_the_request() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let under = |key: &str, value: &str, action: &str| {
         let mut statement = allow(action, "arn:aws:s3:::orders*");
         statement["Condition"] = json!({"StringEquals": {key: value}});
         json!([statement])
     };
-    let found = Found {
+    let found = ObjectState {
         has_unknown_tags: false,
         tags: vec![("team".to_owned(), "blue".to_owned())],
         bucket_key: None,
@@ -218,8 +218,8 @@ async fn conditions_ask_for_what_the_request_says() {
         let who = bench
             .add_client(&format!("u{number}"), &under(key, value, action))
             .await;
-        let answer = bench.admit_found(&who, head, Some(found.clone())).await;
-        assert_eq!(answer.is_ok(), expected, "{key} {value}: {answer:?}");
+        let result = bench.admit_found(&who, head, Some(found.clone())).await;
+        assert_eq!(result.is_ok(), expected, "{key} {value}: {result:?}");
     }
 }
 
@@ -227,7 +227,7 @@ async fn conditions_ask_for_what_the_request_says() {
 async fn copies_and_deletions_are_decided_for_each_object() {
     let bench = Bench::new().await;
     for bucket in ["orders", "archive"] {
-        bench.make_bucket(bucket).await;
+        bench.create_bucket(bucket).await;
     }
     let copy = || {
         head(
@@ -269,22 +269,22 @@ async fn copies_and_deletions_are_decided_for_each_object() {
             key("mine/b", Some("1")),
         ]),
     };
-    let admitted = bench.ask(delete.clone()).await.unwrap();
+    let admitted = bench.admit_one(delete.clone()).await.unwrap();
     assert_eq!(admitted.refused, [1, 2]);
     let too_many = Admit {
         details: deletions(vec![key("a", None); 1001]),
         ..delete
     };
     assert_eq!(
-        bench.ask(too_many).await.unwrap_err().code,
+        bench.admit_one(too_many).await.unwrap_err().code,
         Code::MalformedXml
     );
 }
 
 #[tokio::test]
-async fn objects_are_sealed_as_headers_and_the_bucket_say() {
+async fn encryption_follows_the_headers_and_the_bucket_default() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let (kms, customer) = (
         "x-amz-server-side-encryption",
         "x-amz-server-side-encryption-customer-algorithm",
@@ -299,8 +299,8 @@ async fn objects_are_sealed_as_headers_and_the_bucket_say() {
                 .map(|admitted| admitted.sealing)
         }
     };
-    assert_eq!(admit(put(&[])).await, Ok(Some(Sealing::Owned)));
-    let Ok(Some(Sealing::Kms {
+    assert_eq!(admit(put(&[])).await, Ok(Some(Encryption::Owned)));
+    let Ok(Some(Encryption::Kms {
         key,
         is_bucket_key: false,
     })) = admit(put(&[(kms, "aws:kms")])).await
@@ -311,7 +311,7 @@ async fn objects_are_sealed_as_headers_and_the_bucket_say() {
     assert_eq!(key.context["aws:s3:arn"], "arn:aws:s3:::orders/a");
     let context = ("x-amz-server-side-encryption-context", "eyJhIjoiYiJ9");
     let bucket_key = ("x-amz-server-side-encryption-bucket-key-enabled", "true");
-    let Ok(Some(Sealing::Kms {
+    let Ok(Some(Encryption::Kms {
         key,
         is_bucket_key: true,
     })) = admit(put(&[(kms, "aws:kms"), context, bucket_key])).await
@@ -367,16 +367,16 @@ async fn objects_are_sealed_as_headers_and_the_bucket_say() {
     let admitted = bench.admit_sent(put(&[])).await.unwrap();
     assert_eq!(
         (admitted.sealing, admitted.session),
-        (Some(Sealing::Owned), None)
+        (Some(Encryption::Owned), None)
     );
 }
 
 #[tokio::test]
-async fn buckets_of_a_development_server_take_the_keys_of_clients() {
+async fn a_development_server_allows_sse_c() {
     let bench = Bench::for_development().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let algorithm = ("x-amz-server-side-encryption-customer-algorithm", "AES256");
     let put = head("PUT", "/orders/a", &[algorithm]);
     let admitted = bench.admit(&root(), put).await.unwrap();
-    assert_eq!(admitted.sealing, Some(Sealing::Customer));
+    assert_eq!(admitted.sealing, Some(Encryption::Customer));
 }

@@ -46,7 +46,7 @@ fn presigned(who: &Client, path: &str) -> Head {
 }
 
 /// A request by a link of version 2 that is good for a week.
-fn linked(who: &Client, method: &str, path: &str, headers: &[(&str, &str)]) -> Head {
+fn presigned_v2(who: &Client, method: &str, path: &str, headers: &[(&str, &str)]) -> Head {
     let expires = SECONDS + WEEK;
     let signed: String = headers
         .iter()
@@ -64,39 +64,39 @@ fn linked(who: &Client, method: &str, path: &str, headers: &[(&str, &str)]) -> H
 }
 
 /// The code and text of a refusal.
-fn told<T>(answer: Result<T, Error>) -> Option<(Code, String)> {
-    answer.err().map(|error| (error.code, error.message))
+fn error_of<T>(result: Result<T, Error>) -> Option<(Code, String)> {
+    result.err().map(|error| (error.code, error.message))
 }
 
 #[tokio::test]
-async fn urls_are_good_until_they_end() {
+async fn presigned_urls_are_valid_until_they_expire() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
-    let rights = json!([allow("s3:GetObject", "arn:aws:s3:::orders/*")]);
-    let reader = bench.add_client("reader", &rights).await;
+    bench.create_bucket("orders").await;
+    let permissions = json!([allow("s3:GetObject", "arn:aws:s3:::orders/*")]);
+    let reader = bench.add_client("reader", &permissions).await;
     let urls = [&root(), &reader].map(|who| {
         let by_4 = presigned(who, "/orders/a%20b");
-        let by_2 = linked(who, "GET", "/orders/a%20b", &[]);
+        let by_2 = presigned_v2(who, "GET", "/orders/a%20b", &[]);
         [by_4, by_2]
     });
     let late = (Code::AccessDenied, "Request has expired".to_owned());
     // The secret of a user's key is in the key process, which must still derive from it a week later.
-    for (time, wanted) in [(0, None), (WEEK, None), (1, Some(late))] {
+    for (time, expected) in [(0, None), (WEEK, None), (1, Some(late))] {
         bench.clock.run(Duration::from_secs(time.unsigned_abs()));
         for url in urls.iter().flatten() {
-            let answer = bench.admit_sent(url.clone()).await;
-            assert_eq!(told(answer), wanted, "{}", url.target);
+            let result = bench.admit_sent(url.clone()).await;
+            assert_eq!(error_of(result), expected, "{}", url.target);
         }
     }
 }
 
 #[tokio::test]
-async fn a_link_of_version_2_is_good_for_what_was_signed_and_for_no_key_of_kms() {
+async fn a_sigv2_url_covers_only_the_signed_request_and_no_kms_key() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let writer = json!([allow("s3:PutObject", "arn:aws:s3:::orders/*")]);
     let writer = bench.add_client("writer", &writer).await;
-    let put = linked(&writer, "PUT", "/orders/a", &[]);
+    let put = presigned_v2(&writer, "PUT", "/orders/a", &[]);
     let admitted = bench.admit_sent(put.clone()).await.unwrap();
     assert_eq!((admitted.session, admitted.may_list), (None, false));
     let mut other = put.clone();
@@ -109,7 +109,7 @@ async fn a_link_of_version_2_is_good_for_what_was_signed_and_for_no_key_of_kms()
     assert_eq!(refused.code, Code::InvalidAccessKeyId);
     let kms = [("x-amz-server-side-encryption", "aws:kms")];
     let refused = bench
-        .admit_sent(linked(&writer, "PUT", "/orders/a", &kms))
+        .admit_sent(presigned_v2(&writer, "PUT", "/orders/a", &kms))
         .await
         .unwrap_err();
     assert_eq!(refused.code, Code::InvalidArgument);
@@ -122,9 +122,9 @@ async fn a_link_of_version_2_is_good_for_what_was_signed_and_for_no_key_of_kms()
 }
 
 #[tokio::test]
-async fn signed_chunks_are_verified_many_at_once() {
+async fn signed_chunks_are_verified_in_batches() {
     let bench = Bench::new().await;
-    bench.make_bucket("orders").await;
+    bench.create_bucket("orders").await;
     let put = head(
         "PUT",
         "/orders/a",

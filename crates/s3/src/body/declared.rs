@@ -2,12 +2,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::s3::admission::ChunkClaim;
+use strongroom_aws::s3::admission::ChunkContext;
 use strongroom_aws::s3::{Code, Error, Operation};
 use strongroom_base::hex;
 
-use super::frames::Sender;
-use crate::checksum::{Algorithm, Checksum, Running};
+use super::stream::Sender;
+use crate::checksum::{Algorithm, Checksum, Hasher};
 use crate::request::Request;
 
 /// S3 User Guide, "Uploading objects": the most that one request may bring.
@@ -15,7 +15,7 @@ pub(crate) const LENGTH_MAX: u64 = 5 << 30;
 const CHECKSUM_PREFIX: &str = "x-amz-checksum-";
 const SDK_ALGORITHM: &str = "x-amz-sdk-checksum-algorithm";
 /// Headers that begin so and are no checksums.
-const NO_CHECKSUMS: [&str; 3] = [
+const NON_CHECKSUM_HEADERS: [&str; 3] = [
     "x-amz-checksum-algorithm",
     "x-amz-checksum-mode",
     "x-amz-checksum-type",
@@ -35,7 +35,7 @@ pub(crate) enum Framing {
 
 /// What is claimed of content.
 #[derive(Clone, Debug)]
-pub(crate) struct Claims {
+pub(crate) struct Declared {
     pub(crate) framing: Framing,
     pub(crate) sender: Sender,
     /// Its length, out of its framing.
@@ -48,14 +48,14 @@ pub(crate) struct Claims {
     /// Of which algorithm a checksum follows it.
     pub(crate) trailer: Option<Algorithm>,
     /// Of which algorithm a checksum is kept.
-    pub(crate) kept: Algorithm,
+    pub(crate) stored_algorithm: Algorithm,
     /// What proves signed chunks.
-    pub(crate) chunks: Option<ChunkClaim>,
+    pub(crate) chunks: Option<ChunkContext>,
 }
 
-impl Claims {
+impl Declared {
     /// Of content that nothing is claimed of but its length.
-    pub(crate) fn none(length: u64, kept: Algorithm) -> Self {
+    pub(crate) fn with_length(length: u64, stored_algorithm: Algorithm) -> Self {
         Self {
             framing: Framing::Plain,
             sender: Sender::Unauthenticated,
@@ -65,18 +65,18 @@ impl Claims {
             needs_md5: false,
             checksum: None,
             trailer: None,
-            kept,
+            stored_algorithm,
             chunks: None,
         }
     }
 
     /// What `request` claims of its body. The checksum that it claims is kept, without one that of `usual`.
-    pub(crate) fn read(request: &Request, usual: Algorithm) -> Result<Self, Error> {
+    pub(crate) fn parse(request: &Request, default: Algorithm) -> Result<Self, Error> {
         let (framing, sha256) = framing(request)?;
         let length = length(request, framing)?;
         let md5 = request.header("content-md5").map(|text| md5(&text));
         let md5 = md5.transpose()?;
-        let checksum = match request.row.operation {
+        let checksum = match request.route.operation {
             // Its checksum headers describe the object, not the list of parts.
             Operation::CompleteMultipartUpload => None,
             _ => checksum(request)?,
@@ -84,13 +84,13 @@ impl Claims {
         let trailer = trailer(request, framing)?;
         let algorithm = checksum.as_ref().map(|checksum| checksum.algorithm);
         if algorithm.is_some() && trailer.is_some() {
-            return Err(several());
+            return Err(multiple_checksums());
         }
         let algorithm = algorithm.or(trailer);
-        let is_promised = request.header(SDK_ALGORITHM).is_some()
+        let is_announced = request.header(SDK_ALGORITHM).is_some()
             && !request.is_in_url(SDK_ALGORITHM)
-            && request.row.operation != Operation::CompleteMultipartUpload;
-        if algorithm.is_none() && is_promised {
+            && request.route.operation != Operation::CompleteMultipartUpload;
+        if algorithm.is_none() && is_announced {
             return Err(Error::new(
                 Code::InvalidRequest,
                 "x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.",
@@ -108,18 +108,18 @@ impl Claims {
             md5,
             checksum,
             trailer,
-            kept: algorithm
+            stored_algorithm: algorithm
                 .or(named_algorithm(request, SDK_ALGORITHM)?)
-                .unwrap_or(usual),
+                .unwrap_or(default),
             chunks: None,
         })
     }
 
     /// Returns what the fields of a form claim of its file. The caller sets the length.
-    pub(crate) fn of_form(request: &Request) -> Result<Self, Error> {
+    pub(crate) fn from_form(request: &Request) -> Result<Self, Error> {
         let checksum = checksum(request)?;
         let named = named_algorithm(request, "x-amz-checksum-algorithm")?;
-        let kept = checksum.as_ref().map(|it| it.algorithm).or(named);
+        let stored_algorithm = checksum.as_ref().map(|it| it.algorithm).or(named);
         let (Framing::Plain, sha256) = framing(request)? else {
             return Err(invalid_value("x-amz-content-sha256"));
         };
@@ -130,12 +130,12 @@ impl Claims {
                 .transpose()?,
             sha256,
             checksum,
-            ..Self::none(0, kept.unwrap_or(Algorithm::Crc64Nvme))
+            ..Self::with_length(0, stored_algorithm.unwrap_or(Algorithm::Crc64Nvme))
         })
     }
 
     /// The algorithm of the checksum that the client sends.
-    pub(crate) fn claimed(&self) -> Option<Algorithm> {
+    pub(crate) fn client_algorithm(&self) -> Option<Algorithm> {
         let checksum = self.checksum.as_ref();
         checksum.map(|checksum| checksum.algorithm).or(self.trailer)
     }
@@ -170,7 +170,7 @@ fn has_chunked_trailer(request: &Request) -> bool {
 }
 
 fn named_algorithm(request: &Request, header: &str) -> Result<Option<Algorithm>, Error> {
-    let parse = |name: &str| Algorithm::of_name(name).ok_or_else(|| invalid_value(header));
+    let parse = |name: &str| Algorithm::from_name(name).ok_or_else(|| invalid_value(header));
     request.header(header).as_deref().map(parse).transpose()
 }
 
@@ -179,13 +179,13 @@ fn named_algorithm(request: &Request, header: &str) -> Result<Option<Algorithm>,
 fn is_presigner_placeholder(request: &Request, checksum: &Checksum) -> bool {
     request.is_in_url(checksum.algorithm.header())
         && request.is_in_url(SDK_ALGORITHM)
-        && *checksum == Running::new(checksum.algorithm).finish()
+        && *checksum == Hasher::new(checksum.algorithm).finish()
 }
 
 fn length(request: &Request, framing: Framing) -> Result<u64, Error> {
-    let is_sent_in_parts = request.header("transfer-encoding").is_some();
+    let has_transfer_encoding = request.header("transfer-encoding").is_some();
     let name = match framing {
-        Framing::Plain if !is_sent_in_parts => "content-length",
+        Framing::Plain if !has_transfer_encoding => "content-length",
         _ => "x-amz-decoded-content-length",
     };
     let length = request.header(name);
@@ -208,18 +208,18 @@ fn md5(text: &str) -> Result<[u8; 16], Error> {
 /// The checksum in a header.
 fn checksum(request: &Request) -> Result<Option<Checksum>, Error> {
     let mut found = None;
-    for (name, value) in request.headers_of(CHECKSUM_PREFIX) {
-        if NO_CHECKSUMS.contains(&&*name) {
+    for (name, value) in request.headers_with_prefix(CHECKSUM_PREFIX) {
+        if NON_CHECKSUM_HEADERS.contains(&&*name) {
             continue;
         }
-        let algorithm = Algorithm::of_header(&name).ok_or_else(|| unserved(&name))?;
-        let checksum = Checksum::read(algorithm, &value);
+        let algorithm = Algorithm::from_header(&name).ok_or_else(|| unsupported(&name))?;
+        let checksum = Checksum::parse(algorithm, &value);
         let checksum = checksum.ok_or_else(|| invalid_value(&name))?;
         if is_presigner_placeholder(request, &checksum) {
             continue;
         }
         if found.replace(checksum).is_some() {
-            return Err(several());
+            return Err(multiple_checksums());
         }
     }
     Ok(found)
@@ -234,18 +234,18 @@ fn trailer(request: &Request, framing: Framing) -> Result<Option<Algorithm>, Err
         let message = "x-amz-trailer requires an aws-chunked body.";
         return Err(Error::new(Code::InvalidRequest, message));
     }
-    let algorithm = Algorithm::of_header(name.trim());
-    algorithm.map(Some).ok_or_else(|| unserved(&name))
+    let algorithm = Algorithm::from_header(name.trim());
+    algorithm.map(Some).ok_or_else(|| unsupported(&name))
 }
 
-fn several() -> Error {
+fn multiple_checksums() -> Error {
     Error::new(
         Code::InvalidRequest,
         "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.",
     )
 }
 
-fn unserved(name: &str) -> Error {
+fn unsupported(name: &str) -> Error {
     let text = format!("The checksum {name} is not supported.");
     Error::new(Code::NotImplemented, text).with("Header", name)
 }

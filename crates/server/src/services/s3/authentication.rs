@@ -1,12 +1,12 @@
 //! Who sends a request to S3: known by its signature, which is verified as it came. Objects can be asked for by nobody, too.
 
-use strongroom_aws::s3::admission::{ChunkClaim, Head};
+use strongroom_aws::s3::admission::{ChunkContext, Head};
 use strongroom_aws::s3::{Code, Error, Request};
 use strongroom_aws::sigv4::s3::{self as signature, Signature};
 use strongroom_aws::sigv4::{AuthFailure, Claim};
 use strongroom_base::id::Region;
 
-use super::errors::told;
+use super::errors::s3_error;
 use crate::call::Source;
 use crate::identity::Caller;
 use crate::identity::accounts::Unverified;
@@ -14,41 +14,45 @@ use crate::kms::Kms;
 use crate::storage::buckets::Bucket;
 
 /// Who asks, and how they say so.
-pub(super) struct Asker {
+pub(super) struct Authentication {
     /// Who it is; nothing of requests that nobody signed.
     pub caller: Option<Caller>,
     /// The Region that the signature is for.
     pub region: Option<Region>,
     /// How it is signed.
-    pub signed: Signed,
+    pub signed: SignatureVersion,
     /// What proves chunks of the body, if they are signed.
-    pub chunks: Option<ChunkClaim>,
+    pub chunks: Option<ChunkContext>,
     /// How old the signature is, in milliseconds, if it says so.
     age_millis: Option<i64>,
 }
 
 /// How a request is signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Signed {
+pub(super) enum SignatureVersion {
     /// Not at all.
-    Not,
+    Unsigned,
     /// By version 4.
     Version4,
     /// By version 2, in the URL. Good for no key of KMS.
     Version2,
 }
 
-impl Asker {
+impl Authentication {
     /// Who sent `request`, which is for something in `region` unless a signature says otherwise. Errors: those of signatures that are none,
     /// are late, or are wrong.
-    pub(super) async fn of(kms: &Kms, request: &Request, region: &Region) -> Result<Self, Error> {
+    pub(super) async fn verify(
+        kms: &Kms,
+        request: &Request,
+        region: &Region,
+    ) -> Result<Self, Error> {
         match signature::read(request, kms.env.clock.now().seconds())? {
-            Signature::None => Ok(Self::simple(None, Signed::Not)),
-            Signature::Version4(claim) => Self::proven(kms, request, &claim).await,
-            Signature::Version2(link) => {
-                let message = link.string_to_sign(request);
+            Signature::None => Ok(Self::without_scope(None, SignatureVersion::Unsigned)),
+            Signature::Version4(claim) => Self::verify_v4(kms, request, &claim).await,
+            Signature::Version2(sigv2) => {
+                let message = sigv2.string_to_sign(request);
                 let mut verified = (kms.signers)
-                    .verify_link(kms, &link, message.as_bytes(), region)
+                    .verify_link(kms, &sigv2, message.as_bytes(), region)
                     .await;
                 // boto3 signs `/bucket/` where it sends `/bucket`.
                 if request.address.key.is_none()
@@ -62,26 +66,29 @@ impl Asker {
                     let message = format!("{message}/");
                     verified = kms
                         .signers
-                        .verify_link(kms, &link, message.as_bytes(), region)
+                        .verify_link(kms, &sigv2, message.as_bytes(), region)
                         .await;
                 }
                 let unknown = || {
                     let error = Error::from(Code::InvalidAccessKeyId);
-                    error.with("AWSAccessKeyId", link.access_key_id)
+                    error.with("AWSAccessKeyId", sigv2.access_key_id)
                 };
                 let caller = verified.map_err(|unverified| match unverified {
                     Unverified::Refused(AuthFailure::ExpiredSession) => Code::ExpiredToken.into(),
-                    Unverified::Refused(_) => link.mismatch(request),
-                    Unverified::Failed(failure) => told(&failure),
+                    Unverified::Refused(_) => sigv2.mismatch(request),
+                    Unverified::Failed(failure) => s3_error(&failure),
                 })?;
                 let caller = caller.ok_or_else(unknown)?;
-                Ok(Self::simple(Some(caller), Signed::Version2))
+                Ok(Self::without_scope(
+                    Some(caller),
+                    SignatureVersion::Version2,
+                ))
             }
         }
     }
 
     /// Who says no more than that.
-    fn simple(caller: Option<Caller>, signed: Signed) -> Self {
+    fn without_scope(caller: Option<Caller>, signed: SignatureVersion) -> Self {
         Self {
             caller,
             region: None,
@@ -91,18 +98,18 @@ impl Asker {
         }
     }
 
-    async fn proven(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Result<Self, Error> {
+    async fn verify_v4(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Result<Self, Error> {
         let verified = kms.signers.verify(kms, claim, &claim.region).await;
         let verified = verified.map_err(|unverified| match unverified {
             Unverified::Refused(failure) => claim.refused_by_s3(&failure),
-            Unverified::Failed(failure) => told(&failure),
+            Unverified::Failed(failure) => s3_error(&failure),
         })?;
         let unknown = || claim.refused_by_s3(&AuthFailure::UnknownAccessKey);
         let signed_at = claim.timestamp.saturating_mul(1000);
         Ok(Self {
             caller: Some(verified.ok_or_else(unknown)?),
             region: Some(claim.region.clone()),
-            signed: Signed::Version4,
+            signed: SignatureVersion::Version4,
             chunks: chunks(kms, request, claim),
             age_millis: Some(kms.env.clock.now().0.saturating_sub(signed_at)),
         })
@@ -140,9 +147,9 @@ impl Asker {
     /// S3 API Reference, "Signature Version 4 Authentication Specific Policy Keys".
     fn signature_keys(&self, request: &Request) -> Vec<(&'static str, String)> {
         let version = match self.signed {
-            Signed::Not => return Vec::new(),
-            Signed::Version4 => "AWS4-HMAC-SHA256",
-            Signed::Version2 => "AWS",
+            SignatureVersion::Unsigned => return Vec::new(),
+            SignatureVersion::Version4 => "AWS4-HMAC-SHA256",
+            SignatureVersion::Version2 => "AWS",
         };
         let kind = match (&request.form, request.header("authorization")) {
             (Some(_), _) => "POST",
@@ -164,14 +171,14 @@ impl Asker {
     }
 }
 
-fn chunks(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Option<ChunkClaim> {
+fn chunks(kms: &Kms, request: &Request, claim: &Claim<'_>) -> Option<ChunkContext> {
     if !signature::has_signed_chunks(request) {
         return None;
     }
     let key = kms.signers.key_of(claim)?;
     let (_, scope) = claim.credential.split_once('/')?;
     let key = (kms.forwards).begin_upload(&kms.env, key, claim.timestamp, scope);
-    Some(ChunkClaim {
+    Some(ChunkContext {
         key,
         seed: claim.signature(),
     })

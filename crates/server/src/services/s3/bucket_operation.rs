@@ -2,7 +2,7 @@
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
-use strongroom_aws::s3::shapes::{OfBucket, Owner};
+use strongroom_aws::s3::shapes::{BucketInput, Owner};
 use strongroom_aws::shape::NoOutput;
 use strongroom_base::id::AccountId;
 use strongroom_store::Expect;
@@ -13,7 +13,7 @@ use crate::storage::records::BucketRecord;
 use crate::storage::repository::Changes;
 
 /// The only target of an operation on a bucket that exists.
-pub(super) fn targets(input: &impl OfBucket) -> Vec<Target<'_>> {
+pub(super) fn targets(input: &impl BucketInput) -> Vec<Target<'_>> {
     vec![Target::Bucket {
         name: input.bucket(),
         owner: input.expected_owner(),

@@ -10,39 +10,37 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
 /// A stream with an end to its patience.
-pub(super) struct Patient<S> {
+pub(super) struct WriteTimeout<S> {
     stream: S,
-    time_max: Duration,
+    timeout: Duration,
     /// Runs while the other side takes nothing.
-    waiting: Option<Pin<Box<Sleep>>>,
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Patient<S> {
-    pub(super) fn new(stream: S, time_max: Duration) -> Self {
+impl<S> WriteTimeout<S> {
+    pub(super) fn new(stream: S, timeout: Duration) -> Self {
         Self {
             stream,
-            time_max,
-            waiting: None,
+            timeout,
+            timer: None,
         }
     }
 
     /// What comes of a write: an error when it waits for too long.
-    fn judge<T>(
+    fn check_timeout<T>(
         &mut self,
         context: &mut Context<'_>,
         written: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if written.is_ready() {
-            self.waiting = None;
+            self.timer = None;
             return written;
         }
-        let time_max = self.time_max;
-        let waiting = self
-            .waiting
-            .get_or_insert_with(|| Box::pin(sleep(time_max)));
-        match waiting.as_mut().poll(context) {
+        let timeout = self.timeout;
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
+        match timer.as_mut().poll(context) {
             Poll::Ready(()) => {
-                self.waiting = None;
+                self.timer = None;
                 Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
             }
             Poll::Pending => Poll::Pending,
@@ -50,7 +48,7 @@ impl<S> Patient<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -60,14 +58,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.judge(context, written)
+        self.check_timeout(context, written)
     }
 
     fn poll_write_vectored(
@@ -76,7 +74,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
-        self.judge(context, written)
+        self.check_timeout(context, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -85,12 +83,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let flushed = Pin::new(&mut self.stream).poll_flush(context);
-        self.judge(context, flushed)
+        self.check_timeout(context, flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let ended = Pin::new(&mut self.stream).poll_shutdown(context);
-        self.judge(context, ended)
+        self.check_timeout(context, ended)
     }
 }
 
@@ -101,18 +99,18 @@ mod tests {
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
-    use super::Patient;
+    use super::WriteTimeout;
 
     #[tokio::test(start_paused = true)]
-    async fn who_takes_nothing_is_cut_off() {
+    async fn a_blocked_write_times_out() {
         let (near, mut far) = duplex(4);
-        let mut patient = Patient::new(near, Duration::from_secs(60));
-        let written = patient.write_all(b"12345678").await;
+        let mut stream = WriteTimeout::new(near, Duration::from_secs(60));
+        let written = stream.write_all(b"12345678").await;
         assert_eq!(written.unwrap_err().kind(), ErrorKind::TimedOut);
         // Who takes something now and then is not.
         let mut taken = [0; 8];
         let (written, read) =
-            tokio::join!(patient.write_all(b"90"), far.read_exact(&mut taken[..6]));
+            tokio::join!(stream.write_all(b"90"), far.read_exact(&mut taken[..6]));
         assert!(written.is_ok() && read.is_ok());
     }
 }

@@ -7,18 +7,18 @@ use strongroom_base::{Clock, Instant};
 use strongroom_workers::PerWorker;
 
 /// Servers end connections that are quiet for some seconds; ours does after five.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(3);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How many stay open when nobody asks, of each worker.
 const CONNECTIONS_MAX: usize = 16;
 
 /// Connections without a request. Each stays with the worker that made it.
-pub(crate) struct Idle<C> {
+pub(crate) struct ConnectionPool<C> {
     clock: Arc<dyn Clock>,
     /// Each with the time since when it is idle.
     connections: PerWorker<Mutex<Vec<(C, Instant)>>>,
 }
 
-impl<C> Idle<C> {
+impl<C> ConnectionPool<C> {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             clock,
@@ -30,12 +30,12 @@ impl<C> Idle<C> {
     pub(crate) fn take(&self, is_ready: impl Fn(&C) -> bool) -> Option<C> {
         let now = self.clock.monotonic();
         let mut all = self.connections();
-        all.retain(|(one, since)| now.since(*since) < IDLE_TIME_MAX && is_ready(one));
-        all.pop().map(|(one, _)| one)
+        all.retain(|(connection, since)| now.since(*since) < IDLE_TIMEOUT && is_ready(connection));
+        all.pop().map(|(connection, _)| connection)
     }
 
     /// Keeps one whose request is answered.
-    pub(crate) fn keep(&self, connection: C) {
+    pub(crate) fn put(&self, connection: C) {
         let since = self.clock.monotonic();
         let mut all = self.connections();
         if all.len() < CONNECTIONS_MAX {

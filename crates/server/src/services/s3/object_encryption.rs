@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::s3::admission::{Head, KmsKey, Sealing};
+use strongroom_aws::s3::admission::{Encryption, Head, KmsKey};
 use strongroom_aws::s3::{Code, Error, Request};
 use strongroom_aws::text::s3 as text;
 
-use super::asker::{Asker, Signed};
+use super::authentication::{Authentication, SignatureVersion};
 use crate::storage::buckets::Bucket;
 use crate::storage::records::EncryptionKeys;
 
@@ -29,13 +29,13 @@ const ARN: &str = "aws:s3:arn";
 
 /// How the object `arn` in `bucket` shall be encrypted. Errors: InvalidArgument, InvalidEncryptionAlgorithmError, NotImplemented;
 /// AccessDenied of customers' keys where the bucket blocks them.
-pub(super) fn of(
+pub(super) fn choose(
     request: &Request,
     head: &Head,
-    asker: &Asker,
+    auth: &Authentication,
     bucket: &Bucket,
     arn: &str,
-) -> Result<Sealing, Error> {
+) -> Result<Encryption, Error> {
     let algorithm = request.header(ALGORITHM);
     if CUSTOMER.iter().any(|name| request.header(name).is_some()) {
         return customer(request, head, bucket, algorithm);
@@ -69,25 +69,25 @@ pub(super) fn of(
     if !is_kms {
         return match request.header(CONTEXT) {
             Some(_) => Err(invalid(text::KMS_HEADER_REQUIRED)),
-            None => Ok(Sealing::Owned),
+            None => Ok(Encryption::Owned),
         };
     }
-    require_version_4(asker)?;
+    require_sigv4(auth)?;
     if !head.is_secure {
         return Err(invalid(text::KMS_NEEDS_TLS));
     }
     // A request that names KMS does not mean the bucket's key.
-    let of_rule = rule.kms_key.as_deref().filter(|_| algorithm.is_none());
-    let key = request.header(KMS_KEY).or(of_rule).unwrap_or(AWS_KEY);
+    let default_key = rule.kms_key.as_deref().filter(|_| algorithm.is_none());
+    let key = request.header(KMS_KEY).or(default_key).unwrap_or(AWS_KEY);
     let mut context = context(request)?;
-    let of_bucket = bucket.arn();
-    let about = if is_bucket_key {
-        of_bucket.as_str()
+    let bucket_arn = bucket.arn();
+    let context_arn = if is_bucket_key {
+        bucket_arn.as_str()
     } else {
         arn
     };
-    context.insert(ARN.to_owned(), about.to_owned());
-    Ok(Sealing::Kms {
+    context.insert(ARN.to_owned(), context_arn.to_owned());
+    Ok(Encryption::Kms {
         key: KmsKey {
             id: key.to_owned(),
             context,
@@ -97,12 +97,14 @@ pub(super) fn of(
 }
 
 /// KMS is for those who sign by version 4: whoever else reads such an object has no right that a key's policy could ask for.
-pub(super) fn require_version_4(asker: &Asker) -> Result<(), Error> {
-    match asker.signed {
-        Signed::Version4 => Ok(()),
-        Signed::Not | Signed::Version2 => Err(invalid(text::KMS_NEEDS_VERSION_4)
-            .with("ArgumentName", "Authorization")
-            .with("ArgumentValue", "null")),
+pub(super) fn require_sigv4(auth: &Authentication) -> Result<(), Error> {
+    match auth.signed {
+        SignatureVersion::Version4 => Ok(()),
+        SignatureVersion::Unsigned | SignatureVersion::Version2 => {
+            Err(invalid(text::KMS_NEEDS_VERSION_4)
+                .with("ArgumentName", "Authorization")
+                .with("ArgumentValue", "null"))
+        }
     }
 }
 
@@ -111,7 +113,7 @@ fn customer(
     head: &Head,
     bucket: &Bucket,
     algorithm: Option<&str>,
-) -> Result<Sealing, Error> {
+) -> Result<Encryption, Error> {
     if algorithm
         .or(request.header(KMS_KEY))
         .or(request.header(CONTEXT))
@@ -130,7 +132,7 @@ fn customer(
     }
     match bucket.record.encryption.blocks_customer_keys {
         true => Err(Code::AccessDenied.into()),
-        false => Ok(Sealing::Customer),
+        false => Ok(Encryption::Customer),
     }
 }
 
@@ -143,8 +145,9 @@ fn context(request: &Request) -> Result<BTreeMap<String, String>, Error> {
     let Some(sent) = request.header(CONTEXT) else {
         return Ok(BTreeMap::new());
     };
-    let read = STANDARD.decode(sent).ok();
-    let read = read.and_then(|json| serde_json::from_slice::<BTreeMap<String, String>>(&json).ok());
-    let read = read.filter(|context| !context.contains_key(ARN));
-    read.ok_or_else(|| invalid(text::CONTEXT_NOT_READABLE))
+    let parsed = STANDARD.decode(sent).ok();
+    let parsed =
+        parsed.and_then(|json| serde_json::from_slice::<BTreeMap<String, String>>(&json).ok());
+    let parsed = parsed.filter(|context| !context.contains_key(ARN));
+    parsed.ok_or_else(|| invalid(text::CONTEXT_NOT_READABLE))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strongroom_aws::s3::admission::{Chunk, ChunkClaim, VerifyChunks};
+use strongroom_aws::s3::admission::{Chunk, ChunkContext, VerifyChunks};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 use strongroom_crypto::digest::{Sha256, sha256};
@@ -10,14 +10,14 @@ use strongroom_crypto::digest::{Sha256, sha256};
 use crate::service::Service;
 
 /// How many chunks are verified at one time.
-const BATCH: usize = 512;
+const BATCH_CHUNKS: usize = 512;
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature";
 
 /// The chunks of a body as far as they are not verified.
-pub(super) struct Signed {
+pub(super) struct ChunkVerifier {
     service: Arc<Service>,
     /// Its seed is the signature before `chunks`.
-    claim: ChunkClaim,
+    claim: ChunkContext,
     chunks: Vec<Chunk>,
     /// The chunk that arrives.
     current: Option<(Sha256, String)>,
@@ -26,8 +26,8 @@ pub(super) struct Signed {
     trailer_signature: Option<String>,
 }
 
-impl Signed {
-    pub(super) fn new(claim: ChunkClaim, service: Arc<Service>) -> Self {
+impl ChunkVerifier {
+    pub(super) fn new(claim: ChunkContext, service: Arc<Service>) -> Self {
         Self {
             service,
             claim,
@@ -43,7 +43,7 @@ impl Signed {
         let signature = signature.ok_or_else(|| Error::from(Code::SignatureDoesNotMatch))?;
         self.end_chunk();
         self.current = Some((Sha256::new(), signature));
-        match self.chunks.len() < BATCH {
+        match self.chunks.len() < BATCH_CHUNKS {
             true => Ok(()),
             false => self.verify(None).await,
         }
@@ -93,7 +93,7 @@ impl Signed {
             chunks,
             trailer,
         };
-        self.service.ask(&message).await?;
+        self.service.call(&message).await?;
         if let Some(last) = last {
             self.claim.seed = last;
         }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::address::decoded;
+use super::address::percent_decode;
 use super::headers::{decode, latin1};
 use super::{Code, Error, Form, Request};
 use crate::text::s3 as text;
@@ -49,7 +49,7 @@ const SIGNED_PARAMETERS: &[&str] = &[
 
 /// What a link says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Link<'a> {
+pub struct SignatureV2<'a> {
     /// The access key that is said to have signed.
     pub access_key_id: &'a str,
     /// The session token.
@@ -60,20 +60,20 @@ pub struct Link<'a> {
     expires: Option<i64>,
 }
 
-impl<'a> Link<'a> {
+impl<'a> SignatureV2<'a> {
     /// Whether `request` is made with such a link, or a part of one.
-    pub fn is_in(request: &Request) -> bool {
+    pub fn is_present(request: &Request) -> bool {
         let mut names = ["AWSAccessKeyId", "Signature"].into_iter();
         names.any(|name| request.parameters.has(name))
     }
 
     /// Reads the link of `request` at `now`, in seconds since the epoch. Errors: AccessDenied of one that is incomplete or over.
-    pub fn read(request: &'a Request, now: i64) -> Result<Self, Error> {
+    pub fn parse(request: &'a Request, now: i64) -> Result<Self, Error> {
         let denied = |text: &str| Error::new(Code::AccessDenied, text);
         let parameter = |name| {
             let value = request.parameters.get(name);
             let value = value.filter(|value| !value.is_empty());
-            value.ok_or_else(|| denied(text::INCOMPLETE_LINK))
+            value.ok_or_else(|| denied(text::INCOMPLETE_V2_URL))
         };
         if !is_unambiguous(request) {
             return Err(Error::new(
@@ -84,7 +84,7 @@ impl<'a> Link<'a> {
         let sent = parameter("Expires")?;
         let expires = sent.parse::<i64>();
         let expires = expires.map_err(|_| denied(&text::invalid_expires(sent)))?;
-        let link = Self {
+        let parsed = Self {
             access_key_id: parameter("AWSAccessKeyId")?,
             session_token: request.header("x-amz-security-token"),
             signature: parameter("Signature")?,
@@ -92,12 +92,12 @@ impl<'a> Link<'a> {
         };
         match now > expires {
             true => Err(expired(expires, now)),
-            false => Ok(link),
+            false => Ok(parsed),
         }
     }
 
     /// Reads the signature of a form upload. Errors: InvalidArgument if a field is missing.
-    pub(crate) fn of_form(form: &'a Form) -> Result<Self, Error> {
+    pub(crate) fn from_form(form: &'a Form) -> Result<Self, Error> {
         form.required("policy")?;
         Ok(Self {
             access_key_id: form.required("awsaccesskeyid")?,
@@ -115,12 +115,12 @@ impl<'a> Link<'a> {
         };
         let header = |name| request.header_text(name).unwrap_or_default();
         let method = &request.method;
-        let (md5, kind) = (header("content-md5"), header("content-type"));
-        let mut signed = format!("{method}\n{md5}\n{kind}\n{expires}\n");
-        for (name, value) in of_amazon(request) {
+        let (md5, content_type) = (header("content-md5"), header("content-type"));
+        let mut signed = format!("{method}\n{md5}\n{content_type}\n{expires}\n");
+        for (name, value) in amz_headers(request) {
             signed.push_str(&format!("{name}:{}\n", value.trim()));
         }
-        signed.push_str(&resource(request));
+        signed.push_str(&canonical_resource(request));
         signed
     }
 
@@ -149,13 +149,13 @@ fn is_unambiguous(request: &Request) -> bool {
         let mut rest = value.split('&').skip(1);
         rest.any(|part| is_signed(part.split('=').next().unwrap_or_default()))
     };
-    let (mut selectors, mut parameters) = (request.row.query.iter(), request.parameters.all());
+    let (mut selectors, mut parameters) = (request.route.query.iter(), request.parameters.all());
     selectors.all(|name| is_signed(name) || *name == "list-type")
         && !parameters.any(|(name, value)| is_signed(name) && hides_parameter(value))
 }
 
 /// The headers `x-amz-…` in the order of their names, whether they stand among the headers or in the URL.
-fn of_amazon(request: &Request) -> BTreeMap<String, String> {
+fn amz_headers(request: &Request) -> BTreeMap<String, String> {
     let headers = request.headers.keys().map(|name| {
         let values = request.headers.get_all(name).iter();
         let values: Vec<_> = values.map(|value| latin1(value.as_bytes())).collect();
@@ -169,7 +169,7 @@ fn of_amazon(request: &Request) -> BTreeMap<String, String> {
 }
 
 /// The path with its bucket, as it was sent, and the parameters that are signed, in the order of their names.
-fn resource(request: &Request) -> String {
+fn canonical_resource(request: &Request) -> String {
     let path = request.uri.path();
     let mut resource = match (&request.host_bucket, path) {
         (Some(bucket), path) => format!("/{bucket}{path}"),
@@ -181,17 +181,17 @@ fn resource(request: &Request) -> String {
             .map_or((part, None), |(name, value)| (name, Some(value)))
     });
     let mut signed: Vec<_> = parts
-        .map(|(name, value)| (decoded(name).unwrap_or_default(), value))
+        .map(|(name, value)| (percent_decode(name).unwrap_or_default(), value))
         .filter(|(name, _)| SIGNED_PARAMETERS.contains(&&**name))
         .collect();
     signed.sort_unstable();
-    for (place, (name, value)) in signed.into_iter().enumerate() {
-        resource.push(if place == 0 { '?' } else { '&' });
+    for (index, (name, value)) in signed.into_iter().enumerate() {
+        resource.push(if index == 0 { '?' } else { '&' });
         resource.push_str(&name);
         if let Some(value) = value {
             resource.push('=');
             // What cannot be decoded was refused before.
-            resource.push_str(&decoded(value).unwrap_or_default());
+            resource.push_str(&percent_decode(value).unwrap_or_default());
         }
     }
     resource
@@ -207,7 +207,7 @@ mod tests {
 
     use super::super::admission::Head;
     use super::super::{Code, Request};
-    use super::Link;
+    use super::SignatureV2;
 
     const SECRET: &[u8] = b"wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
 
@@ -223,39 +223,41 @@ mod tests {
             form: None,
             host_bucket: host_bucket.map(str::to_owned),
         };
-        Request::read(&head).ok().unwrap()
+        Request::parse(&head).ok().unwrap()
     }
 
     /// Amazon S3 User Guide, "Signing and authenticating REST requests", the example of a query string.
     #[test]
-    fn a_link_is_proven() {
+    fn the_documented_example_verifies() {
         let target = "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620";
         let sent = request(target, &[], Some("johnsmith"));
-        let link = Link::read(&sent, 1_175_139_620).unwrap();
-        let signed = link.string_to_sign(&sent);
-        let signature = STANDARD.decode(link.signature).unwrap();
+        let parsed = SignatureV2::parse(&sent, 1_175_139_620).unwrap();
+        let signed = parsed.string_to_sign(&sent);
+        let signature = STANDARD.decode(parsed.signature).unwrap();
         assert_eq!(verify_sha1(SECRET, signed.as_bytes(), &signature), Ok(()));
-        let late = Link::read(&sent, 1_175_139_621).unwrap_err();
+        let expired = SignatureV2::parse(&sent, 1_175_139_621).unwrap_err();
         assert_eq!(
-            (late.code, late.message.as_str()),
+            (expired.code, expired.message.as_str()),
             (Code::AccessDenied, "Request has expired")
         );
     }
 
     #[test]
-    fn a_link_covers_what_decides() {
+    fn the_signature_covers_subresources_and_amz_headers() {
         let sent = request(
             "/b/a%20b?versionId=1%2F2&x=y&AWSAccessKeyId=A&Signature=S&Expires=7&x-amz-security-token=T&acl",
             &[("content-type", "text/plain"), ("x-amz-acl", " private")],
             None,
         );
-        let link = Link::read(&sent, 7).unwrap();
-        assert_eq!(link.session_token, Some("T"));
+        let parsed = SignatureV2::parse(&sent, 7).unwrap();
+        assert_eq!(parsed.session_token, Some("T"));
         assert_eq!(
-            link.string_to_sign(&sent),
+            parsed.string_to_sign(&sent),
             "GET\n\ntext/plain\n7\nx-amz-acl:private\nx-amz-security-token:T\n/b/a%20b?acl&versionId=1/2"
         );
         let incomplete = request("/b/a?AWSAccessKeyId=A&Expires=7", &[], None);
-        assert!(Link::is_in(&incomplete) && Link::read(&incomplete, 7).is_err());
+        assert!(
+            SignatureV2::is_present(&incomplete) && SignatureV2::parse(&incomplete, 7).is_err()
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Requests to the store: signed, but for their bodies, which prove themselves. What it refuses becomes a [`Refusal`].
+//! Requests to the store: signed, but for their bodies, which prove themselves. What it refuses becomes a [`StoreError`].
 
 use std::pin::Pin;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -22,22 +22,22 @@ use strongroom_crypto::legacy_digest::Md5;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use crate::idle::Idle;
+use crate::pool::ConnectionPool;
 use crate::reply;
 use crate::request::latin1;
-use crate::store::{Arriving, NULL_VERSION, Refusal};
+use crate::store::{NULL_VERSION, SealedStream, StoreError};
 use crate::xml;
 
 /// How long the store may take to begin its answer, once it has the request.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the store may take to receive, copy or assemble an object.
-const SENDING_TIME_MAX: Duration = Duration::from_secs(60 * 60);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How long the store may send nothing.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest answer that is read as a whole: a list of a thousand keys.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
 /// Pieces of a body that wait for the store.
-const PIECES_WAITING_MAX: usize = 1;
+const QUEUED_FRAMES_MAX: usize = 1;
 const METADATA_TOO_LARGE: &str = "The metadata and the object's encrypted key together exceed the \
     limit of the backing store. Shorten the metadata or the encryption context.";
 const UNSIGNED: HeaderValue = HeaderValue::from_static("UNSIGNED-PAYLOAD");
@@ -68,7 +68,7 @@ impl Target {
     }
 
     /// The same version of the object, if one is known.
-    pub(super) fn of_version(&self, version: Option<&str>) -> Self {
+    pub(super) fn with_version(&self, version: Option<&str>) -> Self {
         match version {
             Some(version) => self.with("versionId", version),
             None => self.clone(),
@@ -99,19 +99,19 @@ impl Target {
 }
 
 /// Sends requests to a store.
-pub(super) struct Requests {
+pub(super) struct Client {
     endpoint: Endpoint,
     pub(super) region: String,
     credentials: RwLock<Credentials>,
     clock: Arc<dyn Clock>,
-    idle: Idle<Flow>,
+    pool: ConnectionPool<Flow>,
 }
 
 /// The body of a request, and its length.
-pub(super) type Sent = (Flowing, u64);
+pub(super) type RequestBody = (Flowing, u64);
 
 /// A request without a body.
-pub(super) fn nothing() -> Sent {
+pub(super) fn empty_body() -> RequestBody {
     (
         Empty::new().map_err(|never| match never {}).boxed_unsync(),
         0,
@@ -119,7 +119,7 @@ pub(super) fn nothing() -> Sent {
 }
 
 /// A body that is there.
-pub(super) fn whole(body: impl Into<Bytes>) -> Sent {
+pub(super) fn full_body(body: impl Into<Bytes>) -> RequestBody {
     let body = body.into();
     let length = body.len() as u64;
     (
@@ -130,7 +130,7 @@ pub(super) fn whole(body: impl Into<Bytes>) -> Sent {
     )
 }
 
-impl Requests {
+impl Client {
     pub(super) fn new(
         endpoint: Endpoint,
         region: String,
@@ -141,7 +141,7 @@ impl Requests {
             endpoint,
             region,
             credentials: RwLock::new(credentials),
-            idle: Idle::new(Arc::clone(&clock)),
+            pool: ConnectionPool::new(Arc::clone(&clock)),
             clock,
         }
     }
@@ -158,11 +158,11 @@ impl Requests {
         self: &Arc<Self>,
         method: Method,
         target: &Target,
-    ) -> Result<Bytes, Refusal> {
-        let answer = self
-            .send(method, target, HeaderMap::new(), nothing())
+    ) -> Result<Bytes, StoreError> {
+        let response = self
+            .send(method, target, HeaderMap::new(), empty_body())
             .await?;
-        answer.bytes().await
+        response.bytes().await
     }
 
     /// Sends a document with PUT. S3 requires Content-MD5 for configurations.
@@ -170,35 +170,35 @@ impl Requests {
         self: &Arc<Self>,
         target: &Target,
         document: Vec<u8>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), StoreError> {
         let mut md5 = Md5::new();
         md5.update(&document);
         let headers = header_map(&[("content-md5", &STANDARD.encode(md5.finish()))])?;
-        let answer = self.send(Method::PUT, target, headers, whole(document));
-        answer.await?.document().await.map(drop)
+        let response = self.send(Method::PUT, target, headers, full_body(document));
+        response.await?.document().await.map(drop)
     }
 
     /// Sends HEAD, and returns the response whatever its status.
     pub(super) async fn head(
         self: &Arc<Self>,
         target: &Target,
-    ) -> Result<(StatusCode, HeaderMap), Refusal> {
-        let answer = self.exchange(Method::HEAD, target, HeaderMap::new(), nothing());
-        let mut answer = answer.await?;
-        answer.next().await?;
-        Ok((answer.status, answer.headers))
+    ) -> Result<(StatusCode, HeaderMap), StoreError> {
+        let response = self.exchange(Method::HEAD, target, HeaderMap::new(), empty_body());
+        let mut response = response.await?;
+        response.next().await?;
+        Ok((response.status, response.headers))
     }
 
     /// Returns the headers of an object, or `None` if it does not exist.
     pub(super) async fn stat(
         self: &Arc<Self>,
         target: &Target,
-    ) -> Result<Option<HeaderMap>, Refusal> {
+    ) -> Result<Option<HeaderMap>, StoreError> {
         match self.head(target).await? {
             (StatusCode::OK, headers) => Ok(Some(headers)),
             // S3 API, HeadObject: 405 for the version of a delete marker.
             (StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _) => Ok(None),
-            (status, _) => Err(refusal(status, &[])),
+            (status, _) => Err(from_response(status, &[])),
         }
     }
 
@@ -208,12 +208,12 @@ impl Requests {
         method: Method,
         target: &Target,
         headers: HeaderMap,
-        sent: Sent,
-    ) -> Result<Answer, Refusal> {
-        let answer = self.exchange(method, target, headers, sent).await?;
-        match answer.status {
-            status if status.is_success() => Ok(answer),
-            status => Err(refusal(status, &answer.bytes().await?)),
+        sent: RequestBody,
+    ) -> Result<Response, StoreError> {
+        let response = self.exchange(method, target, headers, sent).await?;
+        match response.status {
+            status if status.is_success() => Ok(response),
+            status => Err(from_response(status, &response.bytes().await?)),
         }
     }
 
@@ -222,22 +222,22 @@ impl Requests {
         method: Method,
         target: &Target,
         headers: HeaderMap,
-        sent: Sent,
-    ) -> Result<Answer, Refusal> {
-        let time_max = match sent.1 {
-            0 if !headers.contains_key("x-amz-copy-source") => ANSWER_TIME_MAX,
-            _ => SENDING_TIME_MAX,
+        sent: RequestBody,
+    ) -> Result<Response, StoreError> {
+        let limit = match sent.1 {
+            0 if !headers.contains_key("x-amz-copy-source") => RESPONSE_TIMEOUT,
+            _ => TRANSFER_TIMEOUT,
         };
         let request = self.request(method, target, headers, sent)?;
-        let mut flow = match self.idle.take(Flow::is_ready) {
+        let mut flow = match self.pool.take(Flow::is_ready) {
             Some(flow) => flow,
             None => self.endpoint.open_flow().await.map_err(|it| failed(&it))?,
         };
-        let answered = timeout(time_max, flow.send(request)).await;
-        let answered = answered.unwrap_or(Err(Unreachable::Timeout));
-        let (parts, body) = answered.map_err(|it| failed(&it))?.into_parts();
-        Ok(Answer {
-            requests: Arc::clone(self),
+        let response = timeout(limit, flow.send(request)).await;
+        let response = response.unwrap_or(Err(Unreachable::Timeout));
+        let (parts, body) = response.map_err(|it| failed(&it))?.into_parts();
+        Ok(Response {
+            client: Arc::clone(self),
             flow: Some(flow),
             status: parts.status,
             headers: parts.headers,
@@ -246,28 +246,28 @@ impl Requests {
     }
 
     /// Sends what arrives as the body of a request.
-    pub(super) async fn send_arriving(
+    pub(super) async fn send_stream(
         self: &Arc<Self>,
         target: &Target,
         headers: HeaderMap,
         length: u64,
-        arriving: &mut dyn Arriving,
-    ) -> Result<Answer, Refusal> {
-        let (pieces, body) = Piped::new(length);
+        stream: &mut dyn SealedStream,
+    ) -> Result<Response, StoreError> {
+        let (pieces, body) = ChannelBody::new(length);
         let sent = (body.boxed_unsync(), length);
         let mut sending = std::pin::pin!(self.send(Method::PUT, target, headers, sent));
-        let mut pumping = std::pin::pin!(pump(arriving, pieces));
+        let mut pumping = std::pin::pin!(pump(stream, pieces));
         tokio::select! {
             pumped = &mut pumping => {
                 // Without its end the store takes nothing of it.
                 pumped?;
                 sending.await
             }
-            answer = &mut sending => {
-                let answer = answer?;
+            response = &mut sending => {
+                let response = response?;
                 // It has all of it, so this has ended, too.
                 pumping.await?;
-                Ok(answer)
+                Ok(response)
             }
         }
     }
@@ -277,8 +277,8 @@ impl Requests {
         method: Method,
         target: &Target,
         mut headers: HeaderMap,
-        (body, length): Sent,
-    ) -> Result<Request<Flowing>, Refusal> {
+        (body, length): RequestBody,
+    ) -> Result<Request<Flowing>, StoreError> {
         let base = self.endpoint.uri().path().trim_end_matches('/');
         let uri = Uri::try_from(format!("{base}/{}", target.path())).map_err(|it| failed(&it))?;
         let host = HeaderValue::from_str(self.endpoint.authority()).map_err(|it| failed(&it))?;
@@ -306,7 +306,7 @@ impl Requests {
             scope,
             now,
         )
-        .map_err(|_| Refusal::Failed("a request cannot be signed".to_owned()))?;
+        .map_err(|_| StoreError::Failed("a request cannot be signed".to_owned()))?;
         let mut request = Request::new(body);
         *request.method_mut() = method;
         *request.uri_mut() = uri;
@@ -315,27 +315,27 @@ impl Requests {
     }
 }
 
-pub(super) fn failed(error: &dyn std::fmt::Display) -> Refusal {
-    Refusal::Failed(format!("the S3 store: {error}"))
+pub(super) fn failed(error: &dyn std::fmt::Display) -> StoreError {
+    StoreError::Failed(format!("the S3 store: {error}"))
 }
 
 /// An answer, whose body may still be coming.
-pub(super) struct Answer {
-    requests: Arc<Requests>,
+pub(super) struct Response {
+    client: Arc<Client>,
     flow: Option<Flow>,
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     body: Incoming,
 }
 
-impl Answer {
+impl Response {
     /// The next of the body; nothing at its end.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Refusal> {
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         loop {
-            let frame = timeout(SILENCE_MAX, self.body.frame()).await;
+            let frame = timeout(READ_TIMEOUT, self.body.frame()).await;
             let Some(frame) = frame.map_err(|it| failed(&it))? else {
                 if let Some(flow) = self.flow.take() {
-                    self.requests.idle.keep(flow);
+                    self.client.pool.put(flow);
                 }
                 return Ok(None);
             };
@@ -347,7 +347,7 @@ impl Answer {
     }
 
     /// Reads the whole body. S3 sends whitespace for minutes while it copies or assembles.
-    pub(super) async fn bytes(mut self) -> Result<Bytes, Refusal> {
+    pub(super) async fn bytes(mut self) -> Result<Bytes, StoreError> {
         let read = async {
             let mut body = BytesMut::new();
             while let Some(data) = self.next().await? {
@@ -358,17 +358,17 @@ impl Answer {
             }
             Ok(body.freeze())
         };
-        timeout(SENDING_TIME_MAX, read)
+        timeout(TRANSFER_TIMEOUT, read)
             .await
             .map_err(|it| failed(&it))?
     }
 
     /// Reads the whole response. S3 may report an error in the body of a 200 response.
-    pub(super) async fn document(mut self) -> Result<(HeaderMap, Bytes), Refusal> {
+    pub(super) async fn document(mut self) -> Result<(HeaderMap, Bytes), StoreError> {
         let (status, headers) = (self.status, std::mem::take(&mut self.headers));
         let body = self.bytes().await?;
         match parse(&body, "Error", |_, _| {}) {
-            Ok(()) => Err(refusal(status, &body)),
+            Ok(()) => Err(from_response(status, &body)),
             Err(_) => Ok((headers, body)),
         }
     }
@@ -379,12 +379,12 @@ impl Answer {
 pub(super) fn parse(
     document: &[u8],
     root: &str,
-    mut take: impl FnMut(&str, String),
-) -> Result<(), Refusal> {
+    mut visit: impl FnMut(&str, String),
+) -> Result<(), StoreError> {
     let read = xml::read(document.trim_ascii_start(), |path, text| {
         match path.split_once('/').unwrap_or((path, "")) {
             (found, _) if found != root => return Err(Code::MalformedXml.into()),
-            (_, below) => take(below, text),
+            (_, below) => visit(below, text),
         }
         Ok(())
     });
@@ -392,7 +392,7 @@ pub(super) fn parse(
 }
 
 /// Returns the text of a required element, without surrounding quotes.
-pub(super) fn element(document: &[u8], root: &str, name: &str) -> Result<String, Refusal> {
+pub(super) fn element(document: &[u8], root: &str, name: &str) -> Result<String, StoreError> {
     let mut found = None;
     parse(document, root, |path, text| {
         if path == name && !text.is_empty() {
@@ -402,30 +402,30 @@ pub(super) fn element(document: &[u8], root: &str, name: &str) -> Result<String,
     found.ok_or_else(|| failed(&format!("{root} has no {name}")))
 }
 
-pub(super) fn header_map(pairs: &[(&str, &str)]) -> Result<HeaderMap, Refusal> {
+pub(super) fn header_map(pairs: &[(&str, &str)]) -> Result<HeaderMap, StoreError> {
     let mut headers = HeaderMap::new();
     for (name, value) in pairs {
-        reply::insert(&mut headers, name, value).map_err(Refusal::Content)?;
+        reply::insert(&mut headers, name, value).map_err(StoreError::Client)?;
     }
     Ok(headers)
 }
 
-pub(super) fn unsupported(feature: &str) -> Refusal {
+pub(super) fn unsupported(feature: &str) -> StoreError {
     let message = format!("The backing store does not support {feature}.");
-    Refusal::Content(Error::new(Code::NotImplemented, message))
+    StoreError::Client(Error::new(Code::NotImplemented, message))
 }
 
 /// Whether the store lacks an optional call, or the gateway's credentials do not allow it.
-pub(super) fn is_unavailable(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::Denied) || is_unsupported(refusal)
+pub(super) fn is_unavailable(error: &StoreError) -> bool {
+    matches!(error, StoreError::Denied) || is_unsupported(error)
 }
 
-pub(super) fn is_unsupported(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::Content(error) if error.code == Code::NotImplemented)
+pub(super) fn is_unsupported(error: &StoreError) -> bool {
+    matches!(error, StoreError::Client(error) if error.code == Code::NotImplemented)
 }
 
 /// What an error of the store means.
-pub(super) fn refusal(status: StatusCode, body: &[u8]) -> Refusal {
+pub(super) fn from_response(status: StatusCode, body: &[u8]) -> StoreError {
     let (mut code, mut message) = (String::new(), String::new());
     // Whatever was read tells more than nothing.
     let _ = xml::read(body, |path, text| {
@@ -436,20 +436,20 @@ pub(super) fn refusal(status: StatusCode, body: &[u8]) -> Refusal {
         }
         Ok(())
     });
-    let relayed = |code, message: &str| Refusal::Content(Error::new(code, message));
+    let relayed = |code, message: &str| StoreError::Client(Error::new(code, message));
     match (code.as_str(), status) {
-        ("BucketAlreadyExists" | "BucketAlreadyOwnedByYou", _) => Refusal::Foreign,
-        ("AccessDenied", _) => Refusal::Denied,
+        ("BucketAlreadyExists" | "BucketAlreadyOwnedByYou", _) => StoreError::ForeignBucket,
+        ("AccessDenied", _) => StoreError::Denied,
         ("TooManyBuckets", _) => relayed(Code::TooManyBuckets, &message),
         ("InvalidBucketName", _) => relayed(Code::InvalidBucketName, &message),
         ("InvalidArgument", _) => relayed(Code::InvalidArgument, &message),
         ("InvalidTag", _) => relayed(Code::InvalidTag, &message),
         ("EntityTooLarge", _) => relayed(Code::EntityTooLarge, &message),
         // Ranges are computed from the length that the object had.
-        (_, StatusCode::RANGE_NOT_SATISFIABLE) => Refusal::Replaced,
-        ("SlowDown", _) => Refusal::Content(Code::SlowDown.into()),
+        (_, StatusCode::RANGE_NOT_SATISFIABLE) => StoreError::Replaced,
+        ("SlowDown", _) => StoreError::Client(Code::SlowDown.into()),
         ("ConditionalRequestConflict", _) => {
-            Refusal::Content(Code::ConditionalRequestConflict.into())
+            StoreError::Client(Code::ConditionalRequestConflict.into())
         }
         ("MetadataTooLarge" | "RequestHeaderSectionTooLarge", _) => {
             relayed(Code::MetadataTooLarge, METADATA_TOO_LARGE)
@@ -459,11 +459,13 @@ pub(super) fn refusal(status: StatusCode, body: &[u8]) -> Refusal {
         | (_, StatusCode::MOVED_PERMANENTLY | StatusCode::TEMPORARY_REDIRECT) => {
             failed(&"the bucket is in another Region; check --store and --store-region")
         }
-        ("NoSuchBucket", _) => Refusal::NoSuchBucket,
-        ("BucketNotEmpty", _) => Refusal::NotEmpty,
-        ("NoSuchUpload", _) => Refusal::NoSuchUpload,
-        ("InvalidPart", _) => Refusal::NoSuchPart,
-        ("PreconditionFailed", _) | (_, StatusCode::PRECONDITION_FAILED) => Refusal::Condition,
+        ("NoSuchBucket", _) => StoreError::NoSuchBucket,
+        ("BucketNotEmpty", _) => StoreError::NotEmpty,
+        ("NoSuchUpload", _) => StoreError::NoSuchUpload,
+        ("InvalidPart", _) => StoreError::NoSuchPart,
+        ("PreconditionFailed", _) | (_, StatusCode::PRECONDITION_FAILED) => {
+            StoreError::PreconditionFailed
+        }
         // Names that the store cannot have, for example.
         (
             "InvalidRequest"
@@ -473,36 +475,41 @@ pub(super) fn refusal(status: StatusCode, body: &[u8]) -> Refusal {
             | "ExistingObjectIsFile",
             _,
         ) => relayed(Code::InvalidRequest, &message),
-        ("NoSuchKey" | "NoSuchVersion", _) | ("", StatusCode::NOT_FOUND) => Refusal::NoSuchObject,
+        ("NoSuchKey" | "NoSuchVersion", _) | ("", StatusCode::NOT_FOUND) => {
+            StoreError::NoSuchObject
+        }
         _ => failed(&format!("{status} {code}: {message}")),
     }
 }
 
 /// A body whose pieces come from another future of the same task.
-struct Piped {
+struct ChannelBody {
     pieces: mpsc::Receiver<Bytes>,
-    left: u64,
+    remaining: u64,
 }
 
-impl Piped {
+impl ChannelBody {
     fn new(length: u64) -> (mpsc::Sender<Bytes>, Self) {
-        let (sender, pieces) = mpsc::channel(PIECES_WAITING_MAX);
-        let left = length;
-        (sender, Self { pieces, left })
+        let (sender, pieces) = mpsc::channel(QUEUED_FRAMES_MAX);
+        let remaining = length;
+        (sender, Self { pieces, remaining })
     }
 }
 
 /// All of what arrives, once it is verified.
-pub(super) async fn gather(arriving: &mut dyn Arriving) -> Result<BytesMut, Refusal> {
-    let mut held = BytesMut::new();
-    while let Some(piece) = arriving.next().await? {
-        held.extend_from_slice(&piece);
+pub(super) async fn buffer(stream: &mut dyn SealedStream) -> Result<BytesMut, StoreError> {
+    let mut buffered = BytesMut::new();
+    while let Some(piece) = stream.next().await? {
+        buffered.extend_from_slice(&piece);
     }
-    Ok(held)
+    Ok(buffered)
 }
 
-async fn pump(arriving: &mut dyn Arriving, pieces: mpsc::Sender<Bytes>) -> Result<(), Refusal> {
-    while let Some(piece) = arriving.next().await? {
+async fn pump(
+    stream: &mut dyn SealedStream,
+    pieces: mpsc::Sender<Bytes>,
+) -> Result<(), StoreError> {
+    while let Some(piece) = stream.next().await? {
         if pieces.send(piece).await.is_err() {
             // The store answered early, or the connection ended: the request tells.
             return Ok(());
@@ -511,7 +518,7 @@ async fn pump(arriving: &mut dyn Arriving, pieces: mpsc::Sender<Bytes>) -> Resul
     Ok(())
 }
 
-impl Body for Piped {
+impl Body for ChannelBody {
     type Data = Bytes;
     type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -519,38 +526,38 @@ impl Body for Piped {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return Poll::Ready(None);
         }
         let Some(piece) = ready!(self.pieces.poll_recv(context)) else {
             return Poll::Ready(Some(Err("the body broke off".into())));
         };
-        self.left = self.left.saturating_sub(piece.len() as u64);
+        self.remaining = self.remaining.saturating_sub(piece.len() as u64);
         Poll::Ready(Some(Ok(Frame::data(piece))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left)
+        SizeHint::with_exact(self.remaining)
     }
 }
 
 /// The text of a header; each character is one byte.
-pub(super) fn text(headers: &HeaderMap, name: &str) -> Option<String> {
+pub(super) fn header(headers: &HeaderMap, name: &str) -> Option<String> {
     let value = headers.get(name)?;
     Some(latin1(value.as_bytes()).into_owned())
 }
 
 /// The ETag that an answer tells, without quotes.
-pub(super) fn etag(headers: &HeaderMap) -> Result<String, Refusal> {
-    let etag = text(headers, "etag").ok_or_else(|| failed(&"a response has no ETag"))?;
+pub(super) fn etag(headers: &HeaderMap) -> Result<String, StoreError> {
+    let etag = header(headers, "etag").ok_or_else(|| failed(&"a response has no ETag"))?;
     Ok(etag.trim_matches('"').to_owned())
 }
 
 /// The version that a response describes.
 pub(super) fn version_id(headers: &HeaderMap) -> String {
-    text(headers, "x-amz-version-id").unwrap_or_else(|| NULL_VERSION.to_owned())
+    header(headers, "x-amz-version-id").unwrap_or_else(|| NULL_VERSION.to_owned())
 }

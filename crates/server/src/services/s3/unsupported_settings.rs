@@ -4,19 +4,19 @@ use std::marker::PhantomData;
 
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::shapes::{
-    GetBucketLifecycleConfigurationRequest, GetBucketReplicationRequest, GetBucketWebsiteRequest,
-    GetObjectLockConfigurationRequest, OfBucket,
+    BucketInput, GetBucketLifecycleConfigurationRequest, GetBucketReplicationRequest,
+    GetBucketWebsiteRequest, GetObjectLockConfigurationRequest,
 };
 use strongroom_aws::shape::{NoOutput, Shape};
 
-use super::one_bucket::targets;
+use super::bucket_operation::targets;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, refuse_with};
 
 /// An operation that tells of a setting that it is empty.
-pub(in crate::services) struct Nothing<I>(PhantomData<I>);
+pub(in crate::services) struct EmptySetting<I>(PhantomData<I>);
 
-impl<I: OfBucket + Shape + Send + Sync + 'static> Operation for Nothing<I> {
+impl<I: BucketInput + Shape + Send + Sync + 'static> Operation for EmptySetting<I> {
     type Input = I;
     type Output = NoOutput;
 
@@ -30,30 +30,30 @@ impl<I: OfBucket + Shape + Send + Sync + 'static> Operation for Nothing<I> {
 }
 
 /// An operation that tells of a setting that it is not there.
-pub(in crate::services) struct NotThere<I>(PhantomData<I>);
+pub(in crate::services) struct MissingSetting<I>(PhantomData<I>);
 
 /// A request for a setting that no bucket has.
-pub(in crate::services) trait OfAbsent: OfBucket {
+pub(in crate::services) trait MissingSettingInput: BucketInput {
     /// What is answered.
     const CODE: Code;
 }
 
-macro_rules! absent {
+macro_rules! missing_settings {
     ($($request:ident $code:ident;)*) => {
-        $(impl OfAbsent for $request {
+        $(impl MissingSettingInput for $request {
             const CODE: Code = Code::$code;
         })*
     };
 }
 
-absent! {
+missing_settings! {
     GetBucketLifecycleConfigurationRequest NoSuchLifecycleConfiguration;
     GetBucketReplicationRequest ReplicationConfigurationNotFoundError;
     GetBucketWebsiteRequest NoSuchWebsiteConfiguration;
     GetObjectLockConfigurationRequest ObjectLockConfigurationNotFoundError;
 }
 
-impl<I: OfAbsent + Shape + Send + Sync + 'static> Operation for NotThere<I> {
+impl<I: MissingSettingInput + Shape + Send + Sync + 'static> Operation for MissingSetting<I> {
     type Input = I;
     type Output = NoOutput;
 

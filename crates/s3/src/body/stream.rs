@@ -25,14 +25,14 @@ pub(crate) enum Sender {
 }
 
 /// Reads a body without interpreting it.
-pub(crate) struct Frames {
+pub(crate) struct BodyStream {
     body: Incoming,
     sender: Sender,
     /// How much longer the gateway waits. Time that it spends elsewhere does not count.
     allowance: Duration,
 }
 
-impl Frames {
+impl BodyStream {
     pub(crate) fn new(body: Incoming, sender: Sender) -> Self {
         Self {
             body,
@@ -75,7 +75,7 @@ mod tests {
     use http_body::{Body, Frame};
     use tokio::time::{Interval, interval};
 
-    use super::{BodyExt, Bytes, Code, Duration, Frames, Sender};
+    use super::{BodyExt, BodyStream, Bytes, Code, Duration, Sender};
 
     /// Sends the same number of bytes at each tick, without end.
     struct Paced(Interval, usize);
@@ -107,10 +107,10 @@ mod tests {
             ),
         ] {
             let body = Paced(interval(Duration::from_secs(seconds)), bytes);
-            let mut frames = Frames::new(body.boxed_unsync(), sender);
+            let mut stream = BodyStream::new(body.boxed_unsync(), sender);
             let mut first_error = None;
             for _ in 0..10 {
-                first_error = first_error.or(frames.next_data().await.err().map(|it| it.code));
+                first_error = first_error.or(stream.next_data().await.err().map(|it| it.code));
             }
             assert_eq!(
                 first_error, expected,

@@ -1,0 +1,113 @@
+//! Wrapping keys that are kept for a while, so that not every object needs a call of its own.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use strongroom_base::{Clock, Instant};
+
+/// How long they are kept.
+const TTL: Duration = Duration::from_secs(5 * 60);
+/// How many; the oldest goes first.
+const CAPACITY: usize = 10_000;
+
+/// How many places values can be made for at one time. Places share turns, so one may wait for another now and then.
+const LOAD_LOCKS: usize = 64;
+
+/// Values that are forgotten in time, each at its place.
+pub(super) struct KeyCache<T> {
+    clock: Arc<dyn Clock>,
+    entries: Mutex<Entries<T>>,
+    load_locks: [tokio::sync::Mutex<()>; LOAD_LOCKS],
+}
+
+struct Entries<T> {
+    by_key: BTreeMap<String, (Instant, T)>,
+    /// Places in the order of their times.
+    in_order: VecDeque<(Instant, String)>,
+}
+
+impl<T: Clone> KeyCache<T> {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
+        let entries = Mutex::new(Entries {
+            by_key: BTreeMap::new(),
+            in_order: VecDeque::new(),
+        });
+        Self {
+            clock,
+            entries,
+            load_locks: std::array::from_fn(|_| tokio::sync::Mutex::default()),
+        }
+    }
+
+    /// The value at `place`. If there is none, one request makes it, and others that want it wait.
+    pub(super) async fn get_or_load<E>(
+        &self,
+        key: String,
+        load: impl AsyncFnOnce() -> Result<T, E>,
+    ) -> Result<T, E> {
+        if let Some(cached) = self.get(&key) {
+            return Ok(cached);
+        }
+        let mut hasher = DefaultHasher::new();
+        key.hash(&mut hasher);
+        let lock = usize::try_from(hasher.finish() % LOAD_LOCKS as u64).unwrap_or_default();
+        let _guard = match self.load_locks.get(lock) {
+            Some(lock) => Some(lock.lock().await),
+            None => None,
+        };
+        if let Some(cached) = self.get(&key) {
+            return Ok(cached);
+        }
+        let loaded = load().await?;
+        self.insert(key, loaded.clone());
+        Ok(loaded)
+    }
+
+    pub(super) fn get(&self, key: &str) -> Option<T> {
+        let now = self.clock.monotonic();
+        let entries = self.entries();
+        let (inserted, value) = entries.by_key.get(key)?;
+        (now.since(*inserted) < TTL).then(|| value.clone())
+    }
+
+    pub(super) fn insert(&self, key: String, value: T) {
+        let now = self.clock.monotonic();
+        let mut entries = self.entries();
+        entries.in_order.push_back((now, key.clone()));
+        entries.by_key.insert(key, (now, value));
+        if entries.in_order.len() > CAPACITY {
+            entries.evict_oldest();
+        }
+    }
+
+    pub(super) fn evict_expired(&self) {
+        let now = self.clock.monotonic();
+        let mut entries = self.entries();
+        let is_expired = |entries: &Entries<T>| {
+            let first = entries.in_order.front();
+            first.is_some_and(|(inserted, _)| now.since(*inserted) >= TTL)
+        };
+        while is_expired(&entries) {
+            entries.evict_oldest();
+        }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Entries<T>> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<T> Entries<T> {
+    fn evict_oldest(&mut self) {
+        let Some((inserted, key)) = self.in_order.pop_front() else {
+            return;
+        };
+        // It may have been replaced by a newer one.
+        let is_same = |cached: &(Instant, T)| cached.0 == inserted;
+        if self.by_key.get(&key).is_some_and(is_same) {
+            self.by_key.remove(&key);
+        }
+    }
+}
