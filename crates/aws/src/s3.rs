@@ -1,4 +1,5 @@
-//! S3 as far as gateway and service share it: what a request asks for, what they say to each other about it, and S3's errors.
+//! The parts of S3 that the gateway and the service share: request parsing, the messages between
+//! the two, and S3's errors.
 
 pub mod address;
 pub mod admission;
@@ -28,9 +29,9 @@ pub use sigv2::SignatureV2;
 pub(crate) use sigv2::expired;
 pub use source::Source;
 
-/// The name in credential scopes.
+/// The service name in credential scopes.
 pub const SIGNING_NAME: &str = "s3";
-/// The principal of the gateway's socket.
+/// The service principal of the gateway's socket.
 pub const PRINCIPAL: &str = "s3.amazonaws.com";
-/// The namespace of results; errors have none.
+/// The XML namespace of results. Errors have none.
 pub const NAMESPACE: &str = "http://s3.amazonaws.com/doc/2006-03-01/";

@@ -1,5 +1,5 @@
-//! Content on its way in: a request's body out of its framing, or another object. It is verified as it streams, and its end is only
-//! told when lengths, digests, checksums and signatures agree.
+//! Streams and verifies incoming content: a request body, or the source of a copy. Lengths,
+//! digests, checksums and signatures are all checked before the content counts as complete.
 
 pub(crate) mod chunked;
 mod declared;
@@ -25,39 +25,39 @@ pub(crate) use self::stream::{BodyStream, Sender};
 use crate::checksum::{Checksum, Hasher};
 use crate::service::Service;
 
-/// Content, before it is sealed.
+/// A stream of plaintext.
 pub(crate) trait ContentSource: Send {
-    /// The next of it; nothing at the end.
+    /// Returns the next data, or `None` at the end.
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>>;
 
-    /// The checksum that followed the content.
+    /// Returns the trailing checksum, once the stream has ended.
     fn trailer(&mut self) -> Option<Checksum> {
         None
     }
 }
 
-/// Content that arrives and is verified.
+/// A plaintext stream that is checked against the client's declarations.
 pub(crate) struct Content {
     source: Box<dyn ContentSource>,
     declared: Declared,
     bytes: u64,
     sha256: Option<Sha256>,
     md5: Option<Md5>,
-    /// The checksum that is kept, and one that is only claimed.
+    /// Computes the stored checksum. `client_checksum` is set if the client uses another algorithm.
     checksum: Hasher,
     client_checksum: Option<Hasher>,
 }
 
-/// What is known of content that arrived.
+/// The digests of verified content.
 pub(crate) struct Verified {
-    /// Its MD5, if that was asked for.
+    /// Present only if the MD5 becomes the ETag.
     pub(crate) md5: Option<[u8; 16]>,
-    /// Its checksum.
+    /// The checksum to store with the object.
     pub(crate) checksum: Checksum,
 }
 
 impl Content {
-    /// The content of a request's body.
+    /// Decodes a request body according to its declared framing.
     pub(crate) fn from_request(
         incoming: Incoming,
         declared: Declared,
@@ -87,7 +87,6 @@ impl Content {
         Ok(Self::new(source, declared))
     }
 
-    /// Other content.
     pub(crate) fn new(source: Box<dyn ContentSource>, declared: Declared) -> Self {
         Self {
             source,
@@ -103,12 +102,12 @@ impl Content {
         }
     }
 
-    /// How long it is.
+    /// Returns the declared length.
     pub(crate) fn length(&self) -> u64 {
         self.declared.length
     }
 
-    /// The next of it; nothing at the end.
+    /// Returns the next data, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         let Some(data) = self.source.next().await? else {
             return Ok(None);
@@ -130,7 +129,7 @@ impl Content {
         Ok(Some(data))
     }
 
-    /// Compares what arrived with what was claimed.
+    /// Verifies the length, digests and checksum of the received content.
     pub(crate) fn finish(mut self) -> Result<Verified, Error> {
         if self.bytes != self.declared.length {
             return Err(Code::IncompleteBody.into());
@@ -154,7 +153,7 @@ impl Content {
     }
 }
 
-/// Content did not have the checksum that it was sent with.
+/// Returns the BadDigest error for content that does not match its checksum.
 pub(crate) fn mismatch(checksum: &Checksum) -> Error {
     let name = checksum.algorithm.name();
     Error::new(
@@ -169,14 +168,14 @@ impl ContentSource for BodyStream {
     }
 }
 
-/// A body framed as `aws-chunked`.
+/// A body with `aws-chunked` framing.
 struct ChunkedBody {
     stream: BodyStream,
     input: Bytes,
     chunks: ChunkDecoder,
     verifier: Option<ChunkVerifier>,
     trailer: Option<Checksum>,
-    /// Of which algorithm a checksum was announced that follows the data.
+    /// The checksum algorithm announced in `x-amz-trailer`.
     announced: Option<crate::checksum::Algorithm>,
 }
 
@@ -234,7 +233,7 @@ impl ChunkedBody {
         match (self.announced, &self.trailer) {
             (Some(_), None) => Err(Error::new(
                 Code::InvalidRequest,
-                "The trailer that x-amz-trailer announces did not come.",
+                "The body lacks the trailer that x-amz-trailer announces.",
             )),
             _ => Ok(None),
         }

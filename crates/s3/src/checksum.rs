@@ -1,4 +1,4 @@
-//! The checksums that clients send and are told (S3 User Guide, "Checking object integrity"): computed while content streams.
+//! Streaming computation of S3's object checksums (S3 User Guide, "Checking object integrity").
 
 use std::hash::Hasher as _;
 
@@ -9,14 +9,14 @@ use strongroom_crypto::digest::{Sha256, Sha512};
 use strongroom_crypto::legacy_digest::{Md5, Sha1};
 use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 
-/// How a checksum is computed.
+/// A checksum algorithm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Algorithm {
-    /// CRC-32 as in zip files.
+    /// CRC-32 (ISO-HDLC), as used by zip.
     Crc32,
-    /// Castagnoli's.
+    /// CRC-32C (Castagnoli).
     Crc32c,
-    /// That of NVMe: what S3 adds when the client sent none.
+    /// CRC-64/NVME, which S3 uses if the client sends no checksum.
     Crc64Nvme,
     /// SHA-1.
     Sha1,
@@ -26,32 +26,30 @@ pub enum Algorithm {
     Sha512,
     /// MD5.
     Md5,
-    /// XXH64 with the seed 0.
+    /// XXH64 with seed 0.
     XxHash64,
-    /// XXH3 of 64 bits.
+    /// 64-bit XXH3.
     XxHash3,
-    /// XXH3 of 128 bits.
+    /// 128-bit XXH3.
     XxHash128,
 }
 
-/// What the checksum of an object of parts is computed of.
+/// How the checksum of a multipart object is computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChecksumType {
-    /// Of the checksums of its parts.
+    /// A checksum of the concatenated part checksums.
     Composite,
-    /// Of its content.
+    /// A checksum of the whole content.
     FullObject,
 }
 
-/// What an algorithm is called.
+/// The identifiers of an algorithm.
 struct Row {
     algorithm: Algorithm,
-    /// Where it is stored.
+    /// Identifies the algorithm in stored objects.
     number: u8,
     name: &'static str,
-    /// The header that has its values.
     header: &'static str,
-    /// The element that has them.
     element: &'static str,
 }
 
@@ -129,22 +127,22 @@ const ROWS: [Row; 10] = [
 ];
 
 impl Algorithm {
-    /// All of them.
+    /// Returns all algorithms.
     pub fn all() -> impl Iterator<Item = Self> {
         ROWS.iter().map(|row| row.algorithm)
     }
 
-    /// The algorithm that clients call so, in any case of letters.
+    /// Looks up an algorithm by its API name, ignoring case.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::find(|row| row.name.eq_ignore_ascii_case(name))
     }
 
-    /// The algorithm whose values stand in this header.
+    /// Looks up an algorithm by the name of its HTTP header.
     pub fn from_header(name: &str) -> Option<Self> {
         Self::find(|row| row.header.eq_ignore_ascii_case(name))
     }
 
-    /// The algorithm whose values stand in this element.
+    /// Looks up an algorithm by the name of its XML element.
     pub fn from_element(name: &str) -> Option<Self> {
         Self::find(|row| row.element == name)
     }
@@ -163,17 +161,17 @@ impl Algorithm {
         self.route().number
     }
 
-    /// Its name.
+    /// Returns the API name, such as `CRC32`.
     pub fn name(self) -> &'static str {
         self.route().name
     }
 
-    /// The header that has its values.
+    /// Returns the name of the HTTP header that carries the checksum.
     pub fn header(self) -> &'static str {
         self.route().header
     }
 
-    /// What its values are called in XML.
+    /// Returns the name of the XML element that carries the checksum.
     pub fn element(self) -> &'static str {
         self.route().element
     }
@@ -184,7 +182,7 @@ impl Algorithm {
         rows.find(|row| row.algorithm == self).unwrap_or(first)
     }
 
-    /// The length of its values.
+    /// Returns the length of a checksum in bytes.
     pub fn bytes(self) -> usize {
         match self {
             Self::Crc32 | Self::Crc32c => 4,
@@ -196,7 +194,7 @@ impl Algorithm {
         }
     }
 
-    /// What the checksum of an object of parts is of, unless its client says otherwise.
+    /// Returns the checksum type of a multipart upload that does not specify one.
     pub fn default_type(self) -> ChecksumType {
         match self {
             Self::Crc64Nvme => ChecksumType::FullObject,
@@ -204,7 +202,8 @@ impl Algorithm {
         }
     }
 
-    /// Whether there are checksums of this kind (S3 User Guide: those of whole objects are CRCs, and CRC-64 has no others).
+    /// Returns whether the algorithm supports this type. Per the S3 User Guide, only CRCs have
+    /// full-object checksums, and CRC-64 has no composite ones.
     pub fn supports(self, kind: ChecksumType) -> bool {
         match kind {
             ChecksumType::Composite => self != Self::Crc64Nvme,
@@ -241,7 +240,7 @@ impl ChecksumType {
         kinds.find(|kind| kind.number() == number)
     }
 
-    /// Its name.
+    /// Returns the API name, such as `COMPOSITE`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Composite => "COMPOSITE",
@@ -249,36 +248,36 @@ impl ChecksumType {
         }
     }
 
-    /// The kind that clients call so.
+    /// Looks up a checksum type by its API name.
     pub fn from_name(name: &str) -> Option<Self> {
         let mut kinds = [Self::Composite, Self::FullObject].into_iter();
         kinds.find(|kind| kind.name() == name)
     }
 }
 
-/// A checksum.
+/// A checksum value with its algorithm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checksum {
-    /// How it was computed.
+    /// The algorithm.
     pub algorithm: Algorithm,
-    /// Its value, as long as the algorithm says.
+    /// The raw value, [`Algorithm::bytes`] long.
     pub value: Vec<u8>,
 }
 
 impl Checksum {
-    /// The checksum that a header or element tells, in base64; nothing if it is none of this algorithm.
+    /// Parses a base64 value. Returns `None` if it is invalid or has the wrong length.
     pub fn parse(algorithm: Algorithm, text: &str) -> Option<Self> {
         let value = STANDARD.decode(text.trim()).ok()?;
         (value.len() == algorithm.bytes()).then_some(Self { algorithm, value })
     }
 
-    /// As it is told.
+    /// Returns the value in base64, as sent in headers and XML.
     pub fn text(&self) -> String {
         STANDARD.encode(&self.value)
     }
 
-    /// The checksum of parts from theirs, each with the length of its content. Nothing if there is none of this kind, or a part has
-    /// none.
+    /// Combines part checksums, each paired with the size of its part. Returns `None` if there are
+    /// no parts, a part has no checksum, or a full-object checksum is requested for a non-CRC.
     pub fn from_parts<'p>(
         algorithm: Algorithm,
         kind: ChecksumType,
@@ -317,7 +316,7 @@ impl Checksum {
     }
 }
 
-/// The CRC that a value tells.
+/// Decodes a big-endian CRC value.
 fn number(algorithm: Algorithm, value: &[u8]) -> Option<u64> {
     let all = value
         .iter()
@@ -325,7 +324,7 @@ fn number(algorithm: Algorithm, value: &[u8]) -> Option<u64> {
     (value.len() == algorithm.bytes()).then_some(all)
 }
 
-/// A checksum of content that still arrives.
+/// Computes a checksum incrementally.
 pub struct Hasher {
     algorithm: Algorithm,
     state: State,
@@ -343,7 +342,7 @@ enum State {
 }
 
 impl Hasher {
-    /// The checksum of nothing yet.
+    /// Starts a new computation.
     pub fn new(algorithm: Algorithm) -> Self {
         let state = match algorithm {
             Algorithm::Sha1 => State::Sha1(Sha1::new()),
@@ -360,12 +359,12 @@ impl Hasher {
         Self { algorithm, state }
     }
 
-    /// Its algorithm.
+    /// Returns the algorithm.
     pub fn algorithm(&self) -> Algorithm {
         self.algorithm
     }
 
-    /// Adds `data`.
+    /// Feeds `data` into the checksum.
     pub fn update(&mut self, data: &[u8]) {
         match &mut self.state {
             State::Crc(digest) => digest.update(data),
@@ -379,7 +378,7 @@ impl Hasher {
         }
     }
 
-    /// The checksum of everything.
+    /// Returns the checksum of all data.
     pub fn finish(self) -> Checksum {
         let algorithm = self.algorithm;
         let value = match self.state {
@@ -388,7 +387,7 @@ impl Hasher {
             State::Sha256(digest) => digest.finish().to_vec(),
             State::Sha512(digest) => digest.finish().to_vec(),
             State::Md5(digest) => digest.finish().to_vec(),
-            // As xxHash writes them: the highest byte first.
+            // xxHash's canonical representation is big-endian.
             State::XxHash64(hash) => hash.finish().to_be_bytes().to_vec(),
             State::XxHash3(hash) => hash.finish().to_be_bytes().to_vec(),
             State::XxHash128(hash) => hash.finish_128().to_be_bytes().to_vec(),
@@ -413,7 +412,8 @@ mod tests {
         hasher.finish()
     }
 
-    /// For `123456789`: the check values of the catalogue of CRCs, and what OpenSSL and the C library of xxHash compute.
+    /// Expected values for `123456789` come from the CRC catalogue, OpenSSL and the xxHash C
+    /// library.
     #[test]
     fn checksums_match_known_answers() {
         for (algorithm, hexadecimal) in [

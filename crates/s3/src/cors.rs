@@ -1,5 +1,5 @@
-//! Answers CORS preflights and adds CORS headers to responses. The service holds the rules; it is
-//! asked only for requests with an Origin header.
+//! Answers CORS preflights and adds CORS headers to responses. The service holds the rules, and is
+//! consulted only for requests with an Origin header.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::request::{Ids, Peer, host_bucket};
 const REQUESTED_HEADERS_MAX: usize = 100;
 const VARIES_BY: &str = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method";
 
-/// Answers `request` and applies the CORS rules of its bucket, also to errors.
+/// Handles `request` and applies the CORS rules of its bucket, also to error responses.
 pub(crate) async fn answer(
     gateway: &Arc<Gateway>,
     request: Request<Incoming>,

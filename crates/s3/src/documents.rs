@@ -1,5 +1,5 @@
-//! Bodies that are no content: documents, which are read as wholes, and what nobody reads. All documents that are being read share their
-//! room, each as far as it has come.
+//! Buffers request bodies that hold a document rather than object content. All documents share one
+//! memory budget, which is charged as their bytes arrive.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,25 +18,26 @@ use crate::checksum::Algorithm;
 use crate::gateway::Gateway;
 use crate::request::Request;
 
-/// What all documents may take together.
+/// The memory budget that all buffered documents share.
 pub(crate) const DOCUMENT_BUDGET_KIBIBYTES: usize = 64 << 10;
-/// The longest document: a list of 10,000 parts with checksums has a megabyte and a half.
+/// Maximum size of a document. A list of 10,000 parts with checksums takes 1.5 MB.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 << 20;
-/// So much of each document is outside the shared room, so large ones cannot starve usual ones.
+/// This much of each document is not charged to the budget, so that large documents cannot starve
+/// ordinary ones.
 const UNCHARGED_BYTES: usize = 128 << 10;
-/// How long a whole document may take. It is read before its sender is authenticated.
+/// Timeout for receiving a whole document, which happens before its sender is authenticated.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(60);
-/// How much of an unread body is received, and for how long, before the client is told that it is not wanted.
+/// Limits on draining an unread body. Beyond them, the connection is closed.
 const DRAIN_BYTES_MAX: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A document, and the room that it takes.
+/// A buffered document with its share of the memory budget.
 pub(crate) struct Document {
     pub(crate) bytes: Bytes,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-/// Reads the document in a request's body, and verifies its digests.
+/// Reads the request body into memory and verifies its digests.
 pub(crate) async fn read(
     gateway: &Gateway,
     request: &Request,
@@ -84,7 +85,7 @@ async fn receive(gateway: &Gateway, mut content: Content) -> Result<Document, Er
     })
 }
 
-/// Grows `room` to hold a document of `bytes`.
+/// Grows `permit` to cover a document of `bytes`. Fails with SlowDown if the budget is exhausted.
 fn reserve(
     budget: &Arc<Semaphore>,
     permit: &mut Option<OwnedSemaphorePermit>,
@@ -102,13 +103,13 @@ fn reserve(
     Ok(())
 }
 
-/// A body that comes back when nobody wants more of it.
+/// A body that is handed to its [`Drainer`] when dropped.
 pub(crate) struct ReclaimableBody {
     body: Option<Incoming>,
     drainer: Drainer,
 }
 
-/// Where it comes back to.
+/// Discards the part of a body that the operation did not read.
 #[derive(Clone, Default)]
 pub(crate) struct Drainer(Arc<Mutex<Option<Incoming>>>);
 
@@ -159,7 +160,7 @@ impl Body for ReclaimableBody {
 }
 
 impl Drainer {
-    /// Receives and forgets what is left, if that is not too much.
+    /// Reads and discards the rest of the body, within the limits on size and time.
     pub(crate) async fn drain(self) {
         let unread = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(mut body) = unread.filter(|body| !body.is_end_stream()) else {
@@ -174,7 +175,7 @@ impl Drainer {
                 }
             }
         };
-        // Whoever takes longer finds its connection closed.
+        // After a timeout the body stays unread, which closes the connection.
         let _ = timeout(DRAIN_TIMEOUT, drain).await;
     }
 }

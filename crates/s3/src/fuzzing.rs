@@ -52,7 +52,8 @@ pub fn result_with(text: &str) -> String {
     xml.finish()
 }
 
-/// Returns whether DeleteObjects, CompleteMultipartUpload and UpdateObjectEncryption accept it.
+/// Returns whether DeleteObjects, CompleteMultipartUpload and UpdateObjectEncryption, in this
+/// order, accept `document`.
 pub fn accepted_by(document: &[u8]) -> [bool; 3] {
     [
         delete::parse(document).is_ok(),
@@ -61,7 +62,7 @@ pub fn accepted_by(document: &[u8]) -> [bool; 3] {
     ]
 }
 
-/// Returns the content and the trailers of an `aws-chunked` body that arrives in `piece` bytes.
+/// Decodes an `aws-chunked` body in slices of `piece` bytes, and returns its content and trailers.
 pub fn dechunk(body: &[u8], piece: usize) -> Option<(Vec<u8>, Pairs)> {
     let (mut chunks, mut content, mut trailers) =
         (chunked::ChunkDecoder::default(), Vec::new(), Pairs::new());
@@ -78,7 +79,7 @@ pub fn dechunk(body: &[u8], piece: usize) -> Option<(Vec<u8>, Pairs)> {
     chunks.has_ended().then_some((content, trailers))
 }
 
-/// Returns the fields and the file of a form that arrives in `piece` bytes.
+/// Decodes a form in slices of `piece` bytes, and returns its fields and file.
 pub async fn form(
     content_type: &str,
     body: &[u8],

@@ -1,4 +1,4 @@
-//! The gateway: one request from its bytes to its reply.
+//! The state that all requests share, and the admission and key access that operations build on.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -25,33 +25,33 @@ use crate::request::{Ids, Peer, Request, host_bucket};
 use crate::service::Service;
 use crate::store::{Attributes, Store, StoreError, replaced};
 
-/// What a gateway works with.
+/// The dependencies and settings of a [`Gateway`].
 pub struct Options {
-    /// Time and randomness.
+    /// The clock and the source of randomness.
     pub env: Env,
-    /// The service.
+    /// The client for the service that authorizes requests.
     pub service: Service,
-    /// Where the objects are.
+    /// The object store.
     pub store: Arc<dyn Store>,
-    /// The domains whose subdomains are buckets, in lower case.
+    /// Lower-case domains whose subdomains name buckets (virtual-hosted-style requests).
     pub domains: Vec<String>,
 }
 
-/// The gateway.
+/// The S3 gateway. Pass it to [`serve`](crate::http::serve) to handle requests.
 pub struct Gateway {
     pub(crate) env: Env,
     pub(crate) service: Arc<Service>,
     pub(crate) store: Arc<dyn Store>,
     pub(crate) keys: Keys,
-    /// Orders the changes of a bucket that involve both the service and the store.
+    /// Serializes bucket changes that involve both the service and the store.
     pub(crate) bucket_changes: Locks,
-    /// Room for documents that are read as wholes.
+    /// The memory budget for buffered documents, in KiB.
     pub(crate) documents: Arc<Semaphore>,
     pub(crate) domains: Vec<String>,
 }
 
 impl Gateway {
-    /// A gateway that waits for requests.
+    /// Creates a gateway.
     pub fn new(options: Options) -> Self {
         let service = Arc::new(options.service);
         Self {
@@ -65,24 +65,24 @@ impl Gateway {
         }
     }
 
-    /// Forgets keys whose time is over; to be called now and then.
+    /// Evicts expired keys from the caches. Call this periodically.
     pub fn evict_expired(&self) {
         self.keys.evict_expired();
     }
 
-    /// Answers a request.
+    /// Handles one request, and turns any error into an S3 error response.
     pub async fn answer(self: &Arc<Self>, request: http::Request<Incoming>, peer: Peer) -> Reply {
         let (parts, body) = request.into_parts();
         let ids = Ids {
             request: hex::encode(&self.env.id::<8>()).to_ascii_uppercase(),
             host: STANDARD.encode(self.env.id::<48>()),
         };
-        // A front end does not wait for leave to send a body, whatever its client expects.
+        // A front end sends the body without waiting for 100 Continue, even if its client waits.
         let expects_continue = parts.headers.contains_key(http::header::EXPECT)
             && !parts.headers.contains_key(crate::http::PEER);
         let (body, drainer) = ReclaimableBody::new(body);
         if let Some(rejection) = reject_other_service(&parts, &ids) {
-            // Dropping the body hands it back to `unread`.
+            // Dropping the body hands it to `drainer`.
             drop(body);
             if !expects_continue {
                 drainer.drain().await;
@@ -96,7 +96,8 @@ impl Gateway {
                 Err(error)
             }
         };
-        // A client that does not wait for 100 Continue reads no reply until it has sent its body.
+        // A client that does not wait for 100 Continue reads no response until it has sent its
+        // body.
         let has_timed_out = matches!(&reply, Err(error) if error.code == Code::RequestTimeout);
         if !expects_continue && !has_timed_out {
             drainer.drain().await;
@@ -122,7 +123,7 @@ impl Gateway {
         reply
     }
 
-    /// Adds the bucket's Region to a refusal that preceded the admission.
+    /// Adds the bucket's Region to an error that occurred before admission.
     async fn with_region(&self, error: Error, parts: &http::request::Parts) -> Error {
         if error.region.is_some()
             || matches!(
@@ -172,7 +173,7 @@ impl Gateway {
         })
     }
 
-    /// Refuses a target or a copy source whose key the store reserves for itself.
+    /// Rejects a target or copy source whose key the store reserves for itself.
     pub(crate) fn check_key(&self, request: &Request) -> Result<(), Error> {
         let source = request.input().source.as_ref();
         match self.store.allows_key(&request.key)
@@ -181,12 +182,13 @@ impl Gateway {
             true => Ok(()),
             false => Err(Error::new(
                 Code::AccessDenied,
-                "Keys that begin so are needed by the gateway.",
+                "Keys that begin with .strongroom/ are reserved for the gateway. Use another key.",
             )),
         }
     }
 
-    /// Asks the service whether this may be done; `object` is what is read, if that is there.
+    /// Has the service authorize the request. `object` describes the object to be read, if it
+    /// exists.
     pub(crate) async fn admit(
         &self,
         request: &Request,
@@ -214,7 +216,7 @@ impl Gateway {
         Ok(admitted)
     }
 
-    /// Fails unless the store's buckets are those that the service decided on.
+    /// Fails unless the store's buckets are the ones that the service authorized.
     async fn check_binding(&self, request: &Request, admitted: &Admitted) -> Result<(), Error> {
         for bucket in std::iter::once(&admitted.bucket).chain(&admitted.source) {
             let verified = self.store.verify_bucket(bucket).await;
@@ -223,7 +225,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// The content key of what the request names, for whoever was admitted.
+    /// Unwraps the content key of the request's object on behalf of the admitted caller.
     pub(crate) async fn open(
         &self,
         request: &Request,
@@ -242,7 +244,7 @@ impl Gateway {
         self.keys.open(&access, request.name(), envelope).await
     }
 
-    /// What a client is told when the store does not do something.
+    /// Converts a store error into the client's error, and logs failures of the store.
     pub(crate) fn refused(&self, request: &Request, error: StoreError) -> Error {
         match error {
             StoreError::NoSuchBucket => {
@@ -274,16 +276,13 @@ impl Gateway {
                 Error::from(Code::PreconditionFailed).with("Condition", header)
             }
             StoreError::Full => {
-                tracing::error!("there is no room for objects");
-                Error::new(
-                    Code::ServiceUnavailable,
-                    "There is no room left where the objects are.",
-                )
+                tracing::error!("the object store is full");
+                Error::new(Code::ServiceUnavailable, "The object store is full.")
             }
             StoreError::Client(error) => error,
             StoreError::Corrupt(item) => {
                 let (bucket, key) = (&request.bucket, &request.key);
-                tracing::error!(item, bucket, key, "what is stored is damaged");
+                tracing::error!(item, bucket, key, "stored data is damaged");
                 Code::InternalError.into()
             }
             StoreError::Denied => {
@@ -320,7 +319,7 @@ fn reject_other_service(parts: &http::request::Parts, ids: &Ids) -> Option<Reply
     Some(reply)
 }
 
-/// What the service needs to know of an object that exists.
+/// Extracts the object state that authorization depends on.
 pub(crate) fn object_state(
     name: ObjectName<'_>,
     attributes: &Attributes,
@@ -332,7 +331,7 @@ pub(crate) fn object_state(
     })
 }
 
-/// The envelope of an object.
+/// Decodes an object's envelope.
 pub(crate) fn envelope(attributes: &Attributes) -> Result<Envelope, Error> {
     Envelope::decode(&attributes.envelope).map_err(|_| {
         tracing::error!("the envelope of an object is damaged");
@@ -340,7 +339,7 @@ pub(crate) fn envelope(attributes: &Attributes) -> Result<Envelope, Error> {
     })
 }
 
-/// The KMS key of an object that is sealed under a bucket key.
+/// Returns the KMS key of an object that is encrypted under a bucket key.
 fn bucket_key(wrapped: &Wrapped, name: ObjectName<'_>) -> Option<KmsKey> {
     match wrapped {
         Wrapped::Kms {

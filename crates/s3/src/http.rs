@@ -1,5 +1,5 @@
-//! The wire: connections, HTTP/1.1 on hyper as S3 speaks it, and a limit on everything that a client can hold. Who sends or takes nothing
-//! for a while is cut off, and has held up nobody.
+//! The HTTP/1.1 server. It limits every resource that a client can hold, and disconnects clients
+//! that stop sending or reading.
 
 mod write_timeout;
 
@@ -35,49 +35,48 @@ use crate::gateway::Gateway;
 use crate::reply::{self, Reply, ResponseBody, StreamAborted};
 use crate::request::{Ids, Peer};
 
-/// How many connections there may be at one time.
+/// Maximum number of open connections.
 pub const CONNECTIONS_MAX: usize = 4096;
-/// How many requests may be under way at one time. Each takes a megabyte at most.
+/// Maximum number of requests in flight. Each uses at most one megabyte of memory.
 pub const REQUESTS_MAX: usize = 512;
 const HEADERS_MAX: usize = 100;
-/// What is read of a connection, and kept to be written, at one time.
+/// Maximum size of a connection's read buffer, and of its write buffer.
 const BUFFER_BYTES_MAX: usize = 128 << 10;
-/// What is taken of a TLS connection at one time, whose library asks for 4 KiB: two records.
+/// The read buffer below TLS holds two records, because rustls reads only 4 KiB at a time.
 const TLS_READ_BYTES: usize = 33 << 10;
-/// How long a client may take for the headers of a request, and keep a connection that it does not use.
+/// Timeout for receiving request headers. It also closes idle connections.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a client may take nothing of a reply.
+/// Maximum time that a client may go without reading any of a response.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a TLS handshake may take.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long requests under way may take when the gateway is told to end.
+/// The grace period for requests in flight at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
-/// What is waited when no connection can be accepted, since there are no descriptors for example.
+/// The delay after a failed `accept`, for example when file descriptors run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// How often keys are looked for whose time is over.
+/// How often expired keys are evicted.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Headers of a front end on the same machine: who its client is, and whether nobody on the way could read what it sent.
+/// Headers in which a local front end describes its client's connection.
 pub(crate) const PEER: &str = "x-strongroom-peer";
 const SECURE: &str = "x-strongroom-secure";
 const TLS_VERSION: &str = "x-strongroom-tls-version";
 
-/// Where requests come in.
+/// A listening socket.
 pub enum Listener {
-    /// From everybody who reaches it; in clear without TLS.
+    /// Serves clients directly, in cleartext unless there is a TLS acceptor.
     Tcp(TcpListener, Option<TlsAcceptor>),
-    /// From a front end, which says who its clients are.
+    /// Serves a front end. The gateway trusts its `x-strongroom-` headers.
     Unix(UnixListener),
 }
 
-/// What all connections share.
+/// The state that all connections share.
 struct Shared {
     gateway: Arc<Gateway>,
     connections: Arc<Semaphore>,
     requests: Arc<Semaphore>,
 }
 
-/// Has `workers` serve the connections of `listener` until `stop` completes, then lets requests under way finish.
+/// Serves `listener` on `workers` until `stop` completes, then shuts down gracefully.
 pub async fn serve(
     gateway: Arc<Gateway>,
     listener: Listener,
@@ -89,7 +88,7 @@ pub async fn serve(
         connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
         requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
     });
-    // Every connection holds a receiver: none is left when all have ended.
+    // Every connection holds a receiver, so the channel closes when the last connection ends.
     let (stopping, _) = watch::channel(());
     let mut stop = pin!(stop);
     let mut eviction = tokio::time::interval(EVICTION_INTERVAL);
@@ -104,7 +103,7 @@ pub async fn serve(
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
         }
     }
-    // Whoever is not done by then is cut off.
+    // Connections that outlast the grace period are dropped.
     let _ = stopping.send(());
     let _ = timeout(SHUTDOWN_TIMEOUT, stopping.closed()).await;
 }
@@ -139,7 +138,8 @@ async fn accept(
             let Some(connection) = Connection::new(shared, peer, stopping) else {
                 return Ok(());
             };
-            // Latency matters more than packets: many replies are small. A client that is gone already is found out soon.
+            // Many responses are small, so latency matters more than packet count. If the client
+            // has already disconnected, the first read reports it.
             let _ = stream.set_nodelay(true);
             let (stream, tls) = (stream.into_std()?, tls.clone());
             workers.spawn(async move {
@@ -163,14 +163,14 @@ async fn accept(
 
 struct Connection {
     shared: Arc<Shared>,
-    /// Who sends; a front end tells it of each request.
+    /// `None` behind a front end, which identifies the client in each request.
     peer: Option<Peer>,
     stopped: watch::Receiver<()>,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Connection {
-    /// Nothing when as many are open as may be: who finds no place learns it by the end of its connection.
+    /// Returns `None` at the connection limit. The caller then closes the socket.
     fn new(shared: &Arc<Shared>, peer: Option<Peer>, stopping: &watch::Sender<()>) -> Option<Self> {
         let permit = Arc::clone(&shared.connections).try_acquire_owned().ok()?;
         Some(Self {
@@ -209,12 +209,12 @@ impl Connection {
                 .serve_connection(stream, respond)
         );
         tokio::select! {
-            // What ends a connection early is the client's affair.
+            // Connection errors concern only the client.
             _ = connection.as_mut() => return,
             _ = self.stopped.changed() => {}
         }
         connection.as_mut().graceful_shutdown();
-        // The gateway waits for it, and no longer than it likes.
+        // `serve` bounds this wait with `SHUTDOWN_TIMEOUT`.
         let _ = connection.await;
     }
 }
@@ -237,11 +237,11 @@ async fn respond(
             cors::answer(&shared.gateway, request, peer).await
         }
         (None, _) => reject(Code::SlowDown, &request),
-        // A front end that does not say who its client is could not be told apart from one that hides it.
+        // Fail closed: policies may depend on the client's address and on TLS.
         (Some(_), None) => reject(Code::ServiceUnavailable, &request),
     };
     if !is_read.load(Ordering::Relaxed) {
-        // The connection ends with the rest of the body unread: nobody may send another request on it.
+        // The rest of the body is unread, so the connection cannot be reused.
         let close = HeaderValue::from_static("close");
         reply.headers_mut().insert(CONNECTION, close);
     }
@@ -255,7 +255,7 @@ fn reject(code: Code, request: &Request<Incoming>) -> Reply {
     reply::error(&code.into(), request.uri().path(), &Ids::default())
 }
 
-/// Whom a front end names as its client.
+/// Reads the client's address and TLS state from the headers of a front end.
 fn forwarded_peer(headers: &HeaderMap) -> Option<Peer> {
     let text = |name| headers.get(name)?.to_str().ok();
     Some(Peer {
@@ -265,7 +265,7 @@ fn forwarded_peer(headers: &HeaderMap) -> Option<Peer> {
     })
 }
 
-/// The body of a request, which tells whether all of it was read.
+/// A request body that records whether it was read to the end.
 struct TrackedBody {
     body: Incoming,
     is_complete: Arc<AtomicBool>,
@@ -295,7 +295,7 @@ impl Body for TrackedBody {
     }
 }
 
-/// The body of a reply. Its request is under way until all of it is gone.
+/// A response body that holds its request's permit until it has been sent.
 struct PermitBody {
     body: ResponseBody,
     _permit: Option<OwnedSemaphorePermit>,

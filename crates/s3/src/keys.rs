@@ -1,5 +1,5 @@
-//! Content keys and what they are sealed under: keys of the service, of KMS, and of customers. It decides nothing: whoever asks was
-//! admitted, and calls KMS as themselves.
+//! Wraps and unwraps content keys for SSE-S3, SSE-KMS and SSE-C. It makes no access decisions:
+//! requests are already admitted, and KMS is called with the caller's own permissions.
 
 mod cache;
 mod customer;
@@ -22,32 +22,33 @@ pub(crate) use self::customer::{COPY_SOURCE, CustomerKey, OBJECT};
 use crate::object::{ContentKey, Corrupt, Envelope, ObjectName, Wrapped, WrappingKey};
 use crate::service::{Service, wrapping_key};
 
-/// The encryption context that S3 adds.
+/// The encryption context key that S3 adds.
 const ARN_CONTEXT: &str = "aws:s3:arn";
 
-/// The keys of objects.
+/// Obtains and caches wrapping keys.
 pub(crate) struct Keys {
     service: Arc<Service>,
     env: Env,
-    /// Wrapping keys to seal under, by whom and for what.
+    /// Keys for new objects, by bucket and, for SSE-KMS, by caller, KMS key and context.
     for_writes: KeyCache<(WrappingKey, Wrapped)>,
-    /// Wrapping keys that were opened, by whom.
+    /// Unwrapped keys, by their ciphertext and the bucket (SSE-S3) or caller (SSE-KMS).
     unwrapped: KeyCache<WrappingKey>,
 }
 
-/// Who opens an object, and how.
+/// The credentials with which a request unwraps an object's key.
 pub(crate) struct KeyAccess<'o> {
-    /// Tells requesters apart.
+    /// Separates the cache entries of different callers.
     pub(crate) caller: &'o str,
-    /// Stands for them towards KMS.
+    /// The session for calling KMS on the caller's behalf.
     pub(crate) session: Option<&'o str>,
-    /// Whether the service checked their access to the bucket key. If not, KMS must be called.
+    /// Whether the service checked the caller's access to the bucket key. If not, KMS must be
+    /// called.
     pub(crate) has_key_access: bool,
-    /// The bucket that the object is in.
+    /// The bucket that contains the object.
     pub(crate) bucket: &'o Bucket,
-    /// The key that the client brings.
+    /// The SSE-C key in the request.
     pub(crate) customer: Option<&'o CustomerKey>,
-    /// Whether nobody on the way could read the request.
+    /// Whether the request arrived over a secure transport.
     pub(crate) is_secure: bool,
 }
 
@@ -61,18 +62,17 @@ impl Keys {
         }
     }
 
-    /// Forgets wrapping keys whose time is over.
     pub(crate) fn evict_expired(&self) {
         self.for_writes.evict_expired();
         self.unwrapped.evict_expired();
     }
 
-    /// A key for the content of a new object.
+    /// Generates the content key of a new object.
     pub(crate) fn generate_content_key(&self) -> ContentKey {
         Arc::new(Secret::new(self.env.random_bytes()))
     }
 
-    /// The envelope of an object that the caller may write.
+    /// Wraps `content` with the encryption that the service chose at admission.
     pub(crate) async fn seal(
         &self,
         admitted: &Admitted,
@@ -83,7 +83,7 @@ impl Keys {
         let id = self.env.random_bytes();
         let encryption = admitted.sealing.as_ref();
         let encryption =
-            encryption.ok_or_else(|| internal("the service did not say how to encrypt"))?;
+            encryption.ok_or_else(|| internal("the admission has no encryption settings"))?;
         let (wrapping, wrapped) = match (encryption, customer) {
             (Encryption::Owned, _) => self.owned_wrapping_key(&admitted.bucket).await?,
             (Encryption::Kms { key, is_bucket_key }, _) => {
@@ -106,7 +106,7 @@ impl Keys {
             };
             let generated = self.service.call(&message).await?;
             let sealed = STANDARD.decode(&generated.sealed);
-            let sealed = sealed.map_err(|_| internal("the service sent no base64"))?;
+            let sealed = sealed.map_err(|_| internal("the wrapped key is not valid base64"))?;
             Ok((
                 wrapping_key(generated.plaintext)?,
                 Wrapped::Owned { sealed },
@@ -130,7 +130,8 @@ impl Keys {
         let caller = &admitted.caller.id;
         let generate = async || {
             let generated = generate().await?;
-            // Who reads what they wrote needs no other call. Whether they may, the service decides with each request.
+            // Reading the object back then needs no KMS call. The service still checks the caller's
+            // permission on every request.
             if let (plaintext, Wrapped::Kms { ciphertext, .. }) = &generated {
                 self.unwrapped.insert(
                     unwrapped_cache_key(caller, ciphertext),
@@ -169,7 +170,7 @@ impl Keys {
         Ok((generated.plaintext, wrapped))
     }
 
-    /// Another envelope for an object: under this key of KMS, which the caller must have the right to use now.
+    /// Wraps `content` under `kms_key`. Bypasses the cache, so KMS checks the caller's permission.
     pub(crate) async fn reseal(
         &self,
         admitted: &Admitted,
@@ -185,7 +186,7 @@ impl Keys {
         Ok(Envelope::seal(id, name, wrapped, &wrapping, content))
     }
 
-    /// The content key of an object that the caller may read.
+    /// Unwraps the content key of an object that the caller is authorized to read.
     pub(crate) async fn open(
         &self,
         access: &KeyAccess<'_>,
@@ -231,7 +232,7 @@ impl Keys {
             ..
         } = wrapped
         else {
-            return Err(internal("no key of KMS"));
+            return Err(internal("the object does not use SSE-KMS"));
         };
         let session = access.session.ok_or_else(sigv4_required)?;
         if !access.is_secure {
@@ -257,12 +258,12 @@ pub(crate) fn default_context(kms_key: &str, name: ObjectName<'_>, is_bucket_key
     }
 }
 
-/// Where a wrapping key is kept that KMS opened for this caller.
+/// Returns the cache key for a wrapping key that KMS decrypted for `caller`.
 fn unwrapped_cache_key(caller: &str, ciphertext: &[u8]) -> String {
     format!("{caller} {}", hex::encode(&sha256(&[ciphertext])))
 }
 
-/// The KMS key of an object and its whole encryption context, if KMS has its key.
+/// Returns the KMS key and full encryption context of an SSE-KMS object.
 pub(crate) fn kms_key(wrapped: &Wrapped, name: ObjectName<'_>) -> Option<KmsKey> {
     match wrapped {
         Wrapped::Kms { key, .. } => Some(KmsKey {
@@ -289,7 +290,8 @@ fn context(wrapped: &Wrapped, name: ObjectName<'_>) -> BTreeMap<String, String> 
     context
 }
 
-/// The ARN in the encryption context: of a bucket key the bucket's. Its partition is that of the KMS key.
+/// Returns the ARN for the encryption context: the object's, or the bucket's for a bucket key. The
+/// partition is that of the KMS key.
 fn arn(kms_key: &str, name: ObjectName<'_>, is_bucket_key: bool) -> String {
     let address = Address {
         bucket: Some(name.bucket.to_owned()),
@@ -298,7 +300,7 @@ fn arn(kms_key: &str, name: ObjectName<'_>, is_bucket_key: bool) -> String {
     address.arn(kms_key.split(':').nth(1).unwrap_or("aws"))
 }
 
-/// Nobody who did not sign by version 4 gets anything from KMS.
+/// KMS is called only for requests signed with Signature Version 4.
 fn sigv4_required() -> Error {
     Error::new(
         Code::InvalidArgument,
@@ -316,6 +318,6 @@ fn insecure(keys: &str) -> Error {
 }
 
 fn internal(reason: &str) -> Error {
-    tracing::error!(reason, "an object's key cannot be had");
+    tracing::error!(reason, "cannot obtain an object's key");
     Code::InternalError.into()
 }

@@ -1,5 +1,6 @@
-//! The S3 gateway: it has the objects, sealed, and no rights of its own. For each request it asks the service, which knows buckets,
-//! callers and policies, and gets keys from KMS as the caller.
+//! The S3 gateway. It encrypts and stores objects, and has no permissions of its own: the service,
+//! which holds buckets, identities and policies, authorizes each request, and KMS is called on the
+//! caller's behalf.
 
 mod body;
 pub mod checksum;

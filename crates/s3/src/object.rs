@@ -1,5 +1,7 @@
-//! An object as it lies in a store: pieces of sealed frames, an index behind several pieces, and an envelope beside them
-//! (docs/design/s3.md draws them in bytes). Pure: it reads and writes nothing, and is given its randomness.
+//! The stored format of an object: pieces of encrypted frames, an index after the pieces of a
+//! multipart object, and a separate envelope. `docs/design/s3.md` specifies the bytes.
+//!
+//! This module performs no I/O, and callers supply all randomness.
 
 mod encoding;
 mod envelope;
@@ -14,7 +16,7 @@ pub use index::{FOOTER_BYTES, Footer, Index, ObjectChecksum, Part};
 pub use open::{Layout, Opener, ReadPlan, Step, open_bytes};
 pub use seal::{Sealer, seal_bytes};
 
-/// What is stored is not what was sealed.
+/// Stored data is malformed or fails authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Corrupt;
 

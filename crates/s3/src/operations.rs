@@ -1,5 +1,5 @@
-//! The operations, a file for each family. All begin alike: what is read is found, the service is asked, and only then anything is done
-//! or told.
+//! The S3 operations, one module per family. Each looks up the object that it reads and has the
+//! service authorize the request before it changes or reveals anything.
 
 mod attributes;
 pub(crate) mod buckets;
@@ -33,7 +33,7 @@ use crate::reply::Reply;
 use crate::request::Request;
 use crate::store::{Lookup, StoredObject};
 
-/// Runs an operation that is the gateway's.
+/// Runs an operation that the gateway executes itself.
 pub(crate) async fn run(
     gateway: &Arc<Gateway>,
     request: &Request,
@@ -75,13 +75,13 @@ pub(crate) async fn run(
     }
 }
 
-/// The object that `name` leads to, and whether this caller may do what the request says with it.
+/// The service's admission of a request, and the lookup result that it was based on.
 struct Admission {
     admitted: Admitted,
     found: Lookup,
 }
 
-/// Finds what a request reads, and asks the service.
+/// Looks up the request's object, and has the service authorize the request.
 async fn admit_read(gateway: &Gateway, request: &Request) -> Result<Admission, Error> {
     admit_change(gateway, request, |_| Ok(Details::None)).await
 }
@@ -107,7 +107,7 @@ async fn admit_change(
 }
 
 impl Admission {
-    /// The object, or why there is none.
+    /// Returns the object, or the error for a missing one.
     fn into_object(self, request: &Request) -> Result<(Admitted, StoredObject), Error> {
         match self.found {
             Lookup::Object(stored) => Ok((self.admitted, *stored)),
@@ -118,7 +118,8 @@ impl Admission {
     }
 }
 
-/// S3 API, GetObject, "Permissions": that something is missing learns who may list the bucket.
+/// Only callers who may list the bucket learn that an object is missing (S3 API, GetObject,
+/// "Permissions").
 fn missing(admitted: &Admitted, name: ObjectName<'_>, version: Option<&str>) -> Error {
     match (admitted.may_list, version) {
         (false, _) => Code::AccessDenied.into(),

@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 
 use crate::service::Service;
 
-/// Facts about a running request that are needed when it ends.
+/// State of a running request that is needed when it ends.
 #[derive(Default)]
 pub(crate) struct Progress(Mutex<State>);
 
@@ -27,7 +27,7 @@ impl Progress {
         state.is_audited |= admitted.is_audited;
     }
 
-    /// Notes the result for each object of DeleteObjects.
+    /// Records the result for each object of DeleteObjects.
     pub(crate) fn record_deletions<T>(&self, results: &[Result<T, Error>]) {
         let results = results.iter().enumerate();
         let failed =
@@ -58,7 +58,7 @@ impl OutcomeGuard<'_> {
         let Some(report) = self.report(outcome) else {
             return Ok(());
         };
-        // As a task of its own, the report survives a client that disconnects now.
+        // As a separate task, the report survives a client disconnect.
         tokio::spawn(report)
             .await
             .map_err(|_| Code::InternalError)?

@@ -1,4 +1,4 @@
-//! Connections that stay open for the next request, as long as the other side surely has them open, too.
+//! A pool of keep-alive connections. It discards them before the server's idle timeout can.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -6,15 +6,15 @@ use std::time::Duration;
 use strongroom_base::{Clock, Instant};
 use strongroom_workers::PerWorker;
 
-/// Servers end connections that are quiet for some seconds; ours does after five.
+/// Servers close idle connections after a few seconds; Strongroom does after five.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How many stay open when nobody asks, of each worker.
+/// Maximum number of idle connections per worker.
 const CONNECTIONS_MAX: usize = 16;
 
-/// Connections without a request. Each stays with the worker that made it.
+/// Idle connections. Each stays with the worker that opened it.
 pub(crate) struct ConnectionPool<C> {
     clock: Arc<dyn Clock>,
-    /// Each with the time since when it is idle.
+    /// Each connection with the time at which it became idle.
     connections: PerWorker<Mutex<Vec<(C, Instant)>>>,
 }
 
@@ -26,7 +26,7 @@ impl<C> ConnectionPool<C> {
         }
     }
 
-    /// The one that was used last, of those that are still ready.
+    /// Takes the most recently used connection that is still usable.
     pub(crate) fn take(&self, is_ready: impl Fn(&C) -> bool) -> Option<C> {
         let now = self.clock.monotonic();
         let mut all = self.connections();
@@ -34,7 +34,7 @@ impl<C> ConnectionPool<C> {
         all.pop().map(|(connection, _)| connection)
     }
 
-    /// Keeps one whose request is answered.
+    /// Returns a connection to the pool after its response has been read.
     pub(crate) fn put(&self, connection: C) {
         let since = self.clock.monotonic();
         let mut all = self.connections();

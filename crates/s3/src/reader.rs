@@ -1,4 +1,4 @@
-//! Reads the content of a stored object: what is asked for of it, verified frame by frame.
+//! Reads a range of a stored object, and authenticates it frame by frame.
 
 use std::future::Future;
 use std::ops::Range;
@@ -19,16 +19,16 @@ impl From<Corrupt> for StoreError {
     }
 }
 
-/// Where the parts of an object are, and what is known of them.
+/// A stored object's content key and layout.
 pub(crate) struct Opened {
     pub(crate) key: ContentKey,
     pub(crate) layout: Layout,
-    /// Of an object that came in parts.
+    /// Present for a multipart object.
     pub(crate) index: Option<Index>,
 }
 
 impl Opened {
-    /// Reads what is needed to read `stored`, whose key this is.
+    /// Determines the layout of `stored`, and checks it against the recorded size.
     pub(crate) async fn read(stored: &StoredObject, key: ContentKey) -> Result<Self, StoreError> {
         let opened = Self::read_layout(stored, key).await?;
         match opened.layout.content_bytes() == stored.size {
@@ -57,7 +57,7 @@ impl Opened {
     }
 }
 
-/// What an object of parts ends with.
+/// Reads the footer of a multipart object.
 pub(crate) async fn read_footer(data: &dyn Data, stored: u64) -> Result<Footer, StoreError> {
     let start = stored.saturating_sub(FOOTER_BYTES as u64);
     let last = read_all(data.read(start..stored)).await?;
@@ -66,7 +66,6 @@ pub(crate) async fn read_footer(data: &dyn Data, stored: u64) -> Result<Footer, 
     Ok(footer.ok_or(Corrupt)?)
 }
 
-/// All that a reading has.
 async fn read_all(mut reader: Box<dyn DataReader>) -> Result<BytesMut, StoreError> {
     let mut all = BytesMut::new();
     while let Some(part) = reader.next().await? {
@@ -78,14 +77,13 @@ async fn read_all(mut reader: Box<dyn DataReader>) -> Result<BytesMut, StoreErro
     Ok(all)
 }
 
-/// Content that is being read.
+/// Streams the plaintext of a byte range.
 pub(crate) struct ObjectReader {
     reader: Box<dyn DataReader>,
     opener: Opener,
 }
 
 impl ObjectReader {
-    /// Begins to read `range` of the content.
     pub(crate) async fn new(
         stored: &StoredObject,
         opened: &Opened,
@@ -103,7 +101,7 @@ impl ObjectReader {
         Ok(Self { reader, opener })
     }
 
-    /// The next of the content; nothing at the end.
+    /// Returns the next plaintext, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         loop {
             match self.opener.step()? {
@@ -119,7 +117,7 @@ impl ObjectReader {
     }
 }
 
-/// For copies.
+/// Makes an object usable as the source of a copy.
 impl ContentSource for ObjectReader {
     fn next(&mut self) -> Pin<Box<dyn Future<Output = Result<Option<Bytes>, Error>> + Send + '_>> {
         Box::pin(async {

@@ -1,4 +1,4 @@
-//! Replies: results, errors, and content on its way out.
+//! Builds responses: XML results, errors and object headers.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -19,12 +19,13 @@ use crate::reader::ObjectReader;
 use crate::request::{Ids, Request, invalid_argument};
 use crate::xml::Xml;
 
-/// The body of a reply.
+/// A response body.
 pub type ResponseBody = UnsyncBoxBody<Bytes, StreamAborted>;
-/// A reply.
+/// An HTTP response.
 pub type Reply = Response<ResponseBody>;
 
-/// The rest of an object could not be read or verified: the connection is cut, so that nobody takes what came for all of it.
+/// The rest of an object could not be read or authenticated. This aborts the connection, so that
+/// the client cannot mistake the partial body for the whole object.
 #[derive(Debug)]
 pub struct StreamAborted;
 
@@ -36,7 +37,7 @@ impl std::fmt::Display for StreamAborted {
 
 impl std::error::Error for StreamAborted {}
 
-/// A reply with a body that is there.
+/// Returns a response with an in-memory body.
 pub(crate) fn full(status: StatusCode, body: impl Into<Bytes>) -> Reply {
     let body = Full::new(body.into()).map_err(|never| match never {});
     let mut reply = Response::new(body.boxed_unsync());
@@ -44,17 +45,16 @@ pub(crate) fn full(status: StatusCode, body: impl Into<Bytes>) -> Reply {
     reply
 }
 
-/// A reply without a body.
 pub(crate) fn empty(status: StatusCode) -> Reply {
     full(status, Bytes::new())
 }
 
-/// A result.
+/// Returns a 200 response with an XML body.
 pub(crate) fn result(xml: Xml) -> Reply {
     with_xml(StatusCode::OK, xml.finish())
 }
 
-/// An error, as clients are told it. A reply to HEAD has no body.
+/// Returns an S3 error response. hyper omits the body in response to HEAD.
 pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
     let status = StatusCode::from_u16(error.code.status());
     let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
@@ -62,12 +62,12 @@ pub(crate) fn error(error: &Error, resource: &str, ids: &Ids) -> Reply {
     if let Some(region) = error.region.as_deref().and_then(header_value) {
         reply.headers_mut().insert("x-amz-bucket-region", region);
     }
-    // For the audit record, where an operation returns its error as a reply with more headers.
+    // The audit record needs the error, also if an operation returns it as a response with extra
+    // headers.
     reply.extensions_mut().insert(error.clone());
     reply
 }
 
-/// A reply with an XML body.
 pub(crate) fn with_xml(status: StatusCode, body: String) -> Reply {
     let mut reply = full(status, body);
     let xml = HeaderValue::from_static("application/xml");
@@ -75,10 +75,11 @@ pub(crate) fn with_xml(status: StatusCode, body: String) -> Reply {
     reply
 }
 
-/// Adds a header whose text has one character for each byte.
+/// Sets a header from text in which each character stands for one byte.
 ///
 /// # Errors
-/// When no header can have that text.
+///
+/// InvalidArgument if the name or the value is not valid in HTTP.
 pub(crate) fn insert(headers: &mut HeaderMap, name: &str, text: &str) -> Result<(), Error> {
     let invalid = || invalid_argument("Header value cannot be represented.", name, text);
     let value = header_value(text).ok_or_else(invalid)?;
@@ -87,12 +88,12 @@ pub(crate) fn insert(headers: &mut HeaderMap, name: &str, text: &str) -> Result<
     Ok(())
 }
 
-/// Tells the ETag.
+/// Adds the quoted `ETag` header.
 pub(crate) fn etag(headers: &mut HeaderMap, etag: &str) -> Result<(), Error> {
     insert(headers, "etag", &format!("\"{etag}\""))
 }
 
-/// Tells a version, of a bucket that keeps them or did.
+/// Adds `x-amz-version-id` if the bucket has ever had versioning.
 pub(crate) fn version(
     headers: &mut HeaderMap,
     bucket: &Bucket,
@@ -104,7 +105,7 @@ pub(crate) fn version(
     }
 }
 
-/// Tells how an object is encrypted (S3 API: the headers that replies share).
+/// Adds the server-side encryption headers that S3's responses share.
 pub(crate) fn encryption(
     headers: &mut HeaderMap,
     wrapped: &Wrapped,
@@ -135,9 +136,10 @@ pub(crate) fn encryption(
     }
 }
 
-/// The content of an object on its way out. Each part is verified before it leaves; the next is read when this one is gone.
+/// A response body that streams an object. Each frame is authenticated before it is sent, and the
+/// next is read only on demand.
 pub(crate) struct ObjectBody {
-    /// What was read already.
+    /// The frame that was read in advance.
     first: Option<Bytes>,
     state: ReadState,
     remaining: u64,
@@ -152,7 +154,7 @@ enum ReadState {
 }
 
 impl ObjectBody {
-    /// Content of `length` bytes, of which `first` is already there.
+    /// Returns a body of `length` bytes: `first`, followed by the output of `reader`.
     pub(crate) fn boxed(first: Option<Bytes>, reader: ObjectReader, length: u64) -> ResponseBody {
         let content = Self {
             first,

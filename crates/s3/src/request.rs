@@ -1,4 +1,4 @@
-//! A request as the gateway understands it: which operation, on what, with which headers and parameters.
+//! A parsed request: its operation, target, headers and parameters.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -15,23 +15,23 @@ use strongroom_aws::s3::{self, Code, Error, Form};
 use crate::object::ObjectName;
 use crate::outcome::Progress;
 
-/// Amazon S3 User Guide, "Naming objects".
+/// S3 User Guide, "Naming objects".
 const KEY_BYTES_MAX: usize = 1024;
-/// What a front end on the same machine says of a client; nobody else is believed.
+/// The prefix of the headers that a local front end sets. They are never passed to the service.
 const PEER_HEADERS: &str = "x-strongroom-";
 
-/// Who sent a request, and how.
+/// The client's address and transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The address.
+    /// The client's IP address.
     pub address: IpAddr,
-    /// Whether nobody on the way could read it.
+    /// Whether the request arrived over a secure transport.
     pub is_secure: bool,
     /// The TLS version, if it is known.
     pub tls_version: Option<TlsVersion>,
 }
 
-/// What a request is called in its reply, for whoever asks about it.
+/// The values of `x-amz-request-id` and `x-amz-id-2`.
 #[derive(Clone, Default)]
 pub(crate) struct Ids {
     pub(crate) request: String,
@@ -42,20 +42,19 @@ pub(crate) struct Ids {
 pub(crate) struct Request {
     pub(crate) ids: Ids,
     pub(crate) progress: Arc<Progress>,
-    /// What the service is shown.
+    /// The raw request, which the service authenticates.
     pub(crate) head: Head,
-    /// Which operation it is.
     pub(crate) route: &'static Route,
-    /// The bucket; empty if none is named.
+    /// Empty if the request names no bucket.
     pub(crate) bucket: String,
-    /// The key; empty if none is named.
+    /// Empty if the request names no object.
     pub(crate) key: String,
-    /// As the service reads it: what it decides on is what is done.
+    /// The service uses the same parser, so the gateway executes exactly the authorized request.
     parsed: s3::Request,
 }
 
 impl Request {
-    /// Reads a request. `domains` are those whose subdomains are buckets.
+    /// Parses a request. Subdomains of `domains` name buckets.
     pub(crate) fn parse(
         parts: &Parts,
         peer: Peer,
@@ -143,7 +142,7 @@ impl Request {
         self.parsed.header(name).map(Cow::Borrowed)
     }
 
-    /// All headers whose names begin with `prefix`, with their names in lower case.
+    /// Returns all headers whose lower-case names begin with `prefix`.
     pub(crate) fn headers_with_prefix<'r>(
         &'r self,
         prefix: &'r str,
@@ -151,7 +150,7 @@ impl Request {
         self.headers_matching(move |name| name.starts_with(prefix))
     }
 
-    /// All headers whose names, in lower case, are `wanted`.
+    /// Returns all headers whose lower-case names satisfy `predicate`.
     pub(crate) fn headers_matching<'r>(
         &'r self,
         predicate: impl Fn(&str) -> bool + Copy + 'r,
@@ -163,12 +162,12 @@ impl Request {
         headers.map(|(name, value)| (name.to_owned(), value.to_owned()))
     }
 
-    /// A parameter of the query. One without a value is empty.
+    /// Returns a query parameter. A parameter without a value is the empty string.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         self.parsed.parameters.get(name)
     }
 
-    /// A parameter that is a number.
+    /// Returns a non-negative integer parameter capped at `max`, or `default` if it is absent.
     pub(crate) fn number(&self, name: &str, default: usize, max: usize) -> Result<usize, Error> {
         match self.parameter(name) {
             None | Some("") => Ok(default),
@@ -192,12 +191,11 @@ impl Request {
         format!("{scheme}://{}", self.header("host").unwrap_or_default())
     }
 
-    /// The version that it names.
+    /// Returns the requested version ID.
     pub(crate) fn version(&self) -> Option<&str> {
         self.input().version.as_deref()
     }
 
-    /// The object that it names.
     pub(crate) fn name(&self) -> ObjectName<'_> {
         ObjectName {
             bucket: &self.bucket,
@@ -206,12 +204,11 @@ impl Request {
     }
 }
 
-/// An argument that it cannot be.
 pub(crate) fn invalid_argument(message: &str, name: &str, value: &str) -> Error {
     Error::invalid_argument(message, name, value)
 }
 
-/// The bucket in `BUCKET.DOMAIN:PORT`.
+/// Extracts the bucket from a host of the form `BUCKET.DOMAIN:PORT`.
 pub(crate) fn host_bucket(host: &str, domains: &[String]) -> Option<String> {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
@@ -223,7 +220,8 @@ pub(crate) fn host_bucket(host: &str, domains: &[String]) -> Option<String> {
     (!bucket.is_empty()).then(|| bucket.to_owned())
 }
 
-/// Amazon S3 User Guide, "General purpose bucket naming rules". What no bucket can be called reaches no store.
+/// Keeps invalid bucket names (S3 User Guide, "General purpose bucket naming rules") and overlong
+/// keys from reaching a store.
 pub(crate) fn check_names(bucket: &str, key: &str) -> Result<(), Error> {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.');
     let is_name = (3..=63).contains(&bucket.len())

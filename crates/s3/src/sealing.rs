@@ -1,5 +1,5 @@
-//! Content on its way into a store: verified, then sealed. The last frame is sealed only when everything agrees, so nothing wrong is
-//! ever whole.
+//! Verifies and encrypts content on its way into a store. The last frame is sealed only after all
+//! checks have passed, so rejected content never forms a valid object.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use crate::checksum::Checksum;
 use crate::object::{ContentKey, Piece, Sealer, seal_bytes};
 use crate::store::{SealedStream, StoreError, StoreFuture, Summary};
 
-/// Seals content as a piece of an object.
+/// Encrypts content as one piece of an object.
 pub(crate) struct Sealing {
     env: Env,
     key: ContentKey,
-    /// Both are gone when all was sealed.
+    /// `content` and `sealer` are `None` once the last frame is sealed.
     content: Option<Content>,
     sealer: Option<Sealer>,
     data: Bytes,
@@ -35,7 +35,7 @@ impl Sealing {
         }
     }
 
-    /// The checksum of all that arrived.
+    /// Returns the content's checksum, once it has been verified.
     pub(crate) fn checksum(&self) -> Option<&Checksum> {
         self.verified.as_ref().map(|verified| &verified.checksum)
     }
@@ -68,7 +68,7 @@ impl SealedStream for Sealing {
         let md5 = self.verified.as_ref().and_then(|verified| verified.md5);
         let checksum = self.checksum();
         Summary {
-            // Of all but what S3 encrypts with its own keys, ETags tell nothing of the content.
+            // Except for SSE-S3, the ETag is random and reveals nothing about the content.
             etag: hex::encode(&md5.unwrap_or_else(|| self.env.id())),
             checksum: checksum.map_or_else(Vec::new, |checksum| {
                 seal_checksum(&self.env, &self.key, checksum)
@@ -77,7 +77,8 @@ impl SealedStream for Sealing {
     }
 }
 
-/// A checksum as it is kept: whoever reads the store could try contents with it.
+/// Encrypts a checksum for storage. In cleartext, it would let anyone with access to the store test
+/// guesses of the content.
 fn seal_checksum(env: &Env, key: &ContentKey, checksum: &Checksum) -> Vec<u8> {
     let mut plaintext = vec![checksum.algorithm.number()];
     plaintext.extend_from_slice(&checksum.value);

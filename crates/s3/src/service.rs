@@ -1,4 +1,5 @@
-//! The service, on the socket that only S3's gateway can reach: what it is asked about requests, and KMS as the caller of one.
+//! The client for the service's S3 socket, which only the gateway can reach. It carries admission
+//! messages, and KMS calls on behalf of a request's caller.
 
 mod admissions;
 
@@ -28,20 +29,19 @@ use self::admissions::Queue;
 use crate::object::WrappingKey;
 use crate::pool::ConnectionPool;
 
-/// How long an answer may take.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest answer: it tells of each of a thousand keys whether it may be deleted.
+/// Maximum size of a response. The largest reports on each of 1,000 keys to delete.
 const RESPONSE_BYTES_MAX: usize = 2 << 20;
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 
-/// The service.
+/// A client for the service.
 pub struct Service {
     socket: PathBuf,
     pool: ConnectionPool<SendRequest<Full<Bytes>>>,
     queue: PerWorker<Queue>,
 }
 
-/// A data key of KMS.
+/// A data key from KMS.
 pub(crate) struct DataKey {
     /// The ARN of the KMS key.
     pub(crate) key: String,
@@ -65,7 +65,7 @@ struct Decrypt<'k> {
     encryption_context: &'k BTreeMap<String, String>,
 }
 
-/// What both answer; Decrypt leaves out the ciphertext.
+/// The response of GenerateDataKey or Decrypt. The latter has no ciphertext.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct KeyResponse {
@@ -75,7 +75,7 @@ struct KeyResponse {
     ciphertext_blob: String,
 }
 
-/// An exception of KMS.
+/// The error response of KMS.
 #[derive(Deserialize)]
 struct Exception {
     #[serde(rename = "__type")]
@@ -85,7 +85,7 @@ struct Exception {
 }
 
 impl Service {
-    /// The service behind `socket`; nothing is sent yet.
+    /// Creates a client for `socket`. It connects on first use.
     pub fn new(socket: PathBuf, clock: Arc<dyn Clock>) -> Self {
         Self {
             socket,
@@ -94,13 +94,13 @@ impl Service {
         }
     }
 
-    /// Asks it something.
+    /// Sends a message and returns its reply.
     pub(crate) async fn call<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).map_err(|error| unavailable(&error))?;
         self.call_serialized::<M>(body).await
     }
 
-    /// Sends a message that is JSON already.
+    /// Sends a message that is already serialized as JSON.
     async fn call_serialized<M: Message>(&self, body: Vec<u8>) -> Result<M::Reply, Error> {
         let mut request = Request::new(Full::new(Bytes::from(body)));
         *request.uri_mut() = Uri::from_static(M::PATH);
@@ -112,7 +112,7 @@ impl Service {
         Err(error.unwrap_or_else(|_| unavailable(&response.status())))
     }
 
-    /// Has KMS make a data key for the caller whom `session` stands for.
+    /// Calls GenerateDataKey on behalf of the caller that `session` identifies.
     pub(crate) async fn generate_data_key(
         &self,
         session: &str,
@@ -127,7 +127,7 @@ impl Service {
         self.kms(session, "GenerateDataKey", &input).await
     }
 
-    /// Has KMS decrypt a data key.
+    /// Calls Decrypt on behalf of the caller that `session` identifies.
     pub(crate) async fn decrypt(
         &self,
         session: &str,
@@ -182,7 +182,7 @@ impl Service {
         let json = HeaderValue::from_static("application/x-amz-json-1.1");
         headers.insert(CONTENT_TYPE, json);
         let response = timeout(RESPONSE_TIMEOUT, self.exchange(request)).await;
-        response.unwrap_or_else(|_| Err(unavailable(&"no answer in time")))
+        response.unwrap_or_else(|_| Err(unavailable(&"the request timed out")))
     }
 
     async fn exchange(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
@@ -201,7 +201,7 @@ impl Service {
                     return Ok(Response::from_parts(parts, body));
                 }
                 Err(mut failed) => match failed.take_message().filter(|_| !is_new) {
-                    // The service ended the connection before it saw anything of this.
+                    // The service closed the idle connection before the request was sent, so retry.
                     Some(unsent) => request = unsent,
                     None => return Err(unavailable(failed.error())),
                 },
@@ -215,24 +215,24 @@ impl Service {
         let (sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| unavailable(&error))?;
-        // How it ended, whoever sends over it learns.
+        // Connection errors also surface through `sender`.
         tokio::spawn(async move { drop(connection.await) });
         Ok(sender)
     }
 }
 
-/// A key of 32 bytes in base64, whose text is wiped.
+/// Decodes a 32-byte key from base64, and zeroizes the text.
 pub(crate) fn wrapping_key(mut text: String) -> Result<WrappingKey, Error> {
     let bytes = STANDARD.decode(&text).map(Secret::new);
     text.zeroize();
     let bytes = bytes.map_err(|error| unavailable(&error))?;
     let key = Secret::from_slice(bytes.expose());
     key.map(Arc::new)
-        .ok_or_else(|| unavailable(&"a key that has not 32 bytes"))
+        .ok_or_else(|| unavailable(&"a key is not 32 bytes long"))
 }
 
-/// The service has no answer that can be used. Why, only the log is told.
+/// Logs `reason` and returns ServiceUnavailable, which does not reveal it.
 fn unavailable(reason: &dyn std::fmt::Display) -> Error {
-    tracing::warn!(%reason, "the service did not answer");
+    tracing::warn!(%reason, "a request to the service failed");
     Code::ServiceUnavailable.into()
 }

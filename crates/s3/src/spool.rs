@@ -1,4 +1,4 @@
-//! Holds content of unknown length, because stores need the length before the first byte. Large
+//! Buffers content of unknown length, because stores need the length before the first byte. Large
 //! content goes to an unnamed file, encrypted under a key that exists only in memory.
 
 use std::fs::File;
@@ -17,7 +17,7 @@ use crate::object::{ContentKey, Piece, open_bytes, seal_bytes, stored_bytes};
 
 /// How much content is held in memory, and written or read at a time.
 const BLOCK_BYTES: usize = 256 << 10;
-/// The free space that spools leave on their file system, so that deleting stays possible.
+/// The free space that spools leave on their file system, so that deletions can still succeed.
 const FREE_BYTES_MIN: u64 = 64 << 20;
 
 /// Content that is written once and then read once.
@@ -43,7 +43,7 @@ impl Spool {
         }
     }
 
-    /// Appends `data`. Errors: ServiceUnavailable if the file cannot be written.
+    /// Appends `data`. Fails with ServiceUnavailable if the file cannot be written.
     pub(crate) async fn write(&mut self, data: &[u8]) -> Result<(), Error> {
         self.tail.extend_from_slice(data);
         while self.tail.len() > BLOCK_BYTES {

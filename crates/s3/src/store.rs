@@ -1,4 +1,5 @@
-//! Where objects are kept. A store gets sealed bytes and what is kept beside them; it decides nothing, and could not read what it has.
+//! The interface to object storage. A store receives only ciphertext and metadata, and makes no
+//! access decisions.
 
 #[cfg(test)]
 pub(crate) mod contract;
@@ -17,46 +18,46 @@ use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::UnixMillis;
 
-/// The most entries of a page.
+/// Maximum number of entries in a page of a listing.
 pub const PAGE_ENTRIES_MAX: usize = 1000;
 
 /// The version ID of an object that was written while versioning was not enabled.
 const NULL_VERSION: &str = "null";
 
-/// Something that a store does.
+/// The future that a [`Store`] method returns.
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
 /// The guard of [`Store::pause_writes`].
 pub type WritePause = tokio::sync::OwnedRwLockReadGuard<()>;
 
-/// Why a store does not do it.
+/// Why a store operation failed.
 #[derive(Debug)]
 pub enum StoreError {
-    /// There is no such bucket any more.
+    /// The bucket does not exist.
     NoSuchBucket,
-    /// The store has a bucket of this name that is not the server's.
+    /// The store has a bucket of this name that is not bound to the server's bucket.
     ForeignBucket,
-    /// The object was replaced or deleted after it was found.
+    /// The object was replaced or deleted after it was looked up.
     Replaced,
-    /// The bucket has objects.
+    /// The bucket still contains objects.
     NotEmpty,
-    /// There is no such upload, or no longer.
+    /// The multipart upload does not exist.
     NoSuchUpload,
-    /// A part is not there, or was sent again meanwhile.
+    /// A part is missing, or was replaced concurrently.
     NoSuchPart,
-    /// There is no such object or version.
+    /// The object or version does not exist.
     NoSuchObject,
-    /// What the write depends on is not so.
+    /// A precondition does not hold.
     PreconditionFailed,
     /// The gateway's credentials for the store do not allow the call.
     Denied,
-    /// There is no room.
+    /// The store is out of space.
     Full,
-    /// Reading what was to be stored failed, for this reason.
+    /// An error to return to the client unchanged, such as a failure to read the request body.
     Client(Error),
-    /// What is stored is not what was.
+    /// The named stored item is corrupt.
     Corrupt(&'static str),
-    /// The store fails, or cannot be reached; why, is for the log.
+    /// The store failed or is unreachable. The reason is logged, and not sent to the client.
     Failed(String),
 }
 
@@ -65,7 +66,7 @@ impl std::fmt::Display for StoreError {
         match self {
             Self::NoSuchBucket => out.write_str("the bucket does not exist"),
             Self::ForeignBucket => out.write_str("the store's bucket belongs to another server"),
-            Self::Replaced => out.write_str("the object was replaced meanwhile"),
+            Self::Replaced => out.write_str("the object was replaced concurrently"),
             Self::NotEmpty => out.write_str("the bucket is not empty"),
             Self::NoSuchUpload => out.write_str("the upload does not exist"),
             Self::NoSuchPart => out.write_str("a part is missing or was replaced"),
@@ -80,7 +81,7 @@ impl std::fmt::Display for StoreError {
     }
 }
 
-/// The client's error for [`StoreError::Replaced`].
+/// Returns the client's error for [`StoreError::Replaced`].
 pub(crate) fn replaced() -> Error {
     Error::new(
         Code::SlowDown,
@@ -101,19 +102,19 @@ pub struct Binding {
     pub versioning: Versioning,
 }
 
-/// What is kept beside the content of an object. Header values are text in which each character stands for one byte.
+/// An object's metadata. In header values, each character stands for one byte.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Attributes {
-    /// `content-type` and others of HTTP, and `x-amz-meta-…`.
+    /// Standard headers such as `content-type`, and `x-amz-meta-*`.
     #[n(0)]
     pub headers: Vec<(String, String)>,
-    /// The tags.
+    /// The object's tags.
     #[n(1)]
     pub tags: Vec<(String, String)>,
-    /// The envelope ([`Envelope`](crate::object::Envelope)).
+    /// The encoded [`Envelope`](crate::object::Envelope).
     #[cbor(n(2), with = "minicbor::bytes")]
     pub envelope: Vec<u8>,
-    /// The sealed checksum, if there is one and the object came in one piece.
+    /// The sealed checksum of a single-part object; otherwise empty.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub checksum: Vec<u8>,
     /// Whether `tags` is empty only because the store denies reading them. Never stored.
@@ -121,12 +122,12 @@ pub struct Attributes {
     pub has_unknown_tags: bool,
 }
 
-/// What a write depends on.
+/// The preconditions of a write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
-    /// There must be no object of this key.
+    /// `If-None-Match: *`: the key must have no current object.
     pub is_absent: bool,
-    /// There must be one with this ETag, without quotes.
+    /// `If-Match`: the current object must have this ETag, given without quotes.
     pub etag: Option<String>,
 }
 
@@ -148,7 +149,7 @@ impl Condition {
 pub struct DeleteCondition {
     /// The ETag without quotes, or `*` for any object.
     pub etag: Option<String>,
-    /// The size of the content.
+    /// The plaintext size.
     pub size: Option<u64>,
     /// The modification time.
     pub modified: Option<UnixMillis>,
@@ -174,77 +175,77 @@ impl DeleteCondition {
     }
 }
 
-/// An object that is to be written.
+/// An object to be written.
 #[derive(Clone, Debug)]
 pub struct NewObject<'w> {
-    /// Where.
+    /// The destination bucket.
     pub bucket: &'w Bucket,
-    /// Its key.
+    /// The object key.
     pub key: &'w str,
-    /// The id of the version, where the store takes one.
+    /// The version ID, for stores that do not assign their own.
     pub version: String,
-    /// What is kept beside the content.
+    /// The metadata.
     pub attributes: Attributes,
-    /// How long the content is before it is sealed.
+    /// The plaintext size.
     pub size: u64,
-    /// What it depends on.
+    /// The preconditions.
     pub condition: Condition,
 }
 
-/// Sealed bytes on their way into a store.
+/// A stream of ciphertext to be stored.
 pub trait SealedStream: Send {
-    /// The next of them; nothing when all is there and verified.
+    /// Returns the next bytes, or `None` once the content is complete and verified.
     fn next(&mut self) -> StoreFuture<'_, Option<Bytes>>;
 
-    /// What is known when nothing more comes.
+    /// Returns the ETag and checksum. Call it only after the stream has ended.
     fn summary(&mut self) -> Summary;
 }
 
-/// What is known of content that arrived.
+/// The values that are known only once the content is complete.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// The ETag, for stores that take one.
+    /// The ETag, for stores that do not assign their own.
     pub etag: String,
     /// The sealed checksum.
     pub checksum: Vec<u8>,
 }
 
-/// What was written.
+/// The result of writing an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteResult {
     /// The ETag, without quotes.
     pub etag: String,
-    /// The version, if the bucket keeps versions.
+    /// The version ID, if the bucket has ever had versioning.
     pub version: Option<String>,
-    /// When.
+    /// The modification time.
     pub modified: UnixMillis,
 }
 
-/// An object that was found.
+/// An object in a store.
 #[derive(Clone)]
 pub struct StoredObject {
-    /// Its version; `null` of one that was written while the bucket kept none.
+    /// The version ID; `null` if the object was written while versioning was not enabled.
     pub version: String,
-    /// Its ETag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// When it was written.
+    /// The modification time.
     pub modified: UnixMillis,
-    /// How long the content is.
+    /// The plaintext size.
     pub size: u64,
-    /// How long it is as it is stored.
+    /// The size of the stored ciphertext.
     pub stored_size: u64,
-    /// What is kept beside the content.
+    /// The metadata.
     pub attributes: Attributes,
-    /// What is stored.
+    /// Reads the stored ciphertext.
     pub data: Arc<dyn Data>,
 }
 
-/// What a key or version leads to.
+/// The result of looking up a key or version.
 #[derive(Clone)]
 pub enum Lookup {
-    /// Nothing.
+    /// There is no such object or version.
     Missing,
-    /// A delete marker, and its version.
+    /// A delete marker with this version ID.
     DeleteMarker(String),
     /// An object.
     Object(Box<StoredObject>),
@@ -252,70 +253,70 @@ pub enum Lookup {
 
 /// The stored bytes of an object. A read returns exactly these, or [`StoreError::Replaced`].
 pub trait Data: Send + Sync {
-    /// Reads some of them, which must be there.
+    /// Reads `range`, which must lie within the object.
     fn read(&self, range: Range<u64>) -> Box<dyn DataReader>;
 
-    /// Where its store finds it again.
+    /// Returns the location from which the store can copy the bytes.
     fn source(&self) -> Source;
 }
 
-/// Where a store has the bytes of an object; of use to that store alone.
+/// The location of an object's bytes. It is meaningful only to the store that returned it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The number of a content.
+    /// A row of the folder store's `contents` table.
     Content(i64),
-    /// It is short, and this is it.
+    /// The bytes themselves, for a small object.
     Bytes(Bytes),
     /// An object in a remote store.
     Remote(remote::Target),
 }
 
-/// Stored bytes that are being read.
+/// Streams a range of stored bytes.
 pub trait DataReader: Send {
-    /// The next of them, a few frames at most; nothing at the end.
+    /// Returns the next bytes, at most a few frames, or `None` at the end.
     fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>>;
 }
 
-/// What was deleted.
+/// The result of a deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteResult {
-    /// The version that was deleted, or that of the delete marker that was made.
+    /// The deleted version, or the version of the new delete marker.
     pub version: Option<String>,
-    /// Whether that is a delete marker.
+    /// Whether that version is a delete marker.
     pub is_marker: bool,
 }
 
-/// Which entries of a bucket are wanted.
+/// The parameters of a listing.
 #[derive(Clone, Debug, Default)]
 pub struct ListOptions {
-    /// The name of the bucket.
+    /// The bucket name.
     pub bucket: String,
-    /// What their keys begin with.
+    /// Only keys with this prefix are listed.
     pub prefix: String,
-    /// Keys that have this behind the prefix are one entry; none if it is empty.
+    /// Keys that contain it after the prefix are grouped into common prefixes. Empty for none.
     pub delimiter: String,
-    /// Where to begin.
+    /// Where the page begins.
     pub after: PageMarker,
-    /// How many; more than [`PAGE_ENTRIES_MAX`] are as many.
+    /// Maximum number of entries, capped at [`PAGE_ENTRIES_MAX`].
     pub max: usize,
 }
 
-/// Where a page begins.
+/// The position after which a page begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum PageMarker {
-    /// At the beginning.
+    /// The start of the listing.
     #[default]
     Start,
-    /// Behind this key.
+    /// After this key.
     Key(String),
-    /// Behind all keys that begin so.
+    /// After all keys with this prefix.
     Prefix(String),
 }
 
-/// A page of a list.
+/// A page of a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page<T> {
-    /// Keys and common prefixes, each kind in the store's order.
+    /// Items and common prefixes, each kind in the store's order.
     pub entries: Vec<Entry<T>>,
     /// Where the next page begins, if there is one.
     pub next: Option<PageMarker>,
@@ -326,60 +327,60 @@ pub struct Page<T> {
 /// An entry of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry<T> {
-    /// One of its own.
+    /// An object, version or upload.
     Item(T),
-    /// All whose keys begin so.
+    /// A common prefix.
     Prefix(String),
 }
 
-/// An object in a list.
+/// An object in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedObject {
-    /// Its key.
+    /// The object key.
     pub key: String,
-    /// Its ETag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// When it was written.
+    /// The modification time.
     pub modified: UnixMillis,
-    /// How long the content is.
+    /// The plaintext size.
     pub size: u64,
 }
 
-/// A version in a list, or a delete marker.
+/// A version or delete marker in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedVersion {
-    /// Its id.
+    /// The version ID.
     pub version: String,
-    /// Whether it is the newest of its key.
+    /// Whether it is the latest version of its key.
     pub is_latest: bool,
     /// Whether it is a delete marker, which has neither ETag nor content.
     pub is_marker: bool,
-    /// All else.
+    /// The remaining fields.
     pub object: ListedObject,
 }
 
-/// An upload of parts that is neither completed nor aborted.
+/// A multipart upload in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Upload {
-    /// Its id.
+    /// The upload ID.
     #[n(0)]
     pub id: String,
-    /// The name of the bucket.
+    /// The bucket name.
     #[n(1)]
     pub bucket: String,
-    /// The key of the object to be.
+    /// The key of the future object.
     #[n(2)]
     pub key: String,
-    /// When it began, in milliseconds since 1970.
+    /// The creation time, in milliseconds since the Unix epoch.
     #[n(3)]
     pub initiated: i64,
-    /// The ARN of who began it.
+    /// The ARN of the caller who created the upload.
     #[n(4)]
     pub initiator: String,
-    /// What is kept beside the object.
+    /// The metadata of the future object.
     #[n(5)]
     pub attributes: Attributes,
-    /// The numbers of the checksums' algorithm and kind; zeros if there are none.
+    /// The stored numbers of the checksum algorithm and type; zeros if the client chose none.
     #[n(6)]
     pub checksums: (u8, u8),
     /// The headers of CreateMultipartUpload that also apply to its parts and its completion.
@@ -390,48 +391,49 @@ pub struct Upload {
     pub has_receipts: Option<bool>,
 }
 
-/// A part that is stored.
+/// A stored part of a multipart upload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredPart {
-    /// Its number.
+    /// The part number.
     pub number: u16,
-    /// Its ETag, without quotes.
+    /// The ETag, without quotes.
     pub etag: String,
-    /// When it was written.
+    /// The time of the upload.
     pub modified: UnixMillis,
-    /// How long the content is.
+    /// The plaintext size.
     pub size: u64,
     /// The sealed checksum; empty if there is none.
     pub checksum: Vec<u8>,
 }
 
-/// An upload that is to become an object.
+/// The inputs for completing a multipart upload.
 #[derive(Clone, Debug)]
 pub struct Completion<'w> {
-    /// The object. Its attributes are those of the upload.
+    /// The resulting object. Its attributes are those of the upload.
     pub new_object: NewObject<'w>,
-    /// The parts it is made of, in their order; others are dropped.
+    /// The parts to assemble, in order. All others are discarded.
     pub parts: &'w [StoredPart],
-    /// What follows them.
+    /// The index, padding and footer that follow the parts.
     pub tail: Bytes,
-    /// The ETag, for stores that take one.
+    /// The ETag, for stores that do not assign their own.
     pub etag: String,
 }
 
-/// A store.
+/// A storage back end for encrypted objects.
 pub trait Store: Send + Sync {
-    /// Returns the folder for unnamed temporary files.
+    /// Returns the directory for unnamed temporary files.
     fn scratch_folder(&self) -> std::path::PathBuf {
         std::env::temp_dir()
     }
 
-    /// Whether it keeps the ETags it is given. Others have their own.
+    /// Returns whether the store keeps the ETags that it is given, rather than assigning its own.
     fn stores_etags(&self) -> bool;
 
-    /// Whether clients may use this key; some stores need a few themselves.
+    /// Returns whether clients may use `key`. Some stores reserve a few keys.
     fn allows_key(&self, key: &str) -> bool;
 
-    /// Fails with [`StoreError::ForeignBucket`] if the store's bucket of this name is bound to another ID.
+    /// Fails with [`StoreError::ForeignBucket`] if the store's bucket of this name is bound to
+    /// another ID.
     fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()>;
 
     /// Creates a bucket. `commit` creates it on the server, and runs only if the name is free here.
@@ -468,7 +470,7 @@ pub trait Store: Send + Sync {
         key: &'a str,
     ) -> StoreFuture<'a, Option<WritePause>>;
 
-    /// Finds an object: the newest, or a version.
+    /// Looks up a version of an object, or the latest one.
     fn find<'a>(
         &'a self,
         bucket: &'a str,
@@ -476,14 +478,14 @@ pub trait Store: Send + Sync {
         version: Option<&'a str>,
     ) -> StoreFuture<'a, Lookup>;
 
-    /// Writes an object. It is there when this is done, whatever happens then, and not in part before.
+    /// Writes an object atomically. It is durable when this returns.
     fn put<'a>(
         &'a self,
         new_object: NewObject<'a>,
         stream: &'a mut dyn SealedStream,
     ) -> StoreFuture<'a, WriteResult>;
 
-    /// Writes an object with the content of another one; its bytes stay where they are, and `writing` brings an envelope for them.
+    /// Copies an object's ciphertext unchanged. `new_object` carries the envelope for the copy.
     fn copy<'a>(
         &'a self,
         new_object: NewObject<'a>,
@@ -491,7 +493,7 @@ pub trait Store: Send + Sync {
         summary: Summary,
     ) -> StoreFuture<'a, WriteResult>;
 
-    /// Replaces the tags of an object that is there.
+    /// Replaces the tags of an existing object.
     fn set_tags<'a>(
         &'a self,
         bucket: &'a Bucket,
@@ -500,21 +502,22 @@ pub trait Store: Send + Sync {
         tags: Vec<(String, String)>,
     ) -> StoreFuture<'a, ()>;
 
-    /// Deletes an object or a version. Where versions are kept and none is named, a delete marker with the id `marker` is made.
+    /// Deletes an object or a version. In a versioned bucket, a request without a version creates a
+    /// delete marker.
     fn delete<'a>(&'a self, deletion: DeleteRequest<'a>) -> StoreFuture<'a, DeleteResult>;
 
-    /// A page of the objects of a bucket.
+    /// Lists a page of a bucket's objects.
     fn list(&self, options: ListOptions) -> StoreFuture<'_, Page<ListedObject>>;
 
-    /// A page of the versions of a bucket, of each key the newest first. Behind a key `version_after`, if it is not empty, names the
-    /// version to begin behind.
+    /// Lists a page of a bucket's versions, newest first for each key. A non-empty `version_after`
+    /// continues after that version of the marker's key.
     fn list_versions(
         &self,
         options: ListOptions,
         version_after: String,
     ) -> StoreFuture<'_, Page<ListedVersion>>;
 
-    /// Gives an object another envelope. Where the store allows it, nothing else changes.
+    /// Replaces an object's envelope. Nothing else changes, as far as the store permits.
     fn reseal<'a>(
         &'a self,
         bucket: &'a Bucket,
@@ -523,10 +526,10 @@ pub trait Store: Send + Sync {
         envelope: Vec<u8>,
     ) -> StoreFuture<'a, ()>;
 
-    /// Begins an upload of parts; its id is the store's.
+    /// Creates a multipart upload. The store may assign another upload ID.
     fn create_upload<'a>(&'a self, bucket: &'a Bucket, upload: Upload) -> StoreFuture<'a, Upload>;
 
-    /// Finds an upload.
+    /// Looks up a multipart upload.
     fn find_upload<'a>(
         &'a self,
         bucket: &'a str,
@@ -534,7 +537,7 @@ pub trait Store: Send + Sync {
         id: &'a str,
     ) -> StoreFuture<'a, Upload>;
 
-    /// Stores a part, in place of an earlier one of its number.
+    /// Stores a part, replacing any earlier part with the same number.
     fn put_part<'a>(
         &'a self,
         upload: &'a Upload,
@@ -543,7 +546,7 @@ pub trait Store: Send + Sync {
         stream: &'a mut dyn SealedStream,
     ) -> StoreFuture<'a, StoredPart>;
 
-    /// The parts of an upload behind the number `after`, as many as `max`.
+    /// Lists up to `max` parts whose numbers are greater than `after`.
     fn list_parts<'a>(
         &'a self,
         upload: &'a Upload,
@@ -551,17 +554,18 @@ pub trait Store: Send + Sync {
         max: usize,
     ) -> StoreFuture<'a, Vec<StoredPart>>;
 
-    /// Makes an object of the parts of an upload, which then is no more.
+    /// Assembles the parts into an object, and removes the upload.
     fn complete_upload<'a>(
         &'a self,
         upload: &'a Upload,
         completion: Completion<'a>,
     ) -> StoreFuture<'a, WriteResult>;
 
-    /// Drops an upload and its parts.
+    /// Removes an upload and its parts.
     fn abort_upload<'a>(&'a self, upload: &'a Upload) -> StoreFuture<'a, ()>;
 
-    /// A page of the uploads of a bucket. Behind a key `upload_after`, if it is not empty, names the upload to begin behind.
+    /// Lists a page of a bucket's uploads. A non-empty `upload_after` continues after that upload
+    /// of the marker's key.
     fn list_uploads(
         &self,
         options: ListOptions,
@@ -569,16 +573,16 @@ pub trait Store: Send + Sync {
     ) -> StoreFuture<'_, Page<Upload>>;
 }
 
-/// What is to be deleted.
+/// A request to delete an object or version.
 #[derive(Clone, Debug)]
 pub struct DeleteRequest<'d> {
     /// The bucket.
     pub bucket: &'d Bucket,
-    /// The key.
+    /// The object key.
     pub key: &'d str,
-    /// The version, if one is named.
+    /// The version ID, if the request names one.
     pub version: Option<&'d str>,
-    /// The id of the delete marker, if one is made and the store takes ids.
+    /// The version ID for a new delete marker, for stores that do not assign their own.
     pub marker: String,
     /// Preconditions on the named version, or else on the current object.
     pub condition: DeleteCondition,

@@ -1,23 +1,23 @@
-//! Times as S3 writes them.
+//! S3's timestamp formats.
 
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::{DateTimeParser, DateTimePrinter};
 use strongroom_base::UnixMillis;
 
-/// As headers have them: `Tue, 22 Dec 2026 10:00:00 GMT`.
+/// Formats a time for headers: `Tue, 22 Dec 2026 10:00:00 GMT`.
 pub(crate) fn http_date(time: UnixMillis) -> String {
     let time = Timestamp::from_second(time.seconds());
     let printed = time.and_then(|time| DateTimePrinter::new().timestamp_to_rfc9110_string(&time));
     printed.unwrap_or_default()
 }
 
-/// The time that a header tells.
+/// Parses the time in a header.
 pub(crate) fn parse_http_date(text: &str) -> Option<UnixMillis> {
     let time = DateTimeParser::new().parse_timestamp(text).ok()?;
     Some(UnixMillis(time.as_millisecond()))
 }
 
-/// As results have them: `2026-12-22T10:00:00.000Z`.
+/// Formats a time for XML: `2026-12-22T10:00:00.000Z`.
 pub(crate) fn iso8601(time: UnixMillis) -> String {
     match Timestamp::from_second(time.seconds()) {
         Ok(time) => time.strftime("%Y-%m-%dT%H:%M:%S.000Z").to_string(),

@@ -1,21 +1,22 @@
-//! Results in XML, and what is read of the XML that clients send. Whatever users called their objects comes out as the same text.
+//! Writes XML documents, and reads them as a sequence of element paths. Any object key survives the
+//! round trip.
 
 use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::Event;
 use strongroom_aws::s3::{Code, Error, NAMESPACE};
 
-/// How deep elements may lie in each other: nothing that S3 reads goes deeper than five.
+/// Maximum nesting depth, counting the document itself. No S3 request is deeper than five elements.
 const DEPTH_MAX: usize = 10;
 
-/// A document that is being written.
+/// An XML writer.
 pub(crate) struct Xml {
     text: String,
     open: Vec<&'static str>,
 }
 
 impl Xml {
-    /// A result with this root.
+    /// Starts a document whose root element is in S3's namespace.
     pub(crate) fn result(root: &'static str) -> Self {
         Self {
             text: format!(
@@ -25,7 +26,7 @@ impl Xml {
         }
     }
 
-    /// A document whose root has no namespace.
+    /// Starts a document whose root element has no namespace.
     pub(crate) fn without_namespace(root: &'static str) -> Self {
         Self {
             text: format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{root}>"),
@@ -33,21 +34,21 @@ impl Xml {
         }
     }
 
-    /// Begins an element that has others.
+    /// Opens an element.
     pub(crate) fn open(&mut self, name: &'static str) -> &mut Self {
         self.text.push_str(&format!("<{name}>"));
         self.open.push(name);
         self
     }
 
-    /// The same with attributes, as they are written.
+    /// Opens an element with attributes, which are written without escaping.
     pub(crate) fn open_with(&mut self, name: &'static str, attributes: &str) -> &mut Self {
         self.text.push_str(&format!("<{name} {attributes}>"));
         self.open.push(name);
         self
     }
 
-    /// Ends it.
+    /// Closes the innermost open element.
     pub(crate) fn close(&mut self) -> &mut Self {
         if let Some(name) = self.open.pop() {
             self.text.push_str(&format!("</{name}>"));
@@ -55,7 +56,7 @@ impl Xml {
         self
     }
 
-    /// An element with a text.
+    /// Writes an element with text content.
     pub(crate) fn text(&mut self, name: &str, text: impl ToString) -> &mut Self {
         self.text.push_str(&format!("<{name}>"));
         escape(&text.to_string(), &mut self.text);
@@ -63,7 +64,7 @@ impl Xml {
         self
     }
 
-    /// The same if there is one.
+    /// Writes an element with text content if `text` is present.
     pub(crate) fn optional(&mut self, name: &str, text: Option<impl ToString>) -> &mut Self {
         if let Some(text) = text {
             self.text(name, text);
@@ -71,7 +72,7 @@ impl Xml {
         self
     }
 
-    /// The whole document.
+    /// Closes all open elements and returns the document.
     pub(crate) fn finish(mut self) -> String {
         while !self.open.is_empty() {
             self.close();
@@ -80,7 +81,8 @@ impl Xml {
     }
 }
 
-/// Control characters become references, as S3 writes them: XML 1.0 has none for most, but clients read them.
+/// Escapes control characters as character references, as S3 does. XML 1.0 forbids most of them,
+/// but clients accept them.
 fn escape(text: &str, out: &mut String) {
     for character in text.chars() {
         match character {
@@ -96,7 +98,8 @@ fn escape(text: &str, out: &mut String) {
     }
 }
 
-/// Reads a document. `take` is told the end of each element: its path, such as `Delete/Object/Key`, and its text.
+/// Parses a document. At the end of each element, `visit` receives its path, such as
+/// `Delete/Object/Key`, and its text.
 pub(crate) fn read(
     document: &[u8],
     mut visit: impl FnMut(&str, String) -> Result<(), Error>,

@@ -1,23 +1,23 @@
-//! Which bucket and which object a request names: in its path, or with the bucket in its host.
+//! Extracts the bucket and key from path-style and virtual-hosted-style requests.
 
 use std::borrow::Cow;
 
-/// What a request names.
+/// The target of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Address {
-    /// The bucket, unless it is about all of them.
+    /// The bucket, or `None` for ListBuckets.
     pub bucket: Option<String>,
-    /// The key, unless it is about the bucket.
+    /// The key, or `None` for a bucket operation.
     pub key: Option<String>,
 }
 
-/// An escape that is none, or a name that is no UTF-8.
+/// A path or query is malformed, for example because of an invalid percent escape or invalid UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidUri;
 
 impl Address {
-    /// The address in `path`, as it was sent. `host_bucket` is the bucket that the host names, if it names one. A key is what
-    /// follows the bucket's slash, whatever slashes and dots it has.
+    /// Parses a raw request path. `host_bucket` is the bucket of a virtual-hosted-style request.
+    /// The key is everything after the bucket's slash; slashes and dots are not normalized.
     pub fn parse(path: &str, host_bucket: Option<&str>) -> Result<Self, InvalidUri> {
         let path = path.strip_prefix('/').unwrap_or(path);
         let (bucket, key) = match (host_bucket, path.split_once('/')) {
@@ -33,7 +33,7 @@ impl Address {
         })
     }
 
-    /// The ARN of the object, of the bucket, or of all buckets.
+    /// Returns the ARN of the object or bucket, or `*` if there is no bucket.
     pub fn arn(&self, partition: &str) -> String {
         match (&self.bucket, &self.key) {
             (None, _) => "*".to_owned(),
@@ -43,7 +43,7 @@ impl Address {
     }
 }
 
-/// `text` without its percent escapes. A plus sign in a path is itself.
+/// Decodes percent escapes. A plus sign is left unchanged, as paths require.
 pub fn percent_decode(text: &str) -> Result<Cow<'_, str>, InvalidUri> {
     if !text.contains('%') {
         return Ok(Cow::Borrowed(text));

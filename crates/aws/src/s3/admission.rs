@@ -1,6 +1,9 @@
-//! What the gateway asks the service, on the socket that only `s3.amazonaws.com` can reach: each message is the JSON body of a POST
-//! to its path. The gateway has no rights: it shows the client's request as it came, and the service verifies, decides and records.
-//! A refusal is an [`Error`](super::Error) in JSON, with its status.
+//! The messages that the gateway sends to the service, on the socket that only `s3.amazonaws.com`
+//! can reach. Each is the JSON body of a POST to its path. A failure is returned as an [`Error`] in
+//! JSON, with its status.
+//!
+//! The gateway has no permissions of its own. It forwards the client's request unchanged, and the
+//! service authenticates, authorizes and audits it.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use super::Error;
 use super::tags::Tags;
 
-/// A message, and what it is answered with.
+/// A message from the gateway to the service.
 pub trait Message: Serialize + for<'d> Deserialize<'d> {
-    /// Where it is sent to.
+    /// The path that the message is posted to.
     const PATH: &'static str;
-    /// The answer.
+    /// The type of the service's reply.
     type Reply: Serialize + for<'d> Deserialize<'d>;
 }
 
@@ -43,17 +46,17 @@ messages! {
 /// A request as the client sent it, without its body.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Head {
-    /// The method.
+    /// The HTTP method.
     pub method: String,
-    /// Path and query, as sent: the signature covers them so.
+    /// The raw path and query, which the signature covers.
     pub target: String,
-    /// All headers in their order. Each character of a value stands for one byte.
+    /// All headers, in order. Each character of a value stands for one byte.
     pub headers: Vec<(String, String)>,
-    /// Who sent it.
+    /// The client's IP address.
     pub peer: IpAddr,
-    /// Whether nobody on the way could read it.
+    /// Whether the request arrived over a secure transport.
     pub is_secure: bool,
-    /// The bucket that the host names, if it names one.
+    /// The bucket of a virtual-hosted-style request.
     pub host_bucket: Option<String>,
     /// The client's TLS version, if it is known.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,7 +66,7 @@ pub struct Head {
     pub form: Option<Vec<(String, String)>>,
 }
 
-/// A version of TLS. Only a front end can report those before 1.2.
+/// A TLS version. Only a front end can report versions before 1.2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the names are the version numbers")]
 pub enum TlsVersion {
@@ -96,19 +99,19 @@ impl TlsVersion {
     }
 }
 
-/// Questions that travel together; each has an answer of its own.
+/// A batch of admission requests. Each gets its own result.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct AdmitAll(pub Vec<Admit<'static>>);
 
-/// May this be done? For everything that the gateway does itself.
+/// Asks the service to authenticate and authorize an operation that the gateway executes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Admit<'h> {
-    /// The request.
+    /// The client's request.
     pub head: Cow<'h, Head>,
-    /// The object that is read, if it is known: of copies the source.
+    /// The object to be read, if it exists. For a copy, this is the source.
     pub object: Option<ObjectState>,
-    /// The ID under which the client and the audit log know the request.
+    /// The request ID that the client and the audit log see.
     pub request_id: Cow<'h, str>,
     /// The inputs that are not in the head.
     pub details: Details,
@@ -194,143 +197,149 @@ pub enum Outcome {
     Unknown,
 }
 
-/// What decisions need of an object that exists.
+/// The state of an existing object that authorization depends on.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ObjectState {
-    /// Its tags.
+    /// The object's tags.
     pub tags: Vec<(String, String)>,
     /// Whether the store withholds the tags. A decision that depends on them is then a denial.
     #[serde(default)]
     pub has_unknown_tags: bool,
-    /// If it is sealed under a bucket key of KMS: whoever reads it must have rights on that key now, though KMS is not called.
+    /// The KMS key, if the object uses a bucket key. The service then checks the caller's current
+    /// access to it, because the gateway may not call KMS.
     pub bucket_key: Option<KmsKey>,
 }
 
-/// A key of KMS, and the encryption context that it is used with.
+/// A KMS key and the encryption context that it is used with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KmsKey {
-    /// The key's ARN; of what is written also an alias, as the client or the bucket's rule names it.
+    /// The key's ARN. For a write, any identifier that the client or the bucket's rule gives, such
+    /// as an alias.
     pub id: String,
-    /// The context.
+    /// The encryption context.
     pub context: BTreeMap<String, String>,
 }
 
-/// It may be done.
+/// The reply to an authorized [`Admit`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Admitted {
-    /// Who asks.
+    /// The caller.
     pub caller: Caller,
-    /// The bucket that the request names.
+    /// The request's bucket.
     pub bucket: Bucket,
     /// The bucket of a copy's source.
     pub source: Option<Bucket>,
-    /// Of what is written: how it shall be encrypted.
+    /// How to encrypt the new object, if the request starts one.
     pub sealing: Option<Encryption>,
-    /// Of DeleteObjects: the places in the list of those that this caller may not delete.
+    /// For DeleteObjects: the indexes of the objects that the caller may not delete.
     pub refused: Vec<usize>,
-    /// What chunks of the body are verified by, if they are signed ([`VerifyChunks`]).
+    /// The context for [`VerifyChunks`], if the body has signed chunks.
     pub chunks: Option<ChunkContext>,
-    /// Stands for the caller towards KMS, for some minutes and on this socket only: `Authorization: Strongroom-Forward SESSION`.
-    /// Nobody who did not sign by version 4 has one.
+    /// A token for calling KMS on the caller's behalf, with `Authorization: Strongroom-Forward
+    /// SESSION`. It is valid for a few minutes and only on this socket. Requests without Signature
+    /// Version 4 get none.
     pub session: Option<String>,
-    /// If there is no object: whether the caller may list the bucket. Else what is missing is refused instead (S3 API, GetObject,
-    /// "Permissions").
+    /// If the object is missing: whether the caller may list the bucket. If not, the client gets
+    /// AccessDenied instead of NoSuchKey (S3 API, GetObject, "Permissions").
     pub may_list: bool,
     /// Whether the caller may learn how many tags the object has.
     pub may_count_tags: bool,
-    /// Whether the caller's access to the bucket keys in the question was checked. If not, the
-    /// gateway must not use its cached copies.
+    /// Whether the caller's access to the request's bucket keys was checked. If not, the gateway
+    /// must not use its cached copies.
     pub has_key_access: bool,
     /// Whether a trail records the request. The gateway then sends [`ReportOutcome`].
     pub is_audited: bool,
 }
 
-/// Who asks.
+/// The identity that sent a request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Caller {
-    /// The account; nothing of somebody who did not sign.
+    /// The account ID, or `None` for an anonymous request.
     pub account: Option<String>,
-    /// The ARN; empty of somebody who did not sign.
+    /// The caller's ARN; empty for an anonymous request.
     pub arn: String,
-    /// Tells requesters apart, and sessions of one role.
+    /// Distinguishes callers, including different sessions of one role.
     pub id: String,
 }
 
-/// What the gateway needs of a bucket's record.
+/// The parts of a bucket's record that the gateway needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bucket {
-    /// The name.
+    /// The bucket name.
     pub name: String,
-    /// Another one for each bucket that ever was: a new one has nothing of an earlier one of its name.
+    /// A unique ID. A bucket that is deleted and created again gets a new one, and so inherits
+    /// nothing.
     pub id: String,
-    /// The owner.
+    /// The owner's account ID.
     pub account: String,
     /// The Region.
     pub region: String,
-    /// The partition, as in its ARN.
+    /// The partition in the bucket's ARN.
     pub partition: String,
-    /// Whether versions are kept.
+    /// The versioning state.
     pub versioning: Versioning,
 }
 
-/// Whether a bucket keeps versions.
+/// The versioning state of a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Versioning {
-    /// It never did.
+    /// Versioning has never been enabled.
     #[default]
     Never,
-    /// It does.
+    /// Every write creates a new version.
     Enabled,
-    /// It did.
+    /// Existing versions are kept, and writes replace the null version.
     Suspended,
 }
 
-/// How an object shall be encrypted, from the request's headers and the bucket's rule.
+/// The encryption of a new object, chosen from the request's headers and the bucket's default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encryption {
     /// SSE-S3.
     Owned,
     /// SSE-KMS.
     Kms {
-        /// The key, and the context that it is used with.
+        /// The KMS key and encryption context.
         key: KmsKey,
-        /// Whether one wrapping key serves the bucket. Then the service has already decided that the caller may use the key.
+        /// Whether to use an S3 Bucket Key. If so, the service has already checked that the caller
+        /// may use the KMS key.
         is_bucket_key: bool,
     },
-    /// SSE-C: the request brings the key.
+    /// SSE-C: the request supplies the key.
     Customer,
 }
 
-/// What proves signed chunks.
+/// The context for verifying chunk signatures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChunkContext {
-    /// Names the signing key to the service; opaque, and good for some hours.
+    /// An opaque handle for the signing key, which stays in the service. It is valid for a few
+    /// hours.
     pub key: String,
-    /// The signature of the request, which the first chunk's covers.
+    /// The previous signature in the chain. For the first chunk, this is the request's signature.
     pub seed: String,
 }
 
-/// Carries out an operation on buckets. Errors are in the answer: they are S3's, and recorded.
+/// Executes a bucket operation. S3 errors are audited and returned as a [`BucketResponse`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BucketRequest {
-    /// The request.
+    /// The client's request.
     pub head: Head,
-    /// Its whole body.
+    /// The complete request body.
     pub body: Vec<u8>,
 }
 
-/// Authorizes and validates an operation on buckets without committing it, so that the gateway can
-/// consult its store first. Only a refusal is audited.
+/// Authorizes and validates a bucket operation without committing it, so that the gateway can
+/// consult its store first. Only a rejection is audited.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct DryRun(pub BucketRequest);
 
-/// What the client is answered.
+/// The HTTP response to relay to the client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BucketResponse {
-    /// The status.
+    /// The status code.
     pub status: u16,
-    /// Headers.
+    /// The headers.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: String,
@@ -360,51 +369,51 @@ pub enum CorsMatch {
     Forbidden,
 }
 
-/// Verifies chunks, many at once.
+/// Verifies a batch of chunk signatures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct VerifyChunks {
-    /// Which key.
+    /// The signing key and the seed signature.
     pub claim: ChunkContext,
-    /// The chunks in their order; their signatures cover each other, beginning with the claim's seed.
+    /// The chunks, in order. Each signature covers the previous one, starting with the seed.
     pub chunks: Vec<Chunk>,
-    /// The trailer, if it came already.
+    /// The trailer, in the last batch of a body that has one.
     pub trailer: Option<Chunk>,
 }
 
-/// What is known of a chunk.
+/// The digest and signature of a chunk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Chunk {
-    /// The SHA-256 of its data, in hexadecimal; of a trailer of its lines.
+    /// The hexadecimal SHA-256 of the chunk's data, or of the trailer's lines.
     pub digest: String,
-    /// The signature that came with it.
+    /// The signature that the client sent.
     pub signature: String,
 }
 
-/// Nothing else is to be told.
+/// An empty reply.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Done {}
 
-/// Makes a wrapping key for objects of a bucket that are encrypted by S3's own keys.
+/// Generates a wrapping key for a bucket's SSE-S3 objects.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct GenerateOwnedKey {
-    /// The bucket's id, to which it is bound.
+    /// The ID of the bucket that the key is bound to.
     pub bucket: String,
 }
 
-/// Opens such a key again.
+/// Unwraps a key from [`GenerateOwnedKey`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UnwrapOwnedKey {
-    /// The bucket's id.
+    /// The bucket ID.
     pub bucket: String,
-    /// The key as it was sealed, in base64.
+    /// The wrapped key, in base64.
     pub sealed: String,
 }
 
-/// A wrapping key, in plaintext and sealed. Whoever takes it wipes it.
+/// An SSE-S3 wrapping key. The recipient must zeroize the plaintext.
 #[derive(Serialize, Deserialize)]
 pub struct OwnedKey {
-    /// 32 bytes in base64.
+    /// The 32-byte key, in base64.
     pub plaintext: String,
-    /// The same, as only the service opens it, in base64.
+    /// The key wrapped so that only the service can unwrap it, in base64.
     pub sealed: String,
 }

@@ -1,38 +1,39 @@
-//! XML that clients send, as a tree. It is read strictly: whatever is not elements and texts is refused.
+//! Parses XML request documents strictly, as a stream of events or as a tree. Document type
+//! declarations are rejected.
 
 use quick_xml::Reader;
 use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesRef, BytesStart, Event};
 
-/// Elements that may lie in each other, the outermost included.
+/// Maximum nesting depth of a tree, counting the document itself.
 const DEPTH_MAX: usize = 16;
-/// Elements of one document: a thousand keys to be deleted, each with what may be said of it.
+/// Maximum number of elements in a tree. It allows for 1,000 keys to delete, with all their fields.
 const ELEMENTS_MAX: usize = 10_000;
 
-/// The only attribute that S3 reads, whatever its prefix is.
+/// The only attribute that S3 reads. Its prefix is normalized to `xsi`.
 pub(super) const TYPE: &str = "xsi:type";
 
-/// An element. Its type, which is an attribute, is an element in it, too: `xsi:type`.
+/// An XML element. A type attribute is represented as a child named `xsi:type`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Element {
-    /// The name without its prefix.
+    /// The local name.
     pub name: String,
-    /// The text between its elements.
+    /// The element's own text, without that of its children.
     pub text: String,
-    /// What lies in it.
+    /// The child elements.
     pub children: Vec<Element>,
 }
 
-/// The bytes are no document that S3 reads.
+/// The input is not well-formed XML, or not a document that S3 accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed;
 
 impl Element {
-    /// The document that fills `bytes`, in UTF-8.
+    /// Parses a UTF-8 document into a tree.
     pub fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
         let text = str::from_utf8(bytes).map_err(|_| Malformed)?;
         let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
-        // The first holds what has no element around it: the document.
+        // The first entry represents the document, and receives the root element.
         let mut open = vec![Self::default()];
         let mut count = 0;
         loop {
@@ -69,7 +70,7 @@ impl Element {
         }
     }
 
-    /// The only element in it with this name, if there is one.
+    /// Returns the child with this name, if any. Fails if there are several.
     pub fn only(&self, name: &str) -> Result<Option<&Self>, Malformed> {
         let mut named = self.all(name);
         match (named.next(), named.next()) {
@@ -78,7 +79,7 @@ impl Element {
         }
     }
 
-    /// All elements in it with this name.
+    /// Returns all children with this name.
     pub fn all(&self, name: &str) -> impl Iterator<Item = &Self> {
         self.children.iter().filter(move |child| child.name == name)
     }
@@ -103,7 +104,7 @@ fn begun(start: &BytesStart<'_>, count: &mut usize) -> Result<Element, Malformed
         }
         element.children.push(Element {
             name: TYPE.to_owned(),
-            // None of its values has an escape.
+            // Valid type names contain no escapes.
             text: attribute.value.to_string(),
             children: Vec::new(),
         });
@@ -122,7 +123,7 @@ fn add(open: &mut [Element], text: &str) -> Result<(), Malformed> {
     Ok(())
 }
 
-/// What `&…;` means: one of the five entities of XML, or a character by its number.
+/// Resolves a character reference or one of XML's five predefined entities.
 fn meant(reference: &BytesRef<'_>) -> Result<String, Malformed> {
     if let Some(character) = reference.resolve_char_ref().map_err(|_| Malformed)? {
         return Ok(character.to_string());

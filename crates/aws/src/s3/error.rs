@@ -1,4 +1,4 @@
-//! S3's errors: codes, statuses, and the XML that tells them (S3 API Reference, "Error responses").
+//! S3's error codes, their HTTP statuses and their XML form (S3 API Reference, "Error responses").
 
 use std::fmt::Write as _;
 
@@ -6,23 +6,23 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! codes {
     ($($name:ident $(= $text:literal)? $status:literal $message:literal;)*) => {
-        /// What went wrong.
+        /// An S3 error code.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[allow(missing_docs, reason = "the names are S3's, and each has its usual message below")]
+        #[allow(missing_docs, reason = "the names are S3's, and each has its default message below")]
         pub enum Code { $($name),* }
 
         impl Code {
-            /// The code as clients know it.
+            /// Returns the code as it appears in responses.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$name => codes!(@name $name $($text)?)),* }
             }
 
-            /// The HTTP status.
+            /// Returns the HTTP status.
             pub fn status(self) -> u16 {
                 match self { $(Self::$name => $status),* }
             }
 
-            /// The message that comes with it when nothing more is known.
+            /// Returns the default message.
             pub fn message(self) -> &'static str {
                 match self { $(Self::$name => $message),* }
             }
@@ -98,27 +98,27 @@ codes! {
     SlowDown 503 "Please reduce your request rate.";
     TooManyBuckets 400 "You have attempted to create more buckets than allowed";
     XAmzContentSha256Mismatch = "XAmzContentSHA256Mismatch" 400 "The provided 'x-amz-content-sha256' header does not match what was computed.";
-    // Of KMS: the error has the exception's name.
+    // A KMS error. The name of the exception is appended to the code.
     Kms = "KMS." 400 "";
 }
 
-/// An error as a client gets it.
+/// An S3 error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Error {
-    /// The code.
+    /// The error code.
     pub code: Code,
-    /// Of [`Code::Kms`]: the exception's name.
+    /// For [`Code::Kms`]: the name of the KMS exception.
     pub exception: Option<String>,
-    /// What it says.
+    /// The message.
     pub message: String,
-    /// Further elements, such as `BucketName`, in their order.
+    /// Additional XML elements, such as `BucketName`, in order.
     pub details: Vec<(String, String)>,
     /// The bucket's Region, for the header `x-amz-bucket-region`.
     pub region: Option<Box<str>>,
 }
 
 impl Error {
-    /// An error that says something of its own.
+    /// Creates an error with a custom message.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -129,7 +129,7 @@ impl Error {
         }
     }
 
-    /// InvalidArgument for the header, parameter or field `name`.
+    /// Creates an InvalidArgument error for the header, parameter or field `name`.
     pub fn invalid_argument(message: impl Into<String>, name: &str, value: &str) -> Self {
         Self::new(Code::InvalidArgument, message)
             .with("ArgumentName", name)
@@ -143,7 +143,7 @@ impl Error {
         self
     }
 
-    /// What KMS said, as S3 passes it on.
+    /// Converts a KMS exception as S3 does.
     pub fn from_kms(exception: &str, message: impl Into<String>) -> Self {
         match exception {
             "AccessDeniedException" => Self::new(Code::AccessDenied, message),
@@ -154,14 +154,14 @@ impl Error {
         }
     }
 
-    /// The same with one more element.
+    /// Adds an XML element to the error.
     #[must_use]
     pub fn with(mut self, element: &str, text: impl Into<String>) -> Self {
         self.details.push((element.to_owned(), text.into()));
         self
     }
 
-    /// The code as it is told.
+    /// Returns the full error code, such as `KMS.DisabledException`.
     pub fn name(&self) -> String {
         format!(
             "{}{}",
@@ -170,7 +170,7 @@ impl Error {
         )
     }
 
-    /// The body: without a namespace, unlike results.
+    /// Returns the XML body. Unlike results, it has no namespace.
     pub fn body(&self, resource: &str, request_id: &str, host_id: &str) -> String {
         let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error>");
         let first = [("Code", self.name()), ("Message", self.message.clone())];

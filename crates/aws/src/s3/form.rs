@@ -30,8 +30,8 @@ pub struct Form {
 }
 
 impl Form {
-    /// Reads the fields posted to `bucket`.
-    /// Errors: InvalidArgument, InvalidPolicyDocument, AccessDenied.
+    /// Parses the fields posted to `bucket`. Fails with InvalidArgument, InvalidPolicyDocument or
+    /// AccessDenied.
     pub(super) fn parse(bucket: &str, sent: &[(String, String)]) -> Result<Self, Error> {
         let mut fields = BTreeMap::new();
         for (name, value) in sent {
@@ -61,7 +61,7 @@ impl Form {
         self.fields.get(name).map(String::as_str)
     }
 
-    /// Returns a field that must be present and not empty. Errors: InvalidArgument.
+    /// Returns a field, or InvalidArgument if it is missing or empty.
     pub(crate) fn required(&self, name: &str) -> Result<&str, Error> {
         self.field(name)
             .filter(|value| !value.is_empty())
@@ -74,8 +74,8 @@ impl Form {
             })
     }
 
-    /// Checks the fields against the form's policy at `now`, in seconds since the epoch.
-    /// Errors: AccessDenied.
+    /// Checks the fields against the form's policy at `now`, in seconds since the epoch. Fails with
+    /// AccessDenied.
     pub fn check_policy(&self, now: i64) -> Result<(), Error> {
         let policy = self.policy.as_ref();
         policy.map_or(Ok(()), |policy| policy.check(&self.fields, now))

@@ -1,5 +1,5 @@
 //! The effective headers of a request, whether they arrive as HTTP headers, query parameters or
-//! form fields. Every value is kept or refused: none is dropped because of its encoding.
+//! form fields. Every value is kept or rejected; none is dropped because of its encoding.
 
 use std::borrow::Cow;
 

@@ -6,7 +6,7 @@
 use super::operation::{Level, Operation, Route};
 use super::{Code, Error, Parameters};
 
-/// Parameters without a value that select an operation, served or not.
+/// Parameters without a value that select an operation, whether or not it is supported.
 const SUBRESOURCES: &[&str] = &[
     "abac",
     "accelerate",
@@ -84,11 +84,11 @@ pub(super) enum Treatment {
     Visible,
     /// It belongs to other operations and has no effect, so it must not satisfy a policy either.
     Hidden,
-    /// Running the operation without it would not do what the client asked for.
+    /// Ignoring it would change the meaning of the request.
     Refused,
 }
 
-/// Refuses parameters that select another operation or target than `row` has.
+/// Rejects parameters that select a different operation or target than `route`.
 pub(super) fn check_parameters(route: &Route, parameters: &Parameters) -> Result<(), Error> {
     let operation = route.operation.name();
     let mut foreign = parameters
@@ -122,8 +122,8 @@ fn takes_parameter(route: &Route, name: &str) -> bool {
         }
 }
 
-/// Reads tolerate any cache buster. Writes also refuse a bare word that is unknown: S3 gains
-/// subresources every year, and without one the request would overwrite or delete its target.
+/// Reads tolerate any cache buster. Writes also reject an unknown bare word: S3 gains subresources
+/// every year, and ignoring one would overwrite or delete the request's target.
 fn is_subresource(route: &Route, name: &str, value: &str) -> bool {
     let is_known = SUBRESOURCES.contains(&name);
     if route.is_read_only() {
@@ -145,7 +145,7 @@ fn is_subresource(route: &Route, name: &str, value: &str) -> bool {
     is_word && !name.starts_with("x-") && !name.contains("cache") && !CACHE_BUSTERS.contains(&stem)
 }
 
-/// Returns how the operation of `row` treats the header `name`, given in lower case.
+/// Returns how the operation of `route` treats the header `name`, given in lower case.
 pub(super) fn treatment(route: &Route, name: &str) -> Treatment {
     use Operation::{
         AbortMultipartUpload, CopyObject, CreateBucket, DeleteObject, GetObject, HeadObject,

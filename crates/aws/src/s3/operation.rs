@@ -1,10 +1,10 @@
-//! Operations of S3, and how requests are told apart: by method, by what they name, by a subresource and by a header. A request
-//! is the first row that fits it.
+//! The routing table of S3 operations. A request selects the first route that matches its method,
+//! target level, query parameters and header.
 
-/// What a request must name.
+/// The kind of resource that a request addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
-    /// Nothing.
+    /// No bucket.
     Account,
     /// A bucket.
     Bucket,
@@ -12,51 +12,51 @@ pub enum Level {
     Object,
 }
 
-/// Who carries an operation out.
+/// The process that executes an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Executor {
-    /// The service, which has the records of buckets.
+    /// The service, which holds the bucket records.
     Service,
-    /// The gateway, which has the objects.
+    /// The gateway, which holds the objects.
     Gateway,
 }
 
-/// How requests for an operation look, and what they need.
+/// The request pattern of an operation, and the permission that it requires.
 #[derive(Debug)]
 pub struct Route {
     /// The operation.
     pub operation: Operation,
-    /// Its method.
+    /// The HTTP method.
     pub method: &'static str,
-    /// What it names.
+    /// The kind of resource in the URL.
     pub level: Level,
-    /// Parameters that must be in the query.
+    /// The query parameters that must be present.
     pub query: &'static [&'static str],
-    /// A header that must be there.
+    /// A header that must be present.
     pub header: Option<&'static str>,
-    /// The action on what it names (Service Authorization Reference, "Amazon S3").
+    /// The IAM action (Service Authorization Reference, "Amazon S3").
     pub action: &'static str,
-    /// The action when a version is named, where it is another one.
+    /// The IAM action for a request that names a version, if it differs.
     pub version_action: Option<&'static str>,
-    /// Who does it.
+    /// The process that executes the operation.
     pub executor: Executor,
 }
 
 macro_rules! operations {
     ($($name:ident $method:ident $level:ident [$($query:literal),*] $($header:literal)? => $action:literal $(/ $version:literal)? by $executor:ident;)*) => {
-        /// An operation, by its name in the API.
+        /// An S3 operation.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[allow(missing_docs, reason = "the names are S3's")]
         pub enum Operation { $($name),* }
 
         impl Operation {
-            /// The name, as CloudTrail records it.
+            /// Returns the name that CloudTrail records.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$name => stringify!($name)),* }
             }
         }
 
-        /// All operations; what is more special comes first.
+        /// All routes, more specific ones first.
         pub const ROUTES: &[Route] = &[$(Route {
             operation: Operation::$name,
             method: stringify!($method),
@@ -149,7 +149,7 @@ impl Route {
 }
 
 impl Operation {
-    /// Returns the first row that fits. The caller must still check the remaining parameters.
+    /// Returns the first matching route. The caller must still check the remaining parameters.
     pub(super) fn find_route(
         method: &str,
         level: Level,

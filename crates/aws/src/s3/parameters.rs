@@ -1,24 +1,24 @@
-//! The parameters of a URL as S3 understands them. Whoever decides on a request and whoever carries it out must read the same,
-//! so what could be read in two ways is refused.
+//! Query parameters. Authorization and execution must interpret a query in the same way, so
+//! ambiguous queries are rejected.
 
 use std::borrow::Cow;
 
 use super::address::{InvalidUri, percent_decode};
 
-/// The most parameters of a URL, including the headers that a presigner moves there.
+/// Maximum number of parameters, including the headers that a presigner moves into the URL.
 const PARAMETERS_MAX: usize = 512;
 
-/// The parameters of a URL, decoded, in their order. No two have one name.
+/// Decoded query parameters, in order. Names are unique, ignoring case.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters(Vec<(String, String)>);
 
 impl Parameters {
-    /// The parameters of `query`, as it was sent; a plus sign is a space. Errors: an escape that is none, a text that is no UTF-8, a name
-    /// that stands there twice.
+    /// Parses a raw query, in which a plus sign is a space. Fails on an invalid escape, invalid
+    /// UTF-8, a repeated name or too many parameters.
     pub fn parse(query: &str) -> Result<Self, InvalidUri> {
         let mut found = Self::default();
         for (name, value) in pairs(query)? {
-            // Names of headers may stand here in any case.
+            // Compare without case, because parameters can stand for headers.
             if found.0.len() == PARAMETERS_MAX || found.get_ignoring_case(&name).is_some() {
                 return Err(InvalidUri);
             }
@@ -27,25 +27,25 @@ impl Parameters {
         Ok(found)
     }
 
-    /// The value of the parameter with this name; "" of one without.
+    /// Returns a parameter's value. A parameter without one is the empty string.
     pub fn get(&self, name: &str) -> Option<&str> {
         let mut all = self.0.iter();
         let found = all.find(|(known, _)| known == name);
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Whether there is one with this name.
+    /// Returns whether the parameter is present.
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }
 
-    /// All of them, in their order.
+    /// Returns all parameters, in order.
     pub fn all(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = self.0.iter();
         all.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The same, case ignored.
+    /// Like [`Parameters::get`], but ignores the case of the name.
     pub(super) fn get_ignoring_case(&self, name: &str) -> Option<&str> {
         let mut all = self.0.iter();
         let found = all.find(|(known, _)| known.eq_ignore_ascii_case(name));
@@ -53,10 +53,11 @@ impl Parameters {
     }
 }
 
-/// The pairs of a form, `a=b&c=d`, decoded, in their order: what a query has, and `x-amz-tagging`. A plus sign is a space.
+/// Decodes `a=b&c=d`, the format of queries and of `x-amz-tagging`. A plus sign is a space.
 ///
 /// # Errors
-/// An escape that is none, a text that is no UTF-8.
+///
+/// [`InvalidUri`] for an invalid escape or invalid UTF-8.
 pub fn pairs(form: &str) -> Result<Vec<(String, String)>, InvalidUri> {
     let parts = form.split('&').filter(|part| !part.is_empty());
     let pair = |part: &str| {

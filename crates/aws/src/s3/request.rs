@@ -1,5 +1,5 @@
-//! The one parser of S3 requests. The service authorizes its result and the gateway executes it,
-//! so the two cannot disagree. A request is understood completely or refused.
+//! The only parser of S3 requests. The service authorizes its result and the gateway executes it,
+//! so the two cannot disagree. A request is either understood completely or rejected.
 
 use std::borrow::Cow;
 
@@ -17,7 +17,7 @@ use super::{Code, Error};
 
 /// A request without its body.
 pub struct Request {
-    /// The operation.
+    /// The matched route.
     pub route: &'static Route,
     /// The bucket and the key.
     pub address: Address,
@@ -125,7 +125,7 @@ fn route(
     Ok(route)
 }
 
-/// Leaves only the headers that the operation takes.
+/// Removes the headers that the operation does not take, or rejects the request.
 fn restrict(route: &Route, headers: &mut Headers) -> Result<(), Error> {
     for (name, _) in headers.iter() {
         if treatment(route, name) == Treatment::Refused {

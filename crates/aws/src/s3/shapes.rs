@@ -1,5 +1,5 @@
-//! The shapes of operations on buckets, named as in botocore's model. Of enumerations that AWS extends every month, and whose words
-//! S3 refuses in its own way, the names are ordinary texts here.
+//! The shapes of bucket operations, named as in botocore's model. Enumerations that AWS often
+//! extends, and for which S3 has specific errors, are plain strings here.
 
 use crate::shape::{NoOutput, OperationModel};
 use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
@@ -518,7 +518,7 @@ structure! {
     }
 }
 
-/// Requests that name a bucket and say no more.
+/// Defines requests that consist only of a bucket name and an expected owner.
 macro_rules! bucket_requests {
     ($($name:ident),* $(,)?) => {
         $(structure! {
@@ -547,12 +547,12 @@ macro_rules! impl_bucket_input {
     };
 }
 
-/// A request on a bucket that exists.
+/// The input of an operation on an existing bucket.
 pub trait BucketInput {
-    /// The bucket's name.
+    /// Returns the bucket name.
     fn bucket(&self) -> &str;
 
-    /// The account that it must belong to, if the caller says so.
+    /// Returns the account that the caller expects to own the bucket, if any.
     fn expected_owner(&self) -> Option<&str>;
 }
 
@@ -599,8 +599,8 @@ impl_bucket_input!(
 
 macro_rules! operations {
     ($($name:ident $input:ident $output:ident;)*) => {
-        /// The operations that the service carries out. Of those that always answer that something was never set, nothing is
-        /// modelled but the request.
+        /// The operations that the service executes. For those that always report a missing
+        /// setting, only the request is modelled.
         pub const OPERATIONS: &[OperationModel] =
             &[$(OperationModel::new::<$input, $output>(stringify!($name))),*];
     };

@@ -1,7 +1,7 @@
-//! Links of Signature Version 2, as version 1 of the AWS CLI and boto3 still make them. Who has one can read an object, or write one,
-//! until it expires.
+//! Signature Version 2 for presigned URLs and form uploads, which version 1 of the AWS CLI and
+//! boto3 still generate.
 //!
-//! Source: Amazon S3 User Guide, "Signing and authenticating REST requests (AWS signature version 2)".
+//! Source: S3 User Guide, "Signing and authenticating REST requests (AWS signature version 2)".
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{Code, Error, Form, Request};
 use crate::text::s3 as text;
 use crate::time::iso8601;
 
-/// The parameters that are signed; all others can be changed by whoever has the link.
+/// The query parameters that the signature covers. The holder of a URL can change all others.
 const SIGNED_PARAMETERS: &[&str] = &[
     "accelerate",
     "acl",
@@ -47,10 +47,10 @@ const SIGNED_PARAMETERS: &[&str] = &[
     "website",
 ];
 
-/// What a link says.
+/// An unverified Signature Version 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SignatureV2<'a> {
-    /// The access key that is said to have signed.
+    /// The access key ID of the claimed signer.
     pub access_key_id: &'a str,
     /// The session token.
     pub session_token: Option<&'a str>,
@@ -61,13 +61,14 @@ pub struct SignatureV2<'a> {
 }
 
 impl<'a> SignatureV2<'a> {
-    /// Whether `request` is made with such a link, or a part of one.
+    /// Returns whether `request` has any Signature Version 2 parameter.
     pub fn is_present(request: &Request) -> bool {
         let mut names = ["AWSAccessKeyId", "Signature"].into_iter();
         names.any(|name| request.parameters.has(name))
     }
 
-    /// Reads the link of `request` at `now`, in seconds since the epoch. Errors: AccessDenied of one that is incomplete or over.
+    /// Parses the signature of a presigned URL at `now`, in seconds since the epoch. Fails with
+    /// AccessDenied if the URL is incomplete or expired.
     pub fn parse(request: &'a Request, now: i64) -> Result<Self, Error> {
         let denied = |text: &str| Error::new(Code::AccessDenied, text);
         let parameter = |name| {
@@ -96,7 +97,7 @@ impl<'a> SignatureV2<'a> {
         }
     }
 
-    /// Reads the signature of a form upload. Errors: InvalidArgument if a field is missing.
+    /// Parses the signature of a form upload. Fails with InvalidArgument if a field is missing.
     pub(crate) fn from_form(form: &'a Form) -> Result<Self, Error> {
         form.required("policy")?;
         Ok(Self {
@@ -107,7 +108,7 @@ impl<'a> SignatureV2<'a> {
         })
     }
 
-    /// What the signature covers.
+    /// Returns the string that the signature covers.
     pub fn string_to_sign(&self, request: &Request) -> String {
         let Some(expires) = self.expires else {
             let policy = request.form.as_ref().and_then(|form| form.field("policy"));
@@ -124,7 +125,7 @@ impl<'a> SignatureV2<'a> {
         signed
     }
 
-    /// What is answered when the signature is not that of the link.
+    /// Returns the error for a wrong signature.
     pub fn mismatch(&self, request: &Request) -> Error {
         Error::from(Code::SignatureDoesNotMatch)
             .with("AWSAccessKeyId", self.access_key_id)
@@ -133,7 +134,7 @@ impl<'a> SignatureV2<'a> {
     }
 }
 
-/// That a URL was good until `end`.
+/// Returns the error for a presigned URL that expired at `end`.
 pub(crate) fn expired(end: i64, now: i64) -> Error {
     let time = |seconds: i64| iso8601(strongroom_base::UnixMillis(seconds.saturating_mul(1000)));
     Error::new(Code::AccessDenied, text::EXPIRED)
@@ -154,7 +155,7 @@ fn is_unambiguous(request: &Request) -> bool {
         && !parameters.any(|(name, value)| is_signed(name) && hides_parameter(value))
 }
 
-/// The headers `x-amz-…` in the order of their names, whether they stand among the headers or in the URL.
+/// Returns the `x-amz-` headers and query parameters, sorted by name.
 fn amz_headers(request: &Request) -> BTreeMap<String, String> {
     let headers = request.headers.keys().map(|name| {
         let values = request.headers.get_all(name).iter();
@@ -168,7 +169,8 @@ fn amz_headers(request: &Request) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The path with its bucket, as it was sent, and the parameters that are signed, in the order of their names.
+/// Returns the canonicalized resource: the raw path including the bucket, and the signed parameters
+/// sorted by name.
 fn canonical_resource(request: &Request) -> String {
     let path = request.uri.path();
     let mut resource = match (&request.host_bucket, path) {
@@ -190,7 +192,7 @@ fn canonical_resource(request: &Request) -> String {
         resource.push_str(&name);
         if let Some(value) = value {
             resource.push('=');
-            // What cannot be decoded was refused before.
+            // Invalid escapes were rejected when the request was parsed.
             resource.push_str(&percent_decode(value).unwrap_or_default());
         }
     }
@@ -226,7 +228,7 @@ mod tests {
         Request::parse(&head).ok().unwrap()
     }
 
-    /// Amazon S3 User Guide, "Signing and authenticating REST requests", the example of a query string.
+    /// The query string example of S3 User Guide, "Signing and authenticating REST requests".
     #[test]
     fn the_documented_example_verifies() {
         let target = "/photos/puppy.jpg?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=1175139620";

@@ -1,24 +1,25 @@
-//! What a copy is made of, as its header `x-amz-copy-source` names it.
+//! Parses `x-amz-copy-source`.
 
 use super::address::percent_decode;
 use super::{Code, Error};
 
-/// Where a version follows.
+/// Separates the key from the version ID.
 const VERSION: &str = "?versionId=";
 
-/// An object, or a version of one.
+/// The source object of a copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
     /// The bucket.
     pub bucket: String,
     /// The key.
     pub key: String,
-    /// The version, if one is named.
+    /// The version ID, if one is named.
     pub version: Option<String>,
 }
 
 impl Source {
-    /// Reads the header: `bucket/key`, encoded as in a URL, perhaps after a slash and before `?versionId=…`. Errors: InvalidArgument.
+    /// Parses a URL-encoded `bucket/key`, with an optional leading slash and `?versionId=…` suffix.
+    /// Fails with InvalidArgument.
     pub fn parse(header: &str) -> Result<Self, Error> {
         let invalid = || {
             let text = "Copy Source must mention the source bucket and key: sourcebucket/sourcekey";

@@ -13,7 +13,7 @@ const VALUE_CHARACTERS_MAX: usize = 256;
 /// Keys and values.
 pub type Tags = Vec<(String, String)>;
 
-/// Parses `a=b&c=d`. Errors: InvalidArgument, InvalidTag.
+/// Parses `a=b&c=d`. Fails with InvalidArgument or InvalidTag.
 pub(super) fn from_header(header: &str) -> Result<Tags, Error> {
     let tags = pairs(header).map_err(|_| {
         Error::new(
@@ -25,7 +25,7 @@ pub(super) fn from_header(header: &str) -> Result<Tags, Error> {
     validate(tags)
 }
 
-/// Parses a `Tagging` document. Errors: MalformedXML, InvalidTag.
+/// Parses a `Tagging` document. Fails with MalformedXML or InvalidTag.
 pub fn from_xml(document: &[u8]) -> Result<Tags, Error> {
     let tags = Element::parse(document).and_then(|root| match root.children.as_slice() {
         [set] if root.name == "Tagging" && set.name == "TagSet" => {

@@ -1,5 +1,5 @@
-//! Where the members of a request stand, and how answers are written: in the path, in parameters and headers, or in XML. The rest of
-//! the service sees one tree of values, as of every other protocol.
+//! S3's REST-XML binding, which maps shape members to the path, query, headers and XML body. The
+//! rest of the service sees one tree of values, as with every other protocol.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -11,7 +11,7 @@ use crate::shape::{Kind, Member, Model};
 use crate::time::iso8601;
 use crate::xml::escape;
 
-/// The members of requests that are headers.
+/// Request members that are bound to headers.
 pub const HEADERS: &[(&str, &str)] = &[
     ("ACL", "x-amz-acl"),
     ("BucketNamespace", "x-amz-bucket-namespace"),
@@ -34,21 +34,21 @@ pub const HEADERS: &[(&str, &str)] = &[
     ),
     ("ObjectOwnership", "x-amz-object-ownership"),
 ];
-/// The members of requests that are parameters.
+/// Request members that are bound to query parameters.
 pub const PARAMETERS: &[(&str, &str)] = &[
     ("BucketRegion", "bucket-region"),
     ("ContinuationToken", "continuation-token"),
     ("MaxBuckets", "max-buckets"),
     ("Prefix", "prefix"),
 ];
-/// The members of answers that are headers, where all are.
+/// Response members that are bound to headers, for responses without a body.
 pub const RESPONSE_HEADERS: &[(&str, &str)] = &[
     ("AccessPointAlias", "x-amz-access-point-alias"),
     ("BucketArn", "x-amz-bucket-arn"),
     ("BucketRegion", "x-amz-bucket-region"),
     ("Location", "location"),
 ];
-/// The members of structures that XML calls otherwise: of which structure, the member, its name there.
+/// Members with a different name in XML: structure, member and XML name.
 pub const RENAMED: &[(&str, &str, &str)] = &[
     ("AccessControlPolicy", "Grants", "AccessControlList"),
     ("CORSConfiguration", "CORSRules", "CORSRule"),
@@ -64,23 +64,23 @@ pub const RENAMED: &[(&str, &str, &str)] = &[
     ("ServerSideEncryptionConfiguration", "Rules", "Rule"),
     ("VersioningConfiguration", "MFADelete", "MfaDelete"),
 ];
-/// Lists whose items lie in an element of their own, and what these items are called. The items of all others lie where the list would.
+/// Wrapped lists and the element names of their items. All other lists are flattened.
 pub const LISTS: &[(&str, &str)] = &[
     ("Buckets", "Bucket"),
     ("Grants", "Grant"),
     ("TagSet", "Tag"),
 ];
 
-/// How an answer is written.
+/// How a response is serialized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Layout {
-    /// Its members lie in an element of this name.
+    /// The members are children of a root element with this name.
     Wrapped(&'static str),
-    /// Its only member is the element, or the text, of the body.
+    /// The only member is the root element, or the text of the body.
     Body,
-    /// Its members are headers.
+    /// The members are headers.
     Headers,
-    /// There is nothing but this element.
+    /// The body is this empty root element.
     Empty(&'static str),
 }
 
@@ -107,7 +107,8 @@ fn layout(operation: &str) -> Option<Layout> {
     })
 }
 
-/// The input of an operation of shape `model`. Errors: MalformedXML; InvalidArgument of a header or parameter.
+/// Deserializes an operation's input of shape `model`. Fails with MalformedXML for the body, and
+/// with InvalidArgument for a header or parameter.
 pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'static>, Error> {
     let Kind::Structure(members) = &model.kind else {
         return Ok(Json::Object(Vec::new()));
@@ -131,7 +132,7 @@ pub fn input(request: &Request, body: &[u8], model: &Model) -> Result<Json<'stat
     Ok(Json::Object(found))
 }
 
-/// What `member` of `structure` is called in a request: as a header, a parameter, or an element.
+/// Returns the header, parameter or element name of `member` in `structure`.
 pub fn name_as_sent<'n>(structure: &str, member: &'n str) -> &'n str {
     let outside = lookup(HEADERS, member).or(lookup(PARAMETERS, member));
     match outside.filter(|_| structure.ends_with("Request")) {
@@ -140,7 +141,7 @@ pub fn name_as_sent<'n>(structure: &str, member: &'n str) -> &'n str {
     }
 }
 
-/// What the items of `list` are called, where they lie in an element of their own.
+/// Returns the element name of the items of a wrapped list.
 pub fn item_name(list: &str) -> Option<&'static str> {
     lookup(LISTS, list)
 }
@@ -150,7 +151,7 @@ fn lookup(table: &[(&'static str, &'static str)], member: &str) -> Option<&'stat
     found.map(|(_, name)| *name)
 }
 
-/// The value of a member that a header or parameter tells; an empty one tells nothing.
+/// Parses a member from a header or parameter. An empty value counts as absent.
 fn scalar_member(
     member: &Member,
     name: &str,
@@ -172,7 +173,7 @@ fn scalar_member(
     value.map(Some).ok_or_else(invalid)
 }
 
-/// The member that is the body: a document with the member's name, or a text.
+/// Parses the member that is bound to the body: plain text, or a document named after the member.
 fn payload(member: &Member, body: &[u8]) -> Result<Option<Json<'static>>, Error> {
     let malformed = |Malformed| Error::from(Code::MalformedXml);
     if body.is_empty() {
@@ -235,7 +236,7 @@ fn structure(
             found.push((Cow::Borrowed(member.name), value?));
         }
     }
-    // What is not known could be what the caller relies on.
+    // Reject unknown elements, because the caller may rely on them.
     match known == element.children.len() && element.text.trim_ascii().is_empty() {
         true => Ok(Json::Object(found)),
         false => Err(Malformed),
@@ -260,21 +261,21 @@ fn scalar(model: &Model, text: &str) -> Result<Json<'static>, Malformed> {
             _ => Err(Malformed),
         },
         Kind::Text(..) | Kind::Enumeration(_) => Ok(Json::String(text.to_owned().into())),
-        // No request has others.
+        // No request has members of other types.
         _ => Err(Malformed),
     }
 }
 
-/// An answer as HTTP has it.
+/// A serialized response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Response {
-    /// Headers.
+    /// The headers.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: String,
 }
 
-/// The answer of `operation` whose output, of shape `model`, is written in `output` as JSON.
+/// Serializes the response of `operation`. `output` is JSON of shape `model`.
 pub fn response(operation: &str, model: &Model, output: &[u8]) -> Response {
     let output = match output {
         [] => Json::Object(Vec::new()),
@@ -330,7 +331,7 @@ fn element(name: &str, namespace: &str, content: &str) -> String {
     format!("<{name} xmlns=\"{namespace}\">{content}</{name}>")
 }
 
-/// Writes what lies in the element of `value`.
+/// Writes the content of the element for `value`.
 fn write(model: &Model, value: &Json<'_>, out: &mut String) {
     match (&model.kind, value) {
         (Kind::Structure(members), Json::Object(_)) => {
@@ -354,7 +355,7 @@ fn write(model: &Model, value: &Json<'_>, out: &mut String) {
 fn write_member(structure: &str, member: &Member, value: &Json<'_>, out: &mut String) {
     let name = name_in_xml(structure, member.name);
     match (&member.model.kind, value) {
-        // It stands in the tag already.
+        // `write_element` has written it as an attribute.
         _ if name == TYPE => {}
         (Kind::List(item, _), Json::Array(values)) if item_name(member.model.name).is_none() => {
             for value in values {
@@ -366,7 +367,7 @@ fn write_member(structure: &str, member: &Member, value: &Json<'_>, out: &mut St
 }
 
 fn write_element(name: &str, model: &Model, value: &Json<'_>, out: &mut String) {
-    // Writing to memory cannot fail, here and below.
+    // Writing to a `String` cannot fail.
     let _ = write!(out, "<{name}");
     if let (Kind::Structure(members), Json::Object(_)) = (&model.kind, value) {
         let mut members = members.iter();
@@ -388,12 +389,12 @@ fn text_of(scalar: &Json<'_>) -> String {
     match scalar {
         Json::Bool(value) => value.to_string(),
         Json::Number(text) | Json::String(text) => text.to_string(),
-        // No shape writes these where its model has a scalar.
+        // A shape never produces these for a scalar member.
         Json::Null | Json::Array(_) | Json::Object(_) => String::new(),
     }
 }
 
-/// Seconds since the epoch as S3 writes times, in whole seconds.
+/// Formats seconds since the epoch as an S3 timestamp, truncated to whole seconds.
 fn time(literal: &str) -> String {
     let whole = literal.split('.').next().unwrap_or_default();
     let seconds: i64 = whole.parse().unwrap_or_default();

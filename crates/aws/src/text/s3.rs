@@ -62,7 +62,7 @@ pub fn other_date(date: &str, timestamp: &str) -> String {
 
 /// OWN
 pub fn no_region(region: &str) -> String {
-    format!("; \"{region}\" is no Region.")
+    format!("; \"{region}\" is not a valid Region.")
 }
 
 /// OBS
@@ -83,7 +83,7 @@ pub const KMS_HEADER_REQUIRED: &str = "Server Side Encryption with AWS KMS manag
 /// MEM
 pub const UNKNOWN_ENCRYPTION: &str = "The encryption method specified is not supported";
 /// OWN
-pub const CONTEXT_NOT_READABLE: &str = "The header x-amz-server-side-encryption-context must be base64 of a JSON object of strings, without aws:s3:arn.";
+pub const CONTEXT_NOT_READABLE: &str = "The header x-amz-server-side-encryption-context must be a base64-encoded JSON object of strings, without aws:s3:arn.";
 /// OWN
 pub const DSSE_NOT_IMPLEMENTED: &str = "Dual-layer encryption (aws:kms:dsse) is not implemented.";
 /// OBS
@@ -91,7 +91,8 @@ pub const KEY_WITHOUT_KMS: &str = "a KMSMasterKeyID is not applicable if the def
 /// MEM
 pub const UNSPECIFIED_LOCATION: &str = "The unspecified location constraint is incompatible for the region specific endpoint this request was sent to.";
 /// OWN
-pub const OTHER_OWNERSHIP: &str = "There are no ACLs: ObjectOwnership is BucketOwnerEnforced.";
+pub const OTHER_OWNERSHIP: &str =
+    "ACLs are not supported. Set ObjectOwnership to BucketOwnerEnforced.";
 /// OWN
 pub const NO_OBJECT_LOCK: &str = "Object Lock is not implemented.";
 /// MEM
@@ -109,7 +110,8 @@ pub fn cors_too_large(rules_max: usize, bytes_max: usize) -> String {
 /// MEM
 pub const INVALID_PRINCIPAL: &str = "Invalid principal in policy";
 /// OWN
-pub const TAGS_DECIDE: &str = "The tags of this bucket decide about access to it. Disable ABAC (PutBucketAbac) to change them.";
+pub const TAGS_DECIDE: &str =
+    "The tags of this bucket control access to it. Disable ABAC (PutBucketAbac) to change them.";
 /// OWN
 pub const NO_MFA_DELETE: &str = "MFA delete is not implemented.";
 
@@ -122,7 +124,7 @@ pub fn other_location(constraint: &str) -> String {
 
 /// OWN
 pub fn policy_too_long(max: usize) -> String {
-    format!("Policies of buckets have at most {max} bytes")
+    format!("A bucket policy can have at most {max} bytes")
 }
 
 /// OBS
@@ -133,4 +135,4 @@ pub fn public_policy_blocked(caller: &str, arn: &str) -> String {
 }
 
 /// OWN
-pub const NO_CHUNKS: &str = "Operations on buckets take no bodies in chunks.";
+pub const NO_CHUNKS: &str = "Bucket operations do not accept chunked bodies.";

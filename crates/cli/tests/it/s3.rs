@@ -173,7 +173,7 @@ fn a_full_disk_refuses_uploads_and_nothing_else() {
         "{told}"
     );
     assert!(
-        told.contains("There is no room left where the objects are."),
+        told.contains("The object store is full."),
         "{told}"
     );
     let (_, listed) = send(address, "GET", "/orders?list-type=2", b"").unwrap();

@@ -1,31 +1,31 @@
-//! The framing `aws-chunked` (S3 User Guide, "Signature calculations: transferring payload in multiple chunks"): sizes, perhaps
-//! signatures, and trailers between the data. Pure: it is given what arrived, and says what that is.
+//! A sans-I/O decoder for `aws-chunked` bodies: chunk sizes, optional signatures and trailers (S3
+//! User Guide, "Signature calculations: transferring payload in multiple chunks").
 
 use bytes::Bytes;
 
-/// The longest line between the data: a signature has 85 characters, the longest checksum about as many.
+/// Maximum length of a chunk header or trailer line. A signature takes 85 characters, and the
+/// longest checksum about as many.
 const LINE_BYTES_MAX: usize = 1024;
-/// The most lines behind the data.
+/// Maximum number of lines after the last chunk.
 const TRAILERS_MAX: usize = 16;
 
-/// What arrived.
+/// An item decoded from the body.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// A chunk begins; the last one is empty. Its signature, if it has one.
+    /// The start of a chunk, with its signature if it has one. The last chunk is empty.
     Chunk(Option<String>),
-    /// Data of the chunk.
+    /// Data of the current chunk.
     Data(Bytes),
-    /// A line behind the last chunk.
+    /// A trailer's name and value.
     Trailer(String, String),
-    /// Nothing more can be said before more arrives.
+    /// The decoder needs more input.
     NeedMore,
 }
 
-/// What arrived is not framed so.
+/// The input is not valid `aws-chunked` framing.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Malformed;
 
-/// Reads the framing.
 #[derive(Default)]
 pub(crate) struct ChunkDecoder {
     state: State,
@@ -35,26 +35,26 @@ pub(crate) struct ChunkDecoder {
 
 #[derive(Default)]
 enum State {
-    /// A chunk's size comes next.
+    /// Expecting a chunk header.
     #[default]
     Size,
-    /// So much of its data.
+    /// Expecting this many bytes of data.
     Data(u64),
-    /// The line break behind it.
+    /// Expecting the line break after the data.
     Break,
-    /// Lines behind the last chunk.
+    /// Expecting trailers, after the last chunk.
     Trailers,
-    /// All that may follow is empty lines, and the signature of the trailers.
+    /// Only empty lines and the trailer signature may still follow.
     Ended,
 }
 
 impl ChunkDecoder {
-    /// Whether the last chunk and all behind it was there.
+    /// Returns whether the last chunk and its trailers are complete.
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.state, State::Ended) && self.line.is_empty()
     }
 
-    /// Takes from `input` what the next event tells.
+    /// Consumes `input` up to the next event.
     pub(crate) fn next(&mut self, input: &mut Bytes) -> Result<Event, Malformed> {
         loop {
             if let State::Data(remaining) = &mut self.state {
@@ -101,7 +101,7 @@ impl ChunkDecoder {
         }
     }
 
-    /// The next line without its end, once all of it is there.
+    /// Returns the next complete line without its line break.
     fn take_line(&mut self, input: &mut Bytes) -> Result<Option<String>, Malformed> {
         let end = input.iter().position(|byte| *byte == b'\n');
         let part = input.split_to(end.map_or(input.len(), |end| end.saturating_add(1)));
@@ -117,11 +117,11 @@ impl ChunkDecoder {
     }
 }
 
-/// The size of a chunk, and its signature: `400;chunk-signature=…`.
+/// Parses a chunk header such as `400;chunk-signature=…` into size and signature.
 fn size(line: &str) -> Option<(u64, Option<String>)> {
     let mut parts = line.split(';');
     let digits = parts.next()?.trim();
-    // `from_str_radix` would take a sign.
+    // `from_str_radix` alone would accept a sign.
     let is_number = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let size = u64::from_str_radix(digits, 16).ok().filter(|_| is_number)?;
     let signature = parts.find_map(|part| part.trim().strip_prefix("chunk-signature="));
@@ -136,7 +136,7 @@ mod tests {
 
     use super::{ChunkDecoder, Event, Malformed};
 
-    /// All events of `body`, which arrives in pieces of this size; data is put together.
+    /// Decodes `body` in slices of `piece` bytes, and merges adjacent data events.
     fn events(body: &[u8], piece: usize) -> Result<(Vec<Event>, bool), Malformed> {
         let (mut chunks, mut events) = (ChunkDecoder::default(), Vec::new());
         for part in body.chunks(piece) {

@@ -1,4 +1,4 @@
-//! What a request says about its body: length, framing, digests.
+//! Parses the length, framing and digests that a request declares for its body.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,51 +10,51 @@ use super::stream::Sender;
 use crate::checksum::{Algorithm, Checksum, Hasher};
 use crate::request::Request;
 
-/// S3 User Guide, "Uploading objects": the most that one request may bring.
+/// Maximum content length of one request (S3 User Guide, "Uploading objects").
 pub(crate) const LENGTH_MAX: u64 = 5 << 30;
 const CHECKSUM_PREFIX: &str = "x-amz-checksum-";
 const SDK_ALGORITHM: &str = "x-amz-sdk-checksum-algorithm";
-/// Headers that begin so and are no checksums.
+/// Headers that share the prefix but carry no checksum.
 const NON_CHECKSUM_HEADERS: [&str; 3] = [
     "x-amz-checksum-algorithm",
     "x-amz-checksum-mode",
     "x-amz-checksum-type",
 ];
 
-/// How a body is framed.
+/// The framing of a request body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Framing {
-    /// Not at all.
+    /// The body is the content.
     Plain,
-    /// As `aws-chunked`.
+    /// `aws-chunked`.
     Chunked {
         /// Whether each chunk has a signature.
         is_signed: bool,
     },
 }
 
-/// What is claimed of content.
+/// The declared properties of some content, against which it is verified.
 #[derive(Clone, Debug)]
 pub(crate) struct Declared {
     pub(crate) framing: Framing,
     pub(crate) sender: Sender,
-    /// Its length, out of its framing.
+    /// The content length, excluding framing.
     pub(crate) length: u64,
     pub(crate) sha256: Option<[u8; 32]>,
     pub(crate) md5: Option<[u8; 16]>,
-    /// Whether its MD5 becomes the ETag.
+    /// Whether the MD5 becomes the ETag.
     pub(crate) needs_md5: bool,
     pub(crate) checksum: Option<Checksum>,
-    /// Of which algorithm a checksum follows it.
+    /// The algorithm of the trailing checksum, if one is announced.
     pub(crate) trailer: Option<Algorithm>,
-    /// Of which algorithm a checksum is kept.
+    /// The algorithm of the checksum that is stored with the object.
     pub(crate) stored_algorithm: Algorithm,
-    /// What proves signed chunks.
+    /// The context for verifying chunk signatures.
     pub(crate) chunks: Option<ChunkContext>,
 }
 
 impl Declared {
-    /// Of content that nothing is claimed of but its length.
+    /// Describes content of which only the length is known.
     pub(crate) fn with_length(length: u64, stored_algorithm: Algorithm) -> Self {
         Self {
             framing: Framing::Plain,
@@ -70,7 +70,8 @@ impl Declared {
         }
     }
 
-    /// What `request` claims of its body. The checksum that it claims is kept, without one that of `usual`.
+    /// Parses the headers of `request`. The stored checksum uses the client's algorithm, or
+    /// `default` if the client names none.
     pub(crate) fn parse(request: &Request, default: Algorithm) -> Result<Self, Error> {
         let (framing, sha256) = framing(request)?;
         let length = length(request, framing)?;
@@ -115,7 +116,7 @@ impl Declared {
         })
     }
 
-    /// Returns what the fields of a form claim of its file. The caller sets the length.
+    /// Parses the fields of a form upload. The caller sets the length.
     pub(crate) fn from_form(request: &Request) -> Result<Self, Error> {
         let checksum = checksum(request)?;
         let named = named_algorithm(request, "x-amz-checksum-algorithm")?;
@@ -134,14 +135,14 @@ impl Declared {
         })
     }
 
-    /// The algorithm of the checksum that the client sends.
+    /// Returns the algorithm of the checksum that the client sends.
     pub(crate) fn client_algorithm(&self) -> Option<Algorithm> {
         let checksum = self.checksum.as_ref();
         checksum.map(|checksum| checksum.algorithm).or(self.trailer)
     }
 }
 
-/// Amazon S3 API Reference, "Common Request Headers": what `x-amz-content-sha256` may say.
+/// Parses `x-amz-content-sha256` (S3 API Reference, "Common Request Headers").
 fn framing(request: &Request) -> Result<(Framing, Option<[u8; 32]>), Error> {
     let chunked = |is_signed| Ok((Framing::Chunked { is_signed }, None));
     match request.header("x-amz-content-sha256").as_deref() {
@@ -174,8 +175,8 @@ fn named_algorithm(request: &Request, header: &str) -> Result<Option<Algorithm>,
     request.header(header).as_deref().map(parse).transpose()
 }
 
-/// The JavaScript SDK presigns uploads without their body, and puts the checksum of no content
-/// into the URL. That says nothing about the content which is uploaded later.
+/// The JavaScript SDK presigns uploads without their body, and puts the checksum of empty content
+/// into the URL. That checksum does not describe the content that is uploaded later.
 fn is_presigner_placeholder(request: &Request, checksum: &Checksum) -> bool {
     request.is_in_url(checksum.algorithm.header())
         && request.is_in_url(SDK_ALGORITHM)
@@ -205,7 +206,7 @@ fn md5(text: &str) -> Result<[u8; 16], Error> {
     digest.ok_or_else(|| Code::InvalidDigest.into())
 }
 
-/// The checksum in a header.
+/// Parses the `x-amz-checksum-*` header, of which there may be only one.
 fn checksum(request: &Request) -> Result<Option<Checksum>, Error> {
     let mut found = None;
     for (name, value) in request.headers_with_prefix(CHECKSUM_PREFIX) {
@@ -225,7 +226,7 @@ fn checksum(request: &Request) -> Result<Option<Checksum>, Error> {
     Ok(found)
 }
 
-/// The algorithm whose checksum follows the content.
+/// Parses `x-amz-trailer` into the algorithm of the trailing checksum.
 fn trailer(request: &Request, framing: Framing) -> Result<Option<Algorithm>, Error> {
     let Some(name) = request.header("x-amz-trailer") else {
         return Ok(None);
@@ -250,7 +251,6 @@ fn unsupported(name: &str) -> Error {
     Error::new(Code::NotImplemented, text).with("Header", name)
 }
 
-/// The value of a header is none that it can have.
 pub(crate) fn invalid_value(name: &str) -> Error {
     Error::new(
         Code::InvalidRequest,

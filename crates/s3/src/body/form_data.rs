@@ -6,7 +6,7 @@ use strongroom_aws::s3::{Code, Error};
 
 use super::stream::BodyStream;
 
-/// The most bytes before the file, and again after it. S3 allows 20 KB.
+/// Maximum number of bytes before the file, and again after it. S3 allows 20 KB.
 const FIELDS_BYTES_MAX: usize = 32 << 10;
 const PART_HEADERS_MAX: usize = 8;
 /// RFC 2046 §5.1.1 allows 70.
@@ -24,7 +24,8 @@ pub(crate) struct FormData {
 }
 
 impl FormData {
-    /// Errors: MethodNotAllowed if the body is no form; MalformedPOSTRequest.
+    /// Fails with MethodNotAllowed if the body is not a form, and with MalformedPOSTRequest if the
+    /// boundary is invalid.
     pub(crate) fn new(content_type: &str, stream: BodyStream) -> Result<Self, Error> {
         let media_type = content_type.split(';').next().unwrap_or_default();
         if !media_type
@@ -102,7 +103,7 @@ impl FormData {
         Ok(Some(part.ok_or(Code::MalformedPostRequest)?))
     }
 
-    /// Consumes the input up to and including `end`, and returns what precedes it.
+    /// Consumes the input up to and including `end`, and returns the bytes before `end`.
     async fn read_until(&mut self, end: &[u8]) -> Result<Bytes, Error> {
         let mut searched = 0_usize;
         loop {
@@ -148,7 +149,7 @@ fn disposition(head: &[u8]) -> Option<(String, String)> {
     Some((parameter(value, "name")?.to_owned(), filename.to_owned()))
 }
 
-/// Returns a parameter of a header. Browsers write a quote as `%22`, and no backslash escapes.
+/// Returns a header parameter. Browsers escape a quote as `%22` and never use backslashes.
 fn parameter<'h>(header: &'h str, expected: &str) -> Option<&'h str> {
     let mut is_quoted = false;
     let parts = header.split(|character| {

@@ -1,4 +1,5 @@
-//! Signed chunks: their digests go to the service, many at once, which alone has what proves the signatures.
+//! Verifies chunk signatures. Only the service has the signing key, so the gateway sends it the
+//! chunk digests in batches.
 
 use std::sync::Arc;
 
@@ -9,19 +10,19 @@ use strongroom_crypto::digest::{Sha256, sha256};
 
 use crate::service::Service;
 
-/// How many chunks are verified at one time.
+/// The number of chunks per verification request.
 const BATCH_CHUNKS: usize = 512;
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature";
 
-/// The chunks of a body as far as they are not verified.
+/// Collects the chunks that have not been verified yet.
 pub(super) struct ChunkVerifier {
     service: Arc<Service>,
-    /// Its seed is the signature before `chunks`.
+    /// Its seed is the signature that precedes `chunks`.
     claim: ChunkContext,
     chunks: Vec<Chunk>,
-    /// The chunk that arrives.
+    /// The digest and signature of the chunk being received.
     current: Option<(Sha256, String)>,
-    /// The lines behind the last one, as they are signed.
+    /// The trailers in their canonical, signed form.
     trailer: String,
     trailer_signature: Option<String>,
 }
@@ -38,7 +39,7 @@ impl ChunkVerifier {
         }
     }
 
-    /// Begins a chunk with this signature.
+    /// Starts a new chunk, and verifies the pending batch if it is full.
     pub(super) async fn begin(&mut self, signature: Option<String>) -> Result<(), Error> {
         let signature = signature.ok_or_else(|| Error::from(Code::SignatureDoesNotMatch))?;
         self.end_chunk();
@@ -63,7 +64,7 @@ impl ChunkVerifier {
         }
     }
 
-    /// Verifies all that was not yet.
+    /// Verifies the remaining chunks and the trailers.
     pub(super) async fn finish(&mut self) -> Result<(), Error> {
         self.end_chunk();
         let trailer = match (self.trailer_signature.take(), self.trailer.as_str()) {

@@ -1,4 +1,4 @@
-//! The data of an HTTP body, with a timeout for clients that stall or trickle.
+//! Reads an HTTP body, with a timeout for clients that stall or send too slowly.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use http_body_util::BodyExt;
 use strongroom_aws::s3::{Code, Error};
 use tokio::time::{Instant, timeout};
 
-/// The body of a request as it arrives.
+/// A streaming request body.
 pub type Incoming =
     http_body_util::combinators::UnsyncBoxBody<Bytes, Box<dyn std::error::Error + Send + Sync>>;
 
-/// How long a client may send nothing.
+/// Maximum time that a client may go without sending data.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The waiting time that each byte earns an unauthenticated client: it must sustain 1 kB/s.
+/// Each byte extends an unauthenticated client's timeout by this much, so it must sustain 1 kB/s.
 const TIME_PER_BYTE: Duration = Duration::from_millis(1);
 
 /// Whether the client's signature was verified before its body is read.
@@ -28,7 +28,7 @@ pub(crate) enum Sender {
 pub(crate) struct BodyStream {
     body: Incoming,
     sender: Sender,
-    /// How much longer the gateway waits. Time that it spends elsewhere does not count.
+    /// The remaining timeout. Only time spent waiting for the client counts against it.
     allowance: Duration,
 }
 
@@ -41,7 +41,7 @@ impl BodyStream {
         }
     }
 
-    /// Returns the next data, or `None` at the end. Errors: RequestTimeout, IncompleteBody.
+    /// Returns the next data, or `None` at the end. Fails with RequestTimeout or IncompleteBody.
     pub(crate) async fn next_data(&mut self) -> Result<Option<Bytes>, Error> {
         while !self.body.is_end_stream() {
             let started = Instant::now();
@@ -77,7 +77,7 @@ mod tests {
 
     use super::{BodyExt, BodyStream, Bytes, Code, Duration, Sender};
 
-    /// Sends the same number of bytes at each tick, without end.
+    /// Sends the same number of bytes at each tick, forever.
     struct Paced(Interval, usize);
 
     impl Body for Paced {

@@ -1,4 +1,5 @@
-//! A stream whose writes end when the other side takes nothing for too long: it would keep a place and memory as long as it likes.
+//! A write timeout. Without it, a client that stops reading would hold a request permit and its
+//! buffers indefinitely.
 
 use std::future::Future;
 use std::io;
@@ -9,11 +10,11 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// A stream with an end to its patience.
+/// A stream with a write timeout.
 pub(super) struct WriteTimeout<S> {
     stream: S,
     timeout: Duration,
-    /// Runs while the other side takes nothing.
+    /// Runs while a write is blocked.
     timer: Option<Pin<Box<Sleep>>>,
 }
 
@@ -26,7 +27,8 @@ impl<S> WriteTimeout<S> {
         }
     }
 
-    /// What comes of a write: an error when it waits for too long.
+    /// Passes on the result of a write, or fails with `TimedOut` if it has been pending for too
+    /// long.
     fn check_timeout<T>(
         &mut self,
         context: &mut Context<'_>,
@@ -107,7 +109,7 @@ mod tests {
         let mut stream = WriteTimeout::new(near, Duration::from_secs(60));
         let written = stream.write_all(b"12345678").await;
         assert_eq!(written.unwrap_err().kind(), ErrorKind::TimedOut);
-        // Who takes something now and then is not.
+        // A peer that reads again is not disconnected.
         let mut taken = [0; 8];
         let (written, read) =
             tokio::join!(stream.write_all(b"90"), far.read_exact(&mut taken[..6]));

@@ -1,4 +1,4 @@
-//! Wrapping keys that are kept for a while, so that not every object needs a call of its own.
+//! A cache of wrapping keys, which saves a call to the service for most objects.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -7,15 +7,14 @@ use std::time::Duration;
 
 use strongroom_base::{Clock, Instant};
 
-/// How long they are kept.
 const TTL: Duration = Duration::from_secs(5 * 60);
-/// How many; the oldest goes first.
+/// Maximum number of entries. The oldest is evicted first.
 const CAPACITY: usize = 10_000;
 
-/// How many places values can be made for at one time. Places share turns, so one may wait for another now and then.
+/// The number of locks for cache misses. Unrelated keys that share a lock wait for each other.
 const LOAD_LOCKS: usize = 64;
 
-/// Values that are forgotten in time, each at its place.
+/// A bounded cache whose entries expire after [`TTL`].
 pub(super) struct KeyCache<T> {
     clock: Arc<dyn Clock>,
     entries: Mutex<Entries<T>>,
@@ -24,7 +23,7 @@ pub(super) struct KeyCache<T> {
 
 struct Entries<T> {
     by_key: BTreeMap<String, (Instant, T)>,
-    /// Places in the order of their times.
+    /// Cache keys in order of insertion.
     in_order: VecDeque<(Instant, String)>,
 }
 
@@ -41,7 +40,8 @@ impl<T: Clone> KeyCache<T> {
         }
     }
 
-    /// The value at `place`. If there is none, one request makes it, and others that want it wait.
+    /// Returns the cached value, or calls `load`. Concurrent misses for one key share a single
+    /// load.
     pub(super) async fn get_or_load<E>(
         &self,
         key: String,
@@ -104,7 +104,7 @@ impl<T> Entries<T> {
         let Some((inserted, key)) = self.in_order.pop_front() else {
             return;
         };
-        // It may have been replaced by a newer one.
+        // The entry may have been replaced by a newer one.
         let is_same = |cached: &(Instant, T)| cached.0 == inserted;
         if self.by_key.get(&key).is_some_and(is_same) {
             self.by_key.remove(&key);

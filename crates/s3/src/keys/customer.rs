@@ -1,4 +1,5 @@
-//! SSE-C: keys that clients bring with each request. They are never kept, only a salted HMAC that tells whether one is right.
+//! SSE-C: keys that the client supplies with each request. Only a salted HMAC is stored, to
+//! recognize a wrong key.
 
 use std::sync::Arc;
 
@@ -12,25 +13,25 @@ use strongroom_crypto::legacy_digest::Md5;
 use crate::object::WrappingKey;
 use crate::request::Request;
 
-/// What the headers of an object's key begin with.
+/// The prefix of the SSE-C headers for the target object.
 pub(crate) const OBJECT: &str = "x-amz-server-side-encryption-customer-";
-/// The same for the source of a copy.
+/// The prefix of the SSE-C headers for the source of a copy.
 pub(crate) const COPY_SOURCE: &str = "x-amz-copy-source-server-side-encryption-customer-";
-/// Amazon S3 API Reference: how messages about SSE-C begin.
+/// The common beginning of S3's SSE-C error messages (S3 API Reference).
 const MESSAGE_PREFIX: &str =
     "Requests specifying Server Side Encryption with Customer provided keys must provide";
 const LABEL: &[u8] = b"strongroom s3 customer key v1";
 
-/// A key that a client brought.
+/// A customer-provided key.
 #[derive(Clone)]
 pub(crate) struct CustomerKey {
     key: WrappingKey,
-    /// Whether it was brought before: for the upload of a part, or the source of a copy.
+    /// Set for an upload part or a copy source, where S3 reports a wrong key differently.
     is_repeated: bool,
 }
 
 impl CustomerKey {
-    /// The key in the headers that begin with `prefix`, if there is one.
+    /// Parses the SSE-C headers that begin with `prefix`, if there are any.
     pub(crate) fn from_request(request: &Request, prefix: &str) -> Result<Option<Self>, Error> {
         let header = |name: &str| request.header(&format!("{prefix}{name}"));
         let (algorithm, key, md5) = (header("algorithm"), header("key"), header("key-md5"));
@@ -68,7 +69,7 @@ impl CustomerKey {
         }))
     }
 
-    /// The same key for a part of an upload.
+    /// Marks the key as belonging to an existing multipart upload.
     pub(crate) fn repeated(self) -> Self {
         Self {
             is_repeated: true,
@@ -80,12 +81,12 @@ impl CustomerKey {
         Arc::clone(&self.key)
     }
 
-    /// What is kept of the key in the envelope `id`.
+    /// Computes the key check value for the envelope `id`.
     pub(super) fn key_check(&self, id: &[u8; 16]) -> [u8; 32] {
         HmacSha256::new(self.key.expose()).sign(&[LABEL, id])
     }
 
-    /// Whether it is the key that this was kept of.
+    /// Verifies the key against a stored check value.
     pub(super) fn verify(&self, id: &[u8; 16], key_check: &[u8; 32]) -> Result<(), Error> {
         let verified = HmacSha256::new(self.key.expose()).verify(&[LABEL, id], key_check);
         verified.map_err(|_| match self.is_repeated {
@@ -108,7 +109,7 @@ fn incomplete(missing_part: &str) -> Error {
     )
 }
 
-/// The object needs a key, and none was brought.
+/// Returns the error for an SSE-C object that is accessed without a key.
 pub(super) fn missing() -> Error {
     Error::new(
         Code::InvalidRequest,
@@ -116,7 +117,7 @@ pub(super) fn missing() -> Error {
     )
 }
 
-/// A key was brought for an object that needs none.
+/// Returns the error for an SSE-C key that is sent for an object that does not use SSE-C.
 pub(super) fn inapplicable() -> Error {
     Error::new(
         Code::InvalidRequest,

@@ -1,8 +1,8 @@
-//! How envelopes and indexes are written: numbers in network order, texts behind their lengths.
+//! The encoding of envelopes and indexes: big-endian integers and length-prefixed strings.
 
 use super::Corrupt;
 
-/// Reads what [`short`] and `to_be_bytes` wrote.
+/// Reads the encodings of [`write_prefixed`] and `to_be_bytes`.
 pub(super) struct Reader<'b>(pub(super) &'b [u8]);
 
 impl<'b> Reader<'b> {
@@ -22,13 +22,13 @@ impl<'b> Reader<'b> {
         Ok(bytes)
     }
 
-    /// Bytes behind their length.
+    /// Reads a byte string with a 16-bit length prefix.
     pub(super) fn prefixed(&mut self) -> Result<&'b [u8], Corrupt> {
         let length = u16::from_be_bytes(*self.array()?);
         self.bytes(length.into())
     }
 
-    /// The same as text.
+    /// Reads a UTF-8 string with a 16-bit length prefix.
     pub(super) fn text(&mut self) -> Result<String, Corrupt> {
         let text = std::str::from_utf8(self.prefixed()?).map_err(|_| Corrupt)?;
         Ok(text.to_owned())
@@ -42,7 +42,7 @@ impl<'b> Reader<'b> {
     }
 }
 
-/// Appends `bytes`, 65,535 at most, behind their length.
+/// Appends `bytes`, at most 65,535 of them, with a 16-bit length prefix.
 pub(super) fn write_prefixed(bytes: &[u8], out: &mut Vec<u8>) {
     let length = u16::try_from(bytes.len()).unwrap_or(u16::MAX);
     out.extend_from_slice(&length.to_be_bytes());

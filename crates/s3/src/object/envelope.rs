@@ -1,5 +1,5 @@
-//! The envelope of an object: its content key, sealed under a wrapping key, and what is needed to get that one again. Another wrapping
-//! key, or another name, needs another envelope alone: the content stays as it lies.
+//! An object's envelope: its wrapped content key, and the information needed to recover the
+//! wrapping key. Copying an object or changing its wrapping key replaces only the envelope.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,60 +14,60 @@ use super::{ContentKey, Corrupt};
 
 const VERSION: u8 = 1;
 const LABEL: &[u8] = b"strongroom s3 envelope v1";
-/// Each envelope has a key of its own, so the nonce may be the same.
+/// Each envelope derives its own key, so a fixed nonce is safe.
 const NONCE: [u8; NONCE_BYTES] = [0; NONCE_BYTES];
 
-/// A key that content keys are sealed under.
+/// A key that wraps content keys.
 pub type WrappingKey = Arc<Secret<[u8; KEY_BYTES]>>;
 
-/// What an object is called. Its envelope opens under no other name.
+/// An object's bucket and key. An envelope opens only under the name that it was sealed for.
 #[derive(Clone, Copy, Debug)]
 pub struct ObjectName<'n> {
-    /// The bucket.
+    /// The bucket name.
     pub bucket: &'n str,
-    /// The key.
+    /// The object key.
     pub key: &'n str,
 }
 
-/// How the wrapping key is got again.
+/// How to recover the wrapping key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wrapped {
-    /// SSE-S3: the service opens it.
+    /// SSE-S3: the service unwraps it.
     Owned {
-        /// The wrapping key, as the service sealed it.
+        /// The wrapping key, encrypted by the service.
         sealed: Vec<u8>,
     },
     /// SSE-KMS: KMS decrypts it.
     Kms {
         /// The ARN of the KMS key.
         key: String,
-        /// The wrapping key, as KMS encrypted it.
+        /// The wrapping key, encrypted by KMS.
         ciphertext: Vec<u8>,
-        /// The client's encryption context. `aws:s3:arn` is added, which the name tells.
+        /// The client's encryption context. `aws:s3:arn` is derived from the object's name.
         context: BTreeMap<String, String>,
-        /// Whether it serves the whole bucket.
+        /// Whether the wrapping key is an S3 Bucket Key.
         is_bucket_key: bool,
     },
-    /// SSE-C: the client brings it.
+    /// SSE-C: the client supplies it.
     Customer {
-        /// Tells whether it is the right one.
+        /// An HMAC that recognizes a wrong key.
         key_check: [u8; 32],
     },
 }
 
-/// An envelope.
+/// A wrapped content key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// Another one for each envelope.
+    /// A random, unique ID.
     pub id: [u8; 16],
-    /// How the wrapping key is got.
+    /// How to recover the wrapping key.
     pub wrapped: Wrapped,
-    /// The content key.
+    /// The encrypted content key and its tag.
     sealed: [u8; KEY_BYTES + TAG_BYTES],
 }
 
 impl Envelope {
-    /// Seals `content` under `wrapping`, for the object `name`. `id` is random.
+    /// Wraps `content` under `wrapping` for the object `name`. `id` must be random.
     pub fn seal(
         id: [u8; 16],
         name: ObjectName<'_>,
@@ -87,10 +87,11 @@ impl Envelope {
         envelope
     }
 
-    /// The content key.
+    /// Unwraps the content key.
     ///
     /// # Errors
-    /// [`Corrupt`] when the envelope is not one of this name, or the wrapping key another one.
+    ///
+    /// [`Corrupt`] if the envelope was altered, belongs to another name, or `wrapping` is wrong.
     pub fn open(
         &self,
         name: ObjectName<'_>,
@@ -104,17 +105,18 @@ impl Envelope {
             .ok_or(Corrupt)
     }
 
-    /// The envelope in bytes.
+    /// Serializes the envelope.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = self.header();
         out.extend_from_slice(&self.sealed);
         out
     }
 
-    /// The envelope that [`Envelope::encode`] wrote.
+    /// Parses the output of [`Envelope::encode`].
     ///
     /// # Errors
-    /// [`Corrupt`], as it says.
+    ///
+    /// [`Corrupt`] if `bytes` is malformed or has an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, Corrupt> {
         let mut input = Reader(bytes);
         if input.byte()? != VERSION {
@@ -152,7 +154,7 @@ impl Envelope {
         key
     }
 
-    /// All but the content key.
+    /// Serializes every field except the content key.
     fn header(&self) -> Vec<u8> {
         let mode = match &self.wrapped {
             Wrapped::Owned { .. } => 1,
@@ -178,7 +180,7 @@ impl Envelope {
         out
     }
 
-    /// What the content key is bound to.
+    /// Returns the associated data, which binds the content key to the header and the name.
     fn associated_data(&self, name: ObjectName<'_>) -> Vec<u8> {
         let mut aad = self.header();
         write_prefixed(name.bucket.as_bytes(), &mut aad);

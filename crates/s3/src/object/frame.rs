@@ -1,5 +1,6 @@
-//! Frames: 64 KiB of content each, sealed under the key of their piece. A nonce tells a frame's number, and whether it is the last, so
-//! frames can be opened one by one, but neither moved nor cut off.
+//! Frames hold 64 KiB of content each, encrypted under the key of their piece. The nonce encodes
+//! the frame number and a last-frame flag, so frames can be decrypted independently, while
+//! reordering and truncation are detected.
 
 use std::sync::Arc;
 
@@ -10,28 +11,29 @@ use strongroom_crypto::kdf::kbkdf;
 
 use super::Corrupt;
 
-/// What a frame has of the content; the last may have less.
+/// The plaintext size of a frame. The last frame of a piece may be shorter.
 pub const FRAME_BYTES: usize = 64 << 10;
-/// What a piece begins with.
+/// The size of the salt at the start of each piece.
 pub const SALT_BYTES: usize = 32;
-/// A frame as it is stored.
+/// The stored size of a full frame.
 pub(super) const SEALED_FRAME_BYTES: u64 = (FRAME_BYTES + TAG_BYTES) as u64;
 
 const PIECE_LABEL: &[u8] = b"strongroom s3 piece v1";
 
-/// The key of an object's content; nothing else has the same.
+/// The randomly generated key of an object's content.
 pub type ContentKey = Arc<Secret<[u8; KEY_BYTES]>>;
 
-/// What a piece is to its object. Its key is bound to that: a part cannot pass for the whole, nor for another part.
+/// The role of a piece in its object. The piece's key is bound to it, so a part cannot be
+/// substituted for the whole object or for another part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Piece {
-    /// All of the content.
+    /// The content of a single-part object.
     Whole,
-    /// The part of this number, from 1 to 10,000.
+    /// The part with this number, from 1 to 10,000.
     Part(u16),
-    /// The checksum of the content, which would tell who guesses the content that they are right.
+    /// The content's checksum. In cleartext it would confirm guesses of the content.
     Checksum,
-    /// The index of the parts.
+    /// The index of a multipart object.
     Index,
 }
 
@@ -46,7 +48,7 @@ impl Piece {
     }
 }
 
-/// How long a piece is with so many bytes of content.
+/// Returns the stored size of a piece with `content` bytes of plaintext.
 pub fn stored_bytes(content: u64) -> u64 {
     let tags = frames(content).saturating_mul(TAG_BYTES as u64);
     content
@@ -54,7 +56,7 @@ pub fn stored_bytes(content: u64) -> u64 {
         .saturating_add(SALT_BYTES as u64)
 }
 
-/// How much content a piece of this length has; nothing if no piece is so long.
+/// The inverse of [`stored_bytes`]. Returns `None` if no piece has this stored size.
 pub fn content_bytes(stored: u64) -> Option<u64> {
     let sealed = stored.checked_sub(SALT_BYTES as u64)?;
     let frames = sealed.div_ceil(SEALED_FRAME_BYTES);
@@ -62,7 +64,8 @@ pub fn content_bytes(stored: u64) -> Option<u64> {
     (stored_bytes(content) == stored).then_some(content)
 }
 
-/// Where to stop reading a piece that is read from `start`, and `max` bytes at most: behind a frame, if one ends there.
+/// Returns the end offset for a read of at most `max` bytes from `start`, rounded down to a frame
+/// boundary if the read contains one.
 pub fn aligned(start: u64, max: u64) -> u64 {
     let end = start.saturating_add(max);
     let surplus = end.saturating_sub(SALT_BYTES as u64) % SEALED_FRAME_BYTES;
@@ -74,12 +77,12 @@ pub fn aligned(start: u64, max: u64) -> u64 {
     }
 }
 
-/// The number of frames: an empty piece has one.
+/// Returns the number of frames in a piece. An empty piece has one.
 pub(super) fn frames(content: u64) -> u64 {
     content.div_ceil(FRAME_BYTES as u64).max(1)
 }
 
-/// Which frame of a piece.
+/// A frame's position in its piece.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Frame {
     pub(super) number: u64,
@@ -98,8 +101,8 @@ impl Frame {
     }
 }
 
-/// The key of a piece.
-// INVARIANT: content key and salt are both random, and a piece is sealed once: no nonce repeats.
+/// The key that encrypts the frames of one piece.
+// INVARIANT: content key and salt are both random, and a piece is sealed once, so no nonce repeats.
 pub(super) struct PieceKey(Cipher);
 
 impl PieceKey {
@@ -110,12 +113,12 @@ impl PieceKey {
         Self(Cipher::new(key.expose()))
     }
 
-    /// Encrypts a frame in place; its tag follows it.
+    /// Encrypts a frame in place, and returns the tag that must follow it.
     pub(super) fn seal(&self, frame: Frame, data: &mut [u8]) -> [u8; TAG_BYTES] {
         self.0.seal_in_place(&frame.nonce(), &[], data)
     }
 
-    /// Decrypts a frame in place, and returns what it has of the content.
+    /// Decrypts a frame in place, and returns its plaintext.
     pub(super) fn open<'d>(
         &self,
         frame: Frame,

@@ -1,5 +1,6 @@
-//! The index behind the parts of an object: how much content each has, and the checksums. It is padded until the object has a length
-//! that no single piece has, so that a listing tells by the length alone what is to be looked at more closely.
+//! The index that follows the parts of a multipart object, with their sizes and checksums. Padding
+//! gives the object a length that no single piece can have, so a listing can recognize multipart
+//! objects by length alone.
 
 use bytes::Bytes;
 
@@ -14,54 +15,56 @@ use super::{Corrupt, content_bytes};
 const VERSION: u8 = 1;
 /// Bounds the memory that a damaged footer can claim. 10,000 parts with SHA-512 take 761 kB.
 const INDEX_BYTES_MAX: u32 = 1 << 20;
-/// What an object with an index ends with.
+/// The size of the footer that ends a multipart object.
 pub const FOOTER_BYTES: usize = 16;
 
-/// A part of an object.
+/// A part's entry in the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its number.
+    /// The part number.
     pub number: u16,
-    /// How much content it has.
+    /// The plaintext size.
     pub size: u64,
-    /// Its checksum, if the object's parts have any.
+    /// The part's checksum; empty if it has none.
     pub checksum: Vec<u8>,
 }
 
-/// The checksum of an object of parts.
+/// The checksum of a multipart object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectChecksum {
-    /// The value, of the algorithm that those of the parts have, too.
+    /// The checksum, with the same algorithm as those of the parts.
     pub checksum: Checksum,
-    /// What it is the checksum of.
+    /// Whether it is a composite or a full-object checksum.
     pub kind: ChecksumType,
 }
 
-/// What is known of the parts of an object.
+/// The index of a multipart object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Index {
-    /// The parts, in their order.
+    /// The parts in ascending order.
     pub parts: Vec<Part>,
     /// The object's checksum, if it has one.
     pub checksum: Option<ObjectChecksum>,
 }
 
-/// What stands at the end of the object, in clear: lengths alone. The index proves them.
+/// The cleartext lengths at the end of a multipart object. [`Index::open`] authenticates them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Footer {
-    /// How much content the object has.
+    /// The plaintext size of the object.
     pub size: u64,
-    /// The length of the sealed index.
+    /// The size of the sealed index.
     index: u32,
-    /// How many zeros follow it.
+    /// The number of zero bytes after the index.
     padding: u32,
 }
 
 impl Footer {
-    /// The footer in the last bytes of an object; nothing if the object, which has `stored` bytes, is a single piece.
+    /// Parses the last bytes of an object of `stored` bytes. Returns `None` for a single-part
+    /// object.
     ///
     /// # Errors
-    /// [`Corrupt`] when its lengths do not fit into the object.
+    ///
+    /// [`Corrupt`] if the lengths do not fit the object.
     pub fn parse(stored: u64, last: &[u8; FOOTER_BYTES]) -> Result<Option<Self>, Corrupt> {
         if content_bytes(stored).is_some() {
             return Ok(None);
@@ -78,19 +81,19 @@ impl Footer {
         fits.then_some(Some(footer)).ok_or(Corrupt)
     }
 
-    /// How long index, zeros and footer are.
+    /// Returns the combined size of index, padding and footer.
     pub fn tail_bytes(&self) -> u64 {
         u64::from(self.index) + u64::from(self.padding) + FOOTER_BYTES as u64
     }
 }
 
 impl Index {
-    /// Where the parts lie.
+    /// Returns the layout of the parts.
     pub fn layout(&self) -> Layout {
         Layout::from_parts(self.parts.iter().map(|part| (part.number, part.size)))
     }
 
-    /// What is to follow the parts of the object.
+    /// Returns the tail that follows the parts: sealed index, padding and footer.
     pub fn seal(&self, key: &ContentKey, salt: &[u8; SALT_BYTES]) -> Bytes {
         let mut tail = seal_bytes(key, Piece::Index, salt, &self.encode());
         let index = tail.len() as u64;
@@ -98,7 +101,7 @@ impl Index {
         let unpadded = parts
             .saturating_add(index)
             .saturating_add(FOOTER_BYTES as u64);
-        // One byte more than whole frames: a frame that is not there has at least a tag.
+        // One byte past a frame boundary is never a valid piece, since every frame has a tag.
         let residue = SALT_BYTES as u64 + 1;
         let surplus = unpadded.saturating_sub(residue) % SEALED_FRAME_BYTES;
         let padding = (SEALED_FRAME_BYTES - surplus) % SEALED_FRAME_BYTES;
@@ -114,10 +117,11 @@ impl Index {
         tail.into()
     }
 
-    /// Opens the last bytes of an object of `stored` bytes, as many as its `footer` says.
+    /// Opens `tail`, the last [`Footer::tail_bytes`] of an object of `stored` bytes.
     ///
     /// # Errors
-    /// [`Corrupt`] when they are not what was sealed, or the lengths of the object are not those in the index.
+    ///
+    /// [`Corrupt`] if the tail fails authentication, or the lengths disagree with the index.
     pub fn open(
         key: &ContentKey,
         stored: u64,

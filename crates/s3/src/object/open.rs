@@ -1,5 +1,5 @@
-//! Opening what is asked for of an object: only the frames that have it are read, and each is verified before a byte of it is given
-//! away.
+//! Decrypts a byte range of an object. Only the frames that overlap the range are read, and each is
+//! authenticated before any of its plaintext is released.
 
 use std::ops::Range;
 
@@ -12,22 +12,22 @@ use super::frame::{
     stored_bytes,
 };
 
-/// Where the pieces of an object lie, one behind the other.
+/// The sequence of pieces in an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layout {
-    /// Each piece, and how much content it has.
+    /// Each piece with its plaintext size.
     pieces: Vec<(Piece, u64)>,
 }
 
 impl Layout {
-    /// Of an object that came in one piece.
+    /// Returns the layout of a single-part object.
     pub fn whole(content: u64) -> Self {
         Self {
             pieces: vec![(Piece::Whole, content)],
         }
     }
 
-    /// Of an object of parts: their numbers, and how much content they have.
+    /// Returns the layout of a multipart object from its part numbers and sizes.
     pub fn from_parts(parts: impl Iterator<Item = (u16, u64)>) -> Self {
         Self {
             pieces: parts
@@ -36,14 +36,14 @@ impl Layout {
         }
     }
 
-    /// How much content there is.
+    /// Returns the plaintext size of the object.
     pub fn content_bytes(&self) -> u64 {
         let contents = self.pieces.iter().map(|(_, content)| *content);
         contents.fold(0, u64::saturating_add)
     }
 
-    /// How to read the content from `range.start` up to `range.end`, which must lie within it. Of an empty object its one frame is
-    /// read: it proves that there is nothing.
+    /// Plans the read of `range`, which must lie within the content. For an empty object it reads
+    /// the only frame, which authenticates that the object is empty.
     pub fn open(&self, key: &ContentKey, range: Range<u64>) -> ReadPlan {
         let (mut content_at, mut stored_at) = (0_u64, 0_u64);
         let mut rest = self.pieces.iter();
@@ -81,7 +81,7 @@ impl Layout {
         plan
     }
 
-    /// Where the frame ends that has the byte before `end`.
+    /// Returns the stored offset of the end of the frame that holds the byte before `end`.
     fn stored_end(&self, end: u64) -> u64 {
         let (mut content_at, mut stored_at) = (0_u64, 0_u64);
         for (_, content) in &self.pieces {
@@ -100,13 +100,14 @@ impl Layout {
     }
 }
 
-/// What to read of a stored object, and what opens it.
+/// The stored ranges to read, and the opener that decrypts them.
 pub struct ReadPlan {
-    /// Where the salt lies that is to be read first ([`Opener::begin`]): of a range that does not begin with its piece.
+    /// The salt to pass to [`Opener::set_salt`] first, if the read starts after a piece's first
+    /// frame.
     pub salt: Option<Range<u64>>,
-    /// What is to be given to the opener.
+    /// The stored bytes to pass to [`Opener::push`].
     pub stored: Range<u64>,
-    /// Opens it.
+    /// Decrypts those bytes.
     pub opener: Opener,
 }
 
@@ -122,40 +123,40 @@ impl ReadPlan {
     }
 }
 
-/// What comes of what was read so far.
+/// The result of [`Opener::step`].
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Content.
+    /// Authenticated plaintext.
     Content(Bytes),
-    /// More has to be read first.
+    /// The opener needs more input.
     NeedMore,
-    /// That was all.
+    /// The requested range is complete.
     Done,
 }
 
-/// Opens frames. It holds what it was given and did not open yet.
+/// Decrypts frames incrementally, and buffers incomplete input.
 pub struct Opener {
     content_key: ContentKey,
     current: Option<PieceCursor>,
     rest: std::vec::IntoIter<(Piece, u64)>,
-    /// What the next frame has too much at its beginning.
+    /// The number of bytes to discard at the start of the next frame.
     skipped: usize,
-    /// How much content is still asked for.
+    /// The number of plaintext bytes still to return.
     remaining: u64,
     sealed: BytesMut,
 }
 
-/// A piece that is being opened.
+/// The read position within a piece.
 struct PieceCursor {
     piece: Piece,
     content: u64,
-    /// The next frame.
+    /// The number of the next frame.
     frame: u64,
     key: Option<PieceKey>,
 }
 
 impl PieceCursor {
-    /// The next frame, and its length as it is stored.
+    /// Returns the next frame and its stored size.
     fn next(&self) -> (Frame, usize) {
         let last = frames(self.content).saturating_sub(1);
         let before = self.frame.saturating_mul(FRAME_BYTES as u64);
@@ -181,10 +182,11 @@ impl Opener {
         }
     }
 
-    /// Takes the salt of the first piece, if that was to be read first.
+    /// Supplies the salt of the first piece; see [`ReadPlan::salt`].
     ///
     /// # Errors
-    /// [`Corrupt`] when it is not as long as one.
+    ///
+    /// [`Corrupt`] if `salt` has the wrong length.
     pub fn set_salt(&mut self, salt: &[u8]) -> Result<(), Corrupt> {
         let salt = salt.try_into().map_err(|_| Corrupt)?;
         let cursor = self.current.as_mut().ok_or(Corrupt)?;
@@ -192,7 +194,7 @@ impl Opener {
         Ok(())
     }
 
-    /// Takes what was read next.
+    /// Appends stored bytes to the input.
     pub fn push(&mut self, read: BytesMut) {
         if self.sealed.is_empty() {
             self.sealed = read;
@@ -201,10 +203,11 @@ impl Opener {
         }
     }
 
-    /// Opens the next frame.
+    /// Decrypts the next frame.
     ///
     /// # Errors
-    /// [`Corrupt`] when it is not what was sealed; nothing more can be opened then.
+    ///
+    /// [`Corrupt`] if the frame fails authentication. The opener must then be discarded.
     pub fn step(&mut self) -> Result<Step, Corrupt> {
         let Some(cursor) = &mut self.current else {
             return Ok(Step::Done);
@@ -242,16 +245,17 @@ impl Opener {
         Ok(Step::Content(opened.freeze()))
     }
 
-    /// Whether all that was asked for was opened.
+    /// Returns whether the whole requested range has been returned.
     pub fn is_done(&self) -> bool {
         self.current.is_none() && self.remaining == 0
     }
 }
 
-/// The text of a piece that [`seal_note`](super::seal_note) made.
+/// Decrypts a piece produced by [`seal_bytes`](super::seal_bytes).
 ///
 /// # Errors
-/// [`Corrupt`], as it says.
+///
+/// [`Corrupt`] if it is truncated or fails authentication.
 pub fn open_bytes(key: &ContentKey, piece: Piece, sealed: &[u8]) -> Result<Vec<u8>, Corrupt> {
     let content = super::content_bytes(sealed.len() as u64).ok_or(Corrupt)?;
     let layout = Layout {

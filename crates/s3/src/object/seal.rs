@@ -1,24 +1,25 @@
-//! Sealing a piece while it arrives. The last frame is sealed only when the caller says so: until then nothing whole is stored.
+//! Encrypts a piece as a stream. Only [`Sealer::finish`] produces the last frame, so an unfinished
+//! piece never authenticates.
 
 use bytes::{Bytes, BytesMut};
 use strongroom_crypto::aead::TAG_BYTES;
 
 use super::frame::{ContentKey, FRAME_BYTES, Frame, Piece, PieceKey, SALT_BYTES};
 
-/// Seals a piece. It holds one frame.
+/// Encrypts one piece, and buffers at most one frame.
 pub struct Sealer {
     key: PieceKey,
     /// The number of the frame that is being filled.
     number: u64,
-    /// That frame, in the first one behind the salt.
+    /// The frame being filled. Its content begins at `start`, after the salt in the first frame.
     frame: BytesMut,
     start: usize,
-    /// How much content is still expected: frames get no more memory than they need.
+    /// The expected number of remaining bytes, used to size frame buffers.
     expected: u64,
 }
 
 impl Sealer {
-    /// Begins a piece of about `expected` bytes. `salt` is random, and of this piece alone.
+    /// Starts a piece of about `expected` bytes. `salt` must be random and never reused.
     pub fn new(key: &ContentKey, piece: Piece, salt: &[u8; SALT_BYTES], expected: u64) -> Self {
         let mut frame = BytesMut::with_capacity(SALT_BYTES + frame_capacity(expected));
         frame.extend_from_slice(salt);
@@ -31,8 +32,8 @@ impl Sealer {
         }
     }
 
-    /// Takes from `data` until a frame is full that is not the last: that one is returned, sealed, and `data` may have more. Nothing
-    /// when all was taken.
+    /// Consumes `data` until a frame is full and more data follows, then returns the sealed frame.
+    /// Returns `None` once `data` is empty.
     pub fn push(&mut self, data: &mut Bytes) -> Option<Bytes> {
         while !data.is_empty() {
             let filled = self.frame.len().saturating_sub(self.start);
@@ -46,7 +47,7 @@ impl Sealer {
         None
     }
 
-    /// Seals the last frame: with it the piece is whole.
+    /// Seals and returns the last frame.
     pub fn finish(mut self) -> Bytes {
         self.seal(Last::Yes)
     }
@@ -84,7 +85,7 @@ fn frame_capacity(expected: u64) -> usize {
     usize::try_from(expected).map_or(FRAME_BYTES, |expected| expected.min(FRAME_BYTES)) + TAG_BYTES
 }
 
-/// A short text as a piece of its own.
+/// Encrypts `text` as a complete piece.
 pub fn seal_bytes(key: &ContentKey, piece: Piece, salt: &[u8; SALT_BYTES], text: &[u8]) -> Vec<u8> {
     let mut sealer = Sealer::new(key, piece, salt, text.len() as u64);
     let mut rest = Bytes::copy_from_slice(text);

@@ -1,6 +1,6 @@
 #![allow(
     clippy::cast_possible_truncation,
-    reason = "lengths of tests fit everywhere"
+    reason = "test lengths fit every integer type"
 )]
 
 use std::ops::Range;
@@ -27,7 +27,7 @@ fn key(byte: u8) -> ContentKey {
 fn seal(piece: Piece, content: &[u8]) -> Vec<u8> {
     let mut sealer = Sealer::new(&key(1), piece, &[2; 32], content.len() as u64);
     let mut stored = Vec::new();
-    // As it may arrive from a client.
+    // The slices do not align with frames, like data from a client.
     for part in content.chunks(50_000) {
         let mut part = Bytes::copy_from_slice(part);
         while let Some(sealed) = sealer.push(&mut part) {
@@ -38,7 +38,7 @@ fn seal(piece: Piece, content: &[u8]) -> Vec<u8> {
     stored
 }
 
-/// What a reader gets of `range`, who is given the stored bytes as a store does.
+/// Decrypts `range`, feeding the stored bytes in slices as a store would.
 fn open(layout: &Layout, stored: &[u8], range: Range<u64>) -> Result<Vec<u8>, Corrupt> {
     let at = |range: &Range<u64>| {
         let (start, end) = (range.start as usize, range.end as usize);
@@ -84,7 +84,7 @@ fn stored_length_determines_content_size() {
     }
 }
 
-/// What is stored once must be readable for ever.
+/// The stored format must never change.
 #[test]
 fn piece_matches_golden_bytes() {
     let sealed = seal(Piece::Whole, b"strongroom");
@@ -206,7 +206,7 @@ fn an_empty_object_is_authenticated() {
     assert_eq!(truncated, Err(Corrupt));
 }
 
-/// An object of parts, and what its store has.
+/// Returns the content, stored bytes and index of a multipart object.
 fn parts(lengths: &[usize]) -> (Vec<u8>, Vec<u8>, Index) {
     let (mut all, mut stored, mut parts) = (Vec::new(), Vec::new(), Vec::new());
     for (number, length) in (1..).step_by(3).zip(lengths) {
@@ -285,7 +285,7 @@ proptest! {
         changed[at] ^= 1_u8 << bit;
         prop_assert_eq!(open(&layout, &changed, 0..length as u64), Err(Corrupt));
         prop_assert_eq!(open(&layout, &stored[..at], 0..length as u64), Err(Corrupt));
-        // A store that tells another length has it believed, and found out.
+        // Truncation is also detected if the store reports the shorter length.
         if let Some(shorter) = content_bytes(at as u64) {
             prop_assert!(open(&Layout::whole(shorter), &stored[..at], 0..shorter).is_err());
         }

@@ -1,4 +1,4 @@
-//! What is kept beside an object, as requests bring it, and GetObjectAttributes.
+//! GetObjectAttributes.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::store::{Attributes, PAGE_ENTRIES_MAX};
 use crate::time::http_date;
 use crate::xml::Xml;
 
-/// Amazon S3 User Guide, "User-defined object metadata".
+/// S3 User Guide, "User-defined object metadata".
 const METADATA_BYTES_MAX: usize = 2048;
 const METADATA_PREFIX: &str = "x-amz-meta-";
 const STORED_HEADERS: [&str; 7] = [
@@ -31,7 +31,7 @@ const STORED_HEADERS: [&str; 7] = [
     "x-amz-website-redirect-location",
 ];
 
-/// What a write brings with it.
+/// Returns the headers and tags to store with a new object.
 pub(super) fn for_write(request: &Request) -> Result<Attributes, Error> {
     Ok(Attributes {
         headers: headers(request)?,
@@ -57,7 +57,7 @@ pub(super) fn headers(request: &Request) -> Result<Vec<(String, String)>, Error>
     }
     let metadata = headers.iter().filter_map(|(name, value)| {
         let name = name.strip_prefix(METADATA_PREFIX)?;
-        // Each character is a byte.
+        // Each character stands for one byte.
         Some(name.len().saturating_add(value.chars().count()))
     });
     let bytes: usize = metadata.sum();
@@ -69,7 +69,7 @@ pub(super) fn headers(request: &Request) -> Result<Vec<(String, String)>, Error>
     Ok(headers)
 }
 
-/// S3 User Guide, "Signature calculations": `aws-chunked` is how the body came, not what the object is.
+/// `aws-chunked` describes the transfer, not the object (S3 User Guide, "Signature calculations").
 fn without_framing(encodings: &str) -> String {
     let remaining = encodings
         .split(',')
@@ -77,7 +77,7 @@ fn without_framing(encodings: &str) -> String {
     remaining.collect::<Vec<_>>().join(",").trim().to_owned()
 }
 
-/// Which attributes GetObjectAttributes is asked for.
+/// The valid names in `x-amz-object-attributes`.
 const ATTRIBUTES: [&str; 5] = [
     "ETag",
     "Checksum",
@@ -150,7 +150,7 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     Ok(reply)
 }
 
-/// A checksum in a result: the element is called after its algorithm.
+/// Writes a checksum element, which is named after the algorithm.
 pub(super) fn write_checksum(xml: &mut Xml, checksum: &Checksum) {
     xml.text(checksum.algorithm.element(), checksum.text());
 }
@@ -180,7 +180,7 @@ fn write_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Er
         xml.text("NextPartNumberMarker", last.number);
     }
     xml.text("MaxParts", max).text("IsTruncated", is_truncated);
-    // S3 API, GetObjectAttributes: parts are told if they have checksums of their own.
+    // S3 API, GetObjectAttributes: a part's checksum is included if it has one.
     let algorithm = index
         .checksum
         .as_ref()
@@ -198,7 +198,7 @@ fn write_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Er
     Ok(())
 }
 
-/// Tells the checksum of something that was just written.
+/// Adds the checksum headers to a response.
 pub(super) fn add_checksum_headers(
     headers: &mut HeaderMap,
     checksum: Option<&Checksum>,

@@ -1,5 +1,5 @@
-//! Operations on buckets: the service executes them. Creation, deletion and versioning also
-//! involve the store.
+//! Bucket operations, which the service executes. Creation, deletion and versioning also involve
+//! the store.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use crate::request::Request;
 use crate::store::StoreError;
 use crate::xml;
 
-/// The longest document: a policy of 20 KB, written with spaces.
+/// Maximum size of a request document. It allows for a 20 KB policy with whitespace.
 const DOCUMENT_BYTES_MAX: usize = 64 << 10;
 
-/// Passes a request on to the service.
+/// Forwards a request to the service.
 pub(crate) async fn forward(
     gateway: &Arc<Gateway>,
     request: &Request,
@@ -36,7 +36,7 @@ pub(crate) async fn forward(
     ) {
         return relay(gateway.service.call(&message).await?);
     }
-    // A separate task, so that a client that disconnects cannot leave the change half done.
+    // Run as a separate task, so that a client disconnect cannot leave the change half done.
     let task = tokio::spawn(change(
         Arc::clone(gateway),
         operation,
@@ -54,7 +54,7 @@ pub(crate) async fn forward(
     }
 }
 
-/// Changes a bucket in the store and on the service, only if both agree.
+/// Applies a change to the store and the service, only if both accept it.
 async fn change(
     gateway: Arc<Gateway>,
     operation: Operation,
@@ -109,7 +109,7 @@ fn is_success(response: &BucketResponse) -> bool {
     (200..300).contains(&response.status)
 }
 
-/// The status in a configuration that the service has validated.
+/// Extracts the status from a configuration that the service has validated.
 fn read_versioning(document: &[u8]) -> Result<Versioning, Error> {
     let mut statuses = Vec::new();
     xml::read(document, |path, text| {

@@ -1,4 +1,4 @@
-//! CompleteMultipartUpload: an object is made of the parts that the client names, once they are what it says.
+//! CompleteMultipartUpload: validates the client's part list and assembles the object.
 
 use std::sync::Arc;
 
@@ -25,11 +25,11 @@ use crate::request::Request;
 use crate::store::{Completion, Lookup, StoreError, StoredPart, WriteResult};
 use crate::xml::{self, Xml};
 
-/// S3 User Guide, "Amazon S3 multipart upload limits": the last part may be shorter.
+/// Minimum size of all parts but the last (S3 User Guide, "Amazon S3 multipart upload limits").
 const PART_BYTES_MIN: u64 = 5 << 20;
 const PARTS_MAX: usize = 10_000;
 
-/// A part as the client names it to complete an upload.
+/// An entry of the client's part list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ListedPart {
     number: u16,
@@ -99,8 +99,8 @@ pub(super) async fn complete(
     respond(request, &open.envelope, &index, &written)
 }
 
-/// Who asks again, since no answer reached them, gets the same answer, as long as the object is there. It has the envelope of the upload
-/// that made it, whose id is `maker`.
+/// Answers a retried completion like the original one, as long as the object exists. The object is
+/// recognized by `envelope_id`, which it inherits from its upload.
 async fn replay(
     gateway: &Gateway,
     request: &Request,
@@ -163,13 +163,13 @@ fn respond(
     Ok(reply)
 }
 
-/// Where the object is, as the client reached it.
+/// Returns the object's URL as the client addressed it.
 fn location(request: &Request) -> String {
     let path = request.head.target.split('?').next().unwrap_or_default();
     format!("{}{path}", request.origin())
 }
 
-/// The parts that a document names.
+/// Parses the part list.
 pub(crate) fn parse(document: &[u8]) -> Result<Vec<ListedPart>, Error> {
     let (mut all, mut number, mut etag, mut checksums) = (Vec::new(), None, None, Vec::new());
     let malformed = || Error::from(Code::MalformedXml);
@@ -209,7 +209,7 @@ pub(crate) fn parse(document: &[u8]) -> Result<Vec<ListedPart>, Error> {
     }
 }
 
-/// Those of the stored parts that were named.
+/// Selects the stored parts that the client lists, and checks their order and sizes.
 fn select_parts(listed: &[ListedPart], stored: Vec<StoredPart>) -> Result<Vec<StoredPart>, Error> {
     if listed.is_sorted_by(|part, next| part.number < next.number) {
         let mut stored = stored.into_iter();
@@ -242,7 +242,7 @@ fn check_lengths(parts: &[StoredPart]) -> Result<(), Error> {
     }
 }
 
-/// The index of the object, with the checksums that its parts have.
+/// Builds the object's index, including the part checksums.
 fn index(
     open: &OpenUpload,
     listed: &[ListedPart],
@@ -265,7 +265,7 @@ fn index(
     })
 }
 
-/// The checksum of a part, which must equal those that the client lists for it.
+/// Returns a part's stored checksum, which must match those that the client lists for it.
 fn part_checksum(
     open: &OpenUpload,
     listed: &ListedPart,
@@ -285,7 +285,7 @@ fn part_checksum(
     }
 }
 
-/// Compares the whole with what the client says of it.
+/// Checks the object's size and checksum against the request headers.
 fn check_object(request: &Request, index: &Index) -> Result<(), Error> {
     let size = request.header("x-amz-mp-object-size");
     let content = index.layout().content_bytes();
@@ -334,7 +334,8 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
     }
 }
 
-/// S3 API, CompleteMultipartUpload: the MD5 of the parts' MD5s, and how many there are. Where those tell nothing, neither does this.
+/// Returns the MD5 of the parts' MD5s, followed by the part count (S3 API,
+/// CompleteMultipartUpload). The digest is random if the part ETags are not MD5s.
 fn etag(gateway: &Gateway, open: &OpenUpload, parts: &[StoredPart]) -> String {
     let mut digest = Md5::new();
     let digests = parts.iter().map(|part| hex::decode(&part.etag));

@@ -1,4 +1,4 @@
-//! What requests depend on: `If-Match` and its kin (RFC 9110 §13, as S3 reads it).
+//! Conditional requests: `If-Match` and related headers (RFC 9110 §13, as S3 implements it).
 
 use std::borrow::Cow;
 
@@ -11,16 +11,16 @@ use crate::request::{Request, invalid_argument};
 use crate::store::{Condition, DeleteCondition, StoredObject, Upload};
 use crate::time::parse_http_date;
 
-/// What comes of the conditions of a read.
+/// The result of evaluating the preconditions of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// They hold.
+    /// The object is to be returned.
     Read,
-    /// The client has it already.
+    /// The client's copy is current.
     NotModified,
 }
 
-/// Whether an object may be read. `prefix` is what the names of the headers begin with.
+/// Evaluates the preconditions of a read, from the headers whose names begin with `prefix`.
 pub(super) fn check(
     request: &Request,
     prefix: &str,
@@ -33,7 +33,7 @@ pub(super) fn check(
     let failed = |name: &str| Err(Error::from(Code::PreconditionFailed).with("Condition", name));
     match header("if-match").map(matches_object) {
         Some(false) => return failed("If-Match"),
-        // S3 API, GetObject: the ETag decides if both are there.
+        // S3 API, GetObject: `If-Match` takes precedence if both are present.
         None if date("if-unmodified-since").is_some_and(is_newer) => {
             return failed("If-Unmodified-Since");
         }
@@ -48,7 +48,7 @@ pub(super) fn check(
     })
 }
 
-/// What a write depends on.
+/// Parses the preconditions of a write.
 pub(super) fn for_write(request: &Request) -> Result<Condition, Error> {
     let is_absent = match request.header("if-none-match").as_deref() {
         None => false,
@@ -63,7 +63,7 @@ pub(super) fn for_write(request: &Request) -> Result<Condition, Error> {
     }
 }
 
-/// The preconditions of CompleteMultipartUpload, together with those that created the upload.
+/// Combines the preconditions of CompleteMultipartUpload with those of CreateMultipartUpload.
 pub(super) fn for_completion(request: &Request, upload: &Upload) -> Result<Condition, Error> {
     let mut condition = for_write(request)?;
     for (name, value) in upload.policy_headers.iter().flatten() {
@@ -75,7 +75,7 @@ pub(super) fn for_completion(request: &Request, upload: &Upload) -> Result<Condi
     Ok(condition)
 }
 
-/// The preconditions of DeleteObject.
+/// Parses the preconditions of DeleteObject.
 pub(super) fn for_delete(request: &Request) -> Result<DeleteCondition, Error> {
     for header in ["If-None-Match", "If-Unmodified-Since"] {
         if request.header(&header.to_ascii_lowercase()).is_some() {
@@ -102,7 +102,7 @@ pub(super) fn parsed<T>(
     parse(text.trim()).map(Some).ok_or_else(invalid)
 }
 
-/// A timestamp as HTTP headers or as listings have it.
+/// Parses an HTTP date or an ISO 8601 timestamp.
 pub(super) fn timestamp(text: &str) -> Option<UnixMillis> {
     parse_http_date(text).or_else(|| parse_iso8601(text))
 }
@@ -111,7 +111,7 @@ fn unsupported(header: &str) -> Error {
     Error::from(Code::NotImplemented).with("Header", header)
 }
 
-/// Whether `*` or a list of ETags names this one.
+/// Returns whether `tags`, which is `*` or a list of ETags, matches `etag`.
 fn matches_etag(tags: &str, etag: &str) -> bool {
     tags.split(',').any(|tag| {
         let tag = tag.trim();

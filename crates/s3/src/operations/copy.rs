@@ -1,4 +1,5 @@
-//! CopyObject. The content stays where it lies, and gets another envelope, unless it has to be read for a new checksum.
+//! CopyObject. The copy reuses the source's ciphertext under a new envelope, unless the content
+//! must be read to compute a new checksum.
 
 use std::sync::Arc;
 
@@ -24,25 +25,25 @@ use crate::store::{Attributes, Lookup, StoredObject, Summary, WriteResult};
 use crate::time::iso8601;
 use crate::xml::Xml;
 
-/// S3 API, CopyObject: larger objects are copied in parts.
+/// S3 API, CopyObject: larger objects must be copied in parts.
 const SOURCE_BYTES_MAX: u64 = 5 << 30;
 const CONDITIONS: &str = "x-amz-copy-source-";
 const REDIRECT: &str = "x-amz-website-redirect-location";
-/// Headers that change how a copy is encrypted.
+/// The prefix of the headers that change a copy's encryption.
 const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
-/// A source that the caller may read.
+/// A copy source that the caller is authorized to read.
 pub(super) struct OpenSource {
-    /// As the request names it.
+    /// The bucket, key and version in the request.
     name_in_request: Source,
     pub(super) admitted: Admitted,
     pub(super) stored: StoredObject,
     pub(super) opened: Opened,
-    /// How it is encrypted.
+    /// The source's encryption.
     wrapped: Wrapped,
 }
 
-/// Finds the source, asks the service about reading it and writing the copy, and opens it.
+/// Looks up the source, has the service authorize both the read and the write, and opens it.
 pub(super) async fn admit(
     gateway: &Gateway,
     request: &Request,
@@ -141,7 +142,7 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     respond(request, &source, &written, &envelope, checksum)
 }
 
-/// Has the new object share the content, under an envelope of its own.
+/// Creates the copy from the source's ciphertext, under a new envelope.
 async fn copy_ciphertext(
     gateway: &Gateway,
     request: &Request,
@@ -156,7 +157,7 @@ async fn copy_ciphertext(
     let is_md5 = matches!(source.wrapped, Wrapped::Owned { .. }) && !stored.etag.contains('-');
     let etag = match (&envelope.wrapped, is_md5) {
         (Wrapped::Owned { .. }, true) => stored.etag.clone(),
-        // Clients take the ETag of such an object for its MD5, unless it looks as if it came in parts.
+        // Clients treat an SSE-S3 ETag as the MD5 unless it has the multipart form.
         (Wrapped::Owned { .. }, false) => format!("{}-1", hex::encode(&gateway.env.id::<16>())),
         _ => hex::encode(&gateway.env.id::<16>()),
     };
@@ -172,7 +173,7 @@ async fn copy_ciphertext(
     Ok((written, envelope))
 }
 
-/// Reads the content and writes it anew, to compute a checksum of another algorithm.
+/// Decrypts and re-encrypts the content, to compute a checksum with another algorithm.
 async fn rewrite(
     gateway: &Gateway,
     request: &Request,
@@ -205,7 +206,7 @@ async fn rewrite(
     ))
 }
 
-/// The algorithm that a copy is to have a checksum of.
+/// Parses the checksum algorithm requested for the copy.
 fn algorithm(request: &Request) -> Result<Option<Algorithm>, Error> {
     let Some(name) = request.header("x-amz-checksum-algorithm") else {
         return Ok(None);
@@ -225,7 +226,7 @@ pub(super) fn unknown_algorithm() -> Error {
     )
 }
 
-/// What is kept beside the copy: as the source has it, or as the request says.
+/// Returns the copy's headers and tags, from the source or the request as the directives specify.
 fn copied_attributes(request: &Request, stored: &StoredObject) -> Result<Attributes, Error> {
     let (input, source) = (request.input(), &stored.attributes);
     let headers = match input.metadata_directive {
@@ -247,7 +248,7 @@ fn copied_attributes(request: &Request, stored: &StoredObject) -> Result<Attribu
     })
 }
 
-/// S3 API, CopyObject: a copy onto itself has to change something.
+/// S3 API, CopyObject: a copy onto itself must change something.
 fn reject_unchanged_self_copy(request: &Request, source: &Source) -> Result<(), Error> {
     let is_same = (&source.bucket, &source.key) == (&request.bucket, &request.key);
     let changes = request.input().metadata_directive == Directive::Replace
@@ -286,7 +287,7 @@ fn respond(
     Ok(reply)
 }
 
-/// Tells which version of the source was read.
+/// Adds `x-amz-copy-source-version-id` if the source bucket has ever had versioning.
 pub(super) fn add_source_version(
     headers: &mut http::HeaderMap,
     source: &OpenSource,

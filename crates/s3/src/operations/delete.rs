@@ -20,15 +20,15 @@ use crate::xml::{self, Xml};
 
 /// S3 API, DeleteObjects.
 const KEYS_MAX: usize = 1000;
-/// How many are deleted at one time.
+/// Maximum number of concurrent deletions per request.
 const CONCURRENCY_MAX: usize = 64;
-/// The longest version ID (S3 User Guide, "How S3 Versioning works") and ETag, together.
+/// Maximum combined length of a version ID (S3 User Guide, "How S3 Versioning works") and an ETag.
 const QUALIFIERS_BYTES_MAX: usize = 1024 + 128;
-/// How many objects one admission covers. JSON may need six bytes for each of theirs, and the
+/// The number of objects per admission request. JSON escaping may expand each byte to six, and the
 /// service reads at most 1 MiB.
 const ADMISSION_BATCH: usize = 50;
 
-/// An object in the list of DeleteObjects.
+/// An entry of the DeleteObjects list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ObjectToDelete {
     key: String,
@@ -108,7 +108,7 @@ fn write_deleted(xml: &mut Xml, object: &ObjectToDelete, deleted: &DeleteResult)
     xml.close();
 }
 
-/// The list in a document, and whether only errors are to be told.
+/// Parses the object list and the `Quiet` flag.
 pub(crate) fn parse(document: &[u8]) -> Result<(Vec<ObjectToDelete>, bool), Error> {
     let (mut all, mut is_quiet) = (Vec::new(), None);
     let (mut key, mut version, mut condition) = (None, None, DeleteCondition::default());
@@ -138,7 +138,7 @@ pub(crate) fn parse(document: &[u8]) -> Result<(Vec<ObjectToDelete>, bool), Erro
     }
 }
 
-/// Asks the service, and learns which may not be deleted.
+/// Has the service authorize each object, and returns the indexes of those that it denies.
 async fn admit(
     gateway: &Gateway,
     request: &Request,
@@ -181,7 +181,7 @@ fn deletion(request: &Request, object: &ObjectToDelete) -> Result<Deletion, Erro
     })
 }
 
-/// Deletes what may be deleted, many at one time: each waits for the disk, and they can wait together.
+/// Deletes the authorized objects concurrently, so that they can share disk syncs.
 async fn delete_all(
     gateway: &Arc<Gateway>,
     bucket: &Bucket,

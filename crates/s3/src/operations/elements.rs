@@ -10,7 +10,7 @@ pub(super) fn set_once<T>(slot: &mut Option<T>, value: Option<T>) -> Result<(), 
     }
 }
 
-/// An XML Schema boolean, in any case.
+/// Parses an XML Schema boolean, ignoring case.
 pub(super) fn boolean(text: &str) -> Option<bool> {
     match text.trim().to_ascii_lowercase().as_str() {
         "true" | "1" => Some(true),
@@ -19,7 +19,7 @@ pub(super) fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// An ETag without its quotes.
+/// Strips the quotes from an ETag.
 pub(super) fn unquoted(etag: &str) -> String {
     etag.trim().trim_matches('"').to_owned()
 }

@@ -16,12 +16,12 @@ use crate::store::{Entry, ListOptions, ListedObject, PAGE_ENTRIES_MAX, Page, Pag
 use crate::time::iso8601;
 use crate::xml::Xml;
 
-/// How names are written into a result.
+/// The `encoding-type` of keys and prefixes in a listing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Encoding {
-    /// As they are.
+    /// No encoding.
     Text,
-    /// As in forms.
+    /// Form URL encoding.
     Url,
 }
 
@@ -38,7 +38,7 @@ impl Encoding {
         }
     }
 
-    /// A name as it is told. S3 leaves slashes, and makes plus signs of spaces.
+    /// Encodes a key or prefix. S3 leaves slashes unescaped and turns spaces into plus signs.
     pub(super) fn encode(self, name: &str) -> String {
         if self == Self::Text {
             return name.to_owned();
@@ -57,7 +57,7 @@ impl Encoding {
     }
 }
 
-/// What both lists are asked for.
+/// The parameters that all listing operations share.
 pub(super) struct ListParameters {
     pub(super) options: ListOptions,
     pub(super) encoding: Encoding,
@@ -104,7 +104,8 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     xml.text("MaxKeys", max)
         .text("IsTruncated", page.next.is_some());
     encoding.write(&mut xml);
-    // S3 API, ListObjects: without a delimiter the last key tells, if there is one.
+    // S3 API, ListObjects: without a delimiter, clients continue from the last key, if there is
+    // one.
     let has_next_marker = !delimiter.is_empty() || page.entries.is_empty();
     if let (Some(PageMarker::Key(next) | PageMarker::Prefix(next)), true) =
         (&page.next, has_next_marker)
@@ -115,7 +116,7 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     Ok(reply::result(xml))
 }
 
-/// A marker that is a common prefix stands for all its keys.
+/// A marker that is a common prefix skips all keys under that prefix.
 pub(super) fn parse_marker(options: &ListOptions, marker: &str) -> PageMarker {
     let rest = marker.strip_prefix(options.prefix.as_str());
     let rest = rest.filter(|_| !options.delimiter.is_empty());
@@ -176,7 +177,7 @@ pub(super) async fn list_v2(gateway: &Arc<Gateway>, request: &Request) -> Result
     Ok(reply::result(xml))
 }
 
-/// The entries of a page, objects first; with the bucket's owner if `admitted` is there.
+/// Writes a page's objects and then its common prefixes. `admitted` adds the bucket's owner.
 fn write_entries(
     xml: &mut Xml,
     page: &Page<ListedObject>,
@@ -198,7 +199,6 @@ fn write_entries(
     write_prefixes(xml, page, encoding);
 }
 
-/// The common prefixes of a page.
 pub(super) fn write_prefixes<T>(xml: &mut Xml, page: &Page<T>, encoding: Encoding) {
     for entry in &page.entries {
         if let Entry::Prefix(prefix) = entry {
@@ -208,12 +208,11 @@ pub(super) fn write_prefixes<T>(xml: &mut Xml, page: &Page<T>, encoding: Encodin
     }
 }
 
-/// An account.
 pub(super) fn write_owner(xml: &mut Xml, element: &'static str, account: &str) {
     xml.open(element).text("ID", account).close();
 }
 
-/// Where a list goes on, as a token that clients only hand back.
+/// Encodes a marker as an opaque continuation token.
 fn encode_token(next: &PageMarker) -> String {
     let text = match next {
         PageMarker::Start => String::new(),

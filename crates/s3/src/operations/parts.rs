@@ -1,4 +1,4 @@
-//! The parts of an upload: UploadPart, UploadPartCopy, ListParts.
+//! UploadPart, UploadPartCopy and ListParts.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ use crate::xml::Xml;
 const NUMBER_MAX: u16 = 10_000;
 const PART_BYTES_MAX: u64 = 5 << 30;
 
-/// An upload, and its content key for the caller.
+/// An admitted request for a multipart upload, with the upload's content key.
 pub(super) struct OpenUpload {
     pub(super) admitted: Admitted,
     pub(super) upload: Upload,
@@ -34,7 +34,7 @@ pub(super) struct OpenUpload {
     pub(super) key: ContentKey,
 }
 
-/// Finds the upload that a request names, asks the service, and opens it.
+/// Looks up the request's upload, has the service authorize the request, and unwraps the key.
 pub(super) async fn open(gateway: &Gateway, request: &Request) -> Result<OpenUpload, Error> {
     let upload = find(gateway, request).await;
     let details = upload_admission::details(request, upload.as_ref().ok())?;
@@ -89,7 +89,7 @@ pub(super) async fn upload(
     declared.stored_algorithm = stored_algorithm;
     declared.chunks.clone_from(&open.admitted.chunks);
     declared.needs_md5 |= needs_md5(gateway, &open.envelope);
-    // What the client sent a checksum of, it is told the same.
+    // The response echoes the client's checksum, even if another algorithm is stored.
     let claimed = declared.checksum.clone();
     let content = Content::from_request(body, declared, &gateway.service)?;
     let (part, stream) = store(gateway, request, &open, number, content).await?;
@@ -163,14 +163,14 @@ fn number(request: &Request) -> Result<u16, Error> {
     })
 }
 
-/// Which checksums an upload has: those that were asked for when it began, or those that S3 adds.
+/// Returns the checksum algorithm and type chosen at creation, or S3's defaults.
 pub(super) fn checksums(upload: &Upload) -> (Algorithm, ChecksumType) {
     let (algorithm, kind) = upload.checksums;
     let chosen = Algorithm::from_number(algorithm).zip(ChecksumType::from_number(kind));
     chosen.unwrap_or((Algorithm::Crc64Nvme, ChecksumType::FullObject))
 }
 
-/// S3 API, UploadPart: the checksums of parts are of one algorithm, if one was chosen.
+/// S3 API, UploadPart: every part must use the upload's checksum algorithm, if it chose one.
 fn require_algorithm(upload: &Upload, claimed: Option<Algorithm>) -> Result<(), Error> {
     let chosen = Algorithm::from_number(upload.checksums.0);
     match (chosen, claimed) {

@@ -1,10 +1,11 @@
-//! Which part of an object a request asks for (RFC 9110 §14, as S3 reads it).
+//! Byte ranges (RFC 9110 §14, as S3 implements it).
 
 use std::ops::Range;
 
 use strongroom_aws::s3::{Code, Error};
 
-/// The range in a header. Several ranges, other units and nonsense ask for everything.
+/// Resolves a `Range` header. Returns `None`, meaning the whole object, for multiple ranges, other
+/// units and invalid syntax.
 pub(crate) fn parse(header: &str, length: u64) -> Result<Option<Range<u64>>, Error> {
     let Some((start, end)) = parse_bounds(header) else {
         return Ok(None);
@@ -25,12 +26,12 @@ pub(crate) fn parse(header: &str, length: u64) -> Result<Option<Range<u64>>, Err
     }
 }
 
-/// First and last byte, or only how many from the end on.
+/// Returns the first and last byte. Without a first byte, the second value is a suffix length.
 fn parse_bounds(header: &str) -> Option<(Option<u64>, Option<u64>)> {
     let (start, end) = header.trim().strip_prefix("bytes=")?.split_once('-')?;
     let number = |text: &str| match text.trim() {
         "" => Some(None),
-        // `parse` would take a sign.
+        // `parse` alone would accept a sign.
         digits if digits.bytes().all(|digit| digit.is_ascii_digit()) => {
             digits.parse().ok().map(Some)
         }
@@ -41,7 +42,7 @@ fn parse_bounds(header: &str) -> Option<(Option<u64>, Option<u64>)> {
     (!is_backwards).then_some((start, end))
 }
 
-/// The range that a copy reads of its source, which must be there entirely.
+/// Resolves `x-amz-copy-source-range`, which must lie entirely within the source.
 pub(crate) fn parse_copy_range(header: &str, length: u64) -> Result<Range<u64>, Error> {
     let invalid = |message: &str| {
         Error::new(Code::InvalidArgument, message)

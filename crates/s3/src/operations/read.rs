@@ -19,7 +19,7 @@ use crate::request::{Request, invalid_argument};
 use crate::store::{Lookup, StoreError, StoredObject};
 use crate::time::http_date;
 
-/// Parameters that replace headers of the reply.
+/// Query parameters that override response headers.
 const OVERRIDES: [(&str, &str); 6] = [
     ("response-cache-control", "cache-control"),
     ("response-content-disposition", "content-disposition"),
@@ -28,7 +28,7 @@ const OVERRIDES: [(&str, &str); 6] = [
     ("response-content-type", "content-type"),
     ("response-expires", "expires"),
 ];
-/// What an object is that was stored without a type.
+/// The content type of an object that was stored without one.
 const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
 
 pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
@@ -57,7 +57,7 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         has_checksum: request.input().wants_checksum,
         part: part_number(request)?,
     };
-    // To tell how long an object is takes no key; S3 wants that of a customer all the same.
+    // A plain HEAD needs no key, but S3 still verifies an SSE-C key.
     let needs_key = !options.is_head
         || options.has_checksum
         || options.part.is_some()
@@ -74,7 +74,7 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     respond(gateway, request, &stored, opened, &options, headers).await
 }
 
-/// What a request wants to know.
+/// The options of a GetObject or HeadObject request.
 struct ReadOptions {
     is_head: bool,
     has_checksum: bool,
@@ -102,7 +102,8 @@ async fn respond(
         &opened,
         options.has_checksum && selected == (0..stored.size),
     ) {
-        // Clients compare what they get with any checksum that comes, so none may come with a range.
+        // Clients verify the body against any checksum header, so a range must not carry the
+        // object's.
         add_object_checksum(&mut headers, stored, &opened.key, index)
             .map_err(|it| request.store_error(it))?;
     } else if let (Some(index), Some(part), true) = (index, options.part, options.has_checksum) {
@@ -127,7 +128,8 @@ async fn respond(
     Ok(reply)
 }
 
-/// The content, whose beginning is verified already: what is damaged there is an error, not a connection that is cut.
+/// Returns the response body. The first frame is verified in advance, so that corruption there
+/// yields an error response rather than a closed connection.
 async fn content(
     stored: &StoredObject,
     opened: &Opened,
@@ -139,7 +141,8 @@ async fn content(
     Ok(ObjectBody::boxed(first, reader, length))
 }
 
-/// S3 API, GetObject: the key of a delete marker is missing; by its id it cannot be read.
+/// Responds to a read of a delete marker (S3 API, GetObject): NoSuchKey, or MethodNotAllowed if the
+/// request names its version.
 fn delete_marker_response(
     request: &Request,
     admitted: &Admitted,
@@ -162,7 +165,7 @@ fn delete_marker_response(
     Ok(reply)
 }
 
-/// Headers that tell what an object is, whatever is read of it.
+/// Adds the headers that do not depend on the requested range.
 fn describe(
     headers: &mut HeaderMap,
     request: &Request,
@@ -219,7 +222,7 @@ fn part_number(request: &Request) -> Result<Option<u16>, Error> {
     }
 }
 
-/// Where the part of this number lies, counted from 1. What came in one piece is its own only part.
+/// Returns the byte range of a part, counted from 1. A single-part object has only part 1.
 fn part_range(
     headers: &mut HeaderMap,
     index: Option<&Index>,
@@ -248,7 +251,7 @@ fn part_range(
     Ok(start..start.saturating_add(found.size))
 }
 
-/// RFC 9110 §13.1.5: the rest of another object is of no use.
+/// RFC 9110 §13.1.5: `Range` is ignored unless `If-Range` matches the object.
 fn if_range_fails(request: &Request, stored: &StoredObject) -> bool {
     let Some(tag) = request.header("if-range") else {
         return false;
@@ -289,7 +292,7 @@ fn add_part_checksum(headers: &mut HeaderMap, index: &Index, number: u16) -> Res
     attributes::add_checksum_headers(headers, Some(&checksum), Some(whole.kind))
 }
 
-/// The checksum of an object, if it has one.
+/// Returns an object's checksum and its type, if it has one.
 pub(super) fn checksum(
     stored: &StoredObject,
     key: &ContentKey,
@@ -303,7 +306,7 @@ pub(super) fn checksum(
     Ok(checksum.map(|checksum| (checksum, ChecksumType::FullObject)))
 }
 
-/// A sealed checksum, if there is one.
+/// Decrypts a sealed checksum. An empty value means that there is none.
 pub(super) fn open_checksum(
     key: &ContentKey,
     sealed: &[u8],

@@ -1,4 +1,4 @@
-//! UpdateObjectEncryption: another key of KMS for an object, whose content stays where it lies.
+//! UpdateObjectEncryption: rewraps an object's content key under another KMS key.
 
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ async fn reseal(
     Ok(reply::empty(StatusCode::OK))
 }
 
-/// The ARN of the key that a document names, and whether it is to serve the whole bucket.
+/// Parses the KMS key ARN and the `BucketKeyEnabled` flag.
 pub(crate) fn parse(document: &[u8]) -> Result<(String, bool), Error> {
     let (mut key, mut is_bucket_key) = (None, None);
     xml::read(document, |path, text| match path {

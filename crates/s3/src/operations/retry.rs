@@ -1,4 +1,4 @@
-//! Repeats an operation whose object was replaced between lookup and use. Every attempt is
+//! Retries an operation whose object was replaced between lookup and use. Every attempt is
 //! authorized again, because the new object may have other tags or another KMS key.
 
 use strongroom_aws::s3::Error;
@@ -11,7 +11,7 @@ use crate::store::replaced;
 /// After this many attempts the client gets SlowDown, which SDKs retry.
 const ATTEMPTS_MAX: usize = 24;
 
-/// Runs a read. After a conflict, this gateway's writers of the key wait until the reply begins.
+/// Runs a read. After a conflict, this gateway's writes to the key wait until the response begins.
 pub(super) async fn read<F: Future<Output = Result<Reply, Error>>>(
     gateway: &Gateway,
     request: &Request,

@@ -1,4 +1,4 @@
-//! The tags of objects, and the only ACL there is.
+//! GetObjectTagging, PutObjectTagging and DeleteObjectTagging.
 
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ async fn replace(
     Ok(reply)
 }
 
-/// GetObjectAcl: the owner of the bucket has all rights, whoever wrote the object.
+/// GetObjectAcl. The bucket owner has full control, regardless of who wrote the object.
 pub(super) async fn acl(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
     let admission = admit_read(gateway, request).await?;
     let (admitted, stored) = admission.into_object(request)?;

@@ -36,8 +36,8 @@ pub(super) fn details(request: &Request, upload: Option<&Upload>) -> Result<Deta
     })
 }
 
-/// Admits a repeated CompleteMultipartUpload, which changes nothing. The upload is gone, so it is
-/// unknown whether its encryption was requested or the bucket's default: either may pass.
+/// Admits a retried CompleteMultipartUpload, which changes nothing. The upload is gone, so it is
+/// unknown whether its encryption was requested or the bucket's default; either may pass.
 pub(super) async fn admit_completed(
     gateway: &Gateway,
     request: &Request,

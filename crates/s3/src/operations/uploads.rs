@@ -1,4 +1,4 @@
-//! Uploads in parts: they begin, become objects or are aborted, and are listed.
+//! CreateMultipartUpload, AbortMultipartUpload and ListMultipartUploads.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
     let admitted = gateway.admit(request, None).await?;
     let mut attributes = attributes::for_write(request)?;
     let checksums = chosen_checksums(request)?;
-    // Refuses preconditions that the completion could not evaluate.
+    // Reject preconditions that the completion could not evaluate.
     conditions::for_write(request)?;
     let key = gateway.keys.generate_content_key();
     let sealed = gateway
@@ -33,7 +33,7 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
     let envelope = sealed.await?;
     attributes.envelope = envelope.encode();
     let upload = Upload {
-        // The time makes the uploads of a key sort in the order of their creation.
+        // The timestamp sorts the uploads of a key in order of creation.
         id: format!(
             "{:012x}-{}",
             gateway.env.clock.now().0,
@@ -66,8 +66,8 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
     Ok(reply)
 }
 
-/// The envelope ID in an upload ID of the folder, which identifies the object after completion.
-/// IDs of earlier releases begin with it.
+/// Extracts the envelope ID from an upload ID of the folder store; it identifies the object after
+/// completion. Upload IDs of earlier releases begin with it.
 pub(super) fn envelope_id(upload_id: &str) -> &str {
     const DIGITS: usize = 32;
     match upload_id.split_once('-') {
@@ -76,7 +76,7 @@ pub(super) fn envelope_id(upload_id: &str) -> &str {
     }
 }
 
-/// The checksums that the parts and the object are to have, if the client chooses.
+/// Parses the checksum algorithm and type that the client chose for the upload.
 fn chosen_checksums(request: &Request) -> Result<Option<(Algorithm, ChecksumType)>, Error> {
     let algorithm = request.header("x-amz-checksum-algorithm");
     let kind = request.header("x-amz-checksum-type");
@@ -176,14 +176,14 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     Ok(reply::result(xml))
 }
 
-/// Who began an upload, and whose bucket it is in.
+/// Writes an upload's initiator, owner and storage class.
 pub(super) fn write_initiator(xml: &mut Xml, upload: &Upload, admitted: &Admitted) {
     xml.open("Initiator").text("ID", &upload.initiator).close();
     write_owner(xml, "Owner", &admitted.bucket.account);
     xml.text("StorageClass", "STANDARD");
 }
 
-/// Which checksums an upload has, if its client chose some.
+/// Writes an upload's checksum algorithm and type, if the client chose them.
 pub(super) fn write_upload_checksums(xml: &mut Xml, upload: &Upload) {
     if upload.checksums.0 != 0 {
         let (algorithm, kind) = checksums(upload);

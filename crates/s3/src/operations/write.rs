@@ -61,7 +61,7 @@ impl Prepared {
         })
     }
 
-    /// Adds to `claims` the parts that depend on the admission.
+    /// Adds the fields that depend on the admission to `declared`.
     pub(super) fn complete(&self, gateway: &Gateway, declared: Declared) -> Declared {
         Declared {
             chunks: self.admitted.chunks.clone(),
@@ -99,12 +99,13 @@ impl Prepared {
     }
 }
 
-/// Whether the MD5 of the content becomes the ETag: of what S3 encrypts with its own keys, where ETags are ours.
+/// Returns whether the content's MD5 becomes the ETag: only for SSE-S3, and only if the store keeps
+/// the gateway's ETags.
 pub(super) fn needs_md5(gateway: &Gateway, envelope: &Envelope) -> bool {
     gateway.store.stores_etags() && matches!(envelope.wrapped, Wrapped::Owned { .. })
 }
 
-/// The object that a request writes.
+/// Describes the object that the request writes.
 pub(super) fn new_object<'w>(
     request: &'w Request,
     admitted: &'w Admitted,
@@ -126,7 +127,7 @@ pub(super) fn new_object<'w>(
     }
 }
 
-/// Tells what was written, and how it is encrypted.
+/// Adds the ETag, version and encryption headers of a new object.
 pub(super) fn add_write_headers(
     headers: &mut HeaderMap,
     request: &Request,

@@ -1,5 +1,5 @@
-//! Questions whether something may be done. An exchange with the service costs more than a decision, so what the requests of one turn of
-//! a worker ask travels together.
+//! Batches admission requests. A round trip to the service costs more than a decision, so requests
+//! that a worker handles in the same scheduler pass share one message.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,15 +9,15 @@ use tokio::sync::oneshot;
 
 use super::{Service, unavailable};
 
-/// How much travels together; the service reads a megabyte at most.
+/// Maximum size of a batch. The service reads at most one megabyte.
 const MESSAGE_BYTES_MAX: usize = 256 << 10;
 
-/// Questions that leave next.
+/// The admission requests waiting for the next batch.
 #[derive(Default)]
 pub(super) struct Queue(Mutex<Vec<Pending>>);
 
 struct Pending {
-    /// In JSON.
+    /// The serialized [`Admit`] message.
     json: Vec<u8>,
     reply: oneshot::Sender<Result<Admitted, Error>>,
 }
@@ -29,32 +29,32 @@ impl Queue {
 }
 
 impl Service {
-    /// Asks whether this may be done.
+    /// Has the service authenticate and authorize a request.
     pub(crate) async fn admit(self: &Arc<Self>, message: &Admit<'_>) -> Result<Admitted, Error> {
         let json = serde_json::to_vec(message).map_err(|error| unavailable(&error))?;
         let (reply, receiver) = oneshot::channel();
         let pending = Pending { json, reply };
         let service = Arc::clone(self);
         if matches!(message.details, Details::Deletions { .. }) {
-            // To decide on many keys takes long, and nobody else waits for it.
+            // Authorizing many keys is slow, so it must not delay other requests.
             tokio::spawn(async move { service.send_batch(vec![pending]).await });
         } else if self.add(pending) {
-            // Runs when everything that can go on now has, and may have added to the questions.
+            // This task runs after the other ready tasks, which may add to the batch.
             tokio::spawn(async move { service.flush().await });
         }
         receiver
             .await
-            .unwrap_or_else(|_| Err(unavailable(&"a question has no answer")))
+            .unwrap_or_else(|_| Err(unavailable(&"an admission request got no reply")))
     }
 
-    /// Whether it is the first of its turn.
+    /// Queues a request, and returns whether it is the first of its batch.
     fn add(&self, pending: Pending) -> bool {
         let mut queue = self.queue.here().lock();
         queue.push(pending);
         queue.len() == 1
     }
 
-    /// Asks what is waiting, in as many messages as it needs.
+    /// Sends all queued requests, in as many messages as their size requires.
     async fn flush(self: Arc<Self>) {
         let queue = std::mem::take(&mut *self.queue.here().lock());
         let mut messages = split_batches(queue);
@@ -72,13 +72,13 @@ impl Service {
             Err(error) => batch.iter().map(|_| Err(error.clone())).collect(),
         };
         for (pending, reply) in batch.into_iter().zip(replies) {
-            // Its client may have gone.
+            // The client may have disconnected.
             let _ = pending.reply.send(reply);
         }
     }
 }
 
-/// Divides them so that each message can be read.
+/// Splits requests into batches of at most [`MESSAGE_BYTES_MAX`].
 fn split_batches(batch: Vec<Pending>) -> Vec<Vec<Pending>> {
     let (mut messages, mut bytes) = (vec![Vec::new()], 0_usize);
     for pending in batch {
@@ -94,7 +94,7 @@ fn split_batches(batch: Vec<Pending>) -> Vec<Vec<Pending>> {
     messages
 }
 
-/// The JSON of a list of them.
+/// Joins serialized requests into a JSON array.
 fn json_array(batch: &[Pending]) -> Vec<u8> {
     let bytes = batch.iter().map(|pending| pending.json.len());
     let mut list = Vec::with_capacity(bytes.sum::<usize>().saturating_add(batch.len() + 1));

@@ -1,4 +1,4 @@
-//! What every store keeps, tried on each of them.
+//! The contract tests that every [`Store`] must pass.
 
 use std::sync::Arc;
 
@@ -12,13 +12,13 @@ use super::{
 };
 use crate::object::{content_bytes, stored_bytes};
 
-/// A store, and what it can.
+/// A store under test, and its capabilities.
 pub(crate) struct Subject {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) has_versions: bool,
 }
 
-/// Tries everything.
+/// Runs all contract tests.
 pub(crate) async fn all(subject: &Subject) {
     objects(&*subject.store).await;
     conditions(&*subject.store).await;
@@ -31,7 +31,7 @@ pub(crate) async fn all(subject: &Subject) {
     }
 }
 
-/// A bucket that nobody had before.
+/// Returns a bucket whose ID is derived from its name.
 pub(crate) fn bucket(name: &str, versioning: Versioning) -> Bucket {
     Bucket {
         name: name.to_owned(),
@@ -43,7 +43,7 @@ pub(crate) fn bucket(name: &str, versioning: Versioning) -> Bucket {
     }
 }
 
-/// Bytes that arrive in two parts, and perhaps not to their end.
+/// A stream that yields its bytes in two halves, and optionally fails at the end.
 struct Parts {
     parts: Vec<Bytes>,
     is_broken: bool,
@@ -95,7 +95,7 @@ pub(crate) fn new_object<'w>(bucket: &'w Bucket, key: &'w str) -> NewObject<'w> 
     }
 }
 
-/// Writes stored bytes as an object.
+/// Writes `bytes` as the stored form of an object.
 pub(crate) async fn put(
     store: &dyn Store,
     bucket: &Bucket,
@@ -122,7 +122,7 @@ pub(crate) async fn read(store: &dyn Store, bucket: &str, key: &str) -> Vec<u8> 
     bytes
 }
 
-/// As long as a piece with so much content, so that stores which look at lengths see one.
+/// Returns bytes with the stored length of a piece, for stores that derive sizes from lengths.
 pub(crate) fn piece(content: u64, byte: u8) -> Vec<u8> {
     vec![byte; usize::try_from(stored_bytes(content)).unwrap()]
 }
@@ -167,12 +167,12 @@ async fn objects(store: &dyn Store) {
     assert_eq!(read(store, "orders", "short").await, piece(10, 7));
     let tags = vec![("x".to_owned(), "ä".to_owned())];
     let Lookup::Object(short) = store.find("orders", "short", None).await.unwrap() else {
-        panic!("it is there");
+        panic!("the object is missing");
     };
     let set = store.set_tags(&orders, "short", &short, tags.clone()).await;
     set.unwrap();
     let Lookup::Object(found) = store.find("orders", "short", None).await.unwrap() else {
-        panic!("it is there");
+        panic!("the object is missing");
     };
     assert_eq!(found.attributes.tags, tags);
     for key in ["short", "a/../b", "long", "long"] {
@@ -240,7 +240,7 @@ async fn copies(store: &dyn Store) {
     let bytes = piece(100_000, 3);
     put(store, &orders, "a b", &bytes).await.unwrap();
     let Lookup::Object(from) = store.find("orders", "a b", None).await.unwrap() else {
-        panic!("it is there");
+        panic!("the object is missing");
     };
     let mut copy = new_object(&letters, "c");
     copy.size = from.size;
@@ -254,7 +254,7 @@ async fn copies(store: &dyn Store) {
     delete(store, &orders, "a b", None).await.unwrap();
     assert!(read(store, "letters", "c").await == bytes);
     let Lookup::Object(copied) = store.find("letters", "c", None).await.unwrap() else {
-        panic!("it is there");
+        panic!("the object is missing");
     };
     assert_eq!(copied.attributes.envelope, [8; 50]);
     delete(store, &letters, "c", None).await.unwrap();
@@ -324,7 +324,7 @@ async fn uploads(store: &dyn Store) {
     assert_eq!(found, created);
     let other = store.find_upload("orders", "other", &created.id).await;
     assert!(matches!(other, Err(StoreError::NoSuchUpload)));
-    // Only the last may be short.
+    // Only the last part may be below the minimum size.
     let (long, short) = (5 << 20, 100);
     for (number, content, byte) in [(4, short, 2), (2, long, 9), (2, long, 1), (3, short, 5)] {
         let mut parts = Parts::of(&piece(content, byte));
@@ -342,7 +342,7 @@ async fn uploads(store: &dyn Store) {
     };
     let listed = store.list_uploads(options, String::new()).await.unwrap();
     let [Entry::Item(one)] = &*listed.entries else {
-        panic!("there is one upload");
+        panic!("expected exactly one upload");
     };
     let summary = |upload: &Upload| (upload.id.clone(), upload.key.clone(), upload.initiated);
     assert_eq!(summary(one), summary(&created));
@@ -360,7 +360,8 @@ async fn uploads(store: &dyn Store) {
     let whole = [piece(long, 1), piece(short, 2), vec![6; 100_000]].concat();
     assert!(read(store, "orders", "u p").await == whole);
     for _ in 0..2 {
-        // A store may know it for a while, for clients that complete it again. It has no parts any more.
+        // A store may cache a completed upload for retried completions, but must not list its
+        // parts.
         let gone = match store.find_upload("orders", "u p", &created.id).await {
             Ok(known) => store.list_parts(&known, 0, 1).await.map(drop),
             Err(error) => Err(error),
@@ -403,7 +404,7 @@ async fn buckets(store: &dyn Store) {
         .delete_bucket(&short, Box::pin(async { Ok(()) }))
         .await
         .unwrap();
-    // It was admitted before.
+    // This write was admitted before the bucket was deleted.
     let late = put(store, &short, "a", &piece(1, 1)).await;
     assert!(matches!(late, Err(StoreError::NoSuchBucket)));
     store.ensure_bucket(&short).await.unwrap();

@@ -1,5 +1,6 @@
-//! A store in a folder: names, versions and small objects in `index.db`, the bytes of larger ones in numbered files. Whatever clients
-//! call their objects, no path is made of it. What was acknowledged is on the disk; what was not leaves nothing behind.
+//! A store in a local directory. `index.db` holds keys, versions and small objects; larger objects
+//! go into numbered files, so no path is ever derived from an object key. Acknowledged writes are
+//! durable, and unacknowledged ones leave no files behind.
 
 mod buckets;
 mod content;
@@ -39,35 +40,36 @@ use super::{
     StoredPart, Summary, Upload, WritePause, WriteResult,
 };
 
-/// With less free space than this nothing is written, so that the index still has room to work in.
+/// Writes are rejected below this much free space, so that the index can still be updated.
 pub const FREE_BYTES_RESERVE: u64 = 64 << 20;
 
-/// Why a folder cannot be used.
+/// Why a folder cannot be opened.
 #[derive(Debug)]
 pub enum OpenError {
-    /// Another process uses it.
+    /// Another process has locked it.
     InUse,
-    /// A newer version of this program wrote it.
+    /// A newer release wrote it.
     Newer,
-    /// It has a format that no release ever wrote.
+    /// It has a pre-release format.
     Unreleased,
-    /// It has files that were written after its index.
+    /// This directory contains files that are newer than the index.
     StaleIndex(PathBuf),
-    /// It is no folder of objects, or damaged.
+    /// The index is corrupt, or belongs to another application.
     Corrupt(String),
-    /// The operating system refuses.
+    /// An I/O operation failed.
     Io(io::Error),
 }
 
 impl fmt::Display for OpenError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::InUse => out.write_str("another process uses this folder of objects"),
+            Self::InUse => out.write_str("another process is using this object folder"),
             Self::Newer => out.write_str(
-                "this folder of objects was written by a newer strongroom; start that version",
+                "this object folder was written by a newer strongroom; start that version",
             ),
             Self::Unreleased => out.write_str(
-                "this folder of objects was written before its format was released; copy its objects with the strongroom that wrote it, then give this one another folder",
+                "this object folder has a pre-release format; copy its objects out with the strongroom \
+                 that wrote it, then start this version with a new folder",
             ),
             Self::StaleIndex(files) => write!(
                 out,
@@ -76,11 +78,11 @@ impl fmt::Display for OpenError {
             ),
             Self::Corrupt(reason) => write!(
                 out,
-                "index.db in the folder of objects is damaged ({reason}); restore the folder from a backup"
+                "index.db in the object folder is damaged ({reason}); restore the folder from a backup"
             ),
             Self::Io(error) => write!(
                 out,
-                "the folder of objects cannot be used ({error}); check its path, owner and disk"
+                "cannot use the object folder ({error}); check its path, owner and disk"
             ),
         }
     }
@@ -94,7 +96,7 @@ impl From<io::Error> for OpenError {
     }
 }
 
-/// Objects in a folder of this machine.
+/// A [`Store`] in a local directory.
 pub struct Folder {
     path: PathBuf,
     clock: Arc<dyn Clock>,
@@ -102,17 +104,18 @@ pub struct Folder {
     files: Arc<Files>,
     pins: Arc<Pins>,
     readers: Arc<Readers>,
-    // Ends before the writer does, which it uses.
+    // Declared before `writer` so that it is dropped first: the remover uses the writer.
     _remover: Remover,
     writer: Arc<Writer>,
     _lock: Lock,
 }
 
 impl Folder {
-    /// Opens the folder at `path`, or makes an empty one. Removes what a process left that was killed.
+    /// Opens or creates the folder at `path`, and removes files orphaned by a crash.
     ///
     /// # Errors
-    /// [`OpenError`], as it says.
+    ///
+    /// [`OpenError`] if the folder is locked, unreadable, corrupt or has an unsupported format.
     pub fn open(path: &Path, env: &Env) -> Result<Self, OpenError> {
         let lock = Lock::acquire(path)?;
         let Database {
@@ -145,7 +148,7 @@ impl Folder {
         })
     }
 
-    /// Refuses to write `more` bytes where there is no room for them.
+    /// Fails unless `more` bytes can be written without using the reserve.
     fn require_space(&self, more: u64) -> Result<(), StoreError> {
         let disk = statvfs(&self.path).map_err(|error| StoreError::Failed(error.to_string()))?;
         let free = disk.f_bavail.saturating_mul(disk.f_frsize);
@@ -155,7 +158,7 @@ impl Folder {
         }
     }
 
-    /// The object that `writing` and what arrived make.
+    /// Builds the row for a new object.
     fn object(&self, new_object: NewObject<'_>, summary: Summary) -> Object {
         Object {
             bucket: new_object.bucket.clone(),
@@ -198,7 +201,7 @@ impl Folder {
     }
 
     fn now(&self) -> UnixMillis {
-        // Clients are told whole seconds, and compare them.
+        // Truncate to whole seconds, which is the precision that clients see and compare.
         UnixMillis(self.clock.now().seconds().saturating_mul(1000))
     }
 }
@@ -294,7 +297,7 @@ impl Store for Folder {
         let files = Arc::clone(&self.files);
         Box::pin(async move {
             let find = move |database: &Connection| {
-                // What is found is pinned before anybody removes its files.
+                // The gate keeps the remover from deleting the files between lookup and pin.
                 let _gate = pins.gate();
                 objects::find(
                     database,

@@ -1,5 +1,6 @@
-//! A store that another S3 has: the same buckets and keys, sealed. Everything is kept there, so that any number of gateways can serve
-//! it. ETags and versions are that store's.
+//! A store on another S3 service, with the same buckets and keys but encrypted content. All state
+//! lives there, so any number of gateways can share it. ETags and version IDs are the remote
+//! store's.
 
 mod attributes;
 mod buckets;
@@ -34,36 +35,37 @@ use super::{
 };
 use crate::locks::Locks;
 
-/// What keys begin with that the gateway needs itself.
+/// The key prefix that the gateway reserves for its own objects.
 const OWN_PREFIX: &str = ".strongroom/";
 /// The object that binds a bucket to its server.
 const BINDING_KEY: &str = ".strongroom/bucket";
-/// What is held until all of it is there. Some stores keep the beginning of a body that breaks off as the object.
+/// Bodies up to this size are buffered and verified before they are sent. Some stores keep the
+/// beginning of an interrupted body as the object.
 const BUFFERED_BYTES_MAX: u64 = 1 << 20;
 /// S3 User Guide, "Uploading objects": the limit of one PUT, part or copy.
 const REQUEST_BYTES_MAX: u64 = 5 << 30;
-/// Lengths of objects that came in parts, which are read once.
+/// The capacity of the cache of multipart object sizes, which take a request to read.
 const LENGTHS_MAX: usize = 100_000;
-/// Uploads that are known without a request.
+/// The capacity of the cache of upload records.
 const UPLOADS_MAX: usize = 1000;
-/// Buckets whose binding is cached.
+/// The capacity of the cache of bucket bindings.
 const BUCKETS_MAX: usize = 10_000;
-/// Concurrent requests to the store for one request of a client.
+/// Maximum number of concurrent requests to the store for one client request.
 const CONCURRENCY_MAX: usize = 16;
 
-/// Where the store is, and as whom it is spoken to.
+/// The address and credentials of a remote store.
 pub struct RemoteOptions {
-    /// The endpoint, `http://host:port` or `https://host`; a path in it is put before the bucket.
+    /// The endpoint, `http://host:port` or `https://host`. Any path is prepended to the bucket.
     pub endpoint: Uri,
-    /// The Region of signatures.
+    /// The signing Region.
     pub region: String,
-    /// The access key.
+    /// The credentials that sign requests.
     pub credentials: Credentials,
-    /// Whose certificates are trusted; those of the system without it.
+    /// The trust anchors for TLS, or `None` for those of the system.
     pub trusted: Option<Trusted>,
 }
 
-/// Objects in another S3 store.
+/// A [`Store`] on another S3 service.
 pub struct Remote(Arc<Inner>);
 
 struct Inner {
@@ -72,17 +74,18 @@ struct Inner {
     lengths: Cache<String, u64>,
     uploads: Cache<String, Upload>,
     buckets: Cache<String, buckets::Verified>,
-    /// Locks of buckets and of keys, by path. The order is key, bucket, binding.
+    /// Bucket and key locks, by path. The lock order is key, bucket, binding.
     locks: Locks,
     /// Whether the store treats keys as file paths, once that is known.
     is_path_like: OnceLock<bool>,
 }
 
 impl Remote {
-    /// The store at an endpoint; nothing is sent yet.
+    /// Creates a client for the store. It connects on first use.
     ///
     /// # Errors
-    /// When the endpoint is no http or https URL, or there are no certificates to trust.
+    ///
+    /// If the endpoint is not an HTTP or HTTPS URL, or no trust anchors are available.
     pub fn new(options: RemoteOptions, env: &Env) -> io::Result<Self> {
         let endpoint = Endpoint::new(options.endpoint, options.trusted)?;
         let clock = Arc::clone(&env.clock);
@@ -129,7 +132,7 @@ impl Remote {
 }
 
 impl Inner {
-    /// The current time in whole seconds, as clients see it.
+    /// Returns the current time in whole seconds, as clients see it.
     fn now(&self) -> UnixMillis {
         UnixMillis(self.clock.now().seconds().saturating_mul(1000))
     }

@@ -107,7 +107,7 @@ async fn trailing_checksums_are_verified() {
     assert_eq!(gateway.send("GET", "/orders/b", &[], "").await.status, 404);
 }
 
-/// A body of signed chunks, each of `size` bytes.
+/// Encodes `content` as signed chunks of `size` bytes.
 fn signed(content: &[u8], size: usize) -> Vec<u8> {
     let (mut body, mut before) = (Vec::new(), "seed".to_owned());
     for part in content.chunks(size).chain([&b""[..]]) {
@@ -152,7 +152,7 @@ async fn an_interrupted_upload_leaves_no_files() {
     gateway.put("/orders/a", &[], b"first").await;
     for sent in [1, 10_000, 500_000] {
         let part = Frame::data(Bytes::from(vec![5; sent]));
-        let broken = std::io::Error::other("the client goes away");
+        let broken = std::io::Error::other("the client disconnected");
         let body = Parts(vec![Err(broken), Ok(part)]);
         let headers = [
             ("authorization", "alice"),
@@ -173,7 +173,7 @@ async fn an_interrupted_upload_leaves_no_files() {
             .flat_map(|folder| std::fs::read_dir(folder.path()).unwrap())
             .count()
     };
-    // The gateway learns that a client went away a moment after the client did.
+    // The gateway notices the disconnect with a short delay.
     let started = SystemClock.monotonic();
     while files() > 0 {
         assert!(SystemClock.monotonic().since(started) < Duration::from_secs(10));
@@ -181,7 +181,7 @@ async fn an_interrupted_upload_leaves_no_files() {
     }
 }
 
-/// Frames, the last one first.
+/// A body whose frames are stored in reverse order.
 struct Parts(Vec<Result<Frame<Bytes>, std::io::Error>>);
 
 impl http_body::Body for Parts {

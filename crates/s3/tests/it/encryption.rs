@@ -38,7 +38,7 @@ async fn kms_is_called_on_behalf_of_each_caller() {
         Some("\"9a0364b9e99bb480dd25e1f0284c8555\"")
     );
     assert_eq!(gateway.get("/secret/a", &[]).await.body, "content");
-    // To tell what an object is takes no key.
+    // HEAD needs no key.
     gateway.send("HEAD", "/secret/a", &[], "").await;
     let state = gateway.service.state();
     let calls: Vec<_> = state
@@ -69,7 +69,7 @@ async fn a_bucket_key_is_cached_but_authorized_on_each_request() {
         assert_eq!(enabled, Some("true"));
         assert_eq!(gateway.get(&target, &[]).await.body, "content");
     }
-    // Whoever did not write them has a call of their own.
+    // Another caller does not share the writer's cached key.
     for key in ["a", "b"] {
         let headers = [("authorization", "bob")];
         gateway.get(&format!("/secret/{key}"), &headers).await;
@@ -263,7 +263,7 @@ async fn a_copy_uses_the_encryption_of_its_destination() {
         (&*content, Some("text/plain"))
     );
     assert_ne!(read.header("etag"), put.header("etag"));
-    // And back again, under its own name too.
+    // Copy it back, and then over the original.
     for (target, source) in [("/orders/d", "secret/b//c"), ("/orders/a", "/orders/d")] {
         let headers = [
             ("x-amz-copy-source", source),
@@ -278,7 +278,7 @@ async fn a_copy_uses_the_encryption_of_its_destination() {
         );
         assert_eq!(read.header("x-amz-server-side-encryption"), Some("AES256"));
     }
-    // Its source may go.
+    // The copy survives the deletion of its source.
     gateway.send("DELETE", "/secret/b//c", &[], "").await;
     assert_eq!(gateway.get("/orders/a", &[]).await.body, content);
     let idle = gateway.send("PUT", "/orders/a", &[source], "").await;

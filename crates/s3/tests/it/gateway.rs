@@ -1,4 +1,4 @@
-//! A gateway in this process, between a service and a client that a test has in its hands.
+//! An in-process gateway with a mock service and a test client.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use tokio::net::{UnixListener, UnixStream};
 
 use crate::service::{PEER, Rule, Service};
 
-/// A gateway and what belongs to it. All of it ends with this value.
+/// A running gateway, which stops on drop.
 pub(crate) struct TestGateway {
     pub(crate) folder: TempDir,
     pub(crate) service: Service,
@@ -28,7 +28,7 @@ pub(crate) struct TestGateway {
     serving: tokio::task::JoinHandle<()>,
 }
 
-/// What a client got.
+/// A buffered response.
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,
@@ -37,7 +37,7 @@ pub(crate) struct Reply {
 }
 
 impl TestGateway {
-    /// With a folder, and the bucket `orders` whose objects the service's own keys encrypt.
+    /// Starts a gateway with a folder store and an SSE-S3 bucket named `orders`.
     pub(crate) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let service = Service::start(folder.path());
@@ -72,7 +72,7 @@ impl TestGateway {
         }
     }
 
-    /// Sends a request as `alice`, over a connection that nobody reads.
+    /// Sends a request, by default as `alice` over a secure transport.
     pub(crate) async fn send(
         &self,
         method: &str,
@@ -95,7 +95,7 @@ impl TestGateway {
         .unwrap()
     }
 
-    /// Sends exactly this; nothing when the connection ended before there was a whole reply.
+    /// Sends a request without default headers. Returns `None` if the response is cut short.
     pub(crate) async fn send_raw(
         &self,
         method: &str,
@@ -129,7 +129,7 @@ impl TestGateway {
         })
     }
 
-    /// Stores an object that must be taken.
+    /// Sends a PUT that must succeed.
     pub(crate) async fn put(&self, target: &str, headers: &[(&str, &str)], body: &[u8]) -> Reply {
         let mut headers = headers.to_vec();
         if body.is_empty() {
@@ -140,14 +140,14 @@ impl TestGateway {
         reply
     }
 
-    /// Reads something that must be there.
+    /// Sends a GET that must succeed.
     pub(crate) async fn get(&self, target: &str, headers: &[(&str, &str)]) -> Reply {
         let reply = self.send("GET", target, headers, "").await;
         assert!(reply.status.is_success(), "{target}: {}", reply.text());
         reply
     }
 
-    /// All that lies in the folder of objects, file by file.
+    /// Returns the contents of every file in the store.
     pub(crate) fn stored(&self) -> Vec<Vec<u8>> {
         let files = files(&self.folder.path().join("store"));
         files
@@ -156,7 +156,7 @@ impl TestGateway {
             .collect()
     }
 
-    /// The longest of the files that have contents.
+    /// Returns the path of the largest object file.
     pub(crate) fn largest_file(&self) -> PathBuf {
         let files = files(&self.folder.path().join("store/objects"));
         let largest = files
@@ -191,12 +191,12 @@ impl Reply {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
 
-    /// The text of the first element with this name.
+    /// Returns the text of the first element with this name.
     pub(crate) fn element(&self, name: &str) -> Option<String> {
         self.elements(name).into_iter().next()
     }
 
-    /// The texts of all elements with this name.
+    /// Returns the texts of all elements with this name.
     pub(crate) fn elements(&self, name: &str) -> Vec<String> {
         let (open, close) = (format!("<{name}>"), format!("</{name}>"));
         let text = self.text();
@@ -206,7 +206,7 @@ impl Reply {
             .collect()
     }
 
-    /// Status and code of an error.
+    /// Returns the status and the error code.
     pub(crate) fn error(&self) -> (u16, String) {
         (
             self.status.as_u16(),

@@ -1,11 +1,11 @@
-//! The gateway as its clients see it, with a service that tests have in their hands.
+//! Tests the gateway over HTTP, against a mock service.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
     clippy::cast_possible_truncation,
-    reason = "a test fails by panicking, and its lengths fit everywhere"
+    reason = "tests fail by panicking, and their lengths fit every integer type"
 )]
 
 mod bodies;

@@ -72,7 +72,7 @@ async fn no_plaintext_is_stored() {
     }
 }
 
-/// Here on the disk; `object::tests` changes every byte of an object.
+/// This covers the path from the disk to the client; `object::tests` covers the format itself.
 #[tokio::test]
 async fn modified_or_truncated_files_are_never_served() {
     let gateway = TestGateway::new().await;
@@ -319,7 +319,7 @@ async fn bucket_operations_are_forwarded_and_only_empty_buckets_are_deleted() {
     );
     let gone = gateway.send("GET", "/letters/a", &[], "").await;
     assert_eq!(gone.error(), (404, "NoSuchBucket".to_owned()));
-    // Another of that name has nothing of the first.
+    // A new bucket with the same name starts empty.
     gateway.send("PUT", "/letters", &[], "").await;
     let listed = gateway.get("/letters?list-type=2", &[]).await;
     assert_eq!(listed.element("KeyCount").as_deref(), Some("0"));

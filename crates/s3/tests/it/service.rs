@@ -1,9 +1,9 @@
-//! The service's side of the contract, as little of it as the gateway can tell from the real one. Whoever sends `authorization: NAME`
-//! is NAME; buckets, keys and refusals are what a test says.
+//! A minimal mock of the service. A request with `authorization: NAME` is authenticated as NAME,
+//! and each test configures the buckets, keys and denials.
 
 #![allow(
     clippy::cast_possible_truncation,
-    reason = "lengths of tests fit everywhere"
+    reason = "test lengths fit every integer type"
 )]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,25 +32,25 @@ use tokio::net::UnixListener;
 
 pub(crate) const KEY_ARN: &str = "arn:aws:kms:us-east-1:111122223333:key/1";
 
-/// What tests set, and look at.
+/// The state that tests configure and inspect.
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) buckets: BTreeMap<String, (Bucket, Rule)>,
-    /// Who may not do what: a name and an action.
+    /// Pairs of a caller and a denied action.
     pub(crate) denied: BTreeSet<(String, &'static str)>,
-    /// The exception that KMS answers everything with.
+    /// The exception and message with which every KMS call fails.
     pub(crate) kms_error: Option<(&'static str, &'static str)>,
-    /// What KMS was called for: operation, caller, context.
+    /// The operation, caller and encryption context of each KMS call.
     pub(crate) kms_calls: Vec<(String, String, BTreeMap<String, String>)>,
-    /// What was asked with `Admit`.
+    /// The admission requests received.
     pub(crate) admitted: Vec<Admit<'static>>,
-    /// How often chunks were verified.
+    /// The number of [`VerifyChunks`] messages received.
     pub(crate) verifications: usize,
     keys: BTreeMap<String, (String, Value)>,
     buckets_created: u32,
 }
 
-/// How what is written into a bucket is encrypted.
+/// A bucket's default encryption.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Rule {
     #[default]
@@ -59,7 +59,7 @@ pub(crate) enum Rule {
     BucketKey,
 }
 
-/// A running service.
+/// A running mock.
 #[derive(Clone)]
 pub(crate) struct Service {
     pub(crate) socket: PathBuf,
@@ -83,7 +83,7 @@ impl Service {
                     let respond = service_fn(|request| service.respond(request));
                     let stream = TokioIo::new(stream);
                     let http = hyper::server::conn::http1::Builder::new();
-                    // The gateway may go away.
+                    // The gateway may disconnect.
                     let _ = http.serve_connection(stream, respond).await;
                 });
             }
@@ -151,7 +151,6 @@ fn header<'h>(headers: &'h [(String, String)], name: &str) -> Option<&'h str> {
 }
 
 impl State {
-    /// Makes a bucket with this rule.
     pub(crate) fn create_bucket(&mut self, name: &str, versioning: Versioning, rule: Rule) {
         self.buckets_created += 1;
         let bucket = Bucket {
@@ -245,7 +244,7 @@ impl State {
         })
     }
 
-    /// Here a chunk is signed by the digest of the signature before it and its own digest.
+    /// A mock signature is the digest of the previous signature and the chunk's digest.
     fn verify(&mut self, sent: &VerifyChunks) -> Result<Done, Error> {
         self.verifications += 1;
         let mut before = sent.claim.seed.clone();
@@ -340,10 +339,10 @@ fn encryption(headers: &[(String, String)], rule: Rule, address: &Address) -> En
     }
 }
 
-/// The signature of a chunk, as [`State::verify`] expects it.
+/// Computes a chunk signature as [`State::verify`] expects it.
 pub(crate) fn sign(before: &str, digest: &str) -> String {
     hex::encode(&sha256(&[before.as_bytes(), digest.as_bytes()]))
 }
 
-/// The address that the gateway tells of its clients.
+/// The client address that the tests send as a front end.
 pub(crate) const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));

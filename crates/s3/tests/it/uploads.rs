@@ -50,7 +50,7 @@ async fn a_multipart_upload_completes_and_can_be_retried() {
         let mut etags = Vec::new();
         for (number, content) in &contents {
             let target = format!("{target}?partNumber={number}&uploadId={id}");
-            // One that is sent twice counts once.
+            // A part that is uploaded again replaces the first one.
             gateway.put(&target, &[], b"first").await;
             let put = gateway.put(&target, &[], content).await;
             etags.push((u32::from(*number), put.header("etag").unwrap().to_owned()));
@@ -90,7 +90,7 @@ async fn a_multipart_upload_completes_and_can_be_retried() {
             .get(&format!("{}?list-type=2", &target[..7]), &[])
             .await;
         assert_eq!(size.element("Size"), Some(whole.len().to_string()));
-        // Who got no answer asks again, as long as the object is there.
+        // A retried completion gets the same response while the object exists.
         let again = complete(&gateway, target, &id, &parts).await;
         assert_eq!((again.status, again.text()), (done.status, done.text()));
         let other = complete(&gateway, target, &id, &parts[1..]).await;

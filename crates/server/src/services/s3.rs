@@ -1,5 +1,5 @@
-//! S3, as far as it is about buckets and about who may do what with objects. Objects are elsewhere: the gateway has them, and asks here
-//! on a socket of its own.
+//! The service's side of S3: bucket operations, and the authorization of object requests. The
+//! gateway stores the objects, and calls this module over its own socket.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::{self as wire, Code};
@@ -32,7 +32,7 @@ mod policies;
 mod settings;
 mod unsupported_settings;
 
-/// S3.
+/// The registration of S3.
 pub(crate) static SERVICE: Service = Service {
     name: wire::SIGNING_NAME,
     title: "S3",
@@ -95,71 +95,77 @@ use strongroom_aws::s3::shapes;
 /// Serializes the creation of buckets, by account id.
 const BUCKETS_LOCK: LockClass = LockClass("s3:buckets");
 
-/// What users of AWS would notice, by operation. An empty list is the goal.
+/// Differences from AWS, by operation. The goal is an empty list.
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateBucket",
-        "There is one namespace of names for all partitions. ACLs, Object Lock, and buckets of an account's own namespace answer NotImplemented. On a development server new buckets take SSE-C.",
+        "Bucket names are unique across all partitions. ACLs, Object Lock and account-level namespaces fail with NotImplemented. On a development server, new buckets allow SSE-C.",
     ),
     (
         "GetBucketAccelerateConfiguration",
         "Transfers are never accelerated.",
     ),
-    ("GetBucketAcl", "Buckets have the ACL of their owner only."),
+    ("GetBucketAcl", "The only grant is the owner's."),
     (
         "GetBucketLifecycleConfiguration",
-        "There are no lifecycle rules.",
+        "Lifecycle rules are not supported.",
     ),
-    ("GetBucketLogging", "There are no access logs."),
+    ("GetBucketLogging", "Access logs are not supported."),
     (
         "GetBucketNotificationConfiguration",
-        "There are no notifications.",
+        "Notifications are not supported.",
     ),
-    ("GetBucketReplication", "There is no replication."),
-    ("GetBucketWebsite", "There are no websites."),
-    ("GetObjectLockConfiguration", "There is no Object Lock."),
+    ("GetBucketReplication", "Replication is not supported."),
+    ("GetBucketWebsite", "Websites are not supported."),
+    (
+        "GetObjectLockConfiguration",
+        "Object Lock is not supported.",
+    ),
     (
         "HeadBucket",
-        "Is audited as other operations on buckets are; AWS counts it among those on data.",
+        "Audited as a management event; AWS treats it as a data event.",
     ),
     (
         "PutBucketAbac",
-        "TagResource and UntagResource are not served: to change the tags, disable ABAC meanwhile.",
+        "TagResource and UntagResource are not supported. To change the tags, disable ABAC temporarily.",
     ),
     (
         "PutBucketAcl",
-        "Always answers AccessControlListNotSupported, as of buckets whose owner owns all objects.",
+        "Always fails with AccessControlListNotSupported, as under BucketOwnerEnforced.",
     ),
     (
         "PutBucketEncryption",
-        "aws:kms:dsse answers NotImplemented.",
+        "aws:kms:dsse fails with NotImplemented.",
     ),
     (
         "PutBucketOwnershipControls",
-        "Takes BucketOwnerEnforced only; the others answer NotImplemented.",
+        "Values other than BucketOwnerEnforced fail with NotImplemented.",
     ),
-    ("PutBucketVersioning", "MFA delete answers NotImplemented."),
+    (
+        "PutBucketVersioning",
+        "MFA delete fails with NotImplemented.",
+    ),
 ];
 
-/// What its callers may have at most, in the order of documents.
+/// The service's limits, in the order in which the documentation lists them.
 const LIMITS: &[Limit] = &[
     Limit(
-        "buckets of an account",
+        "buckets per account",
         Most::Count(&buckets::BUCKETS_MAX),
         "TooManyBuckets",
     ),
     Limit(
-        "tags of a bucket",
+        "tags per bucket",
         Most::Count(&settings::TAGS_MAX),
         "InvalidTag",
     ),
     Limit(
-        "length of a bucket's policy",
+        "size of a bucket policy",
         Most::Bytes(policies::POLICY_BYTES_MAX),
         "MalformedPolicy",
     ),
     Limit(
-        "CORS rules of a bucket",
+        "CORS rules per bucket",
         Most::Count(&cors::RULES_MAX),
         "InvalidRequest",
     ),
@@ -169,23 +175,23 @@ const LIMITS: &[Limit] = &[
         "InvalidRequest",
     ),
     Limit(
-        "keys of DeleteObjects",
+        "keys per DeleteObjects request",
         Most::Count(&admission::DELETIONS_MAX),
         "MalformedXML",
     ),
     Limit(
-        "callers for whom the gateway uses keys of KMS at one time",
+        "concurrent callers for whom the gateway calls KMS",
         Most::Count(&forwards::SESSIONS_MAX),
-        "ExpiredToken; the client tries again",
+        "ExpiredToken; the client retries",
     ),
     Limit(
-        "uploads with signed chunks at one time",
+        "concurrent uploads with signed chunks",
         Most::Count(&forwards::UPLOADS_MAX),
-        "SignatureDoesNotMatch; the client tries again",
+        "SignatureDoesNotMatch; the client retries",
     ),
 ];
 
-/// What a client is told of a body that does not fit its shape.
+/// Returns the error for a body that does not match its shape.
 fn refuse_input(_: &NotShape) -> Refusal {
     Refusal::new(Code::MalformedXml, Code::MalformedXml.message())
 }

@@ -45,7 +45,7 @@ struct Document {
 }
 
 impl Policy {
-    /// Parses the base64 text of a policy. Errors: InvalidPolicyDocument.
+    /// Parses the base64 text of a policy. Fails with InvalidPolicyDocument.
     pub(super) fn parse(encoded: &str) -> Result<Self, Error> {
         let json = STANDARD.decode(encoded).ok();
         let json = json.and_then(|json| String::from_utf8(json).ok());

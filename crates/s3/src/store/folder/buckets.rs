@@ -1,5 +1,5 @@
-//! Buckets in `index.db`. Each is bound to the ID that its server gave it: a bucket with the same
-//! name and another ID can neither read nor remove its contents.
+//! Buckets in `index.db`. Each is bound to the ID that its server assigned, so a bucket with the
+//! same name and another ID can neither read nor remove its contents.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,5 @@
-//! Contents: the stored bytes of objects and parts, in files or, if there are few, in the database. Copies share files. An object whose
-//! bytes are one short stretch has them in its own row.
+//! The `contents` table: reference-counted lists of the files and inline bytes that make up an
+//! object or part. Copies share files. A small single-part object is stored in its own row instead.
 
 use minicbor::{Decode, Encode};
 use rusqlite::{Connection, params};
@@ -8,19 +8,19 @@ use super::files::FileName;
 use crate::object::content_bytes;
 use crate::store::StoreError;
 
-/// Content that is not longer than this lies in the database: a file of its own would take two more writes to the disk.
+/// Content up to this size is stored in the database, because a file would cost two more syncs.
 pub(super) const INLINE_BYTES_MAX: usize = 16 << 10;
 
-/// In place of the number of a content: the bytes are in the object's row. Numbers begin with 1.
+/// The content number of an object whose bytes are in its own row. Real numbers start at 1.
 pub(super) const INLINE: i64 = 0;
 
-/// A stretch of stored bytes.
+/// A contiguous run of stored bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Segment {
-    /// In a file, which has so many.
+    /// A file and its length.
     #[n(0)]
     File(#[n(0)] FileName, #[n(1)] u64),
-    /// Here.
+    /// Bytes stored in the database.
     #[n(1)]
     Inline(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>),
 }
@@ -34,13 +34,13 @@ impl Segment {
     }
 }
 
-/// The stored bytes of something, one stretch behind the other.
+/// The segments of an object or part, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Segments(#[n(0)] pub(super) Vec<Segment>);
 
 impl Segments {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, StoreError> {
-        minicbor::decode(bytes).map_err(|_| StoreError::Corrupt("where a content lies"))
+        minicbor::decode(bytes).map_err(|_| StoreError::Corrupt("the segment list of an object"))
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -68,7 +68,7 @@ impl Segments {
         }
     }
 
-    /// The bytes that lie in the database.
+    /// Returns the concatenated inline segments.
     pub(super) fn inline_bytes(&self) -> Vec<u8> {
         let inline = self.0.iter().filter_map(|segment| match segment {
             Segment::Inline(bytes) => Some(bytes.as_slice()),
@@ -89,7 +89,7 @@ impl Segments {
     }
 }
 
-/// A value in CBOR.
+/// Encodes a value as CBOR.
 pub(super) fn encoded<T: Encode<()>>(value: &T) -> Vec<u8> {
     let mut out = Vec::new();
     // Writing to memory cannot fail.
@@ -97,14 +97,14 @@ pub(super) fn encoded<T: Encode<()>>(value: &T) -> Vec<u8> {
     out
 }
 
-/// Notes a content that one object or part has.
+/// Inserts a content with a reference count of one, and returns its number.
 pub(super) fn insert(database: &Connection, segments: &Segments) -> Result<i64, StoreError> {
     let insert = "INSERT INTO contents(users, has_files, segments) VALUES(1, ?1, ?2)";
     let mut insert = database.prepare_cached(insert)?;
     Ok(insert.insert(params![segments.have_files(), segments.encode()])?)
 }
 
-/// One more object has this content, which has files: others are copied.
+/// Increments the reference count of a content that has files. Inline content is copied instead.
 pub(super) fn share(database: &Connection, content: i64) -> Result<(), StoreError> {
     // The caller's pin has kept the files, even if the source was deleted meanwhile.
     let share = "UPDATE contents SET users=users+1 WHERE number=?1 AND has_files=1";
@@ -114,8 +114,8 @@ pub(super) fn share(database: &Connection, content: i64) -> Result<(), StoreErro
     }
 }
 
-/// One object or part less has this content. When nobody has it, it is removed: at once if no file belongs to it, since whoever reads it
-/// has all of it in memory.
+/// Decrements the reference count of a content. Content without files is deleted immediately, since
+/// its readers hold all of it in memory.
 pub(super) fn release(database: &Connection, content: i64) -> Result<(), StoreError> {
     if content == INLINE {
         return Ok(());
@@ -128,13 +128,13 @@ pub(super) fn release(database: &Connection, content: i64) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Whether there are contents that nobody has, whose files remain to be removed.
+/// Returns whether any unreferenced content still has files to remove.
 pub(super) fn has_unused(database: &Connection) -> Result<bool, StoreError> {
     let unused = "SELECT 1 FROM contents WHERE users=0 LIMIT 1";
     Ok(database.prepare_cached(unused)?.exists([])?)
 }
 
-/// Takes the content of a part, whose files get a new owner.
+/// Removes a part's content row and returns its segments, whose files the caller then owns.
 pub(super) fn take(database: &Connection, content: i64) -> Result<Segments, StoreError> {
     let mut take =
         database.prepare_cached("DELETE FROM contents WHERE number=?1 RETURNING segments")?;

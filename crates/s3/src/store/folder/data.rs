@@ -1,4 +1,4 @@
-//! Content on its way into files, and out of them. Disks are waited for by threads of their own.
+//! Writes and reads object files. All disk I/O runs on blocking threads.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -15,13 +15,14 @@ use super::removal::Pin;
 use crate::object::aligned;
 use crate::store::{Data, DataReader, SealedStream, Source, StoreError, StoreFuture};
 
-/// How much is gathered before it is written.
+/// The number of bytes to buffer before each write.
 const WRITE_BYTES: usize = 256 << 10;
-/// How much is read at one time, at most: four frames.
+/// Maximum size of a read: four frames.
 const READ_BYTES: u64 = 257 << 10;
 
 impl Folder {
-    /// Stores what arrives. The file, if there is one, is on the disk, and goes unless it is kept.
+    /// Stores a stream. The returned file, if any, is synced, and is removed on drop unless
+    /// persisted.
     pub(super) async fn receive(
         &self,
         stream: &mut dyn SealedStream,
@@ -49,7 +50,7 @@ impl Folder {
         Ok((Segments(vec![Segment::File(name, written)]), file))
     }
 
-    /// The same of what is there already.
+    /// Like [`Folder::receive`], for bytes in memory.
     pub(super) async fn receive_bytes(
         &self,
         bytes: Bytes,
@@ -73,7 +74,7 @@ impl Folder {
     }
 }
 
-/// Bytes that need not arrive.
+/// A stream over bytes in memory.
 struct Buffered(Option<Bytes>);
 
 impl SealedStream for Buffered {
@@ -86,12 +87,12 @@ impl SealedStream for Buffered {
     }
 }
 
-/// Does something that waits for the disk.
+/// Runs disk I/O on a blocking thread.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, StoreError> {
     let done = tokio::task::spawn_blocking(work).await;
-    let done = done.map_err(|_| StoreError::Failed("a thread of the store ended".to_owned()))?;
+    let done = done.map_err(|_| StoreError::Failed("a disk I/O task failed".to_owned()))?;
     done.map_err(StoreError::from)
 }
 
@@ -99,8 +100,8 @@ impl From<io::Error> for StoreError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full,
-            io::ErrorKind::UnexpectedEof => Self::Corrupt("a file that is too short"),
-            io::ErrorKind::NotFound => Self::Corrupt("a file that is gone"),
+            io::ErrorKind::UnexpectedEof => Self::Corrupt("a truncated file"),
+            io::ErrorKind::NotFound => Self::Corrupt("a missing file"),
             _ => Self::Failed(error.to_string()),
         }
     }
@@ -110,7 +111,7 @@ impl From<io::Error> for StoreError {
 pub(super) struct FolderData {
     files: Arc<Files>,
     segments: Arc<Segments>,
-    /// Its files stay while this lives.
+    /// Keeps the files from being removed.
     pin: Arc<Pin>,
 }
 
@@ -139,7 +140,7 @@ impl Data for FolderData {
     }
 
     fn source(&self) -> Source {
-        // What lies in the database is overwritten in its place, so nobody shares it.
+        // Inline content is overwritten in place, so it cannot be shared.
         match self.segments.have_files() {
             true => Source::Content(self.pin.content()),
             false => Source::Bytes(self.segments.inline_bytes().into()),
@@ -147,30 +148,30 @@ impl Data for FolderData {
     }
 }
 
-/// Reads a stretch of an object.
+/// Reads a range of an object's segments.
 struct FolderReading {
     files: Arc<Files>,
     segments: Arc<Segments>,
     _pin: Arc<Pin>,
-    /// Which segment comes next, and how far it was read.
+    /// The index of the current segment, and the offset within it.
     segment: usize,
     position: u64,
-    /// How much is still to be passed over, and to be read.
+    /// The number of bytes still to skip, and then to read.
     skipped: u64,
     remaining: u64,
-    /// The file of the segment, once it is open.
+    /// The current segment's file, once it is open.
     file: Option<File>,
 }
 
 impl FolderReading {
-    /// The next stretch: its segment, and where in it.
+    /// Returns the segment and range of the next read.
     fn advance<'s>(
         &mut self,
         segments: &'s Segments,
     ) -> Result<Option<(&'s Segment, Range<u64>)>, StoreError> {
         while self.remaining > 0 {
             let segment = segments.0.get(self.segment);
-            let segment = segment.ok_or(StoreError::Corrupt("an object that is too short"))?;
+            let segment = segment.ok_or(StoreError::Corrupt("a truncated object"))?;
             let rest = segment.bytes().saturating_sub(self.position);
             if self.skipped >= rest {
                 self.skipped = self.skipped.saturating_sub(rest);
@@ -182,7 +183,7 @@ impl FolderReading {
                 .position
                 .saturating_add(std::mem::take(&mut self.skipped));
             let end = segment.bytes().min(start.saturating_add(self.remaining));
-            // Frames that are read as wholes need not be put together.
+            // Reads that end on a frame boundary spare the opener a copy.
             let end = end.min(aligned(start, READ_BYTES));
             self.remaining = self.remaining.saturating_sub(end.saturating_sub(start));
             self.position = end;
@@ -208,7 +209,8 @@ impl DataReader for FolderReading {
                 }
             };
             let (files, open) = (Arc::clone(&self.files), self.file.take());
-            // Made here: threads that wait for disks are many, and each would keep memory for the next time.
+            // Allocate on this thread: there are many blocking threads, and the allocator would
+            // retain memory for each.
             let mut read = BytesMut::zeroed(offset(range.end.saturating_sub(range.start)));
             let (file, read) = blocking(move || {
                 let file = match open {

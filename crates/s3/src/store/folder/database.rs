@@ -1,4 +1,4 @@
-//! `index.db`: its tables, and the connections that read it. Only one process writes to it.
+//! The schema of `index.db`, and its connections. Only one process writes to it.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -21,20 +21,21 @@ use crate::store::StoreError;
 
 pub(super) const FILE: &str = "index.db";
 const LOCK_FILE: &str = "lock";
-/// `SRs3`: marks the file as ours.
+/// `SRs3`, which identifies the file as an index of this store.
 const APPLICATION_ID: i64 = 0x5352_7333;
-/// The first that is released.
+/// The first released schema version.
 const SCHEMA_VERSION: i64 = 2;
-/// How long to wait for a process that is just ending.
+/// How long to wait for the lock, which an exiting process may still hold.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
-/// How many connections stay open when nobody reads.
+/// Maximum number of idle read connections.
 const IDLE_READERS_MAX: usize = 16;
 const CACHED_STATEMENTS_MAX: usize = 64;
 const CACHE_KIBIBYTES: i64 = 4 * 1024;
 
-/// `objects.current` is 1 of what a key without a version leads to; a delete marker has no content, and never is. `here` are the stored
-/// bytes of objects whose content is [`HERE`](super::content::HERE).
+/// `objects.current` is 1 for the row that a request without a version ID returns. A delete marker
+/// has no content and is never current. `objects.here` holds the stored bytes of objects whose
+/// content is [`INLINE`](super::content::INLINE).
 const SCHEMA: &str = "
 CREATE TABLE runs(number INTEGER PRIMARY KEY, first_content INTEGER NOT NULL, is_swept INTEGER NOT NULL) STRICT;
 CREATE TABLE buckets(number INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, id TEXT NOT NULL) STRICT;
@@ -64,11 +65,11 @@ CREATE TABLE tombstones(number INTEGER PRIMARY KEY, digest BLOB NOT NULL UNIQUE,
   position INTEGER NOT NULL) STRICT;
 ";
 
-/// The lock of a folder, held while this lives.
+/// An exclusive lock on a folder, released on drop.
 pub(super) struct Lock(File);
 
 impl Lock {
-    /// Makes the folder at `path` unless it is there, and locks it.
+    /// Creates the folder at `path` if necessary, and locks it.
     pub(super) fn acquire(path: &Path) -> Result<Self, OpenError> {
         create_directory(path)?;
         let file = OpenOptions::new()
@@ -94,7 +95,8 @@ impl Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // Closing is not enough where a process that is just being forked still has the file.
+        // Closing is not enough, because a child between fork and exec may still share the
+        // descriptor.
         let _ = flock(&self.0, FlockOperation::Unlock);
     }
 }
@@ -105,10 +107,10 @@ fn waited(started: Instant) -> Duration {
 
 /// An open database.
 pub(super) struct Database {
-    /// The one that writes.
+    /// The only write connection.
     pub(super) connection: Connection,
     pub(super) readers: Readers,
-    /// The number of this run.
+    /// The number of this process's run; see [`files`](super::files).
     pub(super) run: i64,
 }
 
@@ -122,7 +124,7 @@ impl Database {
         if !connection.table_exists(None, "tombstones")? {
             connection.execute_batch(&format!("BEGIN;{EXTENSIONS}COMMIT;"))?;
         }
-        // The sweep would take the files of a run that this index does not know for orphans.
+        // The sweep would treat the files of a run that this index does not know as orphans.
         let last_run = "SELECT coalesce(max(number), 0) FROM runs";
         if let Some(files) = run_after(
             folder,
@@ -151,7 +153,7 @@ pub(super) fn open_read_only(folder: &Path) -> Result<Connection, OpenError> {
     Ok(connection)
 }
 
-/// Makes an empty file unless there is one: SQLite gives its other files the mode of this one.
+/// Creates an empty file with mode 0600 if none exists. SQLite gives its other files the same mode.
 pub(super) fn create(path: &Path) -> io::Result<()> {
     let created = OpenOptions::new()
         .write(true)
@@ -171,7 +173,8 @@ fn connect(path: &Path, access: OpenFlags) -> Result<Connection, Error> {
     }
     connection.pragma_update(None, "cache_size", -CACHE_KIBIBYTES)?;
     connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS_MAX);
-    // Else statements are prepared again whenever other values are bound: a fifth of the CPU of reading a small object.
+    // Without this, SQLite prepares statements again whenever their bound values change, which
+    // costs a fifth of the CPU time of reading a small object.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
     Ok(connection)
 }
@@ -189,7 +192,7 @@ fn ensure_schema(connection: &Connection) -> Result<(), OpenError> {
             connection.execute_batch(&format!("BEGIN;{SCHEMA}{header}COMMIT;"))?;
             Ok(())
         }
-        _ => Err(OpenError::Corrupt("it is no index of objects".to_owned())),
+        _ => Err(OpenError::Corrupt("it is not an object index".to_owned())),
     }
 }
 
@@ -202,31 +205,36 @@ fn begin_run(connection: &Connection) -> Result<i64, Error> {
     Ok(connection.last_insert_rowid())
 }
 
-/// What a look into memory takes at most. A thread of its own would cost a small object a tenth more.
+/// A lookup that takes longer than this is assumed to have waited for the disk. Faster ones run
+/// inline, because a thread hand-off adds a tenth to the cost of reading a small object.
 const INLINE_LOOKUP_TIME_MAX: Duration = Duration::from_millis(2);
-/// After a longer one, so many others are left to threads that may wait.
+/// The number of lookups that go to blocking threads after a slow one.
 const OFFLOADED_LOOKUPS: u32 = 1000;
 
-/// Connections that read.
+/// A pool of read-only connections.
 pub(super) struct Readers {
     path: PathBuf,
     idle: Mutex<Vec<Connection>>,
-    /// How many looks still go to other threads, as the disk was waited for lately.
+    /// The number of lookups still to be run on blocking threads.
     offloaded: AtomicU32,
 }
 
 impl Readers {
-    /// Reads on a thread that may wait for the disk.
+    /// Runs a query on a blocking thread.
     pub(super) async fn read<T: Send + 'static>(
         self: &Arc<Self>,
         read: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let readers = Arc::clone(self);
         let done = tokio::task::spawn_blocking(move || readers.read_blocking(read)).await;
-        done.unwrap_or_else(|_| Err(StoreError::Failed("a reader of index.db ended".to_owned())))
+        done.unwrap_or_else(|_| {
+            Err(StoreError::Failed(
+                "a query of index.db panicked".to_owned(),
+            ))
+        })
     }
 
-    /// Reads a row or two: on this thread, while what is read lies in memory.
+    /// Runs a point query. It stays on the current thread unless a recent lookup was slow.
     pub(super) async fn lookup<T: Send + 'static>(
         self: &Arc<Self>,
         read: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
@@ -244,7 +252,7 @@ impl Readers {
         found
     }
 
-    /// Reads on this thread.
+    /// Runs a query on the current thread.
     pub(super) fn read_blocking<T>(
         &self,
         read: impl FnOnce(&Connection) -> Result<T, StoreError>,

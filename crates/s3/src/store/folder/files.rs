@@ -1,5 +1,5 @@
-//! The files of a folder. Each process that opens the folder has a run of its own, in which it numbers its files: a run that ended can
-//! be looked through once for files that nobody knows.
+//! The object files. Each process that opens the folder starts a new run and numbers its files
+//! within that run, so a finished run needs to be swept for orphans only once.
 
 use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
@@ -15,10 +15,10 @@ use super::OpenError;
 use super::content::Segments;
 
 const FOLDER: &str = "objects";
-/// How many files are in one folder.
+/// The number of files per directory.
 const FILES_PER_DIRECTORY: u64 = 1 << 14;
 
-/// A file of the folder.
+/// Identifies an object file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub(super) struct FileName {
     #[n(0)]
@@ -28,14 +28,14 @@ pub(super) struct FileName {
 }
 
 impl FileName {
-    /// The file's path relative to the folder of objects.
+    /// Returns the file's path relative to the store's folder.
     pub(super) fn relative_path(self) -> PathBuf {
         let Self { run, number } = self;
         format!("{FOLDER}/{run}/{}/{number}", number / FILES_PER_DIRECTORY).into()
     }
 }
 
-/// The files, and the numbers of those that are made.
+/// Creates and removes object files.
 pub(super) struct Files {
     folder: PathBuf,
     run: i64,
@@ -62,7 +62,7 @@ impl Files {
         self.folder.join(run.to_string()).join(number.to_string())
     }
 
-    /// Makes an empty file, which is removed unless it is kept.
+    /// Creates an empty file, which is removed on drop unless it is persisted.
     pub(super) fn create(&self) -> io::Result<NewFile> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let name = FileName {
@@ -81,14 +81,14 @@ impl Files {
         Ok(NewFile(Some(Uncommitted { path, name, file })))
     }
 
-    /// Whether a backup holds the lock of [`retain`].
+    /// Returns whether a backup holds the lock of [`retain`].
     pub(super) fn are_retained(&self) -> io::Result<bool> {
         // Where the file system cannot lock directories, no backup can hold the lock either.
         let locked = File::open(&self.folder)?.try_lock();
         Ok(matches!(locked, Err(TryLockError::WouldBlock)))
     }
 
-    /// Removes a file that nobody needs.
+    /// Removes a file. A missing file is not an error.
     pub(super) fn remove(&self, name: FileName) -> io::Result<()> {
         match fs::remove_file(self.path(name)) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
@@ -96,7 +96,7 @@ impl Files {
         }
     }
 
-    /// Removes files of earlier runs that no object has: their processes were killed before these were acknowledged.
+    /// Removes unreferenced files of earlier runs, left by a crash before their write committed.
     pub(super) fn sweep(&self, database: &Connection) -> Result<(), OpenError> {
         let runs = "SELECT number, first_content FROM runs WHERE is_swept=0 AND number<?1";
         let mut runs = database.prepare(runs)?;
@@ -118,14 +118,15 @@ impl Files {
         let mut known = HashSet::new();
         while let Some(row) = rows.next()? {
             let segments = Segments::decode(&row.get::<_, Vec<u8>>(0)?);
-            let segments = segments.map_err(|_| OpenError::Corrupt("a content".to_owned()))?;
+            let segments = segments
+                .map_err(|_| OpenError::Corrupt("a segment list is malformed".to_owned()))?;
             known.extend(segments.files().filter(|file| file.run == run));
         }
         for folder in entries(&self.folder.join(run.to_string()))? {
             for path in entries(&folder)? {
                 let name = path.file_name().and_then(|name| name.to_str());
                 let number = name.and_then(|name| name.parse().ok());
-                // What has another name is not ours.
+                // The store never creates files with other names.
                 let Some(number) = number else { continue };
                 if !known.contains(&FileName { run, number }) {
                     fs::remove_file(&path)?;
@@ -136,7 +137,7 @@ impl Files {
     }
 }
 
-/// A file that nothing leads to yet. Dropped, it is removed.
+/// A file that the index does not reference yet. It is removed on drop.
 pub(super) struct NewFile(Option<Uncommitted>);
 
 struct Uncommitted {
@@ -146,7 +147,7 @@ struct Uncommitted {
 }
 
 impl NewFile {
-    /// No file: what is written lies in the database alone.
+    /// The placeholder for a write that is stored entirely in the database.
     pub(super) fn none() -> Self {
         Self(None)
     }
@@ -159,7 +160,7 @@ impl NewFile {
         self.0.as_mut().map(|uncommitted| &mut uncommitted.file)
     }
 
-    /// Brings content and name to the disk.
+    /// Syncs the file and its directory entry.
     pub(super) fn sync(&self) -> io::Result<()> {
         let Some(uncommitted) = &self.0 else {
             return Ok(());
@@ -168,7 +169,7 @@ impl NewFile {
         sync_parent(&uncommitted.path)
     }
 
-    /// From now on something leads to it.
+    /// Keeps the file, once the index references it.
     pub(super) fn persist(mut self) {
         self.0 = None;
     }
@@ -177,13 +178,13 @@ impl NewFile {
 impl Drop for NewFile {
     fn drop(&mut self) {
         if let Some(uncommitted) = &self.0 {
-            // What cannot be removed now is found when the folder is opened again.
+            // If this fails, the sweep removes the file when the folder is next opened.
             let _ = fs::remove_file(&uncommitted.path);
         }
     }
 }
 
-/// Keeps the gateway from removing files that are still in use now, until the result is dropped.
+/// Keeps the gateway from removing any file that is currently in use, until the result is dropped.
 pub(super) fn retain(folder: &Path) -> io::Result<File> {
     create_directory(&folder.join(FOLDER))?;
     let directory = File::open(folder.join(FOLDER))?;
@@ -198,7 +199,7 @@ pub(super) fn run_after(folder: &Path, last: i64) -> io::Result<Option<PathBuf>>
     Ok(runs.find(|path| run(path).is_some_and(|run| run > last)))
 }
 
-/// What is in a folder; nothing if there is none.
+/// Lists a directory. A missing directory is empty.
 fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
@@ -215,11 +216,11 @@ fn create_file(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
-/// Makes a folder that only its owner may enter, unless it is there; once this returns its name is durable.
+/// Creates a directory with mode 0700 if necessary, and syncs its directory entry.
 pub(super) fn create_directory(path: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(path) {
         Ok(()) => sync_parent(path),
-        // Whoever made it may still be at bringing its name to the disk.
+        // Another thread may have created it and not synced it yet.
         Err(error) if error.kind() == ErrorKind::AlreadyExists => sync_parent(path),
         Err(error) => Err(error),
     }

@@ -1,4 +1,5 @@
-//! Pages of objects and uploads. A page takes as long as it has entries, however many keys the bucket has or one entry stands for.
+//! Listings of objects, versions and uploads. The cost of a page depends on its number of entries,
+//! not on the size of the bucket or the number of keys under a common prefix.
 
 use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_aws::s3::{Code, Error};
@@ -10,12 +11,12 @@ use crate::store::{
     PageMarker, StoreError, Upload,
 };
 
-/// How many rows are read at first where a delimiter may make one entry of them.
+/// The initial number of rows to fetch when a delimiter may collapse them into one entry.
 const ROWS_MIN: usize = 16;
-/// No text in UTF-8 has this byte.
+/// Sorts after every key, because UTF-8 never contains this byte.
 const AFTER_ALL_KEYS: &[u8] = &[0xff];
 
-/// Where a list is: behind this key, or at it behind this id.
+/// A position in a listing: at `key`, and after the item `id` of that key if `id` is not empty.
 #[derive(Clone)]
 struct Position {
     key: Vec<u8>,
@@ -29,14 +30,14 @@ impl Position {
     }
 }
 
-/// Something that can be listed by its key.
+/// An item that is listed in key order.
 trait Item {
     fn key(&self) -> &str;
-    /// Its ID among the items of its key.
+    /// Returns the ID that distinguishes items with the same key.
     fn id(&self) -> Option<&str> {
         None
     }
-    /// The position behind it.
+    /// Returns the position that follows this item.
     fn next_position(&self) -> Position;
 }
 
@@ -67,7 +68,6 @@ impl Item for Upload {
     }
 }
 
-/// A page of objects.
 pub(super) fn objects(
     database: &Connection,
     options: &ListOptions,
@@ -83,7 +83,6 @@ pub(super) fn objects(
     })
 }
 
-/// A page of uploads.
 pub(super) fn uploads(
     database: &Connection,
     options: &ListOptions,
@@ -110,7 +109,7 @@ pub(super) fn uploads(
     })
 }
 
-/// A version in its place among those of its key.
+/// A version with its row number, which orders the versions of a key.
 struct NumberedVersion {
     version: ListedVersion,
     number: i64,
@@ -133,7 +132,6 @@ impl Item for NumberedVersion {
     }
 }
 
-/// A page of versions.
 pub(super) fn versions(
     database: &Connection,
     options: &ListOptions,
@@ -155,7 +153,7 @@ pub(super) fn versions(
     };
     let page = page(options, from, |from, end, rows| {
         let rows = i64::try_from(rows).unwrap_or(i64::MAX);
-        // Without an id, all versions of the key come.
+        // Without an ID, start at the key's latest version.
         let before = from.id.parse().unwrap_or(i64::MAX);
         let found = select.query_map(params![bucket, from.key, before, end, rows], |row| {
             let version: Option<String> = row.get(4)?;
@@ -182,7 +180,7 @@ pub(super) fn versions(
     })
 }
 
-/// The position of the version that a marker names, even if it was deleted since.
+/// Returns the position of the version that a marker names, even if it has been deleted.
 fn version_position(
     database: &Connection,
     bucket: i64,
@@ -203,7 +201,7 @@ fn version_position(
     }
 }
 
-/// The number of a bucket; one that none has if nothing was ever written into it.
+/// Returns a bucket's row number, or 0, which matches nothing, if it has no row yet.
 fn number(database: &Connection, bucket: &str) -> Result<i64, StoreError> {
     let mut number = database.prepare_cached("SELECT number FROM buckets WHERE name=?1")?;
     let number = number.query_row([bucket], |row| row.get(0)).optional()?;
@@ -219,7 +217,7 @@ fn start(options: &ListOptions) -> Position {
     Position::at(after.max(options.prefix.clone().into_bytes()))
 }
 
-/// Gathers a page from rows, which `fetch` reads from a position on, below a key, so many at most.
+/// Builds a page. `fetch` receives a start position, an exclusive end key and a row limit.
 fn page<T: Item>(
     options: &ListOptions,
     mut from: Position,
@@ -277,7 +275,7 @@ fn page<T: Item>(
         if is_last {
             break;
         }
-        // Where one prefix took all the rest, others may as well.
+        // If one common prefix covered the rest of the batch, the next ones are probably large too.
         rows = match ended_in_prefix {
             true => ROWS_MIN,
             false => rows
@@ -293,7 +291,7 @@ fn page<T: Item>(
     })
 }
 
-/// The prefix of keys that are one entry, if this key is one of them.
+/// Returns the common prefix that `key` is grouped under, if any.
 fn common_prefix<'k>(options: &ListOptions, key: &'k str) -> Option<&'k str> {
     let rest = key.get(options.prefix.len()..)?;
     let delimiter = Some(options.delimiter.as_str()).filter(|delimiter| !delimiter.is_empty())?;
@@ -301,17 +299,17 @@ fn common_prefix<'k>(options: &ListOptions, key: &'k str) -> Option<&'k str> {
     key.get(..options.prefix.len().checked_add(length)?)
 }
 
-/// The first key behind `key`.
+/// Returns the smallest key greater than `key`.
 fn next_key(key: &str) -> Vec<u8> {
     let mut next = key.as_bytes().to_vec();
     next.push(0);
     next
 }
 
-/// What all keys that begin with `prefix` are below, and no others behind them.
+/// Returns the smallest byte string greater than every key that begins with `prefix`.
 fn prefix_end(prefix: &str) -> Vec<u8> {
     let mut end = prefix.as_bytes().to_vec();
-    // The last byte of a text in UTF-8 is never the highest.
+    // UTF-8 never ends in 0xff, so this cannot overflow.
     match end.last_mut() {
         Some(last) => *last = last.saturating_add(1),
         None => end = AFTER_ALL_KEYS.to_vec(),

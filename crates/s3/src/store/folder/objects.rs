@@ -14,7 +14,7 @@ use crate::store::{
     StoreError, StoredObject, WriteResult,
 };
 
-/// Finds what has the key ?2 in the bucket called ?1.
+/// Builds a query for the key `?2` in the bucket named `?1`.
 macro_rules! find {
     ($which:literal) => {
         concat!(
@@ -26,7 +26,7 @@ macro_rules! find {
     };
 }
 
-/// An object that is written.
+/// The row of a new object.
 pub(super) struct Object {
     pub(super) bucket: Bucket,
     pub(super) key: String,
@@ -39,7 +39,7 @@ pub(super) struct Object {
     pub(super) condition: Condition,
 }
 
-/// The newest version or delete marker of a key.
+/// The latest version or delete marker of a key.
 struct Latest {
     number: i64,
     content: Option<i64>,
@@ -61,8 +61,8 @@ fn latest(database: &Connection, bucket: i64, key: &[u8]) -> Result<Option<Lates
     Ok(latest.optional()?)
 }
 
-/// The versioning state that applies to a write. The state at admission is stale after a slow
-/// upload or a restore of the server, so the state that preserves the most wins.
+/// Returns the versioning state that applies to a write. The state at admission is stale after a
+/// slow upload or a restore of the server, so the state that preserves the most data wins.
 fn effective(admitted: Versioning, recorded: Versioning, latest: Option<&Latest>) -> Versioning {
     match (admitted, recorded, latest) {
         (Versioning::Enabled, ..) | (_, Versioning::Enabled, _) => Versioning::Enabled,
@@ -78,12 +78,12 @@ fn effective(admitted: Versioning, recorded: Versioning, latest: Option<&Latest>
     }
 }
 
-/// The column of a version that a client names.
+/// Maps a version ID to its column value: the null version is SQL NULL.
 fn column(version: &str) -> Option<&str> {
     Some(version).filter(|version| *version != NULL_VERSION)
 }
 
-/// The place of a version among all that was written, if it is there.
+/// Returns the row number of a version. Row numbers increase in order of creation.
 pub(super) fn number(
     database: &Connection,
     bucket: i64,
@@ -100,7 +100,7 @@ pub(super) fn number(
     Ok(number.optional()?)
 }
 
-/// Finds the newest object of a key, or a version. `data` is what reads it.
+/// Looks up a version of a key, or the latest one. `data` builds the reader for its content.
 pub(super) fn find(
     database: &Connection,
     bucket: &str,
@@ -129,7 +129,7 @@ pub(super) fn find(
     }
 }
 
-/// The object or delete marker in `row`. What is long is decoded where SQLite has it.
+/// Decodes an object or delete marker. Blobs are decoded straight from SQLite's buffer.
 fn read(
     row: &Row<'_>,
     data: impl FnOnce(i64, Segments) -> Arc<dyn Data>,
@@ -162,16 +162,16 @@ fn read(
     })))
 }
 
-/// What an object is made of.
+/// The content of a new object.
 pub(super) enum ObjectData {
-    /// Bytes that nothing leads to yet.
+    /// Segments that the index does not reference yet.
     New(Segments),
-    /// A content that is noted already.
+    /// The number of a row in `contents`.
     Existing(i64),
 }
 
 impl ObjectData {
-    /// The columns `content` and `here` of the object.
+    /// Returns the values of the columns `content` and `here`.
     fn into_columns(self, database: &Connection) -> Result<(i64, Option<Vec<u8>>), StoreError> {
         match self {
             Self::Existing(content) => Ok((content, None)),
@@ -183,7 +183,7 @@ impl ObjectData {
     }
 }
 
-/// Writes an object in place of the present one.
+/// Writes an object, which becomes the current one of its key.
 pub(super) fn write(
     database: &Connection,
     buckets: &Buckets,
@@ -246,7 +246,7 @@ fn insert(
     Ok(())
 }
 
-/// Where no versions are kept, an object stays in its row: what leads to it need not change.
+/// Updates an unversioned object's row in place, which leaves the SQL indexes untouched.
 fn overwrite(
     database: &Connection,
     latest: &Latest,
@@ -268,7 +268,7 @@ fn overwrite(
     Ok(())
 }
 
-/// The object in the row `number`, unless that is a delete marker.
+/// Returns the object in row `number`, unless that is a delete marker.
 fn describe(
     database: &Connection,
     number: Option<i64>,
@@ -289,7 +289,8 @@ pub(super) fn listed(row: &Row<'_>) -> rusqlite::Result<ListedObject> {
     })
 }
 
-/// What comes next is the newest of its key. Without a version it takes the place of the one that has none.
+/// Marks the current version as noncurrent. If the next version is null, this also removes the
+/// existing null version.
 fn retire_current(
     database: &Connection,
     bucket: i64,
@@ -319,7 +320,7 @@ fn remove(database: &Connection, number: i64) -> Result<bool, StoreError> {
     Ok(content.is_none())
 }
 
-/// What is to be deleted, and when.
+/// An owned [`DeleteRequest`](crate::store::DeleteRequest) with its time.
 pub(super) struct Deletion {
     pub(super) bucket: Bucket,
     pub(super) key: String,
@@ -329,7 +330,7 @@ pub(super) struct Deletion {
     pub(super) now: UnixMillis,
 }
 
-/// Deletes an object, a version, or lets a delete marker say so.
+/// Deletes an object or a version, or inserts a delete marker.
 pub(super) fn delete(
     database: &Connection,
     buckets: &Buckets,
@@ -389,7 +390,7 @@ fn delete_version(
     })
 }
 
-/// After a version was deleted, the newest one left is what its key leads to.
+/// Makes the latest remaining version current, unless it is a delete marker.
 fn promote(database: &Connection, bucket: i64, key: &[u8]) -> Result<(), StoreError> {
     let promote = "UPDATE objects SET current=1 WHERE content IS NOT NULL AND number=
          (SELECT number FROM objects WHERE bucket=?1 AND key=?2 ORDER BY number DESC LIMIT 1)";

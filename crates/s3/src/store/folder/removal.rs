@@ -1,4 +1,4 @@
-//! Removes the files of contents that no object has any more, as soon as nobody reads them.
+//! Garbage collection: removes the files of unreferenced contents once no reader has them pinned.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,14 +15,14 @@ use super::files::Files;
 use super::writer::Writer;
 use crate::store::StoreError;
 
-/// How many contents are looked at before their rows are deleted.
+/// The number of contents that are removed per transaction.
 const BATCH_CONTENTS: usize = 64;
 
-/// Has the remover look for work.
+/// Wakes the remover thread.
 #[derive(Clone)]
 pub(super) struct Waker(SyncSender<()>);
 
-/// What wakes, and what is woken.
+/// Returns a waker and the receiver on which the remover waits.
 pub(super) fn waker() -> (Waker, Receiver<()>) {
     let (waker, wakeups) = sync_channel(1);
     (Waker(waker), wakeups)
@@ -30,14 +30,14 @@ pub(super) fn waker() -> (Waker, Receiver<()>) {
 
 impl Waker {
     pub(super) fn wake(&self) {
-        // If there is no room, it is about to look.
+        // A full channel means that a wake-up is already pending.
         let _ = self.0.try_send(());
     }
 }
 
-/// The contents that are being read.
+/// Tracks the contents that are being read.
 pub(super) struct Pins {
-    /// Held while a content is found and pinned.
+    /// Held shared from lookup to pin, and exclusively while the remover selects contents.
     gate: RwLock<()>,
     pinned: Mutex<BTreeMap<i64, Pinned>>,
     waker: Waker,
@@ -46,7 +46,7 @@ pub(super) struct Pins {
 #[derive(Default)]
 struct Pinned {
     readers: usize,
-    /// Whether the remover waits for them.
+    /// Whether the remover is waiting for these readers.
     is_unused: bool,
 }
 
@@ -59,12 +59,12 @@ impl Pins {
         }
     }
 
-    /// While this is held, what is found in the database can still be pinned.
+    /// While the guard exists, any content found in the database can still be pinned.
     pub(super) fn gate(&self) -> RwLockReadGuard<'_, ()> {
         self.gate.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the content is being read; then its last reader wakes the remover.
+    /// Returns whether `content` is pinned. If so, its last reader will wake the remover.
     fn is_pinned(&self, content: i64) -> bool {
         let mut pinned = self.pinned();
         let read = pinned.get_mut(&content);
@@ -76,7 +76,7 @@ impl Pins {
     }
 }
 
-/// Keeps the files of a content.
+/// Keeps the files of a content from being removed.
 pub(super) struct Pin {
     pins: Arc<Pins>,
     content: i64,
@@ -115,7 +115,7 @@ impl Drop for Pin {
     }
 }
 
-/// What the remover works with.
+/// The state of the remover thread.
 pub(super) struct Removal {
     pub(super) readers: Arc<Readers>,
     pub(super) writer: Arc<Writer>,
@@ -124,7 +124,7 @@ pub(super) struct Removal {
 }
 
 impl Removal {
-    /// Returns the candidates that are neither pinned nor were copied while they were.
+    /// Returns the candidates that are not pinned, and that no copy has referenced in the meantime.
     fn unreachable(
         &self,
         candidates: Vec<(i64, Segments)>,
@@ -184,7 +184,7 @@ impl Removal {
     }
 }
 
-/// Contents behind `after` that nobody has.
+/// Returns a batch of unreferenced contents with numbers greater than `after`.
 fn unused(database: &Connection, after: i64) -> Result<Vec<(i64, Segments)>, StoreError> {
     let unused = "SELECT number, segments FROM contents WHERE users=0 AND number>?1 ORDER BY number LIMIT ?2";
     let mut unused = database.prepare_cached(unused)?;
@@ -197,7 +197,7 @@ fn unused(database: &Connection, after: i64) -> Result<Vec<(i64, Segments)>, Sto
     Ok(found)
 }
 
-/// The thread that removes. Dropped, it ends; what is left to remove, it finds when it is started again.
+/// The remover thread. It stops on drop, and resumes any remaining work at the next start.
 pub(super) struct Remover {
     is_stopping: Arc<AtomicBool>,
     waker: Waker,

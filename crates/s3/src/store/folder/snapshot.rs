@@ -69,7 +69,7 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Adds the object or upload that has `content` to an error.
+    /// Adds the name of the object or upload that references `content` to an error.
     fn name_owner(&self, content: i64, error: io::Error) -> io::Error {
         let select = "SELECT b.name || '/' || CAST(o.key AS TEXT) FROM buckets AS b JOIN
              (SELECT bucket, key FROM objects WHERE content=?1 UNION ALL

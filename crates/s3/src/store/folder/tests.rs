@@ -45,7 +45,7 @@ async fn reopening_keeps_objects_and_removes_orphans() {
     }
     let objects = folder.path().join("objects");
     assert_eq!(files(&objects).len(), 1);
-    // As a process leaves it that is killed before it commits.
+    // Simulate a process that was killed before its commit.
     std::fs::write(objects.join("1/0/77"), b"half").unwrap();
     std::fs::write(objects.join("1/0/not ours"), b"x").unwrap();
     let store = open(folder.path());
@@ -62,10 +62,10 @@ async fn files_are_removed_only_after_their_last_reader() {
     let long = vec![7; 1_000_000];
     put(&*store, &orders, "a", &long).await.unwrap();
     let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
-        panic!("it was written");
+        panic!("the object is missing");
     };
     put(&*store, &orders, "a", &piece(0, 1)).await.unwrap();
-    // Whoever removes files has had the chance to.
+    // Another write gives the remover a chance to run.
     put(&*store, &orders, "b", b"x").await.unwrap();
     let mut reader = found.data.read(0..1_000_000);
     let mut bytes = Vec::new();
@@ -82,7 +82,7 @@ async fn files_are_removed_only_after_their_last_reader() {
         }
         tokio::time::sleep(std::time::Duration::from_millis(2)).await;
     }
-    panic!("the file of an object that is gone is still there");
+    panic!("the file of a replaced object was not removed");
 }
 
 #[tokio::test]
@@ -92,14 +92,14 @@ async fn a_small_object_is_overwritten_in_place_and_copied_from_its_snapshot() {
     let orders = bucket("orders", Versioning::Never);
     put(&*store, &orders, "a", &piece(0, 2)).await.unwrap();
     let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
-        panic!("it was written");
+        panic!("the object is missing");
     };
     put(&*store, &orders, "a", &piece(0, 3)).await.unwrap();
     let copy = new_object(&orders, "b");
     store.copy(copy, &found, Summary::default()).await.unwrap();
     assert_eq!(read(&*store, "orders", "a").await, piece(0, 3));
     assert_eq!(read(&*store, "orders", "b").await, piece(0, 2));
-    // From the database into a file and back.
+    // The content moves from the database to a file and back.
     for content in [&*vec![7; 100_000], &piece(0, 4)] {
         put(&*store, &orders, "a", content).await.unwrap();
         assert_eq!(read(&*store, "orders", "a").await, content);
@@ -141,7 +141,7 @@ async fn a_copy_succeeds_after_its_source_was_replaced() {
         .await
         .unwrap();
     let Lookup::Object(found) = store.find("orders", "a", None).await.unwrap() else {
-        panic!("it was written");
+        panic!("the object is missing");
     };
     put(&*store, &orders, "a", &piece(0, 2)).await.unwrap();
     let mut copy = new_object(&orders, "b");

@@ -1,4 +1,4 @@
-//! Uploads of parts in `index.db`.
+//! Multipart uploads in `index.db`.
 
 use rusqlite::{Connection, OptionalExtension, params};
 use strongroom_base::UnixMillis;
@@ -34,7 +34,7 @@ pub(super) fn find(
     minicbor::decode(&found).map_err(|_| StoreError::Corrupt("an upload"))
 }
 
-/// The number of an upload that is still there.
+/// Returns the row number of an upload in progress.
 fn number(database: &Connection, id: &str) -> Result<i64, StoreError> {
     let mut number = database.prepare_cached("SELECT number FROM uploads WHERE id=?1")?;
     let number = number.query_row([id], |row| row.get(0)).optional()?;
@@ -64,7 +64,7 @@ pub(super) fn put_part(
     Ok(())
 }
 
-/// Drops the part of this number, if there is one.
+/// Removes the part with this number, if it exists.
 fn remove_part(database: &Connection, upload: i64, number: u16) -> Result<(), StoreError> {
     let delete = "DELETE FROM parts WHERE upload=?1 AND number=?2 RETURNING content";
     let mut delete = database.prepare_cached(delete)?;
@@ -97,7 +97,8 @@ pub(super) fn parts(
     Ok(found.collect::<Result<_, _>>()?)
 }
 
-/// Ends an upload and makes one content of `parts`, which must be as they were found, and of `tail`.
+/// Removes an upload, and joins `parts` and `tail` into one content. Fails if a part has changed
+/// since it was listed.
 pub(super) fn complete(
     database: &Connection,
     id: &str,
@@ -110,7 +111,7 @@ pub(super) fn complete(
     let mut segments = Segments::default();
     for part in parts {
         let taken = take.query_row(params![upload, part.number, part.etag], |row| row.get(0));
-        // It was sent again meanwhile.
+        // The part was uploaded again concurrently.
         let taken = taken.optional()?.ok_or(StoreError::NoSuchPart)?;
         let taken = content::take(database, taken)?;
         taken.check_size(part.size)?;

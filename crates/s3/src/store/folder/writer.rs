@@ -1,5 +1,5 @@
-//! The thread that changes `index.db`. Changes that wait share a transaction, and with it the wait for the disk; none is answered
-//! before it is there.
+//! The thread that writes to `index.db`, with group commit: queued changes share one transaction
+//! and one sync. No change is acknowledged before it is durable.
 
 use std::io::{self, Write as _};
 use std::sync::{Mutex, PoisonError};
@@ -13,32 +13,33 @@ use super::files::NewFile;
 use super::removal::Waker;
 use crate::store::StoreError;
 
-/// How many changes may wait; more have to wait to wait.
+/// The capacity of the queue. Senders wait while it is full.
 const QUEUE_CHANGES_MAX: usize = 1024;
-/// How many share a transaction.
+/// Maximum number of changes per transaction.
 const BATCH_CHANGES_MAX: usize = 256;
 
-/// Makes a change, if there is a transaction for it, and is told later what became of it.
+/// Applies a change, given `None` if no transaction could be started. Returns the callback for the
+/// outcome of the transaction.
 type Change = Box<dyn FnOnce(Option<&Connection>) -> Notify + Send>;
 type Notify = Box<dyn FnOnce(Commit) + Send>;
 
-/// How a transaction ended.
+/// The outcome of a transaction.
 #[derive(Clone, Copy)]
 enum Commit {
     Durable,
-    /// Nothing was changed, since there is no room.
+    /// It was rolled back because the disk is full.
     Full,
     Failed,
 }
 
-/// The thread.
+/// A handle to the writer thread.
 pub(super) struct Writer {
     queue: Mutex<Option<mpsc::Sender<Change>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Writer {
-    /// Starts it. `released` is woken when contents are without users.
+    /// Starts the thread. It wakes `released` whenever there are unreferenced contents.
     pub(super) fn start(connection: Connection, released: Waker) -> io::Result<Self> {
         let (queue, changes) = mpsc::channel(QUEUE_CHANGES_MAX);
         let run = move || run(&connection, changes, &released);
@@ -49,7 +50,7 @@ impl Writer {
         })
     }
 
-    /// Makes `change`, all of it or nothing. `file` is kept if it is made.
+    /// Applies `change` atomically. `file` is persisted only if the change commits.
     pub(super) async fn change<T: Send + 'static>(
         &self,
         file: NewFile,
@@ -61,7 +62,7 @@ impl Writer {
         receiver.await.unwrap_or_else(|_| Err(closed()))
     }
 
-    /// The same for threads that wait.
+    /// The blocking variant of [`Writer::change`].
     pub(super) fn change_blocking<T: Send + 'static>(
         &self,
         change: impl FnOnce(&Connection) -> Result<T, StoreError> + Send + 'static,
@@ -87,14 +88,15 @@ impl Drop for Writer {
             .get_mut()
             .unwrap_or_else(PoisonError::into_inner);
         if let Some(thread) = thread.take() {
-            // It answered what waited; that it panicked, its callers were told.
+            // The thread drains its queue first. If it panicked, its callers have already received
+            // errors.
             let _ = thread.join();
         }
     }
 }
 
 fn closed() -> StoreError {
-    StoreError::Failed("the writer of index.db has ended".to_owned())
+    StoreError::Failed("the writer of index.db has stopped".to_owned())
 }
 
 fn prepare<T: Send + 'static>(
@@ -105,7 +107,7 @@ fn prepare<T: Send + 'static>(
     let change: Change = Box::new(move |database| {
         let outcome = match database {
             Some(database) => in_savepoint(database, change),
-            None => Err(StoreError::Failed("there is no transaction".to_owned())),
+            None => Err(StoreError::Failed("cannot start a transaction".to_owned())),
         };
         Box::new(move |commit_result| {
             let outcome = match commit_result {
@@ -113,7 +115,8 @@ fn prepare<T: Send + 'static>(
                 Commit::Full => Err(StoreError::Full),
                 Commit::Failed => Err(StoreError::Failed("index.db cannot be written".to_owned())),
             };
-            // Also if nobody waits any more: the change is made.
+            // The file must be kept even if the request was cancelled, because the change is
+            // committed.
             match &outcome {
                 Ok(_) => file.persist(),
                 Err(_) => drop(file),
@@ -124,14 +127,14 @@ fn prepare<T: Send + 'static>(
     (change, receiver)
 }
 
-/// Makes a change that fails without the others of its transaction.
+/// Applies a change in a savepoint, so that its failure does not affect the rest of the batch.
 fn in_savepoint<T>(
     database: &Connection,
     change: impl FnOnce(&Connection) -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
     execute(database, "SAVEPOINT change")?;
     let outcome = change(database);
-    // If there is no transaction any more, all of it is undone, and everybody is told.
+    // If SQLite has rolled back the whole transaction, `commit` fails every change in the batch.
     if !database.is_autocommit() {
         if outcome.is_err() {
             execute(database, "ROLLBACK TO change")?;
@@ -162,7 +165,7 @@ fn run(database: &Connection, mut changes: mpsc::Receiver<Change>, released: &Wa
         notifiers
             .into_iter()
             .for_each(|notify| notify(commit_result));
-        // If that cannot be read, the remover finds out why.
+        // If the query fails, the remover runs into the same error and logs it.
         if content::has_unused(database).unwrap_or(true) {
             released.wake();
         }
@@ -171,13 +174,13 @@ fn run(database: &Connection, mut changes: mpsc::Receiver<Change>, released: &Wa
 
 fn commit(database: &Connection) -> Commit {
     if database.is_autocommit() {
-        // SQLite has undone everything, which it does where there is no room.
+        // SQLite has rolled back the transaction, which it does when the disk is full.
         return Commit::Full;
     }
     match execute(database, "COMMIT") {
         Ok(()) => Commit::Durable,
         Err(error) if error.sqlite_error_code() == Some(ErrorCode::DiskFull) => {
-            // A failure leaves nothing to undo.
+            // ROLLBACK fails only if SQLite has already rolled back.
             let _ = execute(database, "ROLLBACK");
             Commit::Full
         }
@@ -192,7 +195,8 @@ fn failed_commit(error: &Error) -> Commit {
     }
 }
 
-/// Nobody knows how much of a transaction is on the disk: the process ends, and the next one finds out.
+/// Aborts the process. After a failed commit the state on disk is unknown, and only SQLite's
+/// recovery at the next start can determine it.
 fn fatal(error: &Error) -> ! {
     let _ = writeln!(
         io::stderr(),

@@ -1,4 +1,5 @@
-//! What is kept beside an object, as the headers of another S3. The envelope is one of its metadata.
+//! Maps an object's attributes to the headers of a remote store. The envelope is stored as user
+//! metadata.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +13,7 @@ use crate::request::latin1;
 use crate::store::{Attributes, Condition, StoreError};
 use crate::xml::Xml;
 
-/// Has the envelope and, behind a dot, the sealed checksum.
+/// Holds the envelope, followed by a dot and the sealed checksum if there is one.
 const ENVELOPE: &str = "x-amz-meta-strongroom";
 const METADATA_PREFIX: &str = "x-amz-meta-";
 const STORED_HEADERS: [&str; 7] = [
@@ -25,7 +26,7 @@ const STORED_HEADERS: [&str; 7] = [
     "x-amz-website-redirect-location",
 ];
 
-/// The headers of a write.
+/// Returns the request headers for writing an object.
 pub(super) fn to_headers(
     attributes: &Attributes,
     condition: &Condition,
@@ -65,7 +66,7 @@ pub(super) fn to_headers(
     Ok(headers)
 }
 
-/// What a write depends on.
+/// Returns the precondition headers of a write.
 pub(super) fn conditions(condition: &Condition) -> Result<HeaderMap, StoreError> {
     let mut headers = HeaderMap::new();
     let etag = condition.etag.as_ref().map(|etag| format!("\"{etag}\""));
@@ -78,7 +79,7 @@ pub(super) fn conditions(condition: &Condition) -> Result<HeaderMap, StoreError>
     Ok(headers)
 }
 
-/// What an answer tells of an object, but for its tags.
+/// Parses an object's attributes, except its tags, from response headers.
 pub(super) fn from_headers(headers: &HeaderMap) -> Result<Attributes, StoreError> {
     let mut attributes = Attributes::default();
     for (name, value) in headers {
@@ -103,7 +104,7 @@ pub(super) fn from_headers(headers: &HeaderMap) -> Result<Attributes, StoreError
     }
 }
 
-/// Tags as a document.
+/// Serializes a `Tagging` document.
 pub(super) fn write_tags(tags: &[(String, String)]) -> String {
     let mut xml = Xml::result("Tagging");
     xml.open("TagSet");
@@ -116,7 +117,7 @@ pub(super) fn write_tags(tags: &[(String, String)]) -> String {
     xml.finish()
 }
 
-/// The tags in a document.
+/// Parses a `Tagging` document.
 pub(super) fn read_tags(document: &[u8]) -> Result<Vec<(String, String)>, StoreError> {
     let (mut tags, mut key, mut value) = (Vec::new(), String::new(), String::new());
     parse(document, "Tagging", |path, text| match path {

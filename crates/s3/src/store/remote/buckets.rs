@@ -1,4 +1,4 @@
-//! Buckets of a remote store. An object in each binds it to the ID that its server gave it. A
+//! Buckets of a remote store. An object in each binds it to the ID that its server assigned. A
 //! client's request never takes over, or deletes, a bucket that the server does not know.
 
 use std::sync::Arc;
@@ -351,7 +351,8 @@ async fn forward_versioning(
     Ok(())
 }
 
-/// Whether writes get version IDs. Without permission to ask, a temporary object shows it.
+/// Returns whether writes get version IDs. If GetBucketVersioning is denied, this probes with a
+/// temporary object.
 pub(super) async fn creates_versions(inner: &Arc<Inner>, name: &str) -> Result<bool, StoreError> {
     match versioning(inner, name).await {
         Err(StoreError::Denied) => {}

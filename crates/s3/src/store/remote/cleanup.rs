@@ -12,19 +12,19 @@ use super::listing::{Kind, Query};
 use super::{Inner, OWN_PREFIX, concurrently};
 use crate::store::{StoreError, StoreFuture, Upload};
 
-/// Bodies that are not verified yet.
+/// The prefix for bodies that are not verified yet.
 pub(super) const STAGED_PREFIX: &str = ".strongroom/staged/";
-/// One folder for each multipart upload.
+/// The prefix for the folder that each multipart upload has.
 pub(super) const UPLOADS_PREFIX: &str = ".strongroom/uploads/";
 /// The name of an upload's record in its folder.
 pub(super) const RECORD: &str = "upload";
 /// No request lasts this long, so an older temporary object is abandoned.
 const ABANDONED_AFTER_SECONDS: i64 = 6 * 60 * 60;
-/// How long a reply waits for its cleanup, which then continues in the background.
+/// How long a response waits for its cleanup, which then continues in the background.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the store may take to finish an interrupted PUT.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
-/// The most versions of one temporary object that are removed at a time.
+/// Maximum number of versions of one temporary object that are removed at a time.
 const VERSIONS_MAX: usize = 100;
 
 /// Runs a cleanup when it is dropped, so that a cancelled request leaves nothing behind.

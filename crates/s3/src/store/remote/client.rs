@@ -1,4 +1,5 @@
-//! Requests to the store: signed, but for their bodies, which prove themselves. What it refuses becomes a [`StoreError`].
+//! The HTTP client for a remote store. Requests are signed with an unsigned payload, since the
+//! ciphertext authenticates itself.
 
 use std::pin::Pin;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -28,21 +29,21 @@ use crate::request::latin1;
 use crate::store::{NULL_VERSION, SealedStream, StoreError};
 use crate::xml;
 
-/// How long the store may take to begin its answer, once it has the request.
+/// Timeout for the response headers of a request that transfers no content.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the store may take to receive, copy or assemble an object.
+/// Timeout for the store to receive, copy or assemble an object.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// How long the store may send nothing.
+/// Maximum time that the store may go without sending data.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest answer that is read as a whole: a list of a thousand keys.
+/// Maximum size of a buffered response. The largest is a listing of 1,000 keys.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
-/// Pieces of a body that wait for the store.
+/// The number of body frames that are queued for the connection.
 const QUEUED_FRAMES_MAX: usize = 1;
 const METADATA_TOO_LARGE: &str = "The metadata and the object's encrypted key together exceed the \
     limit of the backing store. Shorten the metadata or the encryption context.";
 const UNSIGNED: HeaderValue = HeaderValue::from_static("UNSIGNED-PAYLOAD");
 
-/// What a request names.
+/// The bucket, key and query parameters of a request to a remote store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
     bucket: String,
@@ -51,7 +52,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// A bucket, or with a key an object.
+    /// Names an object, or the bucket itself if `key` is empty.
     pub(super) fn new(bucket: &str, key: &str) -> Self {
         Self {
             bucket: bucket.to_owned(),
@@ -60,14 +61,14 @@ impl Target {
         }
     }
 
-    /// The same with one more parameter.
+    /// Returns a copy with one more query parameter.
     pub(super) fn with(&self, name: &'static str, value: impl ToString) -> Self {
         let mut target = self.clone();
         target.parameters.push((name, value.to_string()));
         target
     }
 
-    /// The same version of the object, if one is known.
+    /// Returns a copy that names `version`, if one is given.
     pub(super) fn with_version(&self, version: Option<&str>) -> Self {
         match version {
             Some(version) => self.with("versionId", version),
@@ -75,7 +76,7 @@ impl Target {
         }
     }
 
-    /// `BUCKET/KEY?PARAMETERS`, encoded.
+    /// Returns `BUCKET/KEY?PARAMETERS`, percent-encoded.
     pub(super) fn path(&self) -> String {
         let mut path = String::new();
         encode(self.bucket.as_bytes(), &mut path);
@@ -98,7 +99,7 @@ impl Target {
     }
 }
 
-/// Sends requests to a store.
+/// Signs requests and sends them over pooled connections.
 pub(super) struct Client {
     endpoint: Endpoint,
     pub(super) region: String,
@@ -107,10 +108,9 @@ pub(super) struct Client {
     pool: ConnectionPool<Flow>,
 }
 
-/// The body of a request, and its length.
+/// A request body and its length.
 pub(super) type RequestBody = (Flowing, u64);
 
-/// A request without a body.
 pub(super) fn empty_body() -> RequestBody {
     (
         Empty::new().map_err(|never| match never {}).boxed_unsync(),
@@ -118,7 +118,7 @@ pub(super) fn empty_body() -> RequestBody {
     )
 }
 
-/// A body that is there.
+/// Returns a body that is held in memory.
 pub(super) fn full_body(body: impl Into<Bytes>) -> RequestBody {
     let body = body.into();
     let length = body.len() as u64;
@@ -245,7 +245,7 @@ impl Client {
         })
     }
 
-    /// Sends what arrives as the body of a request.
+    /// Sends a PUT whose body is read from `stream`.
     pub(super) async fn send_stream(
         self: &Arc<Self>,
         target: &Target,
@@ -259,13 +259,13 @@ impl Client {
         let mut pumping = std::pin::pin!(pump(stream, pieces));
         tokio::select! {
             pumped = &mut pumping => {
-                // Without its end the store takes nothing of it.
+                // On an error the body stays incomplete, which fails the request.
                 pumped?;
                 sending.await
             }
             response = &mut sending => {
                 let response = response?;
-                // It has all of it, so this has ended, too.
+                // The store has received the whole body, so the stream is at its end.
                 pumping.await?;
                 Ok(response)
             }
@@ -319,7 +319,7 @@ pub(super) fn failed(error: &dyn std::fmt::Display) -> StoreError {
     StoreError::Failed(format!("the S3 store: {error}"))
 }
 
-/// An answer, whose body may still be coming.
+/// A response whose body may still be arriving.
 pub(super) struct Response {
     client: Arc<Client>,
     flow: Option<Flow>,
@@ -329,7 +329,7 @@ pub(super) struct Response {
 }
 
 impl Response {
-    /// The next of the body; nothing at its end.
+    /// Returns the next data of the body, or `None` at its end.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
         loop {
             let frame = timeout(READ_TIMEOUT, self.body.frame()).await;
@@ -374,7 +374,7 @@ impl Response {
     }
 }
 
-/// Calls `take` with the path below `root` and the text of each element. A response that is empty,
+/// Calls `visit` with the path below `root` and the text of each element. A response that is empty,
 /// truncated or has another root is a failure of the store, not of the client.
 pub(super) fn parse(
     document: &[u8],
@@ -415,7 +415,7 @@ pub(super) fn unsupported(feature: &str) -> StoreError {
     StoreError::Client(Error::new(Code::NotImplemented, message))
 }
 
-/// Whether the store lacks an optional call, or the gateway's credentials do not allow it.
+/// Returns whether the store lacks an optional call, or the gateway's credentials do not allow it.
 pub(super) fn is_unavailable(error: &StoreError) -> bool {
     matches!(error, StoreError::Denied) || is_unsupported(error)
 }
@@ -424,10 +424,10 @@ pub(super) fn is_unsupported(error: &StoreError) -> bool {
     matches!(error, StoreError::Client(error) if error.code == Code::NotImplemented)
 }
 
-/// What an error of the store means.
+/// Maps an error response of the store.
 pub(super) fn from_response(status: StatusCode, body: &[u8]) -> StoreError {
     let (mut code, mut message) = (String::new(), String::new());
-    // Whatever was read tells more than nothing.
+    // A malformed body may still have yielded a code.
     let _ = xml::read(body, |path, text| {
         match path {
             "Error/Code" => code = text,
@@ -466,7 +466,7 @@ pub(super) fn from_response(status: StatusCode, body: &[u8]) -> StoreError {
         ("PreconditionFailed", _) | (_, StatusCode::PRECONDITION_FAILED) => {
             StoreError::PreconditionFailed
         }
-        // Names that the store cannot have, for example.
+        // These include keys that the store cannot represent.
         (
             "InvalidRequest"
             | "KeyTooLongError"
@@ -482,7 +482,7 @@ pub(super) fn from_response(status: StatusCode, body: &[u8]) -> StoreError {
     }
 }
 
-/// A body whose pieces come from another future of the same task.
+/// A request body that is fed through a channel by [`pump`].
 struct ChannelBody {
     pieces: mpsc::Receiver<Bytes>,
     remaining: u64,
@@ -496,7 +496,7 @@ impl ChannelBody {
     }
 }
 
-/// All of what arrives, once it is verified.
+/// Buffers a whole stream, and returns it once it is verified.
 pub(super) async fn buffer(stream: &mut dyn SealedStream) -> Result<BytesMut, StoreError> {
     let mut buffered = BytesMut::new();
     while let Some(piece) = stream.next().await? {
@@ -511,7 +511,7 @@ async fn pump(
 ) -> Result<(), StoreError> {
     while let Some(piece) = stream.next().await? {
         if pieces.send(piece).await.is_err() {
-            // The store answered early, or the connection ended: the request tells.
+            // The store responded early or the connection closed. The request reports the error.
             return Ok(());
         }
     }
@@ -530,7 +530,7 @@ impl Body for ChannelBody {
             return Poll::Ready(None);
         }
         let Some(piece) = ready!(self.pieces.poll_recv(context)) else {
-            return Poll::Ready(Some(Err("the body broke off".into())));
+            return Poll::Ready(Some(Err("the body ended early".into())));
         };
         self.remaining = self.remaining.saturating_sub(piece.len() as u64);
         Poll::Ready(Some(Ok(Frame::data(piece))))
@@ -545,19 +545,19 @@ impl Body for ChannelBody {
     }
 }
 
-/// The text of a header; each character is one byte.
+/// Returns a header value, in which each character stands for one byte.
 pub(super) fn header(headers: &HeaderMap, name: &str) -> Option<String> {
     let value = headers.get(name)?;
     Some(latin1(value.as_bytes()).into_owned())
 }
 
-/// The ETag that an answer tells, without quotes.
+/// Returns the ETag of a response, without quotes.
 pub(super) fn etag(headers: &HeaderMap) -> Result<String, StoreError> {
     let etag = header(headers, "etag").ok_or_else(|| failed(&"a response has no ETag"))?;
     Ok(etag.trim_matches('"').to_owned())
 }
 
-/// The version that a response describes.
+/// Returns the version ID of a response, or the null version.
 pub(super) fn version_id(headers: &HeaderMap) -> String {
     header(headers, "x-amz-version-id").unwrap_or_else(|| NULL_VERSION.to_owned())
 }

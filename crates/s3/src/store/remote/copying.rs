@@ -132,7 +132,7 @@ async fn copy_in_parts(
             Ok(response) => response.document().await,
             Err(error) => Err(error),
         };
-        // The envelope opens only the content that was found.
+        // The envelope matches only the content that was looked up.
         source.require_unchanged(inner).await?;
         let (_, document) = copied?;
         parts.push((number, element(&document, "CopyPartResult", "ETag")?));

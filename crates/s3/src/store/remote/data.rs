@@ -1,4 +1,4 @@
-//! Ranged reads of one object in a remote store. Bytes of its successor are never returned.
+//! Ranged reads of one object in a remote store. They never return bytes of a replacement.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl RemoteData {
         }
     }
 
-    /// The size of the content, from the stored length or the footer of a multipart object.
+    /// Returns the plaintext size, from the stored length or the footer of a multipart object.
     pub(super) async fn content_size(&self, inner: &Inner) -> Result<u64, StoreError> {
         if let Some(size) = content_bytes(self.length) {
             return Ok(size);
@@ -63,7 +63,7 @@ impl RemoteData {
     }
 }
 
-/// Interprets the failure of a request for an object that was found earlier.
+/// Maps the errors that show that an object changed since its lookup to [`StoreError::Replaced`].
 pub(super) fn as_replaced(error: StoreError) -> StoreError {
     match error {
         StoreError::PreconditionFailed | StoreError::NoSuchObject => StoreError::Replaced,

@@ -16,7 +16,7 @@ const ALIASED: &str = "The backing store treats this key as another one. Use a k
 const NESTED: &str = "The backing store cannot keep this key, because the part before a slash is \
     the key of another object. Use another key.";
 
-/// Fails if the store would change another key than `key`.
+/// Fails if a write to `key` would change another key in the store.
 pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     check_spelling(inner, bucket, key).await?;
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
@@ -51,7 +51,8 @@ pub(super) async fn check_ancestors(
     Ok(())
 }
 
-/// Tries it with temporary objects: it depends on the store's release and the bucket's versioning.
+/// Probes with temporary objects, because the behaviour depends on the store's release and the
+/// bucket's versioning.
 async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Result<(), StoreError> {
     let name = format!("{STAGED_PREFIX}{unique}-{}", inner.clock.now().0);
     let (outer, nested) = (
@@ -85,7 +86,7 @@ async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
     Ok(*inner.is_path_like.get_or_init(|| status.is_success()))
 }
 
-/// Whether a gateway's object has this key. A directory has no length.
+/// Returns whether an object, rather than a directory, has this key. A directory has no length.
 async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
     let headers = inner.client.stat(&Target::new(bucket, key)).await?;
     let length = headers.and_then(|headers| header(&headers, "content-length"));

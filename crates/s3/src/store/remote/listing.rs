@@ -16,7 +16,7 @@ use crate::store::{
     Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker, StoreError,
 };
 
-/// The most requests that are sent to fill one page.
+/// Maximum number of requests that are sent to fill one page.
 const REQUESTS_MAX: usize = 16;
 /// Sorts after all of the gateway's own keys, and before the clients' keys that follow them.
 const AFTER_OWN_KEYS: &str = ".strongroom/~";
@@ -95,7 +95,7 @@ impl<'q> Query<'q> {
         Ok(rows)
     }
 
-    /// Whether the listing has any key that is not the gateway's own.
+    /// Returns whether the listing has any key that is not the gateway's own.
     pub(super) async fn has_client_keys(mut self, inner: &Inner) -> Result<bool, StoreError> {
         while self.has_more() {
             let rows = self.next_page(inner).await?.rows;
@@ -212,7 +212,7 @@ where
     query.delimiter = &options.delimiter;
     match &options.after {
         _ if max == 0 || options.prefix.starts_with(OWN_PREFIX) => query.marker = None,
-        // S3 API, ListObjects: a marker that is a common prefix stands for all its keys.
+        // S3 API, ListObjects: a marker that is a common prefix skips all keys under that prefix.
         PageMarker::Key(key) | PageMarker::Prefix(key) => {
             query.marker = Some((key.clone(), id_after))
         }
@@ -249,7 +249,7 @@ where
     })
 }
 
-/// Whether a common prefix stands for nothing but the gateway's own keys.
+/// Returns whether a common prefix covers only the gateway's own keys.
 async fn is_own_prefix(
     inner: &Inner,
     kind: Kind,
@@ -293,7 +293,7 @@ pub(super) async fn versions(
     page(inner, Kind::Versions, &options, version_after, convert).await
 }
 
-/// Replaces the stored length with the size of the content.
+/// Converts a row, replacing its stored length with the plaintext size.
 async fn measure(
     inner: Arc<Inner>,
     bucket: String,
@@ -303,7 +303,8 @@ async fn measure(
     let target = Target::new(&bucket, &row.key).with_version(version);
     let data = RemoteData::new(&inner, target.clone(), row.etag.clone(), row.size);
     let mut size = data.content_size(&inner).await;
-    // The listed ETag is stale after a write, and SeaweedFS lists multipart versions with another.
+    // The listed ETag is stale after a write, and SeaweedFS lists multipart versions with a wrong
+    // one.
     if matches!(size, Err(StoreError::Replaced))
         && let Some(headers) = inner.client.stat(&target).await?
     {

@@ -48,14 +48,14 @@ pub(super) async fn find(
     // `x-amz-tagging-count` is optional, so its absence does not prove that there are no tags.
     let read = read_tags(inner, &target, &mut stored.attributes).await;
     if found == NULL_VERSION || read.is_err() {
-        // GetObjectTagging takes no precondition: the tags could be those of a successor.
+        // GetObjectTagging takes no precondition, so the tags could be those of a replacement.
         require_unchanged(inner, &target, &stored).await?;
     }
     read?;
     Ok(Lookup::Object(Box::new(stored)))
 }
 
-/// The object that a response to HEAD describes, without its tags.
+/// Builds an object, without its tags, from the response to a HEAD request.
 pub(super) async fn describe(
     inner: &Inner,
     target: &Target,

@@ -1,6 +1,6 @@
-//! The parts of an upload in a remote store. Each upload has a folder of the gateway's own with
+//! The parts of a multipart upload in a remote store. The gateway keeps a folder for each upload:
 //!
-//! - `part-NUMBER`: a part below the store's minimum size, held until the tail is appended to it;
+//! - `part-NUMBER`: a part below the store's minimum size, held until the tail is appended to it.
 //! - `receipt-NUMBER.ETAG.CHECKSUM`: an empty object that marks a part as verified. Its name
 //!   carries the sealed checksum, so that one listing returns those of a thousand parts.
 
@@ -24,7 +24,7 @@ use crate::store::{SealedStream, StoreError, StoredPart, Upload};
 /// S3 User Guide, "Amazon S3 multipart upload limits": the minimum of all parts but the last.
 pub(super) const PART_BYTES_MIN: u64 = 5 << 20;
 
-/// The prefix of the gateway's own objects for an upload.
+/// Returns the prefix of the gateway's own objects for an upload.
 pub(super) fn folder(key: &str, id: &str) -> String {
     let digest = sha256(&[key.as_bytes(), b"\0", id.as_bytes()]);
     format!("{UPLOADS_PREFIX}{}/", hex::encode(&digest))
@@ -38,12 +38,13 @@ pub(super) fn held(upload: &Upload, number: u16) -> Target {
     own(upload, &format!("part-{number:05}"))
 }
 
-/// The store's multipart upload.
+/// Returns the target for the store's own multipart upload.
 pub(super) fn target(upload: &Upload) -> Target {
     Target::new(&upload.bucket, &upload.key).with("uploadId", &upload.id)
 }
 
-/// The name of a receipt without its checksum. ETags may contain any character.
+/// Returns the name of a receipt without its checksum. The ETag is hashed because it may contain
+/// any character.
 fn receipt(number: u16, etag: &str) -> String {
     let digest = sha256(&[etag.as_bytes()]);
     format!("receipt-{number:05}.{}", URL_SAFE_NO_PAD.encode(digest))
@@ -97,7 +98,7 @@ pub(super) async fn put(
     }
     let active = require_active(inner, upload).await;
     if let Err(StoreError::NoSuchUpload) = active {
-        // The upload ended while this part arrived.
+        // The upload was completed or aborted while this part arrived.
         remove_folder(inner, upload).await;
     }
     active.map(|()| StoredPart {

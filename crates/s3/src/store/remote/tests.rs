@@ -14,7 +14,7 @@ use crate::store::folder::Folder;
 use crate::store::{Store, StoreError};
 use crate::{Gateway, Options, Service};
 
-#[allow(dead_code, reason = "the tests of the whole gateway use all of it")]
+#[allow(dead_code, reason = "the integration tests use the rest of the mock")]
 #[path = "../../../tests/it/service.rs"]
 mod service;
 
@@ -32,7 +32,7 @@ fn remote(address: SocketAddr) -> Remote {
     Remote::new(options, &Env::system()).unwrap()
 }
 
-/// The other S3 is a gateway, too: with a folder, and a service that trusts everybody.
+/// The remote store is a second gateway, with a folder and a mock service that allows everything.
 #[tokio::test]
 async fn a_remote_store_satisfies_the_contract() {
     let folder = tempfile::tempdir().unwrap();
@@ -66,7 +66,7 @@ async fn a_remote_store_satisfies_the_contract() {
 async fn an_unreachable_or_unresponsive_store_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    // It accepts and says nothing: what is waited for is time alone.
+    // The listener never responds, and the paused clock skips ahead to the timeout.
     let slow = remote(address).find("orders", "a", None).await;
     assert!(matches!(slow, Err(StoreError::Failed(_))));
     drop(listener);

@@ -42,7 +42,7 @@ pub(super) async fn create(
     Ok(upload)
 }
 
-/// Finds an upload. It stays cached after its completion, for clients that repeat that request.
+/// Looks up an upload. It stays cached after completion, for clients that retry that request.
 pub(super) async fn find(
     inner: &Inner,
     bucket: &str,
@@ -123,7 +123,7 @@ pub(super) async fn complete(
     Ok(written)
 }
 
-/// A part number for the tail. It replaces no part, because the completion may still fail.
+/// Returns a part number for the tail. It replaces no part, because the completion may still fail.
 async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, StoreError> {
     let later = parts::list(inner, upload, last, usize::from(NUMBER_MAX)).await?;
     let is_free = |number: &u16| {
@@ -134,7 +134,8 @@ async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, S
     (last.saturating_add(1)..=NUMBER_MAX)
         .find(is_free)
         .ok_or_else(|| {
-            let text = "This store needs the last part number itself: use numbers up to 9999.";
+            let text =
+                "The gateway needs one more part in the backing store. Use numbers up to 9999.";
             StoreError::Client(Error::new(Code::InvalidArgument, text))
         })
 }

@@ -1,6 +1,6 @@
-//! Changes of objects in a remote store. The gateway evaluates preconditions under a lock of the
-//! key, and also sends them to the store, which decides between several gateways. No lock is held
-//! while a client sends its body.
+//! Writes to a remote store. The gateway evaluates preconditions under a lock on the key, and also
+//! sends them to the store, which arbitrates between gateways. No lock is held while a client sends
+//! its body.
 
 use std::sync::Arc;
 
@@ -25,11 +25,11 @@ use crate::store::{
     NULL_VERSION, NewObject, SealedStream, Source, StoreError, StoredObject, WriteResult,
 };
 
-/// Excludes this gateway's other changes of a key, and the deletion of its bucket.
+/// Excludes this gateway's other writes to a key, and the deletion of its bucket.
 pub(super) type Guard = (OwnedRwLockReadGuard<()>, OwnedRwLockWriteGuard<()>);
 
 async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, StoreError> {
-    // The key comes first: a reader that pauses its writers must not hold up the whole bucket.
+    // Lock the key first: a reader that pauses its writers must not block the whole bucket.
     let key_guard = inner
         .locks
         .exclusive(&Target::new(&bucket.name, key).path())
@@ -76,7 +76,7 @@ pub(super) async fn require_tagging(
     }
 }
 
-/// The encrypted length of `content` bytes, if the store accepts that much in one request.
+/// Returns the encrypted length of `content` bytes, if the store accepts that much in one request.
 pub(super) fn request_length(content: u64) -> Result<u64, StoreError> {
     let length = stored_bytes(content);
     if length <= REQUEST_BYTES_MAX {

@@ -22,13 +22,13 @@ use crate::storage::buckets::Bucket;
 use crate::storage::records::VersioningRecord;
 use crate::threads::aside::aside;
 
-/// The most keys of one DeleteObjects (S3 API).
+/// Maximum number of keys in one DeleteObjects request (S3 API).
 pub(super) const DELETIONS_MAX: usize = 1000;
-/// Beyond so many, deciding takes longer than others may wait.
+/// Larger batches are authorized off the worker thread, so that they do not delay other requests.
 const INLINE_DELETIONS_MAX: usize = 64;
 
-/// Decides on a request for an object or a listing. Checks the signature, the bucket, the
-/// policies and the KMS keys in this order, and returns the first error.
+/// Admits an object or listing request. Checks the signature, the bucket, the policies and the KMS
+/// keys in this order, and returns the first error.
 pub(super) async fn admit(kms: &Kms, admission: &Admit<'_>) -> Result<Admitted, Error> {
     let parsed = Request::parse(&admission.head)?;
     check_details(&parsed, &admission.details)?;
@@ -47,7 +47,7 @@ pub(super) async fn admit(kms: &Kms, admission: &Admit<'_>) -> Result<Admitted, 
     admitted.map_err(|error| error.in_region(bucket.record.region.as_str()))
 }
 
-/// The bucket with this name. Errors: NoSuchBucket.
+/// Looks up a bucket. Fails with NoSuchBucket.
 pub(super) fn find(kms: &Kms, name: &str) -> Result<Arc<Bucket>, Error> {
     let found = kms
         .records
@@ -56,7 +56,8 @@ pub(super) fn find(kms: &Kms, name: &str) -> Result<Arc<Bucket>, Error> {
     found.ok_or_else(|| Error::from(Code::NoSuchBucket).with("BucketName", name))
 }
 
-/// Where the bucket is; where there is none, nothing is decided by it.
+/// Returns the bucket's Region. Without a bucket it returns a default, on which no decision
+/// depends.
 pub(super) fn region_of(bucket: Option<&Arc<Bucket>>) -> Result<Region, Error> {
     match bucket {
         Some(bucket) => Ok(bucket.record.region.clone()),
@@ -66,7 +67,7 @@ pub(super) fn region_of(bucket: Option<&Arc<Bucket>>) -> Result<Region, Error> {
     }
 }
 
-/// What the gateway is told of a bucket.
+/// Converts a bucket record for the gateway.
 pub(super) fn to_gateway_bucket(bucket: &Bucket) -> GatewayBucket {
     let record = &bucket.record;
     GatewayBucket {
@@ -83,7 +84,7 @@ pub(super) fn to_gateway_bucket(bucket: &Bucket) -> GatewayBucket {
     }
 }
 
-/// Refuses a question that lacks inputs on which a policy may depend.
+/// Rejects a message that lacks inputs on which a policy may depend.
 fn check_details(parsed: &Request, details: &Details) -> Result<(), Error> {
     match (parsed.route.operation, details) {
         (_, Details::Deletions { objects, .. }) if objects.len() > DELETIONS_MAX => {
@@ -262,9 +263,9 @@ async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
         Details::Upload { state, .. } => check_bucket_key(request, request.bucket, state).await,
         Details::KeyChange { from, to } if request.admission.object.is_some() => {
             object_encryption::require_sigv4(request.auth)?;
-            // S3 API, UpdateObjectEncryption: keys of other accounts are for organizations.
+            // S3 API, UpdateObjectEncryption: a key of another account requires AWS Organizations.
             if to.id.split(':').nth(4) != Some(request.bucket.record.account.as_str()) {
-                let message = "The KMS key must be one of the account that owns the bucket.";
+                let message = "The KMS key must belong to the account that owns the bucket.";
                 return Err(Error::new(Code::InvalidRequest, message));
             }
             keys::require_key_change(request, from.as_ref(), to).await

@@ -21,7 +21,7 @@ use crate::storage::repository::Changes;
 pub struct Adoption {
     /// The bucket's name.
     pub name: String,
-    /// The ID that the store has recorded; a new one is generated without it.
+    /// The ID that the store has recorded. If it is `None`, a new one is generated.
     pub id: Option<String>,
     /// The account that will own the bucket.
     pub account: String,

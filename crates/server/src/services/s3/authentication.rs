@@ -1,4 +1,5 @@
-//! Who sends a request to S3: known by its signature, which is verified as it came. Objects can be asked for by nobody, too.
+//! Authenticates S3 requests by verifying their signature as the client sent it. Unsigned requests
+//! are anonymous.
 
 use strongroom_aws::s3::admission::{ChunkContext, Head};
 use strongroom_aws::s3::{Code, Error, Request};
@@ -13,34 +14,31 @@ use crate::identity::accounts::Unverified;
 use crate::kms::Kms;
 use crate::storage::buckets::Bucket;
 
-/// Who asks, and how they say so.
+/// The result of authenticating a request.
 pub(super) struct Authentication {
-    /// Who it is; nothing of requests that nobody signed.
+    /// The signer, or `None` for an anonymous request.
     pub caller: Option<Caller>,
-    /// The Region that the signature is for.
+    /// The Region in the signature's scope.
     pub region: Option<Region>,
-    /// How it is signed.
     pub signed: SignatureVersion,
-    /// What proves chunks of the body, if they are signed.
+    /// The context for verifying chunk signatures, if the body has any.
     pub chunks: Option<ChunkContext>,
-    /// How old the signature is, in milliseconds, if it says so.
+    /// The age of the signature, if it has a timestamp.
     age_millis: Option<i64>,
 }
 
 /// How a request is signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SignatureVersion {
-    /// Not at all.
     Unsigned,
-    /// By version 4.
     Version4,
-    /// By version 2, in the URL. Good for no key of KMS.
+    /// A presigned URL or form. It gives no access to KMS keys.
     Version2,
 }
 
 impl Authentication {
-    /// Who sent `request`, which is for something in `region` unless a signature says otherwise. Errors: those of signatures that are none,
-    /// are late, or are wrong.
+    /// Verifies the signature of `request`. `region` applies if the signature has no scope. Fails
+    /// if the signature is malformed, expired or wrong.
     pub(super) async fn verify(
         kms: &Kms,
         request: &Request,
@@ -54,7 +52,7 @@ impl Authentication {
                 let mut verified = (kms.signers)
                     .verify_link(kms, &sigv2, message.as_bytes(), region)
                     .await;
-                // boto3 signs `/bucket/` where it sends `/bucket`.
+                // boto3 signs `/bucket/` but sends `/bucket`.
                 if request.address.key.is_none()
                     && !message.ends_with('/')
                     && !message.contains('?')
@@ -87,7 +85,7 @@ impl Authentication {
         }
     }
 
-    /// Who says no more than that.
+    /// Builds the result for a request without a Signature Version 4 scope.
     fn without_scope(caller: Option<Caller>, signed: SignatureVersion) -> Self {
         Self {
             caller,
@@ -115,7 +113,8 @@ impl Authentication {
         })
     }
 
-    /// Refuses a signature for another Region than the bucket's: SDKs learn it from the error, and ask again.
+    /// Rejects a signature for a Region other than the bucket's. SDKs read the correct Region from
+    /// the error and retry.
     pub(super) fn require_region(&self, bucket: &Bucket) -> Result<(), Error> {
         let region = &bucket.record.region;
         match &self.region {

@@ -1,4 +1,4 @@
-//! What operations on one bucket have in common: how they name it, what they refuse, and how they change its record.
+//! Helpers for operations on a single bucket: their authorization target, errors and updates.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::storage::records::BucketRecord;
 use crate::storage::repository::Changes;
 
-/// The only target of an operation on a bucket that exists.
+/// Returns the authorization target of an operation on an existing bucket.
 pub(super) fn targets(input: &impl BucketInput) -> Vec<Target<'_>> {
     vec![Target::Bucket {
         name: input.bucket(),
@@ -20,12 +20,12 @@ pub(super) fn targets(input: &impl BucketInput) -> Vec<Target<'_>> {
     }]
 }
 
-/// The refusal with the text that S3 has for it.
+/// Returns a refusal with S3's default message for `code`.
 pub(super) fn refusal(code: Code) -> Refusal {
     Refusal::new(code, code.message())
 }
 
-/// Changes the bucket of `request`, which must be as it was when that was authorized.
+/// Updates the request's bucket, unless it has changed since the request was authorized.
 pub(super) async fn change<O: Operation>(
     request: &Authorized<'_, O>,
     change: impl FnOnce(&mut BucketRecord),
@@ -38,7 +38,8 @@ pub(super) async fn change<O: Operation>(
     Ok(NoOutput)
 }
 
-/// An account as an owner. S3 has ids of its own for them, which nothing but ACLs uses: here they are those of accounts.
+/// Returns an account as an `Owner`. S3's canonical user IDs matter only for ACLs, so the account
+/// ID stands in for them.
 pub(super) fn owner(account: &AccountId) -> Owner {
     Owner {
         display_name: None,

@@ -1,4 +1,5 @@
-//! Buckets themselves: CreateBucket, HeadBucket, DeleteBucket, ListBuckets, GetBucketLocation. Whether one is empty, the gateway knows.
+//! CreateBucket, HeadBucket, DeleteBucket, ListBuckets and GetBucketLocation. The gateway checks
+//! that a bucket is empty before it is deleted.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -33,17 +34,18 @@ use crate::storage::records::{
 use crate::storage::repository::Changes;
 use crate::storage::scan;
 
-/// The most buckets of an account (S3 User Guide, "General purpose bucket quotas").
+/// Maximum number of buckets per account (S3 User Guide, "General purpose bucket quotas").
 pub(super) const BUCKETS_MAX: usize = 10_000;
-/// The Region whose buckets have no location constraint, and where making one's own bucket again succeeds.
+/// The Region whose buckets have no location constraint, and in which CreateBucket succeeds for a
+/// bucket that the caller already owns.
 pub(super) const DEFAULT_REGION: &str = "us-east-1";
-/// What `EU` means as a location constraint.
+/// The Region of the legacy location constraint `EU`.
 const EUROPE: &str = "eu-west-1";
-/// What names of buckets must not begin and end with (S3 User Guide, "General purpose bucket naming rules").
+/// Reserved prefixes and suffixes of bucket names (S3 User Guide, "General purpose bucket naming
+/// rules").
 const RESERVED_PREFIXES: &[&str] = &["xn--", "sthree-", "amzn-s3-demo-"];
 const RESERVED_SUFFIXES: &[&str] = &["-s3alias", "--ol-s3", ".mrap", "--x-s3", "--table-s3"];
 
-/// Whether a bucket can have this name.
 pub(super) fn is_valid_name(name: &str) -> bool {
     let is_alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let is_label = |label: &str| {
@@ -159,8 +161,8 @@ fn tags(input: &CreateBucketRequest) -> Option<&TagSet> {
     input.create_bucket_configuration.as_ref()?.tags.as_ref()
 }
 
-/// Where the bucket is to be: a request to the first Region can name any, one to another only that. Errors:
-/// IllegalLocationConstraintException, InvalidLocationConstraint.
+/// Returns the Region of the new bucket. A request to us-east-1 may name any Region; other requests
+/// must name their own. Fails with IllegalLocationConstraintException or InvalidLocationConstraint.
 fn bucket_region(input: &CreateBucketRequest, endpoint_region: &Region) -> Result<Region, Failure> {
     let configuration = input.create_bucket_configuration.as_ref();
     let constraint = configuration.and_then(|all| all.location_constraint.as_ref());
@@ -188,7 +190,7 @@ fn bucket_region(input: &CreateBucketRequest, endpoint_region: &Region) -> Resul
     region.ok_or_else(|| refusal(Code::InvalidLocationConstraint).into())
 }
 
-/// S3 API, CreateBucket, "Errors": in the first Region one's own bucket can be made again.
+/// S3 API, CreateBucket, "Errors": in us-east-1, creating a bucket that you already own succeeds.
 fn existing_bucket(call: &Call<'_>, known: &Arc<Bucket>) -> Result<CreateBucketOutput, Failure> {
     let record = &known.record;
     if record.account != call.caller.account {
@@ -208,7 +210,7 @@ fn new_bucket(call: &Call<'_>, input: &CreateBucketRequest, region: Region) -> B
     }
 }
 
-/// A private bucket with a new ID.
+/// Returns the record of a private bucket with a new ID.
 pub(super) fn default_record(
     kms: &Kms,
     account: AccountId,
@@ -279,7 +281,7 @@ impl Operation for HeadBucket {
     }
 }
 
-/// S3 API, GetBucketLocation. Buckets of the first Region have no constraint.
+/// S3 API, GetBucketLocation. Buckets in us-east-1 have no location constraint.
 pub(in crate::services) struct GetBucketLocation;
 
 impl Operation for GetBucketLocation {
@@ -298,7 +300,7 @@ impl Operation for GetBucketLocation {
     }
 }
 
-/// S3 API, ListBuckets: in the order of their names, all at once unless fewer are asked for.
+/// S3 API, ListBuckets. Buckets are sorted by name, and paginated only if the caller sets a limit.
 pub(in crate::services) struct ListBuckets;
 
 impl Operation for ListBuckets {
@@ -334,7 +336,7 @@ impl Operation for ListBuckets {
         owned.truncate(limit);
         let token = owned.last().filter(|_| has_more);
         let token = token.map(|last| URL_SAFE_NO_PAD.encode(&last.name).into());
-        // S3 API, Bucket: the Region is for those who ask for more than the whole list.
+        // S3 API, Bucket: the Region is included only if the request has a parameter.
         let has_no_parameters = *input == ListBucketsRequest::default();
         let buckets = owned.iter().map(|bucket| ApiBucket {
             name: Some(bucket.name.as_str().into()),
@@ -351,7 +353,7 @@ impl Operation for ListBuckets {
     }
 }
 
-/// Errors: InvalidArgument of what no list gave.
+/// Decodes a continuation token. Fails with InvalidArgument.
 fn decode_token(token: &str) -> Result<String, Failure> {
     let name = URL_SAFE_NO_PAD.decode(token).ok();
     let name = name.and_then(|name| String::from_utf8(name).ok());

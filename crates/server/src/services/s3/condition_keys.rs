@@ -1,6 +1,6 @@
 //! The condition keys of object requests (Service Authorization Reference, "Condition keys for
 //! Amazon S3"). A key has a value only if the operation acts on that value. Keys that describe the
-//! connection and the signature are in `asker`.
+//! connection and the signature are in `authentication`.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ use super::permissions::Permission;
 use crate::access::authorize::Keys;
 use crate::access::resolve::{self, Naming, Reference};
 
-/// Keys that are named after their header. Requests with grants or Object Lock are refused.
+/// Keys that are named after their header. Requests with grants or Object Lock are rejected.
 const HEADER_KEYS: &[&str] = &[
     "s3:if-none-match",
     "s3:x-amz-acl",
@@ -88,7 +88,7 @@ fn fill_encryption<'r>(request: &'r ObjectRequest<'r>, keys: &mut Keys<'r>) {
     keys.maybe("s3:x-amz-server-side-encryption-aws-kms-key-id", key);
 }
 
-/// Policies compare the key's ARN, however the request names it. KMS later refuses unknown keys.
+/// Policies compare the key's ARN, however the request names it. KMS later rejects unknown keys.
 fn key_arn(request: &ObjectRequest<'_>, name: &str) -> Option<String> {
     let region = &request.bucket.record.region;
     let reference = Reference::parse(name, Naming::KeyOrAlias, &request.caller, region).ok()?;

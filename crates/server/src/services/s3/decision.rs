@@ -27,7 +27,7 @@ struct Evaluation<'r> {
     requester: Requester<'r>,
 }
 
-/// Decides with the policies as they are now. Errors: AccessDenied.
+/// Authorizes a request against the current policies. Fails with AccessDenied.
 pub(super) fn decide(request: &ObjectRequest<'_>) -> Result<Allowed, Failure> {
     let evaluation = Evaluation::new(request)?;
     for permission in permissions::of_request(request) {
@@ -134,7 +134,7 @@ impl<'r> Evaluation<'r> {
     }
 }
 
-/// The ways in which a policy may write a copy's source.
+/// Returns the ways in which a policy may spell a copy's source.
 fn spellings(source: &CopySource) -> [String; 4] {
     let plain = format!("{}/{}", source.bucket, source.key);
     let mut encoded = String::new();

@@ -1,5 +1,6 @@
-//! How a bucket encrypts objects that do not say: GetBucketEncryption, PutBucketEncryption, DeleteBucketEncryption. KMS is asked
-//! nothing here: a key that cannot be used shows when something is written.
+//! A bucket's default encryption: GetBucketEncryption, PutBucketEncryption and
+//! DeleteBucketEncryption. The KMS key is not validated here; an unusable key fails on the first
+//! write.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
@@ -18,8 +19,8 @@ use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::{EncryptionKeys, EncryptionRuleRecord};
 
-/// The rule of a new bucket. Since April 2026 it refuses keys that clients bring; older tutorials expect a development server to take
-/// them.
+/// Returns the rule of a new bucket. AWS has blocked SSE-C by default since April 2026, but a
+/// development server allows it because older tutorials rely on it.
 pub(super) fn default_rule(kms: &Kms) -> EncryptionRuleRecord {
     EncryptionRuleRecord {
         keys: EncryptionKeys::Owned,
@@ -104,7 +105,7 @@ impl Operation for PutBucketEncryption {
     }
 }
 
-/// The model has a list of rules; S3 takes one.
+/// The model has a list of rules, but S3 accepts exactly one.
 fn only_rule(input: &PutBucketEncryptionRequest) -> Result<&ServerSideEncryptionRule, Refusal> {
     match input
         .server_side_encryption_configuration
@@ -117,7 +118,7 @@ fn only_rule(input: &PutBucketEncryptionRequest) -> Result<&ServerSideEncryption
     }
 }
 
-/// What a rule does not say of blocked types stays as it was.
+/// A rule that omits the blocked encryption types leaves them unchanged.
 fn apply(rule: &ServerSideEncryptionRule, record: &mut EncryptionRuleRecord) {
     if let Some(keys) = &rule.apply_server_side_encryption_by_default {
         let is_kms = keys.sse_algorithm == ServerSideEncryption::Kms;
@@ -135,7 +136,7 @@ fn apply(rule: &ServerSideEncryptionRule, record: &mut EncryptionRuleRecord) {
     }
 }
 
-/// S3 API, DeleteBucketEncryption: back to the keys of S3.
+/// S3 API, DeleteBucketEncryption. It resets the default to SSE-S3.
 pub(in crate::services) struct DeleteBucketEncryption;
 
 impl Operation for DeleteBucketEncryption {

@@ -1,11 +1,11 @@
-//! What S3's clients are told when something fails: S3's own codes, whatever it was inside.
+//! Converts internal failures into S3 errors.
 
 use strongroom_aws::error::{Exception, KmsException, Refusal};
 use strongroom_aws::s3::{Code, Error};
 
 use crate::failure::Failure;
 
-/// The error of an operation of S3.
+/// Converts the failure of an S3 operation.
 pub(super) fn s3_error(failure: &Failure) -> Error {
     let Refusal { exception, message } = failure.refusal();
     let code = match exception {
@@ -25,7 +25,7 @@ pub(super) fn s3_error(failure: &Failure) -> Error {
     }
 }
 
-/// What KMS said of a key.
+/// Converts the failure of a KMS call, as S3 relays it.
 pub(super) fn kms_error(failure: &Failure) -> Error {
     let Refusal { exception, message } = failure.refusal();
     Error::from_kms(exception.name(), message.unwrap_or_default())

@@ -1,5 +1,5 @@
-//! Data events for object requests. A refused request is recorded at once, an admitted one when
-//! the gateway reports its outcome, which it does before it responds.
+//! Data events for object requests. A rejected request is recorded at once, and an admitted one
+//! when the gateway reports its outcome, which it does before it responds.
 
 use strongroom_audit::Outcome as Recorded;
 use strongroom_aws::s3::admission::{Details, Outcome, ReportOutcome};
@@ -29,7 +29,7 @@ const RECORDED_HEADERS: &[&str] = &[
     "x-amz-server-side-encryption-customer-algorithm",
 ];
 
-/// Keeps the events of an admitted request. Returns whether any trail selected one.
+/// Holds the events of an admitted request until it ends. Returns whether any trail selected one.
 pub(super) fn begin(request: &ObjectRequest<'_>) -> Result<bool, Error> {
     let events = select(request).map_err(|failure| s3_error(&failure))?;
     if events.is_empty() {
@@ -44,7 +44,7 @@ pub(super) fn begin(request: &ObjectRequest<'_>) -> Result<bool, Error> {
     added.map(|()| true).map_err(|Full| Code::SlowDown.into())
 }
 
-/// Writes the events of a refused request.
+/// Writes the events of a rejected request.
 pub(super) async fn record_refusal(
     request: &ObjectRequest<'_>,
     error: &Error,
@@ -62,7 +62,7 @@ pub(super) async fn record_refusal(
         .map_err(|failure| s3_error(&failure))
 }
 
-/// Writes the events of an admitted request. Errors: ServiceUnavailable if a restart lost them.
+/// Writes the events of an admitted request. Fails with ServiceUnavailable if a restart lost them.
 pub(super) async fn finish(kms: &Kms, report: &ReportOutcome) -> Result<(), Error> {
     let events = kms.pending_events.take(&report.request_id);
     let events = events.ok_or(Code::ServiceUnavailable)?.into_iter();

@@ -1,5 +1,5 @@
-//! Whether a caller may use a key of KMS now, asked where KMS itself is not called: whoever reads or writes with a bucket key. What KMS
-//! says is passed on as S3 does.
+//! Checks a caller's current access to a KMS key where the gateway does not call KMS, as with a
+//! cached bucket key. KMS errors are relayed as S3 does.
 
 use std::net::Ipv4Addr;
 
@@ -19,7 +19,7 @@ use crate::services::kms::{SERVICE as KMS, uses};
 /// Stands for the plaintext or ciphertext, which no policy depends on.
 const PLACEHOLDER: &str = "AA==";
 
-/// Checks that the caller may decrypt with `key`. Errors: KMS's.
+/// Checks that the caller may decrypt with `key`.
 pub(super) async fn require_decryption(
     request: &ObjectRequest<'_>,
     region: &Region,
@@ -31,7 +31,7 @@ pub(super) async fn require_decryption(
     decided.map_err(|failure| kms_error(&failure))
 }
 
-/// Checks that the caller may generate data keys under `key`. Errors: KMS's.
+/// Checks that the caller may generate data keys under `key`.
 pub(super) async fn require_data_keys(
     request: &ObjectRequest<'_>,
     key: &KmsKey,
@@ -65,7 +65,7 @@ pub(super) async fn require_key_change(
     decided.map_err(|failure| kms_error(&failure))
 }
 
-/// The call that S3 would make for the caller.
+/// Builds the KMS call that S3 would make on the caller's behalf.
 fn call<'c>(
     request: &'c ObjectRequest<'c>,
     operation: &str,

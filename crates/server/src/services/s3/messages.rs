@@ -1,5 +1,5 @@
-//! The messages of S3's gateway, on the socket that only the service `s3.amazonaws.com` can reach. Each is answered in JSON, a refusal
-//! as S3's error with its status.
+//! Handles the gateway's messages, on the socket that only the service `s3.amazonaws.com` can
+//! reach. Replies are JSON; a failure is an S3 error with its HTTP status.
 
 use std::sync::Arc;
 
@@ -33,10 +33,10 @@ use crate::request;
 use crate::services;
 use crate::storage::buckets::Bucket;
 
-/// What the paths of all messages begin with.
+/// The path prefix of all messages.
 pub(crate) const PREFIX: &str = "/strongroom/s3/";
 
-/// Answers the message that was sent to `path`: the status, and the body.
+/// Handles the message posted to `path`, and returns the status and body of the reply.
 pub(crate) async fn handle(kms: &Kms, path: &str, body: &[u8]) -> (StatusCode, Vec<u8>) {
     let result = match path {
         AdmitAll::PATH => admit_all(kms, body).await,
@@ -54,7 +54,7 @@ pub(crate) async fn handle(kms: &Kms, path: &str, body: &[u8]) -> (StatusCode, V
     result.map_or_else(|error| refusal(&error), |body| (StatusCode::OK, body))
 }
 
-/// The answer that says no.
+/// Serializes an error reply.
 pub(crate) fn refusal(error: &Error) -> (StatusCode, Vec<u8>) {
     let status = StatusCode::from_u16(error.code.status());
     let body = serde_json::to_vec(error).unwrap_or_default();
@@ -62,7 +62,7 @@ pub(crate) fn refusal(error: &Error) -> (StatusCode, Vec<u8>) {
 }
 
 fn decode<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
-    // What cannot be read is not repeated: it may hold a client's key.
+    // Drop the parser's error: it could quote a customer-provided key.
     serde_json::from_slice(body).map_err(|_| Code::InvalidRequest.into())
 }
 
@@ -90,7 +90,7 @@ async fn report_outcome(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
     encode::<ReportOutcome>(&Done {})
 }
 
-/// Errors: SignatureDoesNotMatch, also of uploads that are not known any more.
+/// Fails with SignatureDoesNotMatch, also if the upload's signing key has expired.
 fn verify_chunks(kms: &Kms, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
     let upload = kms.forwards.upload(&kms.env, &message.claim.key);
     let upload = upload.ok_or(Code::SignatureDoesNotMatch)?;
@@ -111,7 +111,7 @@ async fn generate_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
     encode_and_zeroize(generated.map_err(|failure| s3_error(&failure))?)
 }
 
-/// Errors: AccessDenied of what no bucket with this id ever got.
+/// Fails with AccessDenied if the key was not generated for this bucket ID.
 async fn unwrap_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
     let UnwrapOwnedKey { bucket, sealed } = decode(body)?;
     let opened = owned_keys::unwrap(kms, &bucket, &sealed).await;
@@ -125,7 +125,7 @@ fn encode_and_zeroize(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
     body
 }
 
-/// Carries out an operation on buckets. Its errors are in the answer, as the client gets them.
+/// Executes a bucket operation. Its errors become part of the response for the client.
 async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     let message: BucketRequest = decode(body)?;
     let request_id = uuid(&*kms.env.random);
@@ -148,7 +148,7 @@ fn error_response(
     host_id: &str,
 ) -> BucketResponse {
     let path = message.head.target.split('?').next().unwrap_or_default();
-    // SDKs follow a bucket to its Region; of HEAD there is no body to say it.
+    // SDKs use this header to find the bucket's Region, since a response to HEAD has no body.
     let address = Address::parse(path, message.head.host_bucket.as_deref()).unwrap_or_default();
     let bucket = address.bucket.and_then(|name| find(kms, &name).ok());
     let region = bucket.map(|it| {
@@ -201,7 +201,7 @@ async fn execute(
         (Some(caller), None, Some(bucket)) if op.audit == AuditClass::Read => {
             (caller.clone(), bucket.record.region.clone())
         }
-        // Whom a policy lets in without a name may look, and change nothing.
+        // An anonymous caller whom a policy allows may read settings, but never change them.
         (None, _, Some(bucket)) if op.audit == AuditClass::Read => {
             let record = &bucket.record;
             (Caller::anonymous(record.account), record.region.clone())
@@ -238,7 +238,7 @@ async fn execute(
     })
 }
 
-/// The bucket that an operation is about, unless it makes one. Errors: NoSuchBucket.
+/// Looks up the operation's bucket, except for CreateBucket. Fails with NoSuchBucket.
 fn existing_bucket(
     kms: &Kms,
     request: &Request,
@@ -260,7 +260,8 @@ fn created_bucket(kms: &Kms, request: &Request) -> Result<Option<Arc<Bucket>>, E
         .map_err(|failure| s3_error(&failure))
 }
 
-/// Errors: XAmzContentSHA256Mismatch; NotImplemented of bodies in chunks, which no client sends for these operations.
+/// Checks the body against `x-amz-content-sha256`. Chunked bodies, which no client sends for bucket
+/// operations, fail with NotImplemented.
 fn require_digest(request: &Request, body: &[u8]) -> Result<(), Error> {
     match request.header("x-amz-content-sha256") {
         None | Some("UNSIGNED-PAYLOAD") => Ok(()),

@@ -1,4 +1,5 @@
-//! How an object that is written shall be encrypted: as the request says, and where it says nothing as its bucket does.
+//! Chooses the encryption of a new object from the request's headers, or else from the bucket's
+//! default.
 
 use std::collections::BTreeMap;
 
@@ -16,19 +17,20 @@ pub(super) const ALGORITHM: &str = "x-amz-server-side-encryption";
 pub(super) const KMS_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CONTEXT: &str = "x-amz-server-side-encryption-context";
 const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
-/// Any of them asks for encryption with a key that the client brings.
+/// Any of these headers selects SSE-C.
 const CUSTOMER: &[&str] = &[
     "x-amz-server-side-encryption-customer-algorithm",
     "x-amz-server-side-encryption-customer-key",
     "x-amz-server-side-encryption-customer-key-md5",
 ];
-/// The key of AWS, which is meant when no other is named.
+/// The AWS managed key, used if no other key is named.
 const AWS_KEY: &str = "alias/aws/s3";
-/// What S3 itself puts into the encryption context.
+/// The encryption context key that S3 adds.
 const ARN: &str = "aws:s3:arn";
 
-/// How the object `arn` in `bucket` shall be encrypted. Errors: InvalidArgument, InvalidEncryptionAlgorithmError, NotImplemented;
-/// AccessDenied of customers' keys where the bucket blocks them.
+/// Chooses the encryption of the object `arn` in `bucket`. Fails with InvalidArgument,
+/// InvalidEncryptionAlgorithmError or NotImplemented, and with AccessDenied if the bucket blocks
+/// SSE-C.
 pub(super) fn choose(
     request: &Request,
     head: &Head,
@@ -76,7 +78,7 @@ pub(super) fn choose(
     if !head.is_secure {
         return Err(invalid(text::KMS_NEEDS_TLS));
     }
-    // A request that names KMS does not mean the bucket's key.
+    // A request for `aws:kms` without a key ID uses the AWS managed key, not the bucket's default.
     let default_key = rule.kms_key.as_deref().filter(|_| algorithm.is_none());
     let key = request.header(KMS_KEY).or(default_key).unwrap_or(AWS_KEY);
     let mut context = context(request)?;
@@ -96,7 +98,8 @@ pub(super) fn choose(
     })
 }
 
-/// KMS is for those who sign by version 4: whoever else reads such an object has no right that a key's policy could ask for.
+/// SSE-KMS requires Signature Version 4: no other caller has an identity that a key policy could
+/// authorize.
 pub(super) fn require_sigv4(auth: &Authentication) -> Result<(), Error> {
     match auth.signed {
         SignatureVersion::Version4 => Ok(()),
@@ -140,7 +143,7 @@ fn invalid(text: &str) -> Error {
     Error::new(Code::InvalidArgument, text)
 }
 
-/// The caller's own encryption context: base64 of a JSON object of strings.
+/// Parses the client's encryption context, which is a base64-encoded JSON object of strings.
 fn context(request: &Request) -> Result<BTreeMap<String, String>, Error> {
     let Some(sent) = request.header(CONTEXT) else {
         return Ok(BTreeMap::new());

@@ -1,4 +1,4 @@
-//! An authenticated object request with everything that decisions about it depend on.
+//! An authenticated object request, with all inputs to its authorization.
 
 use std::borrow::Cow;
 use std::sync::Arc;

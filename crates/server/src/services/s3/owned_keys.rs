@@ -1,5 +1,5 @@
-//! The keys of SSE-S3: wrapping keys under a key that S3 itself owns. It stands in nobody's lists,
-//! and is used for nobody but the service on its own socket.
+//! SSE-S3 wrapping keys, encrypted under a key that S3 itself owns. That key appears in no
+//! account's listings, and is usable only through the gateway's socket.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -19,9 +19,9 @@ use crate::request::ATTEMPTS_MAX;
 use crate::storage::records::ServiceKeyRecord;
 use crate::storage::repository::Changes;
 
-/// What the key is bound to in the key process.
+/// The identity of the service's key in the key process.
 const IDENTITY: &[u8] = b"service/s3.amazonaws.com";
-/// What a wrapping key is bound to: the bucket's id.
+/// The encryption context key that binds a wrapping key to its bucket ID.
 const BUCKET: &str = "strongroom:s3:bucket";
 const WRAPPING_KEY_BYTES: u16 = 32;
 
@@ -34,7 +34,7 @@ pub(crate) async fn prepare(kms: &Kms) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A new wrapping key for the bucket with this id.
+/// Generates a wrapping key for the bucket with this ID.
 pub(super) async fn generate(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failure> {
     let context = &context(bucket);
     let generate = |token: Vec<u8>| async move {
@@ -53,7 +53,7 @@ pub(super) async fn generate(kms: &Kms, bucket: &str) -> Result<OwnedKey, Failur
     with_token(kms, generate).await
 }
 
-/// Opens a wrapping key of the bucket with this id; `None` of what is none.
+/// Unwraps a wrapping key. Returns `None` unless it was generated for the bucket with this ID.
 pub(super) async fn unwrap(
     kms: &Kms,
     bucket: &str,
@@ -83,7 +83,8 @@ pub(super) async fn unwrap(
     with_token(kms, decrypt).await
 }
 
-/// Uses the token of the service's key, and reads it again if its domain key was replaced since.
+/// Calls `work` with the token of the service's key, and retries if a domain key rotation has made
+/// the token stale.
 async fn with_token<T, F: Future<Output = Result<T, Failure>>>(
     kms: &Kms,
     work: impl Fn(Vec<u8>) -> F,
@@ -102,7 +103,7 @@ fn context(bucket: &str) -> Vec<u8> {
     canonical([(BUCKET, bucket)].into_iter())
 }
 
-/// The token of the service's key, which is made if there is none.
+/// Returns the token of the service's key, and creates the key on first use.
 async fn token(kms: &Kms) -> Result<Vec<u8>, Failure> {
     if let Some(known) = kms.records.service_key(PRINCIPAL)? {
         return Ok(known.record.token);
@@ -128,7 +129,7 @@ async fn token(kms: &Kms) -> Result<Vec<u8>, Failure> {
     let changes = Changes::default().put_service_key(Expect::Absent, &record);
     match kms.records.commit(changes).await {
         Ok(()) => Ok(record.token),
-        // Somebody else was first, and there is but one.
+        // A concurrent request created the key first, so use that one.
         Err(Failure::Conflict) => {
             let known = kms.records.service_key(PRINCIPAL)?;
             known

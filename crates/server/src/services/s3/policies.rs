@@ -1,5 +1,5 @@
-//! Who else may use a bucket: its policy, and what of public access is blocked. Principals are bound to their unique ids when a policy
-//! is written: who is deleted and made again is somebody else.
+//! Bucket policies and Block Public Access. Principals are bound to their unique IDs when a policy
+//! is written, so a principal that is deleted and created again does not regain access.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
@@ -20,7 +20,7 @@ use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::identity::{Identity, bind_or_name, show};
 use crate::storage::records::PublicAccessRecord;
 
-/// The longest policy of a bucket (S3 User Guide, "Bucket policies").
+/// Maximum size of a bucket policy (S3 User Guide, "Bucket policies").
 pub(super) const POLICY_BYTES_MAX: usize = 20 * 1024;
 
 /// Only the owner's account can access a bucket's policy, whatever the policy allows (S3 API,
@@ -58,7 +58,7 @@ impl Operation for GetBucketPolicy {
     }
 }
 
-/// JSON without the white space between its parts, as S3 shows policies.
+/// Removes insignificant whitespace from JSON, as S3 does when it returns a policy.
 fn compact(json: &str) -> String {
     let (mut is_in_string, mut is_escaped) = (false, false);
     let kept = json.chars().filter(|character| {
@@ -106,7 +106,7 @@ impl Operation for PutBucketPolicy {
     }
 }
 
-/// Errors: MalformedPolicy.
+/// Parses a policy. Fails with MalformedPolicy.
 fn parse(input: &PutBucketPolicyRequest) -> Result<Policy, Refusal> {
     let malformed = |text: String| Refusal::new(Code::MalformedPolicy, text);
     let document = input.policy.as_str();
@@ -186,7 +186,7 @@ impl Operation for GetPublicAccessBlock {
     }
 }
 
-/// S3 API, PutPublicAccessBlock. What is not said is not blocked.
+/// S3 API, PutPublicAccessBlock. Omitted settings are false.
 pub(in crate::services) struct PutPublicAccessBlock;
 
 impl Operation for PutPublicAccessBlock {

@@ -1,4 +1,4 @@
-//! Settings of buckets: tags, versions, ownership, and the ACL that all have.
+//! Bucket settings: tags, ABAC, versioning, object ownership, the fixed ACL and request payment.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::Failure;
 use crate::storage::records::{OwnershipRecord, TagRecord, VersioningRecord};
 
-/// The most tags of a bucket (S3 User Guide, "Using cost allocation S3 bucket tags").
+/// Maximum number of tags on a bucket (S3 User Guide, "Using cost allocation S3 bucket tags").
 pub(super) const TAGS_MAX: usize = 50;
 const TAG_KEY_CHARACTERS_MAX: usize = 128;
 const TAG_VALUE_CHARACTERS_MAX: usize = 256;
@@ -34,7 +34,7 @@ pub(super) fn condition_keys<'i>(tags: Option<&'i TagSet>, keys: &mut Keys<'i>) 
     keys.request_tag_texts(tags.map(|tag| (tag.key.as_str(), tag.value.as_str())));
 }
 
-/// Refuses tags that no bucket may have. Errors: InvalidTag.
+/// Validates bucket tags. Fails with InvalidTag.
 pub(super) fn check_tags(tags: Option<&TagSet>) -> Result<(), Refusal> {
     let tags = tags.map_or(&[][..], |tags| &tags.0);
     let keys: BTreeSet<&str> = tags.iter().map(|tag| tag.key.as_str()).collect();
@@ -51,7 +51,7 @@ pub(super) fn check_tags(tags: Option<&TagSet>) -> Result<(), Refusal> {
     }
 }
 
-/// Tags as they are stored.
+/// Converts tags into their stored form.
 pub(super) fn records(tags: Option<&TagSet>) -> Vec<TagRecord> {
     let tags = tags.into_iter().flat_map(|tags| &tags.0);
     let record = |tag: &Tag| TagRecord {
@@ -87,7 +87,7 @@ impl Operation for GetBucketTagging {
     }
 }
 
-/// S3 API, PutBucketTagging: the tags replace all that there were.
+/// S3 API, PutBucketTagging. It replaces all existing tags.
 pub(in crate::services) struct PutBucketTagging;
 
 impl Operation for PutBucketTagging {
@@ -130,7 +130,8 @@ impl Operation for DeleteBucketTagging {
     }
 }
 
-/// S3 API, PutBucketAbac: tags that decide about access are not changed by whoever may tag for other reasons.
+/// S3 API, PutBucketAbac: while tags control access, the ordinary tagging permission must not be
+/// enough to change them.
 fn require_abac_disabled<O: Operation>(request: &Authorized<'_, O>) -> Result<(), Failure> {
     match request.bucket()?.record.tags_decide {
         true => Err(Refusal::new(Code::InvalidRequest, text::TAGS_DECIDE).into()),
@@ -162,7 +163,7 @@ impl Operation for GetBucketAbac {
     }
 }
 
-/// S3 API, PutBucketAbac: whether policies see the bucket's tags.
+/// S3 API, PutBucketAbac. It sets whether policies see the bucket's tags.
 pub(in crate::services) struct PutBucketAbac;
 
 impl Operation for PutBucketAbac {
@@ -181,7 +182,7 @@ impl Operation for PutBucketAbac {
     }
 }
 
-/// S3 API, GetBucketVersioning. A bucket that never had versions says nothing.
+/// S3 API, GetBucketVersioning. There is no status if versioning was never configured.
 pub(in crate::services) struct GetBucketVersioning;
 
 impl Operation for GetBucketVersioning {
@@ -266,7 +267,7 @@ impl Operation for GetBucketOwnershipControls {
     }
 }
 
-/// S3 API, PutBucketOwnershipControls. Others than BucketOwnerEnforced would need ACLs.
+/// S3 API, PutBucketOwnershipControls. Values other than BucketOwnerEnforced would need ACLs.
 pub(in crate::services) struct PutBucketOwnershipControls;
 
 impl Operation for PutBucketOwnershipControls {
@@ -307,7 +308,7 @@ impl Operation for DeleteBucketOwnershipControls {
     }
 }
 
-/// S3 API, GetBucketAcl: the owner may do everything, and nobody else is in it.
+/// S3 API, GetBucketAcl. The only grant gives the owner full control.
 pub(in crate::services) struct GetBucketAcl;
 
 impl Operation for GetBucketAcl {

@@ -1,4 +1,4 @@
-//! S3 as its gateway asks the service: requests are signed as clients sign them, and shown as they came.
+//! Tests the service through the gateway's messages, with requests signed as clients sign them.
 
 use std::borrow::Cow;
 
@@ -27,7 +27,7 @@ const ACCOUNT: &str = "000000000000";
 const OTHER: &str = "111122223333";
 const REGION: &str = "us-east-1";
 
-/// Who sends requests, with an access key.
+/// A client's credentials and signing Region.
 #[derive(Clone, Debug)]
 struct Client {
     access_key_id: String,
@@ -35,12 +35,12 @@ struct Client {
     region: &'static str,
 }
 
-/// The root of the account that buckets are made in.
+/// The root user of the account that owns the test buckets.
 fn root() -> Client {
     client("test", "test")
 }
 
-/// The root of the other account.
+/// The root user of another account.
 fn other_root() -> Client {
     client(OTHER, "test")
 }
@@ -70,7 +70,7 @@ fn policy(statements: &Value) -> String {
     json!({"Version": "2012-10-17", "Statement": statements}).to_string()
 }
 
-/// A request that nobody signed yet.
+/// Returns an unsigned request.
 fn head(method: &str, target: &str, headers: &[(&str, &str)]) -> Head {
     let text = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     let mut headers: Vec<_> = headers.iter().map(text).collect();
@@ -120,7 +120,7 @@ impl Client {
 }
 
 impl Bench {
-    /// Sends a message of the gateway.
+    /// Sends a message as the gateway does.
     async fn message<M: Message>(&self, message: &M) -> Result<M::Reply, Error> {
         let body = serde_json::to_vec(message).unwrap();
         let (status, body) = handle(&self.kms, M::PATH, &body).await;
@@ -132,14 +132,14 @@ impl Bench {
         Err(error)
     }
 
-    /// Asks one question.
+    /// Sends a batch of one admission request.
     async fn admit_one(&self, admission: Admit<'static>) -> Result<Admitted, Error> {
         let mut results = self.message(&AdmitAll(vec![admission])).await?;
         assert_eq!(results.len(), 1);
         results.remove(0)
     }
 
-    /// Sends a request about buckets.
+    /// Sends a bucket operation.
     async fn execute(
         &self,
         who: &Client,
@@ -159,13 +159,13 @@ impl Bench {
         self.message(&message).await.unwrap()
     }
 
-    /// Makes a bucket of the account that others are made in.
+    /// Creates a bucket that [`root`] owns.
     async fn create_bucket(&self, name: &str) {
         let created = self.execute(&root(), "PUT", &format!("/{name}"), "").await;
         assert_eq!(created.status, 200, "{}", created.body);
     }
 
-    /// Gives a bucket this policy, whoever it lets in.
+    /// Removes the bucket's public access block and sets its policy.
     async fn open_bucket(&self, name: &str, statements: &Value) {
         let block = format!("/{name}?publicAccessBlock");
         let deleted = self.execute(&root(), "DELETE", &block, "").await;
@@ -177,7 +177,7 @@ impl Bench {
         assert_eq!(put.status, 200, "{}", put.body);
     }
 
-    /// Asks whether whoever sends `head` may do this: it is sent as it is.
+    /// Requests admission for `head` without signing it.
     async fn admit_sent(&self, head: Head) -> Result<Admitted, Error> {
         let admission = Admit {
             head: Cow::Owned(head),
@@ -188,7 +188,7 @@ impl Bench {
         self.admit_one(admission).await
     }
 
-    /// Asks whether `who` may do this.
+    /// Signs `head` as `who` and requests admission.
     async fn admit(&self, who: &Client, head: Head) -> Result<Admitted, Error> {
         self.admit_found(who, head, None).await
     }
@@ -208,7 +208,7 @@ impl Bench {
         self.admit_one(admission).await
     }
 
-    /// A new user with these statements as policy, and an access key.
+    /// Creates a user with an inline policy and an access key.
     async fn add_client(&self, name: &str, statements: &Value) -> Client {
         let policies = PoliciesRecord {
             inline: vec![InlinePolicyRecord {
@@ -229,7 +229,7 @@ impl Bench {
     }
 }
 
-/// The table here and the one that the gateway goes by say the same.
+/// The service's operation table must agree with the routing table.
 #[test]
 fn both_tables_have_the_same_operations_and_actions() {
     use strongroom_aws::s3::operation::{Executor, ROUTES};

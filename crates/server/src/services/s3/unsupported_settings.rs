@@ -1,4 +1,5 @@
-//! Settings of buckets that nobody can make here. Terraform reads them all, so each is told as on AWS of a bucket that never had one.
+//! Bucket settings that Strongroom does not support. Terraform reads them all, so each responds as
+//! AWS does for a bucket on which the setting was never configured.
 
 use std::marker::PhantomData;
 
@@ -13,7 +14,7 @@ use super::bucket_operation::targets;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, refuse_with};
 
-/// An operation that tells of a setting that it is empty.
+/// An operation that returns an empty configuration.
 pub(in crate::services) struct EmptySetting<I>(PhantomData<I>);
 
 impl<I: BucketInput + Shape + Send + Sync + 'static> Operation for EmptySetting<I> {
@@ -29,12 +30,12 @@ impl<I: BucketInput + Shape + Send + Sync + 'static> Operation for EmptySetting<
     }
 }
 
-/// An operation that tells of a setting that it is not there.
+/// An operation that fails because the configuration does not exist.
 pub(in crate::services) struct MissingSetting<I>(PhantomData<I>);
 
-/// A request for a setting that no bucket has.
+/// The input of a [`MissingSetting`] operation.
 pub(in crate::services) trait MissingSettingInput: BucketInput {
-    /// What is answered.
+    /// The error to return.
     const CODE: Code;
 }
 

@@ -4,7 +4,7 @@ use strongroom_audit::{Record, cloudtrail};
 use super::{OTHER, allow, head, to};
 use crate::workbench::Bench;
 
-/// The caller's event of `record`.
+/// Returns the CloudTrail event that the caller's account sees.
 fn event(record: &Record) -> Value {
     let json = cloudtrail::events(record).remove(0).json();
     serde_json::from_str(&json).unwrap()

@@ -4,7 +4,7 @@ use strongroom_aws::s3::admission::{BucketRequest, BucketResponse};
 use super::{Client, OTHER, REGION, allow, deny, head, other_root, policy, root, to};
 use crate::workbench::Bench;
 
-/// The status, and the code of an error.
+/// Returns the status and the error code, if any.
 fn status_and_code(response: &BucketResponse) -> (u16, &str) {
     let code = response.body.split_once("<Code>");
     let code = code.and_then(|(_, rest)| rest.split_once("</Code>"));
@@ -41,7 +41,7 @@ async fn buckets_are_created_listed_and_deleted() {
     let bucket = created.bucket.unwrap();
     assert_eq!((bucket.region.as_str(), bucket.id.len()), (REGION, 32));
 
-    // Names are unique among all accounts; in the first Region one's own can be made again.
+    // Names are unique across accounts. In us-east-1, the owner may create a bucket again.
     check(&bench, &root(), "PUT", "/orders", "", (200, "")).await;
     check(
         &bench,
@@ -113,7 +113,7 @@ async fn buckets_are_created_listed_and_deleted() {
         "{}",
         location.body
     );
-    // SDKs follow a bucket to its Region.
+    // SDKs read the bucket's Region from the error.
     let elsewhere = bench.execute(&root(), "HEAD", "/archive", "").await;
     assert_eq!((elsewhere.status, elsewhere.body.as_str()), (400, ""));
     assert!(
@@ -160,7 +160,7 @@ async fn settings_have_defaults_and_can_be_changed() {
     let enforced = "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>";
     let tags = "<Tagging><TagSet><Tag><Key>team</Key><Value>blue</Value></Tag></TagSet></Tagging>";
     let versions = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-    // The setting, what it is at first, a change of it, what it is then, and how it can be taken away.
+    // Columns: setting, initial value, update, value after the update, and value after deletion.
     for (setting, first, change, then, deleted) in [
         ("encryption", owned, kms, kms_returned, Some(owned)),
         (
@@ -314,7 +314,7 @@ async fn policies_must_name_the_bucket_and_existing_principals() {
             read(&arn, bucket).replace("s3:Get", "kms:Get"),
             "MalformedPolicy",
         ),
-        // All public access is blocked at first.
+        // A new bucket blocks all public access.
         (read("*", bucket), "AccessDenied"),
     ] {
         assert_eq!(
@@ -352,7 +352,7 @@ async fn policies_must_name_the_bucket_and_existing_principals() {
         "User: {arn} is not authorized to perform: s3:GetEncryptionConfiguration on resource: &quot;{bucket}&quot; because no identity-based policy allows the s3:GetEncryptionConfiguration action"
     );
     assert!(denied.body.contains(&text), "{}", denied.body);
-    // The owner's root cannot lock itself out.
+    // The owner's root user cannot be locked out.
     let locked = policy(&json!([to("*", deny("s3:*", bucket))]));
     assert_eq!(put(locked).await.status, 200);
     check(

@@ -12,7 +12,8 @@ use crate::storage::records::{SessionOf, SessionRecord};
 use crate::workbench::Bench;
 
 impl Bench {
-    /// A request to KMS on the socket of `principal`, for whom `session` stands: the status, and the answer.
+    /// Calls KMS with a forward session on the socket of `principal`, and returns the status and
+    /// body.
     async fn forwarded(
         &self,
         principal: &str,
@@ -223,7 +224,7 @@ async fn sse_s3_keys_are_bound_to_their_bucket_and_survive_domain_key_rotation()
     assert_eq!(opened.plaintext, created.plaintext);
     let refused = bench.message(&open("f0")).await.err();
     assert_eq!(refused.map(|error| error.code), Some(Code::AccessDenied));
-    // It stands in nobody's lists.
+    // The service's key is not listed.
     let keys = bench.call("ListKeys", &json!({})).await.unwrap();
     assert_eq!(keys["Keys"], json!([]));
 }

@@ -10,7 +10,7 @@ use crate::workbench::Bench;
 const OBJECTS: &str = "arn:aws:s3:::orders/*";
 const READ: &str = "s3:GetObject";
 
-/// Who asks for an object, in a bucket of which policy.
+/// Checks the admission of a GetObject from `who`, or from an anonymous client.
 async fn check(bench: &Bench, who: Option<&Client>, bucket: &str, expected: Result<(), Code>) {
     let get = head("GET", &format!("/{bucket}/a"), &[]);
     let result = match who {
@@ -34,7 +34,8 @@ async fn identity_and_bucket_policies_together_control_reads() {
     let of = |bucket: &str| format!("arn:aws:s3:::{bucket}/*");
     let user = |name: &str| format!("arn:aws:iam::{ACCOUNT}:user/{name}");
     let denied = Err(Code::AccessDenied);
-    // The owner's root, a user who may read, one who may not, another account's root, and who signs nothing.
+    // Columns: the owner's root user, a user with s3:GetObject, a user without it, another
+    // account's root user, and an anonymous client.
     for (bucket, statements, expected) in [
         (
             "closed",
@@ -80,7 +81,7 @@ async fn identity_and_bucket_policies_together_control_reads() {
             check(&bench, who.as_ref(), bucket, expected).await;
         }
     }
-    // A public bucket that is restricted is its account's only.
+    // RestrictPublicBuckets limits a public bucket to its owner's account.
     let block = "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>";
     let put = bench
         .execute(&root(), "PUT", "/public?publicAccessBlock", block)
@@ -305,7 +306,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
         is_bucket_key: false,
     })) = admit(put(&[(kms, "aws:kms")])).await
     else {
-        panic!("not by KMS");
+        panic!("expected SSE-KMS");
     };
     assert_eq!(key.id, "alias/aws/s3");
     assert_eq!(key.context["aws:s3:arn"], "arn:aws:s3:::orders/a");
@@ -316,7 +317,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
         is_bucket_key: true,
     })) = admit(put(&[(kms, "aws:kms"), context, bucket_key])).await
     else {
-        panic!("not by a bucket key");
+        panic!("expected a bucket key");
     };
     assert_eq!(key.context["aws:s3:arn"], "arn:aws:s3:::orders");
     assert_eq!(key.context["a"], "b");
@@ -355,7 +356,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
             .message
             .ends_with("must be made over a secure connection.")
     );
-    // Whoever may write without a name gets no key of KMS.
+    // An anonymous writer cannot use a KMS key.
     let open = json!([to("*", allow("s3:PutObject", OBJECTS))]);
     bench.open_bucket("orders", &open).await;
     let unsigned = put(&[(kms, "aws:kms")]);

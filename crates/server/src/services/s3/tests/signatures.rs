@@ -12,13 +12,13 @@ use strongroom_crypto::hmac::{HmacSha256, sha1};
 use super::{Client, allow, head, root};
 use crate::workbench::Bench;
 
-/// The time at which a bench begins.
+/// The initial time of the bench's clock.
 const TIME: &str = "20270115T080000Z";
 const SECONDS: i64 = 1_800_000_000;
 const SCOPE: &str = "20270115/us-east-1/s3/aws4_request";
 const WEEK: i64 = 7 * 24 * 60 * 60;
 
-/// What signs at that time by version 4, derived step by step.
+/// Derives the Signature Version 4 key independently of the code under test.
 fn signing_key(secret: &str) -> HmacSha256 {
     let mut key = format!("AWS4{secret}").into_bytes();
     for part in SCOPE.split('/') {
@@ -27,7 +27,7 @@ fn signing_key(secret: &str) -> HmacSha256 {
     HmacSha256::new(&key)
 }
 
-/// The request of whoever has a URL of `who` that is good for a week.
+/// Returns a request for a Signature Version 4 presigned URL that is valid for a week.
 fn presigned(who: &Client, path: &str) -> Head {
     let credential = format!("{}/{SCOPE}", who.access_key_id).replace('/', "%2F");
     let query = format!(
@@ -45,7 +45,7 @@ fn presigned(who: &Client, path: &str) -> Head {
     )
 }
 
-/// A request by a link of version 2 that is good for a week.
+/// Returns a request for a Signature Version 2 presigned URL that is valid for a week.
 fn presigned_v2(who: &Client, method: &str, path: &str, headers: &[(&str, &str)]) -> Head {
     let expires = SECONDS + WEEK;
     let signed: String = headers
@@ -63,7 +63,7 @@ fn presigned_v2(who: &Client, method: &str, path: &str, headers: &[(&str, &str)]
     )
 }
 
-/// The code and text of a refusal.
+/// Returns the code and message of an error.
 fn error_of<T>(result: Result<T, Error>) -> Option<(Code, String)> {
     result.err().map(|error| (error.code, error.message))
 }
@@ -80,7 +80,8 @@ async fn presigned_urls_are_valid_until_they_expire() {
         [by_4, by_2]
     });
     let late = (Code::AccessDenied, "Request has expired".to_owned());
-    // The secret of a user's key is in the key process, which must still derive from it a week later.
+    // A user's secret stays in the key process, which must still derive the signing key a week
+    // later.
     for (time, expected) in [(0, None), (WEEK, None), (1, Some(late))] {
         bench.clock.run(Duration::from_secs(time.unsigned_abs()));
         for url in urls.iter().flatten() {
@@ -135,7 +136,7 @@ async fn signed_chunks_are_verified_in_batches() {
     );
     let admitted = bench.admit(&root(), put).await.unwrap();
     let claim = admitted.chunks.unwrap();
-    // As a client signs, step by step.
+    // Sign the chunks as a client does.
     let key = signing_key("test");
     let mut previous = claim.seed.clone();
     let nothing = hex::encode(&sha256(&[]));
