@@ -158,22 +158,22 @@ impl Algorithm {
     }
 
     pub(crate) fn number(self) -> u8 {
-        self.route().number
+        self.row().number
     }
 
     /// Returns the API name, such as `CRC32`.
     pub fn name(self) -> &'static str {
-        self.route().name
+        self.row().name
     }
 
     /// Returns the name of the HTTP header that carries the checksum.
     pub fn header(self) -> &'static str {
-        self.route().header
+        self.row().header
     }
 
     /// Returns the name of the XML element that carries the checksum.
     pub fn element(self) -> &'static str {
-        self.route().element
+        self.row().element
     }
 
     fn row(self) -> &'static Row {

@@ -11,7 +11,9 @@ use strongroom_aws::s3::admission::{CorsMatch, MatchCors};
 use strongroom_aws::s3::{Address, Code, Error};
 
 use crate::body::Incoming;
+use crate::dispatch;
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::reply::{self, Reply};
 use crate::request::{Ids, Peer, host_bucket};
 
@@ -20,7 +22,7 @@ const REQUESTED_HEADERS_MAX: usize = 100;
 const VARIES_BY: &str = "Origin, Access-Control-Request-Headers, Access-Control-Request-Method";
 
 /// Handles `request` and applies the CORS rules of its bucket, also to error responses.
-pub(crate) async fn answer(
+pub(crate) async fn handle(
     gateway: &Arc<Gateway>,
     request: Request<Incoming>,
     peer: Peer,
@@ -32,12 +34,12 @@ pub(crate) async fn answer(
     };
     let mut reply = match request.method() == Method::OPTIONS {
         true => preflight(&matched, request.uri().path()),
-        false => gateway.answer(request, peer).await,
+        false => dispatch::handle(gateway, request, peer).await,
     };
     if let Ok(Some(CorsMatch::Allowed(headers))) = matched {
         for (name, value) in headers {
             // The values come from request headers and from validated rules.
-            let _ = reply::insert(reply.headers_mut(), &name, &value);
+            let _ = insert_header(reply.headers_mut(), &name, &value);
         }
     }
     if query.is_some() {

@@ -1,14 +1,10 @@
 //! Buffers request bodies that hold a document rather than object content. All documents share one
 //! memory budget, which is charged as their bytes arrive.
 
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Context, Poll};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http_body::{Body, Frame, SizeHint};
-use http_body_util::BodyExt;
 use strongroom_aws::s3::{Code, Error};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -18,8 +14,6 @@ use crate::checksum::Algorithm;
 use crate::gateway::Gateway;
 use crate::request::Request;
 
-/// The memory budget that all buffered documents share.
-pub(crate) const DOCUMENT_BUDGET_KIBIBYTES: usize = 64 << 10;
 /// Maximum size of a document. A list of 10,000 parts with checksums takes 1.5 MB.
 pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 << 20;
 /// This much of each document is not charged to the budget, so that large documents cannot starve
@@ -27,9 +21,6 @@ pub(crate) const DOCUMENT_BYTES_MAX: usize = 4 << 20;
 const UNCHARGED_BYTES: usize = 128 << 10;
 /// Timeout for receiving a whole document, which happens before its sender is authenticated.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(60);
-/// Limits on draining an unread body. Beyond them, the connection is closed.
-const DRAIN_BYTES_MAX: usize = 64 << 20;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A buffered document with its share of the memory budget.
 pub(crate) struct Document {
@@ -101,81 +92,4 @@ fn reserve(
         None => *permit = Some(more),
     }
     Ok(())
-}
-
-/// A body that is handed to its [`Drainer`] when dropped.
-pub(crate) struct ReclaimableBody {
-    body: Option<Incoming>,
-    drainer: Drainer,
-}
-
-/// Discards the part of a body that the operation did not read.
-#[derive(Clone, Default)]
-pub(crate) struct Drainer(Arc<Mutex<Option<Incoming>>>);
-
-impl ReclaimableBody {
-    pub(crate) fn new(body: Incoming) -> (Incoming, Drainer) {
-        let drainer = Drainer::default();
-        let reclaimable = Self {
-            body: Some(body),
-            drainer: drainer.clone(),
-        };
-        (reclaimable.boxed_unsync(), drainer)
-    }
-}
-
-impl Drop for ReclaimableBody {
-    fn drop(&mut self) {
-        let mut slot = self
-            .drainer
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        *slot = self.body.take();
-    }
-}
-
-impl Body for ReclaimableBody {
-    type Data = Bytes;
-    type Error = Box<dyn std::error::Error + Send + Sync>;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        match &mut self.body {
-            Some(body) => Pin::new(body).poll_frame(context),
-            None => Poll::Ready(None),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.as_ref().is_none_or(Body::is_end_stream)
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        let hint = self.body.as_ref().map(Body::size_hint);
-        hint.unwrap_or_default()
-    }
-}
-
-impl Drainer {
-    /// Reads and discards the rest of the body, within the limits on size and time.
-    pub(crate) async fn drain(self) {
-        let unread = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(mut body) = unread.filter(|body| !body.is_end_stream()) else {
-            return;
-        };
-        let drain = async {
-            let mut bytes = 0_usize;
-            while let Some(Ok(frame)) = body.frame().await {
-                bytes = bytes.saturating_add(frame.data_ref().map_or(0, Bytes::len));
-                if bytes > DRAIN_BYTES_MAX {
-                    return;
-                }
-            }
-        };
-        // After a timeout the body stays unread, which closes the connection.
-        let _ = timeout(DRAIN_TIMEOUT, drain).await;
-    }
 }

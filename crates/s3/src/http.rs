@@ -1,19 +1,18 @@
 //! The HTTP/1.1 server. It limits every resource that a client can hold, and disconnects clients
 //! that stop sending or reading.
 
+mod bodies;
 mod write_timeout;
 
 use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
 use http::header::CONNECTION;
 use http::{HeaderMap, HeaderValue, Request, Response};
-use http_body::{Body, Frame, SizeHint};
+use http_body::Body;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
@@ -26,14 +25,15 @@ use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
-pub use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ProtocolVersion;
 
+use self::bodies::{PermitBody, TrackedBody};
 use self::write_timeout::WriteTimeout;
 use crate::cors;
 use crate::gateway::Gateway;
-use crate::reply::{self, Reply, ResponseBody, StreamAborted};
-use crate::request::{Ids, Peer};
+use crate::reply::{self, Reply};
+use crate::request::{Ids, PEER_HEADER, Peer};
+pub use tokio_rustls::TlsAcceptor;
 
 /// Maximum number of open connections.
 pub const CONNECTIONS_MAX: usize = 4096;
@@ -56,8 +56,7 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How often expired keys are evicted.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Headers in which a local front end describes its client's connection.
-pub(crate) const PEER: &str = "x-strongroom-peer";
+/// With [`PEER_HEADER`], the headers in which a local front end describes its client's connection.
 const SECURE: &str = "x-strongroom-secure";
 const TLS_VERSION: &str = "x-strongroom-tls-version";
 
@@ -234,7 +233,7 @@ async fn respond(
                 let body = TrackedBody { body, is_complete };
                 body.map_err(Into::into).boxed_unsync()
             });
-            cors::answer(&shared.gateway, request, peer).await
+            cors::handle(&shared.gateway, request, peer).await
         }
         (None, _) => reject(Code::SlowDown, &request),
         // Fail closed: policies may depend on the client's address and on TLS.
@@ -259,64 +258,8 @@ fn reject(code: Code, request: &Request<Incoming>) -> Reply {
 fn forwarded_peer(headers: &HeaderMap) -> Option<Peer> {
     let text = |name| headers.get(name)?.to_str().ok();
     Some(Peer {
-        address: text(PEER)?.parse().ok()?,
+        address: text(PEER_HEADER)?.parse().ok()?,
         is_secure: text(SECURE)? == "true",
         tls_version: text(TLS_VERSION).and_then(TlsVersion::parse),
     })
-}
-
-/// A request body that records whether it was read to the end.
-struct TrackedBody {
-    body: Incoming,
-    is_complete: Arc<AtomicBool>,
-}
-
-impl Body for TrackedBody {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        if frame.is_none() || self.body.is_end_stream() {
-            self.is_complete.store(true, Ordering::Relaxed);
-        }
-        Poll::Ready(frame)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
-/// A response body that holds its request's permit until it has been sent.
-struct PermitBody {
-    body: ResponseBody,
-    _permit: Option<OwnedSemaphorePermit>,
-}
-
-impl Body for PermitBody {
-    type Data = Bytes;
-    type Error = StreamAborted;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }

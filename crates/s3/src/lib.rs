@@ -5,10 +5,13 @@
 mod body;
 pub mod checksum;
 mod cors;
+mod dispatch;
 mod documents;
+mod drain;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod gateway;
+mod headers;
 pub mod http;
 mod keys;
 mod locks;

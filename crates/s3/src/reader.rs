@@ -4,20 +4,12 @@ use std::future::Future;
 use std::ops::Range;
 use std::pin::Pin;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use strongroom_aws::s3::{Code, Error};
 
 use crate::body::ContentSource;
-use crate::object::{
-    ContentKey, Corrupt, FOOTER_BYTES, Footer, Index, Layout, Opener, ReadPlan, Step, content_bytes,
-};
-use crate::store::{Data, DataReader, StoreError, StoredObject, replaced};
-
-impl From<Corrupt> for StoreError {
-    fn from(_: Corrupt) -> Self {
-        Self::Corrupt("the content of an object")
-    }
-}
+use crate::object::{ContentKey, Corrupt, Index, Layout, Opener, ReadPlan, Step, content_bytes};
+use crate::store::{DataReader, StoreError, StoredObject, read_all, read_footer, replaced};
 
 /// A stored object's content key and layout.
 pub(crate) struct Opened {
@@ -46,7 +38,7 @@ impl Opened {
             });
         }
         let footer = read_footer(&*stored.data, stored.stored_size).await?;
-        let start = stored.stored.saturating_sub(footer.tail_bytes());
+        let start = stored.stored_size.saturating_sub(footer.tail_bytes());
         let tail = read_all(stored.data.read(start..stored.stored_size)).await?;
         let index = Index::open(&key, stored.stored_size, &footer, &tail)?;
         Ok(Self {
@@ -55,26 +47,6 @@ impl Opened {
             index: Some(index),
         })
     }
-}
-
-/// Reads the footer of a multipart object.
-pub(crate) async fn read_footer(data: &dyn Data, stored: u64) -> Result<Footer, StoreError> {
-    let start = stored.saturating_sub(FOOTER_BYTES as u64);
-    let last = read_all(data.read(start..stored)).await?;
-    let last = last.last_chunk().ok_or(Corrupt)?;
-    let footer = Footer::parse(stored, last)?;
-    Ok(footer.ok_or(Corrupt)?)
-}
-
-async fn read_all(mut reader: Box<dyn DataReader>) -> Result<BytesMut, StoreError> {
-    let mut all = BytesMut::new();
-    while let Some(part) = reader.next().await? {
-        match all.is_empty() {
-            true => all = part,
-            false => all.extend_from_slice(&part),
-        }
-    }
-    Ok(all)
 }
 
 /// Streams the plaintext of a byte range.

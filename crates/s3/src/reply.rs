@@ -1,41 +1,24 @@
 //! Builds responses: XML results, errors and object headers.
 
-use std::future::Future;
-use std::pin::Pin;
-use std::task::{Context, Poll};
+mod object_body;
 
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
-use http_body::{Body, Frame, SizeHint};
-use http_body_util::combinators::UnsyncBoxBody;
+use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
-use strongroom_aws::s3::admission::Bucket;
-use strongroom_aws::s3::admission::Versioning;
+use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Error, header_value};
 
+use crate::headers::insert_header;
 use crate::object::Wrapped;
-use crate::reader::ObjectReader;
-use crate::request::{Ids, Request, invalid_argument};
+use crate::request::{Ids, Request};
 use crate::xml::Xml;
 
-/// A response body.
-pub type ResponseBody = UnsyncBoxBody<Bytes, StreamAborted>;
+pub(crate) use self::object_body::ObjectBody;
+pub use self::object_body::{ResponseBody, StreamAborted};
+
 /// An HTTP response.
 pub type Reply = Response<ResponseBody>;
-
-/// The rest of an object could not be read or authenticated. This aborts the connection, so that
-/// the client cannot mistake the partial body for the whole object.
-#[derive(Debug)]
-pub struct StreamAborted;
-
-impl std::fmt::Display for StreamAborted {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the rest of the object cannot be read")
-    }
-}
-
-impl std::error::Error for StreamAborted {}
 
 /// Returns a response with an in-memory body.
 pub(crate) fn full(status: StatusCode, body: impl Into<Bytes>) -> Reply {
@@ -75,22 +58,9 @@ pub(crate) fn with_xml(status: StatusCode, body: String) -> Reply {
     reply
 }
 
-/// Sets a header from text in which each character stands for one byte.
-///
-/// # Errors
-///
-/// InvalidArgument if the name or the value is not valid in HTTP.
-pub(crate) fn insert(headers: &mut HeaderMap, name: &str, text: &str) -> Result<(), Error> {
-    let invalid = || invalid_argument("Header value cannot be represented.", name, text);
-    let value = header_value(text).ok_or_else(invalid)?;
-    let name = HeaderName::try_from(name).map_err(|_| invalid())?;
-    headers.insert(name, value);
-    Ok(())
-}
-
 /// Adds the quoted `ETag` header.
 pub(crate) fn etag(headers: &mut HeaderMap, etag: &str) -> Result<(), Error> {
-    insert(headers, "etag", &format!("\"{etag}\""))
+    insert_header(headers, "etag", &format!("\"{etag}\""))
 }
 
 /// Adds `x-amz-version-id` if the bucket has ever had versioning.
@@ -101,7 +71,9 @@ pub(crate) fn version(
 ) -> Result<(), Error> {
     match bucket.versioning {
         Versioning::Never => Ok(()),
-        Versioning::Enabled | Versioning::Suspended => insert(headers, "x-amz-version-id", version),
+        Versioning::Enabled | Versioning::Suspended => {
+            insert_header(headers, "x-amz-version-id", version)
+        }
     }
 }
 
@@ -113,14 +85,14 @@ pub(crate) fn encryption(
 ) -> Result<(), Error> {
     const MODE: &str = "x-amz-server-side-encryption";
     match wrapped {
-        Wrapped::Owned { .. } => insert(headers, MODE, "AES256"),
+        Wrapped::Owned { .. } => insert_header(headers, MODE, "AES256"),
         Wrapped::Kms {
             key, is_bucket_key, ..
         } => {
-            insert(headers, MODE, "aws:kms")?;
-            insert(headers, &format!("{MODE}-aws-kms-key-id"), key)?;
+            insert_header(headers, MODE, "aws:kms")?;
+            insert_header(headers, &format!("{MODE}-aws-kms-key-id"), key)?;
             if *is_bucket_key {
-                insert(headers, &format!("{MODE}-bucket-key-enabled"), "true")?;
+                insert_header(headers, &format!("{MODE}-bucket-key-enabled"), "true")?;
             }
             Ok(())
         }
@@ -128,93 +100,10 @@ pub(crate) fn encryption(
             for name in ["algorithm", "key-md5"] {
                 let name = format!("{MODE}-customer-{name}");
                 if let Some(text) = request.header(&name) {
-                    insert(headers, &name, &text)?;
+                    insert_header(headers, &name, &text)?;
                 }
             }
             Ok(())
-        }
-    }
-}
-
-/// A response body that streams an object. Each frame is authenticated before it is sent, and the
-/// next is read only on demand.
-pub(crate) struct ObjectBody {
-    /// The frame that was read in advance.
-    first: Option<Bytes>,
-    state: ReadState,
-    remaining: u64,
-}
-
-type Next = Result<(Option<Bytes>, ObjectReader), StreamAborted>;
-
-enum ReadState {
-    Idle(ObjectReader),
-    Reading(Pin<Box<dyn Future<Output = Next> + Send>>),
-    Ended,
-}
-
-impl ObjectBody {
-    /// Returns a body of `length` bytes: `first`, followed by the output of `reader`.
-    pub(crate) fn boxed(first: Option<Bytes>, reader: ObjectReader, length: u64) -> ResponseBody {
-        let content = Self {
-            first,
-            state: ReadState::Idle(reader),
-            remaining: length,
-        };
-        content.boxed_unsync()
-    }
-
-    fn emit(&mut self, data: Bytes) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
-        self.remaining = self.remaining.saturating_sub(data.len() as u64);
-        Poll::Ready(Some(Ok(Frame::data(data))))
-    }
-}
-
-impl Body for ObjectBody {
-    type Data = Bytes;
-    type Error = StreamAborted;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, StreamAborted>>> {
-        if let Some(first) = self.first.take() {
-            return self.emit(first);
-        }
-        if self.remaining == 0 {
-            return Poll::Ready(None);
-        }
-        let mut reading = match std::mem::replace(&mut self.state, ReadState::Ended) {
-            ReadState::Idle(reader) => Box::pin(next(reader)),
-            ReadState::Reading(reading) => reading,
-            ReadState::Ended => return Poll::Ready(Some(Err(StreamAborted))),
-        };
-        let Poll::Ready(next) = reading.as_mut().poll(context) else {
-            self.state = ReadState::Reading(reading);
-            return Poll::Pending;
-        };
-        let (Some(data), reader) = next? else {
-            return Poll::Ready(Some(Err(StreamAborted)));
-        };
-        self.state = ReadState::Idle(reader);
-        self.emit(data)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.remaining == 0
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.remaining)
-    }
-}
-
-async fn next(mut reader: ObjectReader) -> Next {
-    match reader.next().await {
-        Ok(data) => Ok((data, reader)),
-        Err(error) => {
-            tracing::error!(%error, "an object could not be read to its end");
-            Err(StreamAborted)
         }
     }
 }

@@ -1,5 +1,7 @@
 //! A parsed request: its operation, target, headers and parameters.
 
+mod store_errors;
+
 use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -8,9 +10,8 @@ use http::header::HOST;
 use http::request::Parts;
 use strongroom_aws::s3::admission::{Head, TlsVersion};
 use strongroom_aws::s3::input::Input;
-pub(crate) use strongroom_aws::s3::latin1;
 use strongroom_aws::s3::operation::Route;
-use strongroom_aws::s3::{self, Code, Error, Form};
+use strongroom_aws::s3::{self, Code, Error, Form, latin1};
 
 use crate::object::ObjectName;
 use crate::outcome::Progress;
@@ -18,7 +19,9 @@ use crate::outcome::Progress;
 /// S3 User Guide, "Naming objects".
 const KEY_BYTES_MAX: usize = 1024;
 /// The prefix of the headers that a local front end sets. They are never passed to the service.
-const PEER_HEADERS: &str = "x-strongroom-";
+const FRONT_END_PREFIX: &str = "x-strongroom-";
+/// The header in which a front end sends its client's IP address.
+pub(crate) const PEER_HEADER: &str = "x-strongroom-peer";
 
 /// The client's address and transport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +68,7 @@ impl Request {
         let headers = parts
             .headers
             .iter()
-            .filter(|(name, _)| !name.as_str().starts_with(PEER_HEADERS))
+            .filter(|(name, _)| !name.as_str().starts_with(FRONT_END_PREFIX))
             .map(|(name, value)| {
                 (
                     name.as_str().to_owned(),
@@ -107,7 +110,7 @@ impl Request {
             ids: ids.clone(),
             progress,
             head,
-            route: read.route,
+            route: parsed.route,
             bucket,
             key,
             parsed,

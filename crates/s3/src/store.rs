@@ -1,25 +1,33 @@
 //! The interface to object storage. A store receives only ciphertext and metadata, and makes no
 //! access decisions.
 
+mod conditions;
 #[cfg(test)]
 pub(crate) mod contract;
+mod data;
+mod error;
 pub mod folder;
+mod listing;
 pub mod remote;
 
 use std::future::Future;
-use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use minicbor::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 use strongroom_aws::s3::admission::{Bucket, Versioning};
-use strongroom_aws::s3::{Code, Error};
 use strongroom_base::UnixMillis;
 
-/// Maximum number of entries in a page of a listing.
-pub const PAGE_ENTRIES_MAX: usize = 1000;
+pub use self::conditions::{Condition, DeleteCondition};
+pub use self::data::{Data, DataReader, Source};
+pub(crate) use self::data::{read_all, read_footer};
+pub use self::error::StoreError;
+pub(crate) use self::error::replaced;
+pub use self::listing::{
+    Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker,
+};
 
 /// The version ID of an object that was written while versioning was not enabled.
 const NULL_VERSION: &str = "null";
@@ -29,65 +37,6 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 
 /// The guard of [`Store::pause_writes`].
 pub type WritePause = tokio::sync::OwnedRwLockReadGuard<()>;
-
-/// Why a store operation failed.
-#[derive(Debug)]
-pub enum StoreError {
-    /// The bucket does not exist.
-    NoSuchBucket,
-    /// The store has a bucket of this name that is not bound to the server's bucket.
-    ForeignBucket,
-    /// The object was replaced or deleted after it was looked up.
-    Replaced,
-    /// The bucket still contains objects.
-    NotEmpty,
-    /// The multipart upload does not exist.
-    NoSuchUpload,
-    /// A part is missing, or was replaced concurrently.
-    NoSuchPart,
-    /// The object or version does not exist.
-    NoSuchObject,
-    /// A precondition does not hold.
-    PreconditionFailed,
-    /// The gateway's credentials for the store do not allow the call.
-    Denied,
-    /// The store is out of space.
-    Full,
-    /// An error to return to the client unchanged, such as a failure to read the request body.
-    Client(Error),
-    /// The named stored item is corrupt.
-    Corrupt(&'static str),
-    /// The store failed or is unreachable. The reason is logged, and not sent to the client.
-    Failed(String),
-}
-
-impl std::fmt::Display for StoreError {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::NoSuchBucket => out.write_str("the bucket does not exist"),
-            Self::ForeignBucket => out.write_str("the store's bucket belongs to another server"),
-            Self::Replaced => out.write_str("the object was replaced concurrently"),
-            Self::NotEmpty => out.write_str("the bucket is not empty"),
-            Self::NoSuchUpload => out.write_str("the upload does not exist"),
-            Self::NoSuchPart => out.write_str("a part is missing or was replaced"),
-            Self::NoSuchObject => out.write_str("the object does not exist"),
-            Self::PreconditionFailed => out.write_str("a precondition failed"),
-            Self::Denied => out.write_str("the store denies access; check --store-credentials"),
-            Self::Full => out.write_str("the object store is full"),
-            Self::Client(error) => write!(out, "the content is unreadable: {}", error.message),
-            Self::Corrupt(item) => write!(out, "stored data is damaged: {item}"),
-            Self::Failed(reason) => write!(out, "the object store failed: {reason}"),
-        }
-    }
-}
-
-/// Returns the client's error for [`StoreError::Replaced`].
-pub(crate) fn replaced() -> Error {
-    Error::new(
-        Code::SlowDown,
-        "The object was replaced during the request. Try again.",
-    )
-}
 
 /// A store's record of the bucket that its objects belong to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -120,59 +69,6 @@ pub struct Attributes {
     /// Whether `tags` is empty only because the store denies reading them. Never stored.
     #[cbor(skip)]
     pub has_unknown_tags: bool,
-}
-
-/// The preconditions of a write.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Condition {
-    /// `If-None-Match: *`: the key must have no current object.
-    pub is_absent: bool,
-    /// `If-Match`: the current object must have this ETag, given without quotes.
-    pub etag: Option<String>,
-}
-
-impl Condition {
-    /// Evaluates the condition, given the ETag of the current object.
-    fn check(&self, current: Option<&str>) -> Result<(), StoreError> {
-        match (self.etag.as_deref(), current) {
-            // S3 API, PutObject, "If-Match": 404 if there is no object.
-            (Some(_), None) => Err(StoreError::NoSuchObject),
-            (Some(etag), Some(current)) if etag != current => Err(StoreError::PreconditionFailed),
-            (_, Some(_)) if self.is_absent => Err(StoreError::PreconditionFailed),
-            _ => Ok(()),
-        }
-    }
-}
-
-/// The preconditions of a deletion.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DeleteCondition {
-    /// The ETag without quotes, or `*` for any object.
-    pub etag: Option<String>,
-    /// The plaintext size.
-    pub size: Option<u64>,
-    /// The modification time.
-    pub modified: Option<UnixMillis>,
-}
-
-impl DeleteCondition {
-    /// S3 API, DeleteObject: only the condition on the ETag requires the object to exist.
-    fn check(&self, object: Option<&ListedObject>) -> Result<(), StoreError> {
-        let Some(object) = object else {
-            return self
-                .etag
-                .is_none()
-                .then_some(())
-                .ok_or(StoreError::NoSuchObject);
-        };
-        let etag = self.etag.as_deref();
-        let holds = etag.is_none_or(|etag| etag == "*" || etag == object.etag)
-            && self.size.is_none_or(|size| size == object.size)
-            && self
-                .modified
-                .is_none_or(|time| time.seconds() == object.modified.seconds());
-        holds.then_some(()).ok_or(StoreError::PreconditionFailed)
-    }
 }
 
 /// An object to be written.
@@ -251,30 +147,19 @@ pub enum Lookup {
     Object(Box<StoredObject>),
 }
 
-/// The stored bytes of an object. A read returns exactly these, or [`StoreError::Replaced`].
-pub trait Data: Send + Sync {
-    /// Reads `range`, which must lie within the object.
-    fn read(&self, range: Range<u64>) -> Box<dyn DataReader>;
-
-    /// Returns the location from which the store can copy the bytes.
-    fn source(&self) -> Source;
-}
-
-/// The location of an object's bytes. It is meaningful only to the store that returned it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// A row of the folder store's `contents` table.
-    Content(i64),
-    /// The bytes themselves, for a small object.
-    Bytes(Bytes),
-    /// An object in a remote store.
-    Remote(remote::Target),
-}
-
-/// Streams a range of stored bytes.
-pub trait DataReader: Send {
-    /// Returns the next bytes, at most a few frames, or `None` at the end.
-    fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>>;
+/// A request to delete an object or version.
+#[derive(Clone, Debug)]
+pub struct DeleteRequest<'d> {
+    /// The bucket.
+    pub bucket: &'d Bucket,
+    /// The object key.
+    pub key: &'d str,
+    /// The version ID, if the request names one.
+    pub version: Option<&'d str>,
+    /// The version ID for a new delete marker, for stores that do not assign their own.
+    pub marker: String,
+    /// Preconditions on the named version, or else on the current object.
+    pub condition: DeleteCondition,
 }
 
 /// The result of a deletion.
@@ -284,79 +169,6 @@ pub struct DeleteResult {
     pub version: Option<String>,
     /// Whether that version is a delete marker.
     pub is_marker: bool,
-}
-
-/// The parameters of a listing.
-#[derive(Clone, Debug, Default)]
-pub struct ListOptions {
-    /// The bucket name.
-    pub bucket: String,
-    /// Only keys with this prefix are listed.
-    pub prefix: String,
-    /// Keys that contain it after the prefix are grouped into common prefixes. Empty for none.
-    pub delimiter: String,
-    /// Where the page begins.
-    pub after: PageMarker,
-    /// Maximum number of entries, capped at [`PAGE_ENTRIES_MAX`].
-    pub max: usize,
-}
-
-/// The position after which a page begins.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum PageMarker {
-    /// The start of the listing.
-    #[default]
-    Start,
-    /// After this key.
-    Key(String),
-    /// After all keys with this prefix.
-    Prefix(String),
-}
-
-/// A page of a listing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Page<T> {
-    /// Items and common prefixes, each kind in the store's order.
-    pub entries: Vec<Entry<T>>,
-    /// Where the next page begins, if there is one.
-    pub next: Option<PageMarker>,
-    /// The version or upload of the key `next` after which the next page begins.
-    pub next_id: Option<String>,
-}
-
-/// An entry of a page.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Entry<T> {
-    /// An object, version or upload.
-    Item(T),
-    /// A common prefix.
-    Prefix(String),
-}
-
-/// An object in a listing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedObject {
-    /// The object key.
-    pub key: String,
-    /// The ETag, without quotes.
-    pub etag: String,
-    /// The modification time.
-    pub modified: UnixMillis,
-    /// The plaintext size.
-    pub size: u64,
-}
-
-/// A version or delete marker in a listing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListedVersion {
-    /// The version ID.
-    pub version: String,
-    /// Whether it is the latest version of its key.
-    pub is_latest: bool,
-    /// Whether it is a delete marker, which has neither ETag nor content.
-    pub is_marker: bool,
-    /// The remaining fields.
-    pub object: ListedObject,
 }
 
 /// A multipart upload in progress.
@@ -571,19 +383,4 @@ pub trait Store: Send + Sync {
         options: ListOptions,
         upload_after: String,
     ) -> StoreFuture<'_, Page<Upload>>;
-}
-
-/// A request to delete an object or version.
-#[derive(Clone, Debug)]
-pub struct DeleteRequest<'d> {
-    /// The bucket.
-    pub bucket: &'d Bucket,
-    /// The object key.
-    pub key: &'d str,
-    /// The version ID, if the request names one.
-    pub version: Option<&'d str>,
-    /// The version ID for a new delete marker, for stores that do not assign their own.
-    pub marker: String,
-    /// Preconditions on the named version, or else on the current object.
-    pub condition: DeleteCondition,
 }

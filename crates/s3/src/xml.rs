@@ -1,13 +1,11 @@
 //! Writes XML documents, and reads them as a sequence of element paths. Any object key survives the
 //! round trip.
 
-use quick_xml::Reader;
-use quick_xml::escape::resolve_predefined_entity;
-use quick_xml::events::Event;
-use strongroom_aws::s3::{Code, Error, NAMESPACE};
+use strongroom_aws::s3::document::{Event, scan};
+use strongroom_aws::s3::{Error, NAMESPACE};
 
-/// Maximum nesting depth, counting the document itself. No S3 request is deeper than five elements.
-const DEPTH_MAX: usize = 10;
+/// Maximum nesting depth. No S3 request is deeper than five elements.
+const DEPTH_MAX: usize = 9;
 
 /// An XML writer.
 pub(crate) struct Xml {
@@ -104,55 +102,22 @@ pub(crate) fn read(
     document: &[u8],
     mut visit: impl FnMut(&str, String) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let malformed = || Error::from(Code::MalformedXml);
-    let document = std::str::from_utf8(document).map_err(|_| malformed())?;
-    let document = document.strip_prefix('\u{feff}').unwrap_or(document);
-    let mut reader = Reader::from_str(document);
-    // `<a/>` is `<a></a>`.
-    reader.config_mut().expand_empty_elements = true;
-    // The first text is what stands around the root.
-    let (mut path, mut texts, mut has_root) = (String::new(), vec![String::new()], false);
-    loop {
-        let event = reader.read_event().map_err(|_| malformed())?;
-        let text = texts.last_mut().ok_or_else(malformed)?;
+    let mut path = String::new();
+    scan(document, DEPTH_MAX, |event| {
         match event {
-            Event::Start(element) => {
-                match (path.is_empty(), has_root) {
-                    (false, _) => path.push('/'),
-                    (true, false) => has_root = true,
-                    (true, true) => return Err(malformed()),
+            Event::Start(tag) => {
+                if !path.is_empty() {
+                    path.push('/');
                 }
-                path.push_str(element.local_name().as_ref());
-                texts.push(String::new());
-                if texts.len() > DEPTH_MAX {
-                    return Err(malformed());
-                }
+                path.push_str(tag.name());
             }
-            Event::End(_) => {
-                let text = texts.pop().unwrap_or_default();
+            Event::End(text) => {
                 visit(&path, text)?;
                 path.truncate(path.rfind('/').unwrap_or_default());
             }
-            Event::Text(part) => text.push_str(&part.xml10_content()),
-            Event::CData(part) => text.push_str(&part.xml10_content()),
-            Event::GeneralRef(reference) => match reference.resolve_char_ref() {
-                Ok(Some(character)) => text.push(character),
-                Ok(None) => {
-                    let known = resolve_predefined_entity(&reference);
-                    text.push_str(known.ok_or_else(malformed)?);
-                }
-                Err(_) => return Err(malformed()),
-            },
-            // What could name other documents.
-            Event::DocType(_) => return Err(malformed()),
-            Event::Decl(_) | Event::Comment(_) | Event::PI(_) | Event::Empty(_) => {}
-            Event::Eof => break,
         }
-    }
-    match texts.as_slice() {
-        [around] if has_root && around.trim().is_empty() => Ok(()),
-        _ => Err(malformed()),
-    }
+        Ok(())
+    })
 }
 
 #[cfg(test)]

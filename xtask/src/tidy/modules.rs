@@ -15,6 +15,7 @@ const SERVER: &str = "server";
 /// The folders of `crates/` that are checked for import cycles.
 #[rustfmt::skip]
 const ACYCLIC: &[&str] = &[
+    "s3",
     SERVER,
 ];
 

@@ -3,10 +3,12 @@
 
 use quick_xml::Reader;
 use quick_xml::escape::resolve_xml_entity;
-use quick_xml::events::{BytesRef, BytesStart, Event};
+use quick_xml::events::{BytesRef, BytesStart, Event as Token};
 
-/// Maximum nesting depth of a tree, counting the document itself.
-const DEPTH_MAX: usize = 16;
+use super::{Code, Error};
+
+/// Maximum nesting depth of a tree.
+const DEPTH_MAX: usize = 15;
 /// Maximum number of elements in a tree. It allows for 1,000 keys to delete, with all their fields.
 const ELEMENTS_MAX: usize = 10_000;
 
@@ -28,46 +30,116 @@ pub struct Element {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Malformed;
 
+/// An event of [`scan`].
+pub enum Event<'e> {
+    /// The start of an element.
+    Start(StartTag<'e>),
+    /// The end of the innermost open element, with the text directly inside it.
+    End(String),
+}
+
+/// The start tag of an element.
+pub struct StartTag<'e>(BytesStart<'e>);
+
+impl StartTag<'_> {
+    /// Returns the element's name without its prefix.
+    pub fn name(&self) -> &str {
+        self.0.local_name().into_inner()
+    }
+}
+
+impl From<Malformed> for Error {
+    fn from(Malformed: Malformed) -> Self {
+        Code::MalformedXml.into()
+    }
+}
+
+/// Calls `visit` for the start and the end of each element in a UTF-8 document.
+///
+/// # Errors
+///
+/// The first error of `visit`, or [`Malformed`] unless the document is well-formed, has exactly one
+/// root element, and nests at most `depth_max` elements.
+pub fn scan<E: From<Malformed>>(
+    bytes: &[u8],
+    depth_max: usize,
+    mut visit: impl FnMut(Event<'_>) -> Result<(), E>,
+) -> Result<(), E> {
+    let document = str::from_utf8(bytes).map_err(|_| Malformed)?;
+    let mut reader = Reader::from_str(document.strip_prefix('\u{feff}').unwrap_or(document));
+    reader.config_mut().expand_empty_elements = true;
+    let (mut open_texts, mut outside, mut has_root) = (Vec::new(), String::new(), false);
+    loop {
+        let depth = open_texts.len();
+        let text = open_texts.last_mut().unwrap_or(&mut outside);
+        match reader.read_event().map_err(|_| Malformed)? {
+            Token::Start(_) if depth == depth_max || (depth == 0 && has_root) => {
+                return Err(Malformed.into());
+            }
+            Token::Start(tag) => {
+                has_root = true;
+                open_texts.push(String::new());
+                visit(Event::Start(StartTag(tag)))?;
+            }
+            Token::End(_) => visit(Event::End(open_texts.pop().ok_or(Malformed)?))?,
+            Token::Text(part) => text.push_str(&part.xml10_content()),
+            Token::CData(part) => text.push_str(&part.xml10_content()),
+            Token::GeneralRef(reference) => push_reference(text, &reference)?,
+            Token::Comment(_) | Token::Decl(_) | Token::PI(_) | Token::Empty(_) => {}
+            Token::Eof if depth == 0 && has_root && outside.trim_ascii().is_empty() => {
+                return Ok(());
+            }
+            // A DTD could define entities that expand without limit or refer to other documents.
+            Token::DocType(_) | Token::Eof => return Err(Malformed.into()),
+        }
+    }
+}
+
 impl Element {
     /// Parses a UTF-8 document into a tree.
     pub fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
-        let text = str::from_utf8(bytes).map_err(|_| Malformed)?;
-        let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
-        // The first entry represents the document, and receives the root element.
-        let mut open = vec![Self::default()];
-        let mut count = 0;
-        loop {
-            match reader.read_event().map_err(|_| Malformed)? {
-                Event::Start(start) => open.push(begun(&start, &mut count)?),
-                Event::Empty(start) => end(&mut open, begun(&start, &mut count)?)?,
-                Event::End(_) => {
-                    let ended = open.pop().ok_or(Malformed)?;
-                    end(&mut open, ended)?;
+        let (mut open, mut root, mut count) = (Vec::new(), None, 0);
+        scan(bytes, DEPTH_MAX, |event| {
+            match event {
+                Event::Start(_) if count == ELEMENTS_MAX => return Err(Malformed),
+                Event::Start(tag) => {
+                    count += 1;
+                    open.push(Self::from_tag(&tag)?);
                 }
-                Event::Text(text) => add(&mut open, &text.xml10_content())?,
-                Event::CData(text) => add(&mut open, &text.xml10_content())?,
-                Event::GeneralRef(reference) => add(&mut open, &meant(&reference)?)?,
-                Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {}
-                // Entities of one's own could grow without limit.
-                Event::DocType(_) => return Err(Malformed),
-                Event::Eof => break,
+                Event::End(text) => {
+                    let element = Self {
+                        text,
+                        ..open.pop().ok_or(Malformed)?
+                    };
+                    match open.last_mut() {
+                        Some(parent) => parent.children.push(element),
+                        None => root = Some(element),
+                    }
+                }
             }
-            if open.len() > DEPTH_MAX || count > ELEMENTS_MAX {
-                return Err(Malformed);
+            Ok(())
+        })?;
+        root.ok_or(Malformed)
+    }
+
+    fn from_tag(tag: &StartTag<'_>) -> Result<Self, Malformed> {
+        let mut element = Self {
+            name: tag.name().to_owned(),
+            ..Self::default()
+        };
+        for attribute in tag.0.attributes() {
+            let attribute = attribute.map_err(|_| Malformed)?;
+            let name: &str = attribute.key.as_ref();
+            if name.ends_with(":type") {
+                element.children.push(Self {
+                    name: TYPE.to_owned(),
+                    // Valid type names contain no escapes.
+                    text: attribute.value.to_string(),
+                    children: Vec::new(),
+                });
             }
         }
-        match (open.pop(), open.as_slice()) {
-            (
-                Some(Self {
-                    text, mut children, ..
-                }),
-                [],
-            ) if is_blank(&text) => {
-                let root = children.pop().ok_or(Malformed)?;
-                children.is_empty().then_some(root).ok_or(Malformed)
-            }
-            _ => Err(Malformed),
-        }
+        Ok(element)
     }
 
     /// Returns the child with this name, if any. Fails if there are several.
@@ -85,51 +157,13 @@ impl Element {
     }
 }
 
-fn is_blank(text: &str) -> bool {
-    text.chars()
-        .all(|character| character.is_ascii_whitespace())
-}
-
-fn begun(start: &BytesStart<'_>, count: &mut usize) -> Result<Element, Malformed> {
-    *count += 1;
-    let mut element = Element {
-        name: start.local_name().as_ref().to_owned(),
-        ..Element::default()
-    };
-    for attribute in start.attributes() {
-        let attribute = attribute.map_err(|_| Malformed)?;
-        let name: &str = attribute.key.as_ref();
-        if !name.ends_with(":type") {
-            continue;
-        }
-        element.children.push(Element {
-            name: TYPE.to_owned(),
-            // Valid type names contain no escapes.
-            text: attribute.value.to_string(),
-            children: Vec::new(),
-        });
-    }
-    Ok(element)
-}
-
-fn end(open: &mut [Element], ended: Element) -> Result<(), Malformed> {
-    let parent = open.last_mut().ok_or(Malformed)?;
-    parent.children.push(ended);
-    Ok(())
-}
-
-fn add(open: &mut [Element], text: &str) -> Result<(), Malformed> {
-    open.last_mut().ok_or(Malformed)?.text.push_str(text);
-    Ok(())
-}
-
 /// Resolves a character reference or one of XML's five predefined entities.
-fn meant(reference: &BytesRef<'_>) -> Result<String, Malformed> {
-    if let Some(character) = reference.resolve_char_ref().map_err(|_| Malformed)? {
-        return Ok(character.to_string());
+fn push_reference(text: &mut String, reference: &BytesRef<'_>) -> Result<(), Malformed> {
+    match reference.resolve_char_ref().map_err(|_| Malformed)? {
+        Some(character) => text.push(character),
+        None => text.push_str(resolve_xml_entity(reference).ok_or(Malformed)?),
     }
-    let entity = resolve_xml_entity(reference).ok_or(Malformed)?;
-    Ok(entity.to_owned())
+    Ok(())
 }
 
 #[cfg(test)]

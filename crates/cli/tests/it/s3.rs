@@ -172,10 +172,7 @@ fn a_full_disk_refuses_uploads_and_nothing_else() {
         status == 503 && told.contains("<Code>ServiceUnavailable</Code>"),
         "{told}"
     );
-    assert!(
-        told.contains("The object store is full."),
-        "{told}"
-    );
+    assert!(told.contains("The object store is full."), "{told}");
     let (_, listed) = send(address, "GET", "/orders?list-type=2", b"").unwrap();
     assert!(
         String::from_utf8(listed)

@@ -56,8 +56,8 @@ impl BodyStream {
             if self.sender == Sender::Unauthenticated {
                 let earned =
                     TIME_PER_BYTE.saturating_mul(data.len().try_into().unwrap_or(u32::MAX));
-                let left = self.allowance.saturating_sub(started.elapsed());
-                self.allowance = left.saturating_add(earned).min(IDLE_TIMEOUT);
+                let remaining = self.allowance.saturating_sub(started.elapsed());
+                self.allowance = remaining.saturating_add(earned).min(IDLE_TIMEOUT);
             }
             if !data.is_empty() {
                 return Ok(Some(data));

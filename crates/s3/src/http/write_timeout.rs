@@ -1,7 +1,6 @@
 //! A write timeout. Without it, a client that stops reading would hold a request permit and its
 //! buffers indefinitely.
 
-use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};

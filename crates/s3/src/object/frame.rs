@@ -69,12 +69,8 @@ pub fn content_bytes(stored: u64) -> Option<u64> {
 pub fn aligned(start: u64, max: u64) -> u64 {
     let end = start.saturating_add(max);
     let surplus = end.saturating_sub(SALT_BYTES as u64) % SEALED_FRAME_BYTES;
-    let behind_frame = end.saturating_sub(surplus);
-    if behind_frame > start {
-        behind_frame
-    } else {
-        end
-    }
+    let frame_end = end.saturating_sub(surplus);
+    if frame_end > start { frame_end } else { end }
 }
 
 /// Returns the number of frames in a piece. An empty piece has one.

@@ -4,13 +4,12 @@
 
 use bytes::Bytes;
 
-use crate::checksum::{Algorithm, Checksum, ChecksumType};
-
 use super::encoding::{Reader, write_prefixed};
 use super::frame::{ContentKey, Piece, SALT_BYTES, SEALED_FRAME_BYTES, stored_bytes};
 use super::open::{Layout, open_bytes};
 use super::seal::seal_bytes;
 use super::{Corrupt, content_bytes};
+use crate::checksum::{Algorithm, Checksum, ChecksumType};
 
 const VERSION: u8 = 1;
 /// Bounds the memory that a damaged footer can claim. 10,000 parts with SHA-512 take 761 kB.

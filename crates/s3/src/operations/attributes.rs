@@ -3,79 +3,21 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use strongroom_aws::s3::{Code, Error};
+use strongroom_aws::s3::Error;
 
-use super::admit_read;
-use super::read::checksum;
-use crate::checksum::{Checksum, ChecksumType};
+use super::checksums::{object_checksum, write_checksum};
+use super::lookup::admit_read;
+use crate::checksum::Checksum;
 use crate::gateway::{Gateway, envelope};
+use crate::headers::insert_header;
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{Index, Wrapped};
 use crate::reader::Opened;
 use crate::reply::{self, Reply};
 use crate::request::{Request, invalid_argument};
-use crate::store::{Attributes, PAGE_ENTRIES_MAX};
+use crate::store::PAGE_ENTRIES_MAX;
 use crate::time::http_date;
 use crate::xml::Xml;
-
-/// S3 User Guide, "User-defined object metadata".
-const METADATA_BYTES_MAX: usize = 2048;
-const METADATA_PREFIX: &str = "x-amz-meta-";
-const STORED_HEADERS: [&str; 7] = [
-    "cache-control",
-    "content-disposition",
-    "content-encoding",
-    "content-language",
-    "content-type",
-    "expires",
-    "x-amz-website-redirect-location",
-];
-
-/// Returns the headers and tags to store with a new object.
-pub(super) fn for_write(request: &Request) -> Result<Attributes, Error> {
-    Ok(Attributes {
-        headers: headers(request)?,
-        tags: request.input().tagging.resolve(&[]).to_vec(),
-        ..Attributes::default()
-    })
-}
-
-pub(super) fn headers(request: &Request) -> Result<Vec<(String, String)>, Error> {
-    let mut headers: Vec<(String, String)> = Vec::new();
-    let is_stored =
-        |name: &str| STORED_HEADERS.contains(&name) || name.starts_with(METADATA_PREFIX);
-    let all = request.headers_matching(is_stored);
-    for (name, value) in all {
-        let value = match name.as_str() {
-            "content-encoding" => without_framing(&value),
-            _ => value,
-        };
-        if value.is_empty() && !name.starts_with(METADATA_PREFIX) {
-            continue;
-        }
-        headers.push((name, value));
-    }
-    let metadata = headers.iter().filter_map(|(name, value)| {
-        let name = name.strip_prefix(METADATA_PREFIX)?;
-        // Each character stands for one byte.
-        Some(name.len().saturating_add(value.chars().count()))
-    });
-    let bytes: usize = metadata.sum();
-    if bytes > METADATA_BYTES_MAX {
-        return Err(Error::from(Code::MetadataTooLarge)
-            .with("Size", bytes.to_string())
-            .with("MaxSizeAllowed", METADATA_BYTES_MAX.to_string()));
-    }
-    Ok(headers)
-}
-
-/// `aws-chunked` describes the transfer, not the object (S3 User Guide, "Signature calculations").
-fn without_framing(encodings: &str) -> String {
-    let remaining = encodings
-        .split(',')
-        .filter(|one| !matches!(one.trim(), "" | "aws-chunked"));
-    remaining.collect::<Vec<_>>().join(",").trim().to_owned()
-}
 
 /// The valid names in `x-amz-object-attributes`.
 const ATTRIBUTES: [&str; 5] = [
@@ -126,7 +68,7 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         xml.text("ETag", &stored.etag);
     }
     if let Some(opened) = &opened {
-        let checksum = checksum(&stored, &opened.key, opened.index.as_ref());
+        let checksum = object_checksum(&stored, &opened.key, opened.index.as_ref());
         let checksum = checksum.map_err(|it| request.store_error(it))?;
         if let (Some((checksum, kind)), true) = (checksum, is_requested("Checksum")) {
             xml.open("Checksum");
@@ -145,14 +87,9 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     }
     let mut reply = reply::result(xml);
     let headers: &mut HeaderMap = reply.headers_mut();
-    reply::insert(headers, "last-modified", &http_date(stored.modified))?;
+    insert_header(headers, "last-modified", &http_date(stored.modified))?;
     reply::version(headers, &admitted.bucket, &stored.version)?;
     Ok(reply)
-}
-
-/// Writes a checksum element, which is named after the algorithm.
-pub(super) fn write_checksum(xml: &mut Xml, checksum: &Checksum) {
-    xml.text(checksum.algorithm.element(), checksum.text());
 }
 
 fn write_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Error> {
@@ -196,19 +133,4 @@ fn write_parts(xml: &mut Xml, request: &Request, index: &Index) -> Result<(), Er
     }
     xml.close();
     Ok(())
-}
-
-/// Adds the checksum headers to a response.
-pub(super) fn add_checksum_headers(
-    headers: &mut HeaderMap,
-    checksum: Option<&Checksum>,
-    kind: Option<ChecksumType>,
-) -> Result<(), Error> {
-    if let Some(checksum) = checksum {
-        reply::insert(headers, checksum.algorithm.header(), &checksum.text())?;
-    }
-    match kind {
-        Some(kind) => reply::insert(headers, "x-amz-checksum-type", kind.name()),
-        None => Ok(()),
-    }
 }

@@ -10,6 +10,7 @@ use strongroom_aws::s3::{Code, Error, Operation};
 use crate::body::Incoming;
 use crate::documents;
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::reply::{self, Reply};
 use crate::request::Request;
 use crate::store::StoreError;
@@ -131,7 +132,7 @@ fn relay(response: BucketResponse) -> Result<Reply, Error> {
     let mut reply = reply::full(status, response.body);
     let headers: &mut HeaderMap = reply.headers_mut();
     for (name, value) in &response.headers {
-        reply::insert(headers, name, value)?;
+        insert_header(headers, name, value)?;
     }
     Ok(reply)
 }

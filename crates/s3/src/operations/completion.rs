@@ -7,10 +7,10 @@ use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 use strongroom_crypto::legacy_digest::Md5;
 
+use super::checksums::{open_checksum, upload_checksums};
 use super::conditions;
 use super::elements::{set_once, unquoted};
-use super::parts::{self, OpenUpload, checksums};
-use super::read::open_checksum;
+use super::parts::{self, OpenUpload};
 use super::upload_admission::admit_completed;
 use super::write::{add_write_headers, needs_md5, new_object};
 use crate::body::{Incoming, mismatch};
@@ -248,11 +248,11 @@ fn index(
     listed: &[ListedPart],
     selected: &[StoredPart],
 ) -> Result<Index, StoreError> {
-    let (algorithm, kind) = checksums(&open.upload);
+    let (algorithm, kind) = upload_checksums(&open.upload);
     let parts = listed.iter().zip(selected).map(|(listed, part)| {
         Ok(Part {
             number: part.number,
-            content: part.size,
+            size: part.size,
             checksum: part_checksum(open, listed, part)?,
         })
     });
@@ -271,7 +271,7 @@ fn part_checksum(
     listed: &ListedPart,
     part: &StoredPart,
 ) -> Result<Vec<u8>, StoreError> {
-    let (algorithm, _) = checksums(&open.upload);
+    let (algorithm, _) = upload_checksums(&open.upload);
     let stored = open_checksum(&open.key, &part.checksum)?;
     let stored = stored.filter(|stored| stored.algorithm == algorithm);
     let is_wrong = |claimed: &Checksum| match claimed.algorithm == algorithm {

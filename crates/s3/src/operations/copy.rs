@@ -8,13 +8,16 @@ use strongroom_aws::s3::input::{Directive, Tagging};
 use strongroom_aws::s3::{Code, Error, Source};
 use strongroom_base::hex;
 
+use super::checksums::{object_checksum, unknown_algorithm, write_checksum};
 use super::conditions::{self, Outcome};
-use super::read::checksum;
+use super::lookup::missing;
+use super::metadata;
 use super::write::{add_write_headers, needs_md5, new_object};
-use super::{attributes, missing};
+
 use crate::body::{Content, Declared};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
 use crate::gateway::{Gateway, envelope, object_state};
+use crate::headers::insert_header;
 use crate::keys::{COPY_SOURCE, CustomerKey, KeyAccess, OBJECT};
 use crate::object::{Envelope, ObjectName, Piece, Wrapped};
 use crate::reader::{ObjectReader, Opened};
@@ -115,7 +118,7 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     reject_unchanged_self_copy(request, &source.name_in_request)?;
     let attributes = copied_attributes(request, &source.stored)?;
     let (stored, opened) = (&source.stored, &source.opened);
-    let existing = checksum(stored, &opened.key, opened.index.as_ref());
+    let existing = object_checksum(stored, &opened.key, opened.index.as_ref());
     let existing = existing.map_err(|it| request.store_error(it))?;
     let requested = algorithm(request)?;
     let (written, envelope, checksum) = match &existing {
@@ -215,22 +218,11 @@ fn algorithm(request: &Request) -> Result<Option<Algorithm>, Error> {
     algorithm.map(Some).ok_or_else(unknown_algorithm)
 }
 
-pub(super) fn unknown_algorithm() -> Error {
-    let names: Vec<&str> = Algorithm::all().map(Algorithm::name).collect();
-    let names = names.join(", ");
-    Error::new(
-        Code::InvalidRequest,
-        format!(
-            "Checksum algorithm provided is unsupported. Please try again with any of the valid types: [{names}]"
-        ),
-    )
-}
-
 /// Returns the copy's headers and tags, from the source or the request as the directives specify.
 fn copied_attributes(request: &Request, stored: &StoredObject) -> Result<Attributes, Error> {
     let (input, source) = (request.input(), &stored.attributes);
     let headers = match input.metadata_directive {
-        Directive::Replace => attributes::headers(request)?,
+        Directive::Replace => metadata::headers(request)?,
         // S3 API, CopyObject: the redirect location is never copied.
         Directive::Copy => {
             let copied = source.headers.iter().filter(|(name, _)| name != REDIRECT);
@@ -276,7 +268,7 @@ fn respond(
     xml.text("LastModified", iso8601(written.modified));
     xml.text("ETag", format!("\"{}\"", written.etag));
     if let Some((checksum, kind)) = checksum {
-        attributes::write_checksum(&mut xml, &checksum);
+        write_checksum(&mut xml, &checksum);
         xml.text("ChecksumType", kind.name());
     }
     let mut reply = reply::result(xml);
@@ -297,7 +289,7 @@ pub(super) fn add_source_version(
     };
     match bucket.versioning {
         strongroom_aws::s3::admission::Versioning::Never => Ok(()),
-        _ => reply::insert(
+        _ => insert_header(
             headers,
             "x-amz-copy-source-version-id",
             &source.stored.version,

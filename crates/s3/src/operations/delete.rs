@@ -13,6 +13,7 @@ use super::elements::{boolean, set_once, unquoted};
 use crate::body::Incoming;
 use crate::documents::{self, DOCUMENT_BYTES_MAX};
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::reply::{self, Reply};
 use crate::request::{Request, check_names};
 use crate::store::{DeleteCondition, DeleteRequest, DeleteResult, Store, StoreError};
@@ -52,10 +53,10 @@ pub(super) async fn delete_object(
     let deleted = deleted.map_err(|it| request.store_error(it))?;
     let mut reply = reply::empty(StatusCode::NO_CONTENT);
     if deleted.is_marker {
-        reply::insert(reply.headers_mut(), "x-amz-delete-marker", "true")?;
+        insert_header(reply.headers_mut(), "x-amz-delete-marker", "true")?;
     }
     if let Some(version) = &deleted.version {
-        reply::insert(reply.headers_mut(), "x-amz-version-id", version)?;
+        insert_header(reply.headers_mut(), "x-amz-version-id", version)?;
     }
     Ok(reply)
 }

@@ -12,7 +12,7 @@ use super::elements::boolean;
 use crate::gateway::Gateway;
 use crate::reply::{self, Reply};
 use crate::request::{Request, invalid_argument};
-use crate::store::{Entry, ListOptions, ListedObject, PAGE_ENTRIES_MAX, Page, PageMarker};
+use crate::store::{Entry, ListOptions, ListedObject, PAGE_ENTRIES_MAX, Page, PageMarker, Upload};
 use crate::time::iso8601;
 use crate::xml::Xml;
 
@@ -206,6 +206,13 @@ pub(super) fn write_prefixes<T>(xml: &mut Xml, page: &Page<T>, encoding: Encodin
             xml.text("Prefix", encoding.encode(prefix)).close();
         }
     }
+}
+
+/// Writes an upload's initiator, owner and storage class.
+pub(super) fn write_initiator(xml: &mut Xml, upload: &Upload, admitted: &Admitted) {
+    xml.open("Initiator").text("ID", &upload.initiator).close();
+    write_owner(xml, "Owner", &admitted.bucket.account);
+    xml.text("StorageClass", "STANDARD");
 }
 
 pub(super) fn write_owner(xml: &mut Xml, element: &'static str, account: &str) {

@@ -6,11 +6,15 @@ use http::{HeaderMap, StatusCode};
 use strongroom_aws::s3::admission::Admitted;
 use strongroom_aws::s3::{Code, Error};
 
-use super::read::open_checksum;
+use super::checksums::{
+    add_checksum_headers, open_checksum, upload_checksums, write_checksum, write_upload_checksums,
+};
+use super::copy;
+use super::listing::write_initiator;
 use super::write::needs_md5;
-use super::{attributes, copy, range, upload_admission};
+use super::{range, upload_admission};
 use crate::body::{Content, Declared, Incoming};
-use crate::checksum::{Algorithm, ChecksumType};
+use crate::checksum::Algorithm;
 use crate::gateway::{Gateway, envelope};
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{ContentKey, Envelope, Piece, Wrapped};
@@ -83,7 +87,7 @@ pub(super) async fn upload(
 ) -> Result<Reply, Error> {
     let open = open(gateway, request).await?;
     let number = number(request)?;
-    let (stored_algorithm, _) = checksums(&open.upload);
+    let (stored_algorithm, _) = upload_checksums(&open.upload);
     let mut declared = Declared::parse(request, stored_algorithm)?;
     require_algorithm(&open.upload, declared.client_algorithm())?;
     declared.stored_algorithm = stored_algorithm;
@@ -97,7 +101,7 @@ pub(super) async fn upload(
     let headers = reply.headers_mut();
     reply::etag(headers, &part.etag)?;
     reply::encryption(headers, &open.envelope.wrapped, request)?;
-    attributes::add_checksum_headers(headers, claimed.as_ref().or(stream.checksum()), None)?;
+    add_checksum_headers(headers, claimed.as_ref().or(stream.checksum()), None)?;
     Ok(reply)
 }
 
@@ -117,7 +121,7 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     }
     let mut declared = Declared::with_length(
         range.end.saturating_sub(range.start),
-        checksums(&open.upload).0,
+        upload_checksums(&open.upload).0,
     );
     declared.needs_md5 = needs_md5(gateway, &open.envelope);
     let reader = ObjectReader::new(&source.stored, &source.opened, range).await;
@@ -128,7 +132,7 @@ pub(super) async fn copy(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     xml.text("LastModified", iso8601(part.modified));
     xml.text("ETag", format!("\"{}\"", part.etag));
     if let Some(checksum) = stream.checksum() {
-        attributes::write_checksum(&mut xml, checksum);
+        write_checksum(&mut xml, checksum);
     }
     let mut reply = reply::result(xml);
     let headers: &mut HeaderMap = reply.headers_mut();
@@ -161,13 +165,6 @@ fn number(request: &Request) -> Result<u16, Error> {
         let message = "Part number must be an integer between 1 and 10000, inclusive";
         invalid_argument(message, "partNumber", text)
     })
-}
-
-/// Returns the checksum algorithm and type chosen at creation, or S3's defaults.
-pub(super) fn checksums(upload: &Upload) -> (Algorithm, ChecksumType) {
-    let (algorithm, kind) = upload.checksums;
-    let chosen = Algorithm::from_number(algorithm).zip(ChecksumType::from_number(kind));
-    chosen.unwrap_or((Algorithm::Crc64Nvme, ChecksumType::FullObject))
 }
 
 /// S3 API, UploadPart: every part must use the upload's checksum algorithm, if it chose one.
@@ -210,8 +207,8 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     xml.optional("NextPartNumberMarker", page.last().map(|part| part.number));
     xml.text("MaxParts", max)
         .text("IsTruncated", parts.len() > max);
-    super::uploads::write_initiator(&mut xml, &upload, &admitted);
-    super::uploads::write_upload_checksums(&mut xml, &upload);
+    write_initiator(&mut xml, &upload, &admitted);
+    write_upload_checksums(&mut xml, &upload);
     let has_checksums = upload.checksums.0 != 0;
     let key = match has_checksums || CustomerKey::from_request(request, OBJECT)?.is_some() {
         false => None,
@@ -225,9 +222,7 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         if let Some(key) = key.as_ref().filter(|_| has_checksums) {
             let checksum = open_checksum(key, &part.checksum);
             let checksum = checksum.map_err(|it| request.store_error(it))?;
-            checksum
-                .iter()
-                .for_each(|it| attributes::write_checksum(&mut xml, it));
+            checksum.iter().for_each(|it| write_checksum(&mut xml, it));
         }
         xml.close();
     }

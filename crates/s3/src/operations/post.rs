@@ -10,6 +10,7 @@ use strongroom_aws::uri::encode;
 use super::write::Prepared;
 use crate::body::{BodyStream, Content, Declared, FormData, Incoming, LENGTH_MAX, Sender};
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::reply::{self, Reply};
 use crate::request::Request;
 use crate::spool::Spool;
@@ -81,7 +82,7 @@ fn success(request: &Request, form: &Form, etag: &str) -> Result<Reply, Error> {
         }
         (None, _) => reply::empty(StatusCode::NO_CONTENT),
     };
-    reply::insert(
+    insert_header(
         reply.headers_mut(),
         "location",
         &redirect.unwrap_or(location),

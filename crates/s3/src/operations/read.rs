@@ -7,12 +7,14 @@ use http::{HeaderMap, StatusCode};
 use strongroom_aws::s3::admission::{Admitted, Versioning};
 use strongroom_aws::s3::{Code, Error, Operation};
 
+use super::checksums::{add_object_checksum, add_part_checksum};
 use super::conditions::{self, Outcome};
-use super::{admit_read, attributes, missing, range};
-use crate::checksum::{Algorithm, Checksum, ChecksumType};
+use super::lookup::{admit_read, missing};
+use super::range;
 use crate::gateway::{Gateway, envelope};
+use crate::headers::insert_header;
 use crate::keys::{CustomerKey, OBJECT};
-use crate::object::{ContentKey, Index, Piece, Wrapped, open_bytes};
+use crate::object::{Index, Wrapped};
 use crate::reader::{ObjectReader, Opened};
 use crate::reply::{self, ObjectBody, Reply};
 use crate::request::{Request, invalid_argument};
@@ -71,7 +73,7 @@ pub(super) async fn read(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
         }
         false => None,
     };
-    respond(gateway, request, &stored, opened, &options, headers).await
+    respond(request, &stored, opened, &options, headers).await
 }
 
 /// The options of a GetObject or HeadObject request.
@@ -82,7 +84,6 @@ struct ReadOptions {
 }
 
 async fn respond(
-    gateway: &Gateway,
     request: &Request,
     stored: &StoredObject,
     opened: Option<Opened>,
@@ -110,11 +111,11 @@ async fn respond(
         add_part_checksum(&mut headers, index, part)?;
     }
     let length = selected.end.saturating_sub(selected.start);
-    reply::insert(&mut headers, "content-length", &length.to_string())?;
+    insert_header(&mut headers, "content-length", &length.to_string())?;
     if range.is_some() && stored.size > 0 {
         let last = selected.end.saturating_sub(1);
         let value = format!("bytes {}-{last}/{}", selected.start, stored.size);
-        reply::insert(&mut headers, "content-range", &value)?;
+        insert_header(&mut headers, "content-range", &value)?;
     }
     let body = match opened.filter(|_| !options.is_head) {
         Some(opened) => content(stored, &opened, selected).await,
@@ -160,8 +161,8 @@ fn delete_marker_response(
     let resource = format!("/{}/{}", request.bucket, request.key);
     let error = error.in_region(&admitted.bucket.region);
     let mut reply = reply::error(&error, &resource, &request.ids);
-    reply::insert(reply.headers_mut(), "x-amz-delete-marker", "true")?;
-    reply::insert(reply.headers_mut(), "x-amz-version-id", version)?;
+    insert_header(reply.headers_mut(), "x-amz-delete-marker", "true")?;
+    insert_header(reply.headers_mut(), "x-amz-version-id", version)?;
     Ok(reply)
 }
 
@@ -172,9 +173,9 @@ fn describe(
     admitted: &Admitted,
     stored: &StoredObject,
 ) -> Result<(), Error> {
-    reply::insert(headers, "content-type", DEFAULT_CONTENT_TYPE)?;
+    insert_header(headers, "content-type", DEFAULT_CONTENT_TYPE)?;
     for (name, value) in &stored.attributes.headers {
-        reply::insert(headers, name, value)?;
+        insert_header(headers, name, value)?;
     }
     for (parameter, name) in OVERRIDES {
         let Some(value) = request.parameter(parameter) else {
@@ -186,17 +187,17 @@ fn describe(
                 "Request specific response headers cannot be used for anonymous GET requests.",
             ));
         }
-        reply::insert(headers, name, value)?;
+        insert_header(headers, name, value)?;
     }
-    reply::insert(headers, "accept-ranges", "bytes")?;
-    reply::insert(headers, "last-modified", &http_date(stored.modified))?;
+    insert_header(headers, "accept-ranges", "bytes")?;
+    insert_header(headers, "last-modified", &http_date(stored.modified))?;
     reply::etag(headers, &stored.etag)?;
     if admitted.bucket.versioning != Versioning::Never {
         reply::version(headers, &admitted.bucket, &stored.version)?;
     }
     match stored.attributes.tags.len() {
         count @ 1.. if admitted.may_count_tags => {
-            reply::insert(headers, "x-amz-tagging-count", &count.to_string())
+            insert_header(headers, "x-amz-tagging-count", &count.to_string())
         }
         _ => Ok(()),
     }
@@ -243,7 +244,7 @@ fn part_range(
     let parts = index.parts.iter().take(before).map(|part| part.size);
     parts.for_each(|content| start = start.saturating_add(content));
     let found = index.parts.get(before).ok_or_else(missing)?;
-    reply::insert(
+    insert_header(
         headers,
         "x-amz-mp-parts-count",
         &index.parts.len().to_string(),
@@ -257,69 +258,4 @@ fn if_range_fails(request: &Request, stored: &StoredObject) -> bool {
         return false;
     };
     tag.trim_matches('"') != stored.etag && tag != http_date(stored.modified)
-}
-
-fn add_object_checksum(
-    headers: &mut HeaderMap,
-    stored: &StoredObject,
-    key: &ContentKey,
-    index: Option<&Index>,
-) -> Result<(), StoreError> {
-    let Some((checksum, kind)) = checksum(stored, key, index)? else {
-        return Ok(());
-    };
-    let parts = match (kind, index) {
-        (ChecksumType::Composite, Some(index)) => format!("-{}", index.parts.len()),
-        _ => String::new(),
-    };
-    let text = format!("{}{parts}", checksum.text());
-    let value = reply::insert(headers, checksum.algorithm.header(), &text)
-        .and_then(|()| reply::insert(headers, "x-amz-checksum-type", kind.name()));
-    value.map_err(StoreError::Client)
-}
-
-/// Adds the checksum of the part with this number, counted from 1, if it has one.
-fn add_part_checksum(headers: &mut HeaderMap, index: &Index, number: u16) -> Result<(), Error> {
-    let part = index.parts.get(usize::from(number).saturating_sub(1));
-    let part = part.filter(|part| !part.checksum.is_empty());
-    let (Some(whole), Some(part)) = (&index.checksum, part) else {
-        return Ok(());
-    };
-    let checksum = Checksum {
-        algorithm: whole.checksum.algorithm,
-        value: part.checksum.clone(),
-    };
-    attributes::add_checksum_headers(headers, Some(&checksum), Some(whole.kind))
-}
-
-/// Returns an object's checksum and its type, if it has one.
-pub(super) fn checksum(
-    stored: &StoredObject,
-    key: &ContentKey,
-    index: Option<&Index>,
-) -> Result<Option<(Checksum, ChecksumType)>, StoreError> {
-    if let Some(index) = index {
-        let whole = index.checksum.clone();
-        return Ok(whole.map(|whole| (whole.checksum, whole.kind)));
-    }
-    let checksum = open_checksum(key, &stored.attributes.checksum)?;
-    Ok(checksum.map(|checksum| (checksum, ChecksumType::FullObject)))
-}
-
-/// Decrypts a sealed checksum. An empty value means that there is none.
-pub(super) fn open_checksum(
-    key: &ContentKey,
-    sealed: &[u8],
-) -> Result<Option<Checksum>, StoreError> {
-    if sealed.is_empty() {
-        return Ok(None);
-    }
-    let corrupt = || StoreError::Corrupt("a checksum");
-    let plaintext = open_bytes(key, Piece::Checksum, sealed)?;
-    let (number, value) = plaintext.split_first().ok_or_else(corrupt)?;
-    let algorithm = Algorithm::from_number(*number).ok_or_else(corrupt)?;
-    Ok(Some(Checksum {
-        algorithm,
-        value: value.to_vec(),
-    }))
 }

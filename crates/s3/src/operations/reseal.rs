@@ -7,7 +7,8 @@ use strongroom_aws::s3::admission::Details;
 use strongroom_aws::s3::{Code, Error};
 
 use super::elements::{boolean, set_once};
-use super::{admit_change, retry};
+use super::lookup::admit_change;
+use super::retry;
 use crate::body::Incoming;
 use crate::documents;
 use crate::gateway::{Gateway, envelope};

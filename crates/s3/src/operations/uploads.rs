@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use strongroom_aws::s3::admission::Admitted;
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 
-use super::listing::{ListParameters, write_owner, write_prefixes};
-use super::parts::{self, checksums};
-use super::{attributes, conditions, copy, upload_admission};
+use super::checksums::{unknown_algorithm, write_upload_checksums};
+use super::listing::{ListParameters, write_initiator, write_prefixes};
+use super::{conditions, metadata, parts, upload_admission};
 use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::keys::{CustomerKey, OBJECT};
 use crate::reply::{self, Reply};
 use crate::request::Request;
@@ -22,7 +22,7 @@ use crate::xml::Xml;
 pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<Reply, Error> {
     let customer = CustomerKey::from_request(request, OBJECT)?;
     let admitted = gateway.admit(request, None).await?;
-    let mut attributes = attributes::for_write(request)?;
+    let mut attributes = metadata::for_write(request)?;
     let checksums = chosen_checksums(request)?;
     // Reject preconditions that the completion could not evaluate.
     conditions::for_write(request)?;
@@ -60,8 +60,8 @@ pub(super) async fn create(gateway: &Arc<Gateway>, request: &Request) -> Result<
     let headers = reply.headers_mut();
     reply::encryption(headers, &envelope.wrapped, request)?;
     if let Some((algorithm, kind)) = checksums {
-        reply::insert(headers, "x-amz-checksum-algorithm", algorithm.name())?;
-        reply::insert(headers, "x-amz-checksum-type", kind.name())?;
+        insert_header(headers, "x-amz-checksum-algorithm", algorithm.name())?;
+        insert_header(headers, "x-amz-checksum-type", kind.name())?;
     }
     Ok(reply)
 }
@@ -89,7 +89,7 @@ fn chosen_checksums(request: &Request) -> Result<Option<(Algorithm, ChecksumType
             )),
         };
     };
-    let algorithm = Algorithm::from_name(&algorithm).ok_or_else(copy::unknown_algorithm)?;
+    let algorithm = Algorithm::from_name(&algorithm).ok_or_else(unknown_algorithm)?;
     let kind = match kind {
         None => algorithm.default_type(),
         Some(name) => ChecksumType::from_name(&name)
@@ -174,20 +174,4 @@ pub(super) async fn list(gateway: &Arc<Gateway>, request: &Request) -> Result<Re
     }
     write_prefixes(&mut xml, &page, encoding);
     Ok(reply::result(xml))
-}
-
-/// Writes an upload's initiator, owner and storage class.
-pub(super) fn write_initiator(xml: &mut Xml, upload: &Upload, admitted: &Admitted) {
-    xml.open("Initiator").text("ID", &upload.initiator).close();
-    write_owner(xml, "Owner", &admitted.bucket.account);
-    xml.text("StorageClass", "STANDARD");
-}
-
-/// Writes an upload's checksum algorithm and type, if the client chose them.
-pub(super) fn write_upload_checksums(xml: &mut Xml, upload: &Upload) {
-    if upload.checksums.0 != 0 {
-        let (algorithm, kind) = checksums(upload);
-        xml.text("ChecksumAlgorithm", algorithm.name());
-        xml.text("ChecksumType", kind.name());
-    }
 }

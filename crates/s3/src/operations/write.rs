@@ -7,10 +7,12 @@ use strongroom_aws::s3::Error;
 use strongroom_aws::s3::admission::Admitted;
 use strongroom_base::hex;
 
-use super::{attributes, conditions};
+use super::checksums::add_checksum_headers;
+use super::{conditions, metadata};
 use crate::body::{Content, Declared, Incoming};
 use crate::checksum::{Algorithm, ChecksumType};
 use crate::gateway::Gateway;
+use crate::headers::insert_header;
 use crate::keys::{CustomerKey, OBJECT};
 use crate::object::{ContentKey, Envelope, Piece, Wrapped};
 use crate::reply::{self, Reply};
@@ -45,7 +47,7 @@ impl Prepared {
     pub(super) async fn new(gateway: &Gateway, request: &Request) -> Result<Self, Error> {
         let customer = CustomerKey::from_request(request, OBJECT)?;
         let admitted = gateway.admit(request, None).await?;
-        let attributes = attributes::for_write(request)?;
+        let attributes = metadata::for_write(request)?;
         let condition = conditions::for_write(request)?;
         let key = gateway.keys.generate_content_key();
         let sealed = gateway
@@ -90,7 +92,7 @@ impl Prepared {
         let written = written.map_err(|it| request.store_error(it))?;
         let mut headers = HeaderMap::new();
         add_write_headers(&mut headers, request, &self.envelope, &written)?;
-        attributes::add_checksum_headers(
+        add_checksum_headers(
             &mut headers,
             stream.checksum(),
             Some(ChecksumType::FullObject),
@@ -111,7 +113,7 @@ pub(super) fn new_object<'w>(
     admitted: &'w Admitted,
     attributes: Attributes,
     envelope: &Envelope,
-    content: u64,
+    size: u64,
     condition: Condition,
 ) -> NewObject<'w> {
     NewObject {
@@ -122,7 +124,7 @@ pub(super) fn new_object<'w>(
             envelope: envelope.encode(),
             ..attributes
         },
-        content,
+        size,
         condition,
     }
 }
@@ -136,12 +138,12 @@ pub(super) fn add_write_headers(
 ) -> Result<(), Error> {
     reply::etag(headers, &written.etag)?;
     if let Some(version) = &written.version {
-        reply::insert(headers, "x-amz-version-id", version)?;
+        insert_header(headers, "x-amz-version-id", version)?;
     }
     reply::encryption(headers, &envelope.wrapped, request)?;
     let context = "x-amz-server-side-encryption-context";
     match (request.header(context), &envelope.wrapped) {
-        (Some(text), Wrapped::Kms { .. }) => reply::insert(headers, context, &text),
+        (Some(text), Wrapped::Kms { .. }) => insert_header(headers, context, &text),
         _ => Ok(()),
     }
 }

@@ -3,15 +3,20 @@
 //! store's.
 
 mod attributes;
+mod body;
 mod buckets;
 mod cleanup;
 mod client;
 mod copying;
 mod data;
+mod errors;
 mod key_names;
 mod listing;
 mod lookup;
 mod parts;
+mod query;
+mod response;
+mod target;
 mod uploads;
 mod writes;
 
@@ -27,7 +32,7 @@ use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
 
 use self::client::Client;
-pub use self::client::Target;
+pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
     Lookup, NewObject, Page, SealedStream, Store, StoreError, StoreFuture, StoredObject,

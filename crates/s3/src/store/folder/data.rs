@@ -127,7 +127,7 @@ impl FolderData {
 
 impl Data for FolderData {
     fn read(&self, range: Range<u64>) -> Box<dyn DataReader> {
-        Box::new(FolderReading {
+        Box::new(FolderReader {
             files: Arc::clone(&self.files),
             segments: Arc::clone(&self.segments),
             _pin: Arc::clone(&self.pin),
@@ -149,7 +149,7 @@ impl Data for FolderData {
 }
 
 /// Reads a range of an object's segments.
-struct FolderReading {
+struct FolderReader {
     files: Arc<Files>,
     segments: Arc<Segments>,
     _pin: Arc<Pin>,
@@ -163,7 +163,7 @@ struct FolderReading {
     file: Option<File>,
 }
 
-impl FolderReading {
+impl FolderReader {
     /// Returns the segment and range of the next read.
     fn advance<'s>(
         &mut self,
@@ -193,7 +193,7 @@ impl FolderReading {
     }
 }
 
-impl DataReader for FolderReading {
+impl DataReader for FolderReader {
     fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>> {
         Box::pin(async move {
             let segments = Arc::clone(&self.segments);

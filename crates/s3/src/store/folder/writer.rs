@@ -1,7 +1,8 @@
 //! The thread that writes to `index.db`, with group commit: queued changes share one transaction
 //! and one sync. No change is acknowledged before it is durable.
 
-use std::io::{self, Write as _};
+use std::io;
+use std::io::Write as _;
 use std::sync::{Mutex, PoisonError};
 use std::thread::JoinHandle;
 

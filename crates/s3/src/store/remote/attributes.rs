@@ -4,12 +4,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderMap;
-use strongroom_aws::s3::{Code, Error};
+use strongroom_aws::s3::{Code, Error, latin1};
 use strongroom_aws::uri::encode;
 
-use super::client::parse;
-use crate::reply;
-use crate::request::latin1;
+use super::response::parse;
+use crate::headers::insert_header;
 use crate::store::{Attributes, Condition, StoreError};
 use crate::xml::Xml;
 
@@ -49,7 +48,7 @@ pub(super) fn to_headers(
     }
     let envelope = (ENVELOPE.to_owned(), envelope);
     for (name, value) in attributes.headers.iter().chain([&envelope]) {
-        reply::insert(&mut headers, name, value).map_err(StoreError::Client)?;
+        insert_header(&mut headers, name, value).map_err(StoreError::Client)?;
     }
     let mut tags = String::new();
     for (key, value) in &attributes.tags {
@@ -61,7 +60,7 @@ pub(super) fn to_headers(
         encode(value.as_bytes(), &mut tags);
     }
     if !tags.is_empty() {
-        reply::insert(&mut headers, "x-amz-tagging", &tags).map_err(StoreError::Client)?;
+        insert_header(&mut headers, "x-amz-tagging", &tags).map_err(StoreError::Client)?;
     }
     Ok(headers)
 }
@@ -73,7 +72,7 @@ pub(super) fn conditions(condition: &Condition) -> Result<HeaderMap, StoreError>
     let absent = condition.is_absent.then(|| "*".to_owned());
     for (name, value) in [("if-match", etag), ("if-none-match", absent)] {
         if let Some(value) = value {
-            reply::insert(&mut headers, name, &value).map_err(StoreError::Client)?;
+            insert_header(&mut headers, name, &value).map_err(StoreError::Client)?;
         }
     }
     Ok(headers)

@@ -12,11 +12,11 @@ use strongroom_base::Instant;
 use tokio::sync::OwnedRwLockReadGuard;
 use tracing::warn;
 
-use super::client::{
-    Target, empty_body, failed, from_response, is_unavailable, is_unsupported, parse, unsupported,
-    version_id,
-};
-use super::listing::{Kind, Query};
+use super::body::empty_body;
+use super::errors::{failed, from_response, is_unavailable, is_unsupported, unsupported};
+use super::query::{Kind, Query};
+use super::response::{parse, version_id};
+use super::target::Target;
 use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup};
 use crate::store::{Binding, NULL_VERSION, StoreError, StoreFuture};
 use crate::xml::Xml;

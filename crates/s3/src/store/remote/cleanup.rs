@@ -7,8 +7,9 @@ use std::time::Duration;
 use http::Method;
 use tracing::warn;
 
-use super::client::{Target, header};
-use super::listing::{Kind, Query};
+use super::query::{Kind, Query};
+use super::response::header;
+use super::target::Target;
 use super::{Inner, OWN_PREFIX, concurrently};
 use crate::store::{StoreError, StoreFuture, Upload};
 

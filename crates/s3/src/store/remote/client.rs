@@ -1,9 +1,7 @@
 //! The HTTP client for a remote store. Requests are signed with an unsigned payload, since the
 //! ciphertext authenticates itself.
 
-use std::pin::Pin;
 use std::sync::{Arc, PoisonError, RwLock};
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -11,23 +9,21 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
 use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Uri};
-use http_body::{Body, Frame, SizeHint};
-use http_body_util::{BodyExt, Empty, Full};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use strongroom_aws::s3::{Code, Error};
 use strongroom_aws::sigv4::{self, S3};
-use strongroom_aws::uri::encode;
 use strongroom_base::Clock;
 use strongroom_client::{Credentials, Endpoint, Flow, Flowing, Unreachable};
 use strongroom_crypto::legacy_digest::Md5;
-use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use super::body::{ChannelBody, RequestBody, empty_body, full_body, pump};
+use super::errors::{failed, from_response};
+use super::response::parse;
+use super::target::Target;
+use crate::headers::insert_header;
 use crate::pool::ConnectionPool;
-use crate::reply;
-use crate::request::latin1;
-use crate::store::{NULL_VERSION, SealedStream, StoreError};
-use crate::xml;
+use crate::store::{SealedStream, StoreError};
 
 /// Timeout for the response headers of a request that transfers no content.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -37,67 +33,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum size of a buffered response. The largest is a listing of 1,000 keys.
 const DOCUMENT_BYTES_MAX: usize = 8 << 20;
-/// The number of body frames that are queued for the connection.
-const QUEUED_FRAMES_MAX: usize = 1;
-const METADATA_TOO_LARGE: &str = "The metadata and the object's encrypted key together exceed the \
-    limit of the backing store. Shorten the metadata or the encryption context.";
+
 const UNSIGNED: HeaderValue = HeaderValue::from_static("UNSIGNED-PAYLOAD");
-
-/// The bucket, key and query parameters of a request to a remote store.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    bucket: String,
-    key: String,
-    parameters: Vec<(&'static str, String)>,
-}
-
-impl Target {
-    /// Names an object, or the bucket itself if `key` is empty.
-    pub(super) fn new(bucket: &str, key: &str) -> Self {
-        Self {
-            bucket: bucket.to_owned(),
-            key: key.to_owned(),
-            parameters: Vec::new(),
-        }
-    }
-
-    /// Returns a copy with one more query parameter.
-    pub(super) fn with(&self, name: &'static str, value: impl ToString) -> Self {
-        let mut target = self.clone();
-        target.parameters.push((name, value.to_string()));
-        target
-    }
-
-    /// Returns a copy that names `version`, if one is given.
-    pub(super) fn with_version(&self, version: Option<&str>) -> Self {
-        match version {
-            Some(version) => self.with("versionId", version),
-            None => self.clone(),
-        }
-    }
-
-    /// Returns `BUCKET/KEY?PARAMETERS`, percent-encoded.
-    pub(super) fn path(&self) -> String {
-        let mut path = String::new();
-        encode(self.bucket.as_bytes(), &mut path);
-        if !self.key.is_empty() {
-            path.push('/');
-        }
-        for (at, part) in self.key.split('/').enumerate() {
-            if at > 0 {
-                path.push('/');
-            }
-            encode(part.as_bytes(), &mut path);
-        }
-        for (at, (name, value)) in self.parameters.iter().enumerate() {
-            path.push(if at == 0 { '?' } else { '&' });
-            path.push_str(name);
-            path.push('=');
-            encode(value.as_bytes(), &mut path);
-        }
-        path
-    }
-}
 
 /// Signs requests and sends them over pooled connections.
 pub(super) struct Client {
@@ -106,28 +43,6 @@ pub(super) struct Client {
     credentials: RwLock<Credentials>,
     clock: Arc<dyn Clock>,
     pool: ConnectionPool<Flow>,
-}
-
-/// A request body and its length.
-pub(super) type RequestBody = (Flowing, u64);
-
-pub(super) fn empty_body() -> RequestBody {
-    (
-        Empty::new().map_err(|never| match never {}).boxed_unsync(),
-        0,
-    )
-}
-
-/// Returns a body that is held in memory.
-pub(super) fn full_body(body: impl Into<Bytes>) -> RequestBody {
-    let body = body.into();
-    let length = body.len() as u64;
-    (
-        Full::new(body)
-            .map_err(|never| match never {})
-            .boxed_unsync(),
-        length,
-    )
 }
 
 impl Client {
@@ -315,10 +230,6 @@ impl Client {
     }
 }
 
-pub(super) fn failed(error: &dyn std::fmt::Display) -> StoreError {
-    StoreError::Failed(format!("the S3 store: {error}"))
-}
-
 /// A response whose body may still be arriving.
 pub(super) struct Response {
     client: Arc<Client>,
@@ -374,190 +285,10 @@ impl Response {
     }
 }
 
-/// Calls `visit` with the path below `root` and the text of each element. A response that is empty,
-/// truncated or has another root is a failure of the store, not of the client.
-pub(super) fn parse(
-    document: &[u8],
-    root: &str,
-    mut visit: impl FnMut(&str, String),
-) -> Result<(), StoreError> {
-    let read = xml::read(document.trim_ascii_start(), |path, text| {
-        match path.split_once('/').unwrap_or((path, "")) {
-            (found, _) if found != root => return Err(Code::MalformedXml.into()),
-            (_, below) => visit(below, text),
-        }
-        Ok(())
-    });
-    read.map_err(|_| failed(&format!("a response is not a complete {root}")))
-}
-
-/// Returns the text of a required element, without surrounding quotes.
-pub(super) fn element(document: &[u8], root: &str, name: &str) -> Result<String, StoreError> {
-    let mut found = None;
-    parse(document, root, |path, text| {
-        if path == name && !text.is_empty() {
-            found = Some(text.trim_matches('"').to_owned());
-        }
-    })?;
-    found.ok_or_else(|| failed(&format!("{root} has no {name}")))
-}
-
 pub(super) fn header_map(pairs: &[(&str, &str)]) -> Result<HeaderMap, StoreError> {
     let mut headers = HeaderMap::new();
     for (name, value) in pairs {
-        reply::insert(&mut headers, name, value).map_err(StoreError::Client)?;
+        insert_header(&mut headers, name, value).map_err(StoreError::Client)?;
     }
     Ok(headers)
-}
-
-pub(super) fn unsupported(feature: &str) -> StoreError {
-    let message = format!("The backing store does not support {feature}.");
-    StoreError::Client(Error::new(Code::NotImplemented, message))
-}
-
-/// Returns whether the store lacks an optional call, or the gateway's credentials do not allow it.
-pub(super) fn is_unavailable(error: &StoreError) -> bool {
-    matches!(error, StoreError::Denied) || is_unsupported(error)
-}
-
-pub(super) fn is_unsupported(error: &StoreError) -> bool {
-    matches!(error, StoreError::Client(error) if error.code == Code::NotImplemented)
-}
-
-/// Maps an error response of the store.
-pub(super) fn from_response(status: StatusCode, body: &[u8]) -> StoreError {
-    let (mut code, mut message) = (String::new(), String::new());
-    // A malformed body may still have yielded a code.
-    let _ = xml::read(body, |path, text| {
-        match path {
-            "Error/Code" => code = text,
-            "Error/Message" => message = text,
-            _ => {}
-        }
-        Ok(())
-    });
-    let relayed = |code, message: &str| StoreError::Client(Error::new(code, message));
-    match (code.as_str(), status) {
-        ("BucketAlreadyExists" | "BucketAlreadyOwnedByYou", _) => StoreError::ForeignBucket,
-        ("AccessDenied", _) => StoreError::Denied,
-        ("TooManyBuckets", _) => relayed(Code::TooManyBuckets, &message),
-        ("InvalidBucketName", _) => relayed(Code::InvalidBucketName, &message),
-        ("InvalidArgument", _) => relayed(Code::InvalidArgument, &message),
-        ("InvalidTag", _) => relayed(Code::InvalidTag, &message),
-        ("EntityTooLarge", _) => relayed(Code::EntityTooLarge, &message),
-        // Ranges are computed from the length that the object had.
-        (_, StatusCode::RANGE_NOT_SATISFIABLE) => StoreError::Replaced,
-        ("SlowDown", _) => StoreError::Client(Code::SlowDown.into()),
-        ("ConditionalRequestConflict", _) => {
-            StoreError::Client(Code::ConditionalRequestConflict.into())
-        }
-        ("MetadataTooLarge" | "RequestHeaderSectionTooLarge", _) => {
-            relayed(Code::MetadataTooLarge, METADATA_TOO_LARGE)
-        }
-        ("NotImplemented", _) | (_, StatusCode::NOT_IMPLEMENTED) => unsupported("this request"),
-        ("AuthorizationHeaderMalformed", _)
-        | (_, StatusCode::MOVED_PERMANENTLY | StatusCode::TEMPORARY_REDIRECT) => {
-            failed(&"the bucket is in another Region; check --store and --store-region")
-        }
-        ("NoSuchBucket", _) => StoreError::NoSuchBucket,
-        ("BucketNotEmpty", _) => StoreError::NotEmpty,
-        ("NoSuchUpload", _) => StoreError::NoSuchUpload,
-        ("InvalidPart", _) => StoreError::NoSuchPart,
-        ("PreconditionFailed", _) | (_, StatusCode::PRECONDITION_FAILED) => {
-            StoreError::PreconditionFailed
-        }
-        // These include keys that the store cannot represent.
-        (
-            "InvalidRequest"
-            | "KeyTooLongError"
-            | "InvalidObjectState"
-            | "ExistingObjectIsDirectory"
-            | "ExistingObjectIsFile",
-            _,
-        ) => relayed(Code::InvalidRequest, &message),
-        ("NoSuchKey" | "NoSuchVersion", _) | ("", StatusCode::NOT_FOUND) => {
-            StoreError::NoSuchObject
-        }
-        _ => failed(&format!("{status} {code}: {message}")),
-    }
-}
-
-/// A request body that is fed through a channel by [`pump`].
-struct ChannelBody {
-    pieces: mpsc::Receiver<Bytes>,
-    remaining: u64,
-}
-
-impl ChannelBody {
-    fn new(length: u64) -> (mpsc::Sender<Bytes>, Self) {
-        let (sender, pieces) = mpsc::channel(QUEUED_FRAMES_MAX);
-        let remaining = length;
-        (sender, Self { pieces, remaining })
-    }
-}
-
-/// Buffers a whole stream, and returns it once it is verified.
-pub(super) async fn buffer(stream: &mut dyn SealedStream) -> Result<BytesMut, StoreError> {
-    let mut buffered = BytesMut::new();
-    while let Some(piece) = stream.next().await? {
-        buffered.extend_from_slice(&piece);
-    }
-    Ok(buffered)
-}
-
-async fn pump(
-    stream: &mut dyn SealedStream,
-    pieces: mpsc::Sender<Bytes>,
-) -> Result<(), StoreError> {
-    while let Some(piece) = stream.next().await? {
-        if pieces.send(piece).await.is_err() {
-            // The store responded early or the connection closed. The request reports the error.
-            return Ok(());
-        }
-    }
-    Ok(())
-}
-
-impl Body for ChannelBody {
-    type Data = Bytes;
-    type Error = Box<dyn std::error::Error + Send + Sync>;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        if self.remaining == 0 {
-            return Poll::Ready(None);
-        }
-        let Some(piece) = ready!(self.pieces.poll_recv(context)) else {
-            return Poll::Ready(Some(Err("the body ended early".into())));
-        };
-        self.remaining = self.remaining.saturating_sub(piece.len() as u64);
-        Poll::Ready(Some(Ok(Frame::data(piece))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.remaining == 0
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.remaining)
-    }
-}
-
-/// Returns a header value, in which each character stands for one byte.
-pub(super) fn header(headers: &HeaderMap, name: &str) -> Option<String> {
-    let value = headers.get(name)?;
-    Some(latin1(value.as_bytes()).into_owned())
-}
-
-/// Returns the ETag of a response, without quotes.
-pub(super) fn etag(headers: &HeaderMap) -> Result<String, StoreError> {
-    let etag = header(headers, "etag").ok_or_else(|| failed(&"a response has no ETag"))?;
-    Ok(etag.trim_matches('"').to_owned())
-}
-
-/// Returns the version ID of a response, or the null version.
-pub(super) fn version_id(headers: &HeaderMap) -> String {
-    header(headers, "x-amz-version-id").unwrap_or_else(|| NULL_VERSION.to_owned())
 }

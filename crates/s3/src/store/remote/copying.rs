@@ -4,9 +4,12 @@
 use http::{HeaderMap, Method};
 use strongroom_aws::time::parse_iso8601;
 
+use super::body::{empty_body, full_body};
 use super::cleanup::Cleanup;
-use super::client::{Target, element, empty_body, etag, full_body, header, header_map};
+use super::client::header_map;
 use super::data::as_replaced;
+use super::response::{element, etag, header};
+use super::target::Target;
 use super::{Inner, REQUEST_BYTES_MAX, attributes};
 use crate::store::{Attributes, Condition, NewObject, StoreError, WriteResult};
 use crate::xml::Xml;

@@ -7,10 +7,13 @@ use bytes::BytesMut;
 use http::{Method, StatusCode};
 
 use super::Inner;
-use super::client::{Client, Response, Target, empty_body, etag, failed, header_map};
+use super::body::empty_body;
+use super::client::{Client, Response, header_map};
+use super::errors::failed;
+use super::response::etag;
+use super::target::Target;
 use crate::object::content_bytes;
-use crate::reader::read_footer;
-use crate::store::{Data, DataReader, Source, StoreError, StoreFuture};
+use crate::store::{Data, DataReader, Source, StoreError, StoreFuture, read_footer};
 
 /// The stored bytes of the object with this ETag.
 #[derive(Clone)]
@@ -40,7 +43,7 @@ impl RemoteData {
         if let Some(size) = inner.lengths.get(&name) {
             return Ok(size);
         }
-        let size = read_footer(self, self.length).await?.content;
+        let size = read_footer(self, self.length).await?.size;
         inner.lengths.insert(name, size);
         Ok(size)
     }
@@ -73,7 +76,7 @@ pub(super) fn as_replaced(error: StoreError) -> StoreError {
 
 impl Data for RemoteData {
     fn read(&self, range: Range<u64>) -> Box<dyn DataReader> {
-        Box::new(RemoteReading {
+        Box::new(RemoteReader {
             data: self.clone(),
             range,
             response: None,
@@ -85,14 +88,14 @@ impl Data for RemoteData {
     }
 }
 
-struct RemoteReading {
+struct RemoteReader {
     data: RemoteData,
     /// The bytes that have not arrived yet.
     range: Range<u64>,
     response: Option<Response>,
 }
 
-impl DataReader for RemoteReading {
+impl DataReader for RemoteReader {
     fn next(&mut self) -> StoreFuture<'_, Option<BytesMut>> {
         Box::pin(async move {
             if self.range.is_empty() {

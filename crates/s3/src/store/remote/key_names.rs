@@ -7,7 +7,9 @@ use http::StatusCode;
 use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::client::{Target, from_response, header};
+use super::errors::from_response;
+use super::response::header;
+use super::target::Target;
 use super::{BINDING_KEY, Inner, OWN_PREFIX};
 use crate::store::{NewObject, StoreError};
 

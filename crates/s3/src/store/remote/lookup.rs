@@ -6,11 +6,11 @@ use http::{HeaderMap, Method, StatusCode};
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::UnixMillis;
 
-use super::client::{
-    Target, etag, failed, from_response, header, is_unavailable, is_unsupported, version_id,
-};
 use super::data::{RemoteData, as_replaced};
-use super::listing::{Kind, Query};
+use super::errors::{failed, from_response, is_unavailable, is_unsupported};
+use super::query::{Kind, Query};
+use super::response::{etag, header, version_id};
+use super::target::Target;
 use super::{Inner, OWN_PREFIX, attributes, key_names};
 use crate::store::{Attributes, Lookup, NULL_VERSION, StoreError, StoredObject};
 use crate::time::parse_http_date;

@@ -14,9 +14,12 @@ use strongroom_aws::time::parse_iso8601;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_crypto::digest::sha256;
 
+use super::body::{buffer, full_body};
 use super::cleanup::{self, RECORD, UPLOADS_PREFIX};
-use super::client::{Target, buffer, etag, failed, full_body, parse};
-use super::listing::{Kind, Query, Row};
+use super::errors::failed;
+use super::query::{Kind, Query, Row};
+use super::response::{etag, parse};
+use super::target::Target;
 use super::{BUFFERED_BYTES_MAX, Inner, writes};
 use crate::object::content_bytes;
 use crate::store::{SealedStream, StoreError, StoredPart, Upload};

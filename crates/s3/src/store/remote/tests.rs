@@ -8,11 +8,13 @@ use strongroom_workers::Workers;
 use tokio::net::TcpListener;
 
 use super::{Remote, RemoteOptions};
+use crate::Gateway;
+use crate::Options;
+use crate::Service;
 use crate::http::{Listener, serve};
 use crate::store::contract::{Subject, all};
 use crate::store::folder::Folder;
 use crate::store::{Store, StoreError};
-use crate::{Gateway, Options, Service};
 
 #[allow(dead_code, reason = "the integration tests use the rest of the mock")]
 #[path = "../../../tests/it/service.rs"]

@@ -8,11 +8,14 @@ use http::{HeaderMap, Method};
 use strongroom_aws::s3::admission::Bucket;
 use strongroom_aws::s3::{Code, Error};
 
+use super::body::{empty_body, full_body};
 use super::cleanup::{Cleanup, RECORD, read_record};
-use super::client::{Target, empty_body, etag, failed, full_body};
-use super::listing::{self, Kind, Row};
+use super::errors::failed;
 use super::parts::{self, PART_BYTES_MIN, folder, own, target};
-use super::{Inner, buckets, copying, key_names, writes};
+use super::query::{Kind, Row};
+use super::response::etag;
+use super::target::Target;
+use super::{Inner, buckets, copying, key_names, listing, writes};
 use crate::object::stored_bytes;
 use crate::store::{Completion, ListOptions, Page, StoreError, StoredPart, Upload, WriteResult};
 

@@ -9,12 +9,12 @@ use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
+use super::body::{buffer, empty_body, full_body};
 use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::client::{
-    Target, buffer, empty_body, etag, from_response, full_body, header, is_unsupported,
-    unsupported, version_id,
-};
 use super::copying::{self, CopySource};
+use super::errors::{from_response, is_unsupported, unsupported};
+use super::response::{etag, header, version_id};
+use super::target::Target;
 use super::{
     BINDING_KEY, BUFFERED_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names,
     lookup,
