@@ -111,6 +111,17 @@ def test_a_bucket_key_asks_kms_once(s3: Client, account: str, bucket: str) -> No
     assert all(context == {"aws:s3:arn": f"arn:aws:s3:::{bucket}"} for context in contexts)
 
 
+def test_a_bucket_key_follows_its_alias_at_once(s3: Client, account: str, bucket: str) -> None:
+    kms, alias = clients.kms(account), f"alias/{bucket}"
+    kms.create_alias(AliasName=alias, TargetKeyId=buckets.new_key(account))
+    buckets.encrypted_by(s3, bucket, alias, with_bucket_key=True)
+    for key in (buckets.new_key(account), buckets.new_key(account)):
+        kms.update_alias(AliasName=alias, TargetKeyId=key)
+        assert s3.put_object(Bucket=bucket, Key="k")["SSEKMSKeyId"] == key
+        named = s3.put_object(Bucket=bucket, Key="k", ServerSideEncryption="aws:kms", SSEKMSKeyId=alias)
+        assert (named["SSEKMSKeyId"], named["BucketKeyEnabled"]) == (key, True)
+
+
 def test_rights_that_end_close_a_bucket_key_at_once(s3: Client, account: str, bucket: str) -> None:
     key = buckets.new_key(account)
     buckets.encrypted_by(s3, bucket, key, with_bucket_key=True)

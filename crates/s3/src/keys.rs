@@ -86,8 +86,15 @@ impl Keys {
             encryption.ok_or_else(|| internal("the admission has no encryption settings"))?;
         let (wrapping, wrapped) = match (encryption, customer) {
             (Encryption::Owned, _) => self.owned_wrapping_key(&admitted.bucket).await?,
-            (Encryption::Kms { key, is_bucket_key }, _) => {
-                self.kms_wrapping_key(admitted, name, key, *is_bucket_key)
+            (
+                Encryption::Kms {
+                    key,
+                    key_arn,
+                    is_bucket_key,
+                },
+                _,
+            ) => {
+                self.kms_wrapping_key(admitted, name, key, key_arn.as_deref(), *is_bucket_key)
                     .await?
             }
             (Encryption::Customer, Some(customer)) => {
@@ -121,9 +128,19 @@ impl Keys {
         admitted: &Admitted,
         name: ObjectName<'_>,
         key: &KmsKey,
+        key_arn: Option<&str>,
         is_bucket_key: bool,
     ) -> Result<(WrappingKey, Wrapped), Error> {
-        let generate = || self.generate_with_kms(admitted, name, key, is_bucket_key);
+        // KMS gets the name as the client wrote it, because policies can test `kms:RequestAlias`.
+        let generate = async || match self
+            .generate_with_kms(admitted, name, key, is_bucket_key)
+            .await?
+        {
+            (_, Wrapped::Kms { key, .. }) if key_arn.is_some_and(|arn| arn != key) => {
+                Err(Error::alias_changed())
+            }
+            generated => Ok(generated),
+        };
         if !is_bucket_key {
             return generate().await;
         }
@@ -141,7 +158,7 @@ impl Keys {
             Ok(generated)
         };
         let (bucket, context) = (&admitted.bucket.id, &key.context);
-        let cache_key = format!("{caller} {bucket} {} {context:?}", key.id);
+        let cache_key = format!("{caller} {bucket} {} {key_arn:?} {context:?}", key.id);
         self.for_writes.get_or_load(cache_key, generate).await
     }
 

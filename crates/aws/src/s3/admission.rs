@@ -301,6 +301,9 @@ pub enum Encryption {
     Kms {
         /// The KMS key and encryption context.
         key: KmsKey,
+        /// The key that `key.id` resolved to when the request was authorized. The gateway must use
+        /// no other. `None` for the alias of an AWS managed key, which never changes its target.
+        key_arn: Option<String>,
         /// Whether to use an S3 Bucket Key. If so, the service has already checked that the caller
         /// may use the KMS key.
         is_bucket_key: bool,

@@ -154,6 +154,14 @@ impl Error {
         }
     }
 
+    /// Creates the retryable error for a KMS alias that changed its target during the request.
+    pub fn alias_changed() -> Self {
+        Self::new(
+            Code::SlowDown,
+            "The KMS alias changed during the request. Try again.",
+        )
+    }
+
     /// Adds an XML element to the error.
     #[must_use]
     pub fn with(mut self, element: &str, text: impl Into<String>) -> Self {

@@ -79,7 +79,10 @@ pub(crate) fn parse(document: &[u8]) -> Result<(String, bool), Error> {
         _ => Err(Code::MalformedXml.into()),
     })?;
     let (key, is_bucket_key) = (key.unwrap_or_default(), is_bucket_key.unwrap_or_default());
-    match key.starts_with("arn:") && key.contains(":key/") {
+    let resource = key
+        .strip_prefix("arn:")
+        .and_then(|arn| arn.splitn(5, ':').nth(4));
+    match resource.is_some_and(|resource| resource.starts_with("key/")) {
         true => Ok((key, is_bucket_key)),
         false => Err(Code::MalformedXml.into()),
     }

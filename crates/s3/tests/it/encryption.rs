@@ -288,3 +288,18 @@ async fn a_copy_uses_the_encryption_of_its_destination() {
     assert!(copied.element("ChecksumSHA256").is_some());
     assert_eq!(gateway.get("/orders/e", &[]).await.body, content);
 }
+
+#[tokio::test]
+async fn only_the_authorized_kms_key_is_used() {
+    for rule in [Rule::Kms, Rule::BucketKey] {
+        let gateway = gateway(rule).await;
+        gateway.put("/secret/old", &[], b"x").await;
+        gateway.service.state().alias_target = Some("arn:aws:kms:us-east-1:111122223333:key/2");
+        let refused = gateway.send("PUT", "/secret/new", &[], "x").await;
+        assert_eq!(refused.error(), (503, "SlowDown".to_owned()), "{rule:?}");
+        assert_eq!(
+            gateway.send("GET", "/secret/new", &[], "").await.status,
+            404
+        );
+    }
+}

@@ -42,6 +42,8 @@ pub(crate) struct State {
     pub(crate) kms_error: Option<(&'static str, &'static str)>,
     /// The operation, caller and encryption context of each KMS call.
     pub(crate) kms_calls: Vec<(String, String, BTreeMap<String, String>)>,
+    /// The key that admission resolves the alias to, if not the one that KMS uses.
+    pub(crate) alias_target: Option<&'static str>,
     /// The admission requests received.
     pub(crate) admitted: Vec<Admit<'static>>,
     /// The number of [`VerifyChunks`] messages received.
@@ -203,7 +205,12 @@ impl State {
                 arn: caller.unwrap_or_default().to_owned(),
                 id: caller.unwrap_or_default().to_owned(),
             },
-            sealing: Some(encryption(headers, rule, &address)),
+            sealing: Some(encryption(
+                headers,
+                rule,
+                &address,
+                self.alias_target.unwrap_or(KEY_ARN),
+            )),
             source,
             refused: match &sent.details {
                 Details::Deletions { objects, .. } => (0..objects.len())
@@ -308,7 +315,12 @@ impl State {
     }
 }
 
-fn encryption(headers: &[(String, String)], rule: Rule, address: &Address) -> Encryption {
+fn encryption(
+    headers: &[(String, String)],
+    rule: Rule,
+    address: &Address,
+    key_arn: &str,
+) -> Encryption {
     if header(headers, "x-amz-server-side-encryption-customer-algorithm").is_some() {
         return Encryption::Customer;
     }
@@ -335,6 +347,7 @@ fn encryption(headers: &[(String, String)], rule: Rule, address: &Address) -> En
             id: "alias/objects".to_owned(),
             context,
         },
+        key_arn: Some(key_arn.to_owned()),
         is_bucket_key,
     }
 }

@@ -127,7 +127,9 @@ async fn admit_authenticated(
         bucket,
         arn: parsed.address.arn(bucket.record.region.partition()),
         source_bucket,
-    };
+        kms_key: None,
+    }
+    .with_kms_key();
     if matches!(&admission.details, Details::Deletions { objects, .. } if objects.len() > INLINE_DELETIONS_MAX)
     {
         aside().await;
@@ -215,24 +217,24 @@ fn forward_session(request: &ObjectRequest<'_>) -> Option<String> {
 
 /// Chooses the encryption of a new object, and checks the caller's access to a bucket key.
 async fn choose_encryption(request: &ObjectRequest<'_>) -> Result<Option<Encryption>, Error> {
-    let ObjectRequest {
-        parsed,
-        admission,
-        auth,
-        bucket,
-        ..
-    } = request;
-    if !parsed.route.operation.starts_object() {
+    if !request.parsed.route.operation.starts_object() {
         return Ok(None);
     }
-    let encryption =
-        object_encryption::choose(parsed, &admission.head, auth, bucket, &request.arn)?;
+    let encryption = object_encryption::choose(request)?;
     if let Encryption::Kms {
         key,
+        key_arn,
         is_bucket_key: true,
     } = &encryption
     {
         keys::require_data_keys(request, key).await?;
+        // That check resolved the alias itself, and must have seen the same key.
+        if key_arn
+            .as_ref()
+            .is_some_and(|arn| *arn != request.resolve_key(&key.id))
+        {
+            return Err(Error::alias_changed());
+        }
     }
     Ok(Some(encryption))
 }

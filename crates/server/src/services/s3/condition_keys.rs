@@ -8,11 +8,10 @@ use strongroom_aws::s3::Operation;
 use strongroom_aws::s3::admission::Details;
 use strongroom_aws::s3::input::Tagging;
 
-use super::object_encryption::{ALGORITHM, KMS_KEY};
+use super::object_encryption::ALGORITHM;
 use super::object_request::ObjectRequest;
 use super::permissions::Permission;
 use crate::access::authorize::Keys;
-use crate::access::resolve::{self, Naming, Reference};
 
 /// Keys that are named after their header. Requests with grants or Object Lock are rejected.
 const HEADER_KEYS: &[&str] = &[
@@ -76,22 +75,14 @@ fn fill_listing<'r>(request: &'r ObjectRequest<'r>, keys: &mut Keys<'r>) {
 }
 
 fn fill_encryption<'r>(request: &'r ObjectRequest<'r>, keys: &mut Keys<'r>) {
-    let (algorithm, key) = match &request.admission.details {
-        Details::KeyChange { to, .. } => (Some(Cow::from("aws:kms")), Some(Cow::from(&to.id))),
-        _ => (
-            request.policy_header(ALGORITHM),
-            request.policy_header(KMS_KEY),
-        ),
+    let algorithm = match &request.admission.details {
+        Details::KeyChange { .. } => Some(Cow::from("aws:kms")),
+        _ => request.policy_header(ALGORITHM),
     };
     keys.maybe("s3:x-amz-server-side-encryption", algorithm);
-    let key = key.map(|key| key_arn(request, &key).map_or(key, Cow::Owned));
-    keys.maybe("s3:x-amz-server-side-encryption-aws-kms-key-id", key);
-}
-
-/// Policies compare the key's ARN, however the request names it. KMS later rejects unknown keys.
-fn key_arn(request: &ObjectRequest<'_>, name: &str) -> Option<String> {
-    let region = &request.bucket.record.region;
-    let reference = Reference::parse(name, Naming::KeyOrAlias, &request.caller, region).ok()?;
-    let key = resolve::key(&request.kms.records, &reference).ok()?;
-    Some(key.arn.clone())
+    // Policies compare the key's ARN, however the request names it.
+    keys.maybe(
+        "s3:x-amz-server-side-encryption-aws-kms-key-id",
+        request.kms_key.as_deref(),
+    );
 }

@@ -10,11 +10,13 @@ use strongroom_aws::s3::{Code, Error, Request};
 use strongroom_aws::text::s3 as text;
 
 use super::authentication::{Authentication, SignatureVersion};
+use super::object_request::ObjectRequest;
 use crate::storage::buckets::Bucket;
+use crate::storage::managed_keys;
 use crate::storage::records::EncryptionKeys;
 
 pub(super) const ALGORITHM: &str = "x-amz-server-side-encryption";
-pub(super) const KMS_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
+const KMS_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CONTEXT: &str = "x-amz-server-side-encryption-context";
 const BUCKET_KEY: &str = "x-amz-server-side-encryption-bucket-key-enabled";
 /// Any of these headers selects SSE-C.
@@ -28,16 +30,17 @@ const AWS_KEY: &str = "alias/aws/s3";
 /// The encryption context key that S3 adds.
 const ARN: &str = "aws:s3:arn";
 
-/// Chooses the encryption of the object `arn` in `bucket`. Fails with InvalidArgument,
+/// Chooses the encryption of the request's new object. Fails with InvalidArgument,
 /// InvalidEncryptionAlgorithmError or NotImplemented, and with AccessDenied if the bucket blocks
 /// SSE-C.
-pub(super) fn choose(
-    request: &Request,
-    head: &Head,
-    auth: &Authentication,
-    bucket: &Bucket,
-    arn: &str,
-) -> Result<Encryption, Error> {
+pub(super) fn choose(object: &ObjectRequest<'_>) -> Result<Encryption, Error> {
+    let ObjectRequest {
+        parsed: request,
+        auth,
+        bucket,
+        ..
+    } = object;
+    let (head, arn) = (&*object.admission.head, object.arn.as_str());
     let algorithm = request.header(ALGORITHM);
     if CUSTOMER.iter().any(|name| request.header(name).is_some()) {
         return customer(request, head, bucket, algorithm);
@@ -94,8 +97,26 @@ pub(super) fn choose(
             id: key.to_owned(),
             context,
         },
+        key_arn: pinned_key(object, key),
         is_bucket_key,
     })
+}
+
+/// Returns the key that the object must be encrypted under: the one that policies saw, or the
+/// current target of the bucket's default.
+fn pinned_key(request: &ObjectRequest<'_>, name: &str) -> Option<String> {
+    let resource = name
+        .strip_prefix("arn:")
+        .and_then(|arn| arn.splitn(5, ':').nth(4));
+    if resource.unwrap_or(name).starts_with(managed_keys::PREFIX) {
+        return None;
+    }
+    Some(
+        request
+            .kms_key
+            .clone()
+            .unwrap_or_else(|| request.resolve_key(name)),
+    )
 }
 
 /// SSE-KMS requires Signature Version 4: no other caller has an identity that a key policy could

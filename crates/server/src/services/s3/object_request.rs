@@ -7,6 +7,7 @@ use strongroom_aws::s3::admission::{Admit, Details, INHERITED_HEADERS};
 use strongroom_aws::s3::{Request, Source as CopySource};
 
 use super::authentication::Authentication;
+use crate::access::resolve::{self, Naming, Reference};
 use crate::call::Source;
 use crate::identity::Caller;
 use crate::kms::Kms;
@@ -26,9 +27,30 @@ pub(super) struct ObjectRequest<'r> {
     pub arn: String,
     /// The bucket of a copy's source; `None` also if it does not exist.
     pub source_bucket: Option<Arc<Bucket>>,
+    /// The KMS key that the request names. It is resolved only once, so that authorization and
+    /// encryption agree even if an alias changes in between.
+    pub kms_key: Option<String>,
 }
 
 impl ObjectRequest<'_> {
+    /// Fills in `kms_key`.
+    pub(super) fn with_kms_key(mut self) -> Self {
+        let name = match &self.admission.details {
+            Details::KeyChange { to, .. } => Some(Cow::from(&to.id)),
+            _ => self.policy_header("x-amz-server-side-encryption-aws-kms-key-id"),
+        };
+        self.kms_key = name.map(|name| self.resolve_key(&name));
+        self
+    }
+
+    /// Returns the ARN of the key that `name` refers to, or `name` itself if there is no such key.
+    pub(super) fn resolve_key(&self, name: &str) -> String {
+        let region = &self.bucket.record.region;
+        let reference = Reference::parse(name, Naming::KeyOrAlias, &self.caller, region).ok();
+        let key = reference.and_then(|it| resolve::key(&self.kms.records, &it).ok());
+        key.map_or_else(|| name.to_owned(), |key| key.arn.clone())
+    }
+
     /// Returns the source of a copy and its bucket.
     pub(super) fn copy_source(&self) -> Option<(&Bucket, &CopySource)> {
         self.source_bucket

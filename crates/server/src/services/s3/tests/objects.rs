@@ -304,6 +304,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
     let Ok(Some(Encryption::Kms {
         key,
         is_bucket_key: false,
+        ..
     })) = admit(put(&[(kms, "aws:kms")])).await
     else {
         panic!("expected SSE-KMS");
@@ -315,6 +316,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
     let Ok(Some(Encryption::Kms {
         key,
         is_bucket_key: true,
+        ..
     })) = admit(put(&[(kms, "aws:kms"), context, bucket_key])).await
     else {
         panic!("expected a bucket key");
