@@ -160,3 +160,15 @@ def test_a_key_is_stored_beside_others_or_refused(s3: Client, bucket: str, key: 
         else:
             assert {it["Key"] for it in s3.list_objects_v2(Bucket=bucket)["Contents"]} == keys
         assert read(s3, bucket, "a") == b"kept"
+
+
+@pytest.mark.parametrize("alias", ["/secret/x", "./secret/x", "public/../secret/x", "secret//x", "secret\\x"])
+def test_another_spelling_of_a_key_reveals_nothing(s3: Client, bucket: str, alias: str) -> None:
+    s3.put_object(Bucket=bucket, Key="secret/x", Body=b"x", Tagging="class=secret", Metadata={"a": "b"})
+    target = {"Bucket": bucket, "Key": alias}
+    for call in (s3.get_object, s3.get_object_tagging, s3.get_object_acl):
+        refused(call, 404, "NoSuchKey", **target)
+    refused(s3.get_object_attributes, 404, "NoSuchKey", **target, ObjectAttributes=["ObjectSize"])
+    refused(s3.head_object, 404, "404", **target, IfNoneMatch="*")
+    refused(s3.copy_object, 404, "NoSuchKey", Bucket=bucket, Key="copy", CopySource=target)
+    assert s3.list_objects_v2(Bucket=bucket, Prefix=alias[:-1], Delimiter="/")["KeyCount"] == 0

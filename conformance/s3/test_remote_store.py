@@ -302,3 +302,20 @@ def test_sighup_reloads_certificate_and_credentials(site: Site, name: str) -> No
     deployment.secret("s3.key", "not a key")
     gateway.send_signal(signal.SIGHUP)
     assert client(endpoint, ca=certificate).list_objects_v2(Bucket=name)["KeyCount"] == 0
+
+
+def test_an_unreadable_object_is_revealed_only_after_admission(site: Site, s3: Client, name: str, bucket: str) -> None:
+    stranger = client(site.s3.meta.endpoint_url, ("999999999999", "test"))
+    for target, status, code in [(name, 403, "AccessDenied"), (bucket, 404, "NoSuchBucket")]:
+        s3.put_object(Bucket=target, Key="foreign", Body=b"x")
+        refused(stranger.get_object, status, code, Bucket=target, Key="foreign")
+        refused(stranger.copy_object, status, code, Bucket=target, Key="k", CopySource=f"{target}/foreign")
+    refused(site.s3.get_object, 500, "InternalError", Bucket=name, Key="foreign")
+
+
+def test_an_object_under_a_key_that_the_store_normalizes_stays_readable(site: Site, s3: Client, name: str) -> None:
+    site.s3.put_object(Bucket=name, Key="a//b", Body=b"mine")
+    site.proxy.responses["HEAD .*strongroom//bucket"] = (200, b"")
+    assert read(site.s3, name, "a//b") == b"mine"
+    s3.copy_object(Bucket=name, Key="a//c", CopySource=f"{name}/a//b")
+    refused(site.s3.head_object, 404, "404", Bucket=name, Key="a//c")

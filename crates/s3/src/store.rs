@@ -134,6 +134,9 @@ pub struct StoredObject {
     pub attributes: Attributes,
     /// Reads the stored ciphertext.
     pub data: Arc<dyn Data>,
+    /// Whether the store may have resolved the key to the object of another key. Nothing about
+    /// such an object may be revealed unless its envelope opens under the requested key.
+    pub may_have_other_key: bool,
 }
 
 /// The result of looking up a key or version.

@@ -10,16 +10,15 @@ use strongroom_base::hex;
 
 use super::checksums::{object_checksum, unknown_algorithm, write_checksum};
 use super::conditions::{self, Outcome};
-use super::lookup::missing;
+use super::lookup::{Admission, admit_change, missing, object_to_read, read_access};
 use super::metadata;
 use super::write::{add_write_headers, needs_md5, new_object};
-
 use crate::body::{Content, Declared};
 use crate::checksum::{Algorithm, Checksum, ChecksumType};
-use crate::gateway::{Gateway, envelope, object_state};
+use crate::gateway::{Gateway, envelope};
 use crate::headers::insert_header;
-use crate::keys::{COPY_SOURCE, CustomerKey, KeyAccess, OBJECT};
-use crate::object::{Envelope, ObjectName, Piece, Wrapped};
+use crate::keys::{COPY_SOURCE, CustomerKey, OBJECT};
+use crate::object::{Envelope, Piece, Wrapped};
 use crate::reader::{ObjectReader, Opened};
 use crate::reply::{self, Reply};
 use crate::request::Request;
@@ -54,21 +53,9 @@ pub(super) async fn admit(
 ) -> Result<OpenSource, Error> {
     let source = request.input().source.clone().ok_or(Code::InternalError)?;
     let customer = CustomerKey::from_request(request, COPY_SOURCE)?;
-    let name = ObjectName {
-        bucket: &source.bucket,
-        key: &source.key,
-    };
-    let version = source.version.as_deref();
-    let found = gateway
-        .store
-        .find(&source.bucket, &source.key, version)
-        .await;
-    let found = found.map_err(|it| request.store_error(it))?;
-    let object = match &found {
-        Lookup::Object(stored) => Some(object_state(name, &stored.attributes)?),
-        Lookup::Missing | Lookup::DeleteMarker(_) => None,
-    };
-    let admitted = gateway.admit_with(request, object, details).await?;
+    let (name, version) = object_to_read(request);
+    let Admission { admitted, found } =
+        admit_change(gateway, request, |_| Ok(details.clone())).await?;
     let stored = match found {
         Lookup::Object(stored) => *stored,
         Lookup::DeleteMarker(_) if version.is_some() => {
@@ -84,14 +71,7 @@ pub(super) async fn admit(
     if conditions::check(request, CONDITIONS, &stored)? == Outcome::NotModified {
         return Err(Code::PreconditionFailed.into());
     }
-    let access = KeyAccess {
-        caller: &admitted.caller.id,
-        session: admitted.session.as_deref(),
-        has_key_access: admitted.has_key_access,
-        bucket: admitted.source.as_ref().unwrap_or(&admitted.bucket),
-        customer: customer.as_ref(),
-        is_secure: request.head.is_secure,
-    };
+    let access = read_access(request, &admitted, customer.as_ref());
     let envelope = envelope(&stored.attributes)?;
     let key = gateway.keys.open(&access, name, &envelope).await?;
     let opened = Opened::read(&stored, key).await;

@@ -159,6 +159,7 @@ fn read(
         stored_size: segments.bytes(),
         attributes: minicbor::decode(blob(4)?).map_err(corrupt)?,
         data: data(content, segments),
+        may_have_other_key: false,
     })))
 }
 

@@ -24,8 +24,7 @@ pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Resul
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
         return Ok(());
     }
-    // SeaweedFS keeps parts and versions there, and hides them from listings.
-    if key.starts_with(".uploads/") || key.contains(".versions/") {
+    if is_reserved(key) {
         return Err(invalid(
             "The backing store reserves '.uploads/' and '.versions/' in keys.",
         ));
@@ -95,30 +94,71 @@ async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreErr
     Ok(length.is_some_and(|length| length != "0"))
 }
 
+/// SeaweedFS keeps parts and versions under these names, and hides them from listings.
+fn is_reserved(key: &str) -> bool {
+    key.starts_with(".uploads/") || key.contains(".versions/")
+}
+
 async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
+    match finds_any(inner, bucket, &spelling_probes(key)).await? {
+        true => Err(invalid(ALIASED)),
+        false => Ok(()),
+    }
+}
+
+/// Returns whether the store may resolve `key` to the object of another key.
+pub(super) async fn may_be_alias(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+) -> Result<bool, StoreError> {
+    let mut probes = spelling_probes(key);
+    if key.ends_with('/') || is_reserved(key) {
+        probes.push(BINDING_KEY.replace('/', "//"));
+    }
+    if probes.is_empty() {
+        return Ok(false);
+    }
+    // Without a binding, as before the first request to an older bucket, the probes prove nothing.
+    let binding = inner.client.stat(&Target::new(bucket, BINDING_KEY)).await?;
+    Ok(binding.is_none() || finds_any(inner, bucket, &probes).await?)
+}
+
+/// Respells [`BINDING_KEY`] in each of the unusual ways that `key` uses. A store that finds the
+/// binding under such a key normalizes that spelling.
+fn spelling_probes(key: &str) -> Vec<String> {
     let has_segment = |segment| key.split('/').any(|it| it == segment);
-    // The store normalizes a spelling if the bucket's binding can be found with it.
-    for (is_used, spelling) in [
-        (key.starts_with('/'), None),
-        (key.contains("//"), Some("//")),
-        (key.contains('\\'), Some("\\")),
-        (has_segment("."), Some("/./")),
-        (has_segment(".."), Some("/x/../")),
-    ] {
-        if !is_used {
-            continue;
-        }
-        let probe = spelling.map_or_else(
-            || format!("/{BINDING_KEY}"),
-            |it| BINDING_KEY.replace('/', it),
-        );
-        match inner.client.head(&Target::new(bucket, &probe)).await?.0 {
+    let separators = [
+        (key.contains("//"), "//"),
+        (key.contains('\\'), "\\"),
+        (has_segment("."), "/./"),
+        (has_segment(".."), "/x/../"),
+    ];
+    let used = separators.into_iter().filter(|(is_used, _)| *is_used);
+    used.map(|(_, separator)| BINDING_KEY.replace('/', separator))
+        .chain(key.starts_with('/').then(|| format!("/{BINDING_KEY}")))
+        .collect()
+}
+
+async fn finds_any(inner: &Inner, bucket: &str, probes: &[String]) -> Result<bool, StoreError> {
+    for probe in probes {
+        match inner.client.head(&Target::new(bucket, probe)).await?.0 {
             StatusCode::NOT_FOUND => {}
             status if status.is_server_error() => return Err(from_response(status, &[])),
-            _ => return Err(invalid(ALIASED)),
+            _ => return Ok(true),
         }
     }
-    Ok(())
+    Ok(false)
+}
+
+/// Returns whether the store may list another directory than the one that `prefix` names.
+pub(super) async fn is_aliased_prefix(
+    inner: &Inner,
+    bucket: &str,
+    prefix: &str,
+) -> Result<bool, StoreError> {
+    // The last segment of a prefix is incomplete: `a/.` matches `a/.profile`.
+    finds_any(inner, bucket, &spelling_probes(&format!("{prefix}x"))).await
 }
 
 /// Fails if the store would resolve a key or prefix to something other than a client's object in

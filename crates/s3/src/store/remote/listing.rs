@@ -36,8 +36,11 @@ where
     let max = options.max.min(PAGE_ENTRIES_MAX);
     let mut query = Query::new(kind, &options.bucket, &options.prefix);
     query.delimiter = &options.delimiter;
+    let is_aliased = key_names::is_aliased_prefix(inner, &options.bucket, &options.prefix).await?;
     match &options.after {
-        _ if max == 0 || options.prefix.starts_with(OWN_PREFIX) => query.marker = None,
+        _ if max == 0 || is_aliased || options.prefix.starts_with(OWN_PREFIX) => {
+            query.marker = None
+        }
         // S3 API, ListObjects: a marker that is a common prefix skips all keys under that prefix.
         PageMarker::Key(key) | PageMarker::Prefix(key) => {
             query.marker = Some((key.clone(), id_after))

@@ -25,6 +25,27 @@ pub(super) async fn find(
         return Ok(Lookup::Missing);
     }
     key_names::check_read(inner, bucket, key).await?;
+    if !key_names::may_be_alias(inner, bucket, key).await? {
+        return resolve(inner, bucket, key, version).await;
+    }
+    // Release 0.1.0 stored objects under such keys, so they cannot simply be missing.
+    match resolve(inner, bucket, key, version).await {
+        Ok(Lookup::Object(mut stored)) => {
+            stored.may_have_other_key = true;
+            Ok(Lookup::Object(stored))
+        }
+        Ok(_) | Err(StoreError::Corrupt(_)) => Ok(Lookup::Missing),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the object that the store resolves `key` to.
+async fn resolve(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+    version: Option<&str>,
+) -> Result<Lookup, StoreError> {
     let object = Target::new(bucket, key);
     let (status, headers) = inner.client.head(&object.with_version(version)).await?;
     let found = version_id(&headers);
@@ -70,6 +91,7 @@ pub(super) async fn describe(
         attributes: attributes::from_headers(headers)?,
         size: data.content_size(inner).await?,
         data: Arc::new(data),
+        may_have_other_key: false,
         version: version_id(headers),
         modified: modified.unwrap_or(UnixMillis(0)),
         etag,
