@@ -139,6 +139,31 @@ def test_only_an_operator_adopts_a_bucket(site: Site, s3: Client, bucket: str) -
     assert stored_keys(s3, bucket) == {"k"}
 
 
+def test_a_server_record_does_not_claim_a_bucket_of_the_store(site: Site, s3: Client, bucket: str) -> None:
+    def create_through_another_gateway() -> None:
+        client(site.endpoint).create_bucket(Bucket=bucket)
+
+    create_through_another_gateway()
+    site.s3.delete_bucket(Bucket=bucket)
+    s3.put_object(Bucket=bucket, Key="foreign", Body=b"x")
+    create_through_another_gateway()
+    refused(site.s3.list_objects_v2, 403, "AccessDenied", Bucket=bucket)
+    refused(site.s3.delete_object, 403, "AccessDenied", Bucket=bucket, Key="foreign")
+    refused(site.s3.create_bucket, 409, "BucketAlreadyExists", Bucket=bucket)
+    assert [it["Key"] for it in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["foreign"]
+
+
+def test_an_operator_restores_a_lost_binding(site: Site, s3: Client, name: str) -> None:
+    site.s3.put_object(Bucket=name, Key="k", Body=b"x")
+    s3.delete_object(Bucket=name, Key=BINDING)
+    gateway, sides = site.new_gateway(), [*site.options, "--data", "data"]
+    refused(gateway.get_object, 403, "AccessDenied", Bucket=name, Key="k")
+    refused(gateway.delete_bucket, 409, "BucketNotEmpty", Bucket=name)
+    assert re.search(f"{name} +unbound", site.deployment.run("s3", "buckets", *sides))
+    site.deployment.run("s3", "adopt", name, "--account", "0" * 12, *sides)
+    assert read(gateway, name, "k") == b"x"
+
+
 def test_bucket_changes_reach_both_sides_or_neither(site: Site, s3: Client, name: str) -> None:
     site.proxy.responses = {"versioning": error(501, "NotImplemented"), "PUT .*-eu$": error(400, "TooManyBuckets")}
     refused(site.s3.put_bucket_versioning, 501, "NotImplemented", Bucket=name, VersioningConfiguration=ENABLED)

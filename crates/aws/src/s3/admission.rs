@@ -278,6 +278,9 @@ pub struct Bucket {
     pub partition: String,
     /// The versioning state.
     pub versioning: Versioning,
+    /// Whether a remote store's bucket of this name is foreign unless it has a binding. If not, the
+    /// bucket predates bindings or was adopted without one, and is bound at its first request.
+    pub requires_binding: bool,
 }
 
 /// The versioning state of a bucket.

@@ -39,6 +39,7 @@ pub(crate) fn bucket(name: &str, versioning: Versioning) -> Bucket {
         account: "111122223333".to_owned(),
         region: "us-east-1".to_owned(),
         partition: "aws".to_owned(),
+        requires_binding: false,
         versioning,
     }
 }

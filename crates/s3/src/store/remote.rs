@@ -127,6 +127,15 @@ impl Remote {
         buckets::read_binding(&self.0, bucket).await
     }
 
+    /// Binds a bucket to a server's bucket. Only an operator may request this.
+    ///
+    /// # Errors
+    ///
+    /// If the bucket does not exist or cannot be written.
+    pub async fn bind(&self, bucket: &str, binding: Binding) -> Result<(), StoreError> {
+        buckets::put_binding(&self.0, bucket, binding).await
+    }
+
     /// Returns the versioning state that the store reports for a bucket.
     ///
     /// # Errors

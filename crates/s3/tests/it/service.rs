@@ -161,6 +161,7 @@ impl State {
             account: "111122223333".to_owned(),
             region: "us-east-1".to_owned(),
             partition: "aws".to_owned(),
+            requires_binding: false,
             versioning,
         };
         self.buckets.insert(name.to_owned(), (bucket, rule));

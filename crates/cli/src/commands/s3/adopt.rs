@@ -1,5 +1,5 @@
 //! `strongroom s3 buckets` and `strongroom s3 adopt`: attach a store's buckets to a server that
-//! does not know them. Both only read the store, so the gateway can keep running.
+//! does not know them. The gateway can keep running.
 
 use std::io::Write;
 
@@ -42,6 +42,8 @@ enum State {
     Detached,
     /// The server has a different bucket of this name.
     Conflict,
+    /// The server has a bucket of this name, with this ID, but the remote store has no binding.
+    Unbound(String),
 }
 
 pub(super) fn list(sides: &Sides) -> Result<(), Failed> {
@@ -67,6 +69,7 @@ pub(super) fn list(sides: &Sides) -> Result<(), Failed> {
                 State::Attached => "attached",
                 State::Detached => "detached",
                 State::Conflict => "conflict",
+                State::Unbound(_) => "unbound",
             },
             Err(_) => "unreadable",
         };
@@ -112,6 +115,15 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
     };
     match state(server, name, binding.as_ref())? {
         State::Detached => {}
+        State::Unbound(id) => {
+            let binding = Binding {
+                id,
+                account: None,
+                region: None,
+                versioning,
+            };
+            return bind(location, name, binding);
+        }
         State::Attached => return Err(format!("{name} is already attached to this server").into()),
         State::Conflict => {
             return Err(format!(
@@ -142,6 +154,23 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
     }
 }
 
+/// Binds a remote store's bucket to the bucket that the server already has.
+fn bind(location: &Location, name: &str, binding: Binding) -> Result<(), Failed> {
+    let Backend::Remote(remote, _) = location.backend(&Env::system())? else {
+        return Err(unexpected());
+    };
+    server::block_on(async {
+        Ok(remote
+            .bind(name, binding)
+            .await
+            .map_err(|it| it.to_string())?)
+    })?;
+    Ok(writeln!(
+        Standard,
+        "Bound {name} to the server's bucket, which keeps its owner, Region and settings."
+    )?)
+}
+
 fn in_folder(path: &std::path::Path) -> Result<Vec<(String, Binding)>, Failed> {
     folder::bindings(path).map_err(|error| format!("{}: {error}", path.display()).into())
 }
@@ -154,6 +183,7 @@ fn state(server: &Server, name: &str, binding: Option<&Binding>) -> Result<State
     Ok(match (id, binding) {
         (None, _) => State::Detached,
         (Some(id), Some(binding)) if id != binding.id => State::Conflict,
-        (Some(_), _) => State::Attached,
+        (Some(_), Some(_)) => State::Attached,
+        (Some(id), None) => State::Unbound(id),
     })
 }

@@ -99,7 +99,8 @@ async fn bind(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Versioning, StoreEr
     let versioning = match read_binding(inner, &bucket.name).await? {
         Some(binding) if binding.id == bucket.id => binding.versioning,
         Some(_) => return Err(StoreError::ForeignBucket),
-        // The server has the bucket, so an earlier release created it or an operator adopted it.
+        None if bucket.requires_binding => return Err(StoreError::ForeignBucket),
+        // An earlier release created the bucket, or an operator adopted it.
         None => {
             // Reads must keep working with a store that is full or read-only.
             if let Err(error) = write_binding(inner, bucket, Versioning::Never).await {
@@ -162,11 +163,19 @@ async fn write_binding(
     bucket: &Bucket,
     versioning: Versioning,
 ) -> Result<(), StoreError> {
-    let record = serde_json::to_vec(&Record::V1(binding(bucket, versioning)));
+    put_binding(inner, &bucket.name, binding(bucket, versioning)).await
+}
+
+pub(super) async fn put_binding(
+    inner: &Inner,
+    name: &str,
+    binding: Binding,
+) -> Result<(), StoreError> {
+    let record = serde_json::to_vec(&Record::V1(binding));
     let record = record.map_err(|error| failed(&error))?;
     inner
         .client
-        .put_document(&Target::new(&bucket.name, BINDING_KEY), record)
+        .put_document(&Target::new(name, BINDING_KEY), record)
         .await
 }
 
@@ -184,7 +193,10 @@ pub(super) async fn create(
         status => return Err(from_response(status, &[])),
     }
     match commit.await {
-        Ok(bucket) => verify(inner, &bucket).await,
+        Ok(bucket) => {
+            write_binding(inner, &bucket, Versioning::Never).await?;
+            verify(inner, &bucket).await
+        }
         Err(error) => {
             // Another gateway may have created the same bucket at the same time.
             if Query::new(Kind::Objects, name, "")
@@ -204,6 +216,7 @@ pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), St
     if let Err(StoreError::NoSuchBucket) = read_binding(inner, &bucket.name).await {
         inner.buckets.remove(&bucket.name);
         create_in_store(inner, &bucket.name).await?;
+        write_binding(inner, bucket, Versioning::Never).await?;
     }
     verify(inner, bucket).await
 }
@@ -228,13 +241,17 @@ pub(super) async fn delete(
     commit: StoreFuture<'_, ()>,
 ) -> Result<(), StoreError> {
     let _closed = inner.locks.exclusive(&bucket.name).await;
-    match read_binding(inner, &bucket.name).await {
+    let binding = match read_binding(inner, &bucket.name).await {
         Ok(Some(binding)) if binding.id != bucket.id => return commit.await,
         Err(StoreError::NoSuchBucket) => return commit.await,
         binding => binding?,
     };
+    // Also without a binding: it may only be lost, and SSE-S3 objects need the server's record.
     require_empty(inner, bucket).await?;
     commit.await?;
+    if binding.is_none() && bucket.requires_binding {
+        return Ok(());
+    }
     if let Err(error) = purge(inner, bucket).await {
         warn!(%error, bucket = bucket.name, "a deleted bucket remains in the store; adopt it or delete it there");
         // With its binding, objects that another gateway wrote meanwhile can be adopted.

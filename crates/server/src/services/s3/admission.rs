@@ -76,6 +76,7 @@ pub(super) fn to_gateway_bucket(bucket: &Bucket) -> GatewayBucket {
         account: record.account.to_string(),
         region: record.region.to_string(),
         partition: record.region.partition().to_owned(),
+        requires_binding: record.requires_binding == Some(true),
         versioning: match record.versioning {
             VersioningRecord::Never => Versioning::Never,
             VersioningRecord::Enabled => Versioning::Enabled,

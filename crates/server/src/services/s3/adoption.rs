@@ -43,6 +43,7 @@ pub(crate) async fn adopt(kms: &Kms, adoption: Adoption) -> Result<(), Unchanged
         return Err(refused("the bucket name is invalid"));
     }
     let mut record = default_record(kms, account, region, &adoption.name);
+    record.requires_binding = Some(adoption.id.is_some());
     record.id = adoption.id.unwrap_or(record.id);
     if hex::decode_lower::<16>(&record.id).is_none() {
         return Err(refused("the bucket ID in the store is damaged"));

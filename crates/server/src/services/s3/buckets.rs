@@ -232,6 +232,7 @@ pub(super) fn default_record(
         versioning: VersioningRecord::Never,
         tags_decide: false,
         cors: None,
+        requires_binding: Some(true),
     }
 }
 

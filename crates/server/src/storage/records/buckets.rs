@@ -47,6 +47,9 @@ pub(crate) struct BucketRecord {
     /// Its CORS rules, in order of precedence.
     #[n(12)]
     pub cors: Option<Vec<CorsRuleRecord>>,
+    /// `Some(true)` if its store has recorded its ID, so that no gateway may bind it to another.
+    #[n(13)]
+    pub requires_binding: Option<bool>,
 }
 
 /// A CORS rule (S3 API, CORSRule).

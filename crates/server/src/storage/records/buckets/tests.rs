@@ -29,6 +29,7 @@ fn bucket() -> BucketRecord {
         versioning: VersioningRecord::Suspended,
         tags_decide: true,
         cors: None,
+        requires_binding: None,
     }
 }
 
@@ -84,4 +85,14 @@ fn cors_rules_keep_their_encoding() {
         &record,
         &format!("018d{earlier_fields}8186616981616f81616d81616881616501"),
     );
+}
+
+#[test]
+fn the_binding_requirement_keeps_its_encoding() {
+    let record = BucketRecord {
+        requires_binding: Some(true),
+        ..bucket()
+    };
+    let earlier_fields = hex::encode(&bucket().to_bytes()[2..]);
+    check_golden(&record, &format!("018e{earlier_fields}f6f5"));
 }
