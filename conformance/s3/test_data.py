@@ -172,3 +172,42 @@ def test_another_spelling_of_a_key_reveals_nothing(s3: Client, bucket: str, alia
     refused(s3.head_object, 404, "404", **target, IfNoneMatch="*")
     refused(s3.copy_object, 404, "NoSuchKey", Bucket=bucket, Key="copy", CopySource=target)
     assert s3.list_objects_v2(Bucket=bucket, Prefix=alias[:-1], Delimiter="/")["KeyCount"] == 0
+
+
+HEADERS = {
+    "ContentType": "image/png",
+    "ContentEncoding": "gzip",
+    "ContentLanguage": "de",
+    "CacheControl": "no-store",
+    "ContentDisposition": "attachment",
+}
+
+
+def attributes(s3: Client, bucket: str, key: str) -> dict[str, object]:
+    head = s3.head_object(Bucket=bucket, Key=key)
+    tags = s3.get_object_tagging(Bucket=bucket, Key=key)["TagSet"]
+    found = {name: head[name] for name in [*HEADERS, "Metadata"] if name in head}
+    return found | {"Tagging": "&".join(f"{tag['Key']}={tag['Value']}" for tag in tags)}
+
+
+@pytest.mark.parametrize("size", [1, 2 * MIB])
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_writes_store_exactly_their_headers_and_tags(s3: Client, bucket: str, size: int, is_versioned: bool) -> None:
+    if is_versioned:
+        enable_versioning(s3, bucket)
+    original = {**HEADERS, "Metadata": {"old": "1"}, "Tagging": "public=yes"}
+    s3.put_object(Bucket=bucket, Key="source", Body=b"x" * size, **original)
+    assert attributes(s3, bucket, "source") == original
+    copy = {"Bucket": bucket, "CopySource": f"{bucket}/source"}
+    s3.copy_object(**copy, Key="copy")
+    assert attributes(s3, bucket, "copy") == original
+    other = {"ContentType": "a/b", "Metadata": {"new": "1"}, "Tagging": "n=1"}
+    for key, wanted in [
+        ("untagged", original | {"Tagging": ""}),
+        ("metadata", original | {"Metadata": {"new": "1"}}),
+        ("more", original | {"Metadata": {"old": "2", "new": "1"}}),
+        ("source", other),
+    ]:
+        s3.copy_object(**copy, Key=key, MetadataDirective="REPLACE", TaggingDirective="REPLACE", **wanted)
+        assert attributes(s3, bucket, key) == wanted
+        assert read(s3, bucket, key) == b"x" * size

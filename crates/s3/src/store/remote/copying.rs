@@ -19,9 +19,29 @@ pub(super) struct CopySource {
     pub(super) target: Target,
     pub(super) etag: String,
     pub(super) length: u64,
+    pub(super) attributes: Attributes,
 }
 
 impl CopySource {
+    /// Returns whether CopyObject yields `wanted` even if the store ignores `REPLACE`. SeaweedFS
+    /// keeps the source's standard headers, and merges user metadata and tags.
+    fn is_compatible_with(&self, wanted: &Attributes) -> bool {
+        let source = &self.attributes;
+        let is_metadata = |name: &str| name.starts_with("x-amz-meta-");
+        let is_overwritten =
+            |name: &str| is_metadata(name) && wanted.headers.iter().any(|(it, _)| it == name);
+        !source.has_unknown_tags
+            && source.tags.iter().all(|tag| wanted.tags.contains(tag))
+            && source
+                .headers
+                .iter()
+                .all(|it| is_overwritten(&it.0) || wanted.headers.contains(it))
+            && wanted
+                .headers
+                .iter()
+                .all(|it| is_metadata(&it.0) || source.headers.contains(it))
+    }
+
     fn headers(&self) -> Result<HeaderMap, StoreError> {
         header_map(&[("x-amz-copy-source", &self.target.path())])
     }
@@ -34,15 +54,21 @@ impl CopySource {
     }
 }
 
-/// Copies an object. Many stores ignore conditions on the destination of CopyObject, but honour
-/// them in CompleteMultipartUpload.
+/// Copies an object. Many stores ignore conditions and directives in CopyObject, but honour the
+/// headers of a multipart upload.
 pub(super) async fn copy(
     inner: &Inner,
     new_object: &NewObject<'_>,
     source: &CopySource,
 ) -> Result<WriteResult, StoreError> {
     let target = Target::new(&new_object.bucket.name, new_object.key);
-    if new_object.condition == Condition::default() && source.length <= REQUEST_BYTES_MAX {
+    // Only CopyObject can preserve tags that the gateway may not read.
+    let keeps_attributes =
+        new_object.attributes.has_unknown_tags || source.is_compatible_with(&new_object.attributes);
+    if keeps_attributes
+        && new_object.condition == Condition::default()
+        && source.length <= REQUEST_BYTES_MAX
+    {
         match copy_whole(inner, &target, new_object, source).await {
             Ok(written) => return Ok(written),
             // SeaweedFS also fails the precondition for an unchanged multipart source.

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use http::{HeaderMap, Method};
+use http::Method;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
@@ -120,12 +120,11 @@ async fn put_staged(
         &new_object.bucket.name,
         &format!("{STAGED_PREFIX}{}", new_object.version),
     );
+    let headers = attributes::to_headers(&new_object.attributes, &Condition::default())?;
     let cleanup = Cleanup::for_object(inner, &staged);
     let if_interrupted = Cleanup::for_interrupted_put(inner, &staged);
     let written = async {
-        let response = inner
-            .client
-            .send_stream(&staged, HeaderMap::new(), length, stream);
+        let response = inner.client.send_stream(&staged, headers, length, stream);
         let (headers, _) = response.await?.document().await?;
         if_interrupted.dismiss();
         new_object.attributes.checksum = stream.summary().checksum;
@@ -133,6 +132,7 @@ async fn put_staged(
             target: staged.clone(),
             etag: etag(&headers)?,
             length,
+            attributes: new_object.attributes.clone(),
         };
         let _guard = prepare(inner, &new_object).await?;
         copying::copy(inner, &new_object, &copy_source).await
@@ -159,6 +159,7 @@ fn copy_source(stored: &StoredObject) -> Result<CopySource, StoreError> {
         target,
         etag: stored.etag.clone(),
         length: stored.stored_size,
+        attributes: stored.attributes.clone(),
     })
 }
 
