@@ -211,3 +211,26 @@ def test_writes_store_exactly_their_headers_and_tags(s3: Client, bucket: str, si
         s3.copy_object(**copy, Key=key, MetadataDirective="REPLACE", TaggingDirective="REPLACE", **wanted)
         assert attributes(s3, bucket, key) == wanted
         assert read(s3, bucket, key) == b"x" * size
+
+
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_a_directory_is_no_object_and_an_impossible_key_is_final(s3: Client, bucket: str, is_versioned: bool) -> None:
+    if is_versioned:
+        enable_versioning(s3, bucket)
+    s3.put_object(Bucket=bucket, Key="dir/x", Body=b"x")
+    for key in ("dir", "dir/"):
+        refused(s3.get_object, 404, "NoSuchKey", Bucket=bucket, Key=key)
+    for key in ("dir", "x" * 300):
+        try:
+            s3.put_object(Bucket=bucket, Key=key, Body=b"x" * (2 * MIB))
+        except ClientError as error:
+            assert buckets.IS_REMOTE and error.response["Error"]["Code"] == "InvalidRequest"
+        else:
+            assert len(read(s3, bucket, key)) == 2 * MIB
+
+
+def test_only_one_version_is_the_latest(s3: Client, bucket: str) -> None:
+    s3.put_object(Bucket=bucket, Key="k", Body=b"old")
+    enable_versioning(s3, bucket)
+    new = s3.put_object(Bucket=bucket, Key="k", Body=b"new")["VersionId"]
+    assert [it["VersionId"] for it in s3.list_object_versions(Bucket=bucket)["Versions"] if it["IsLatest"]] == [new]

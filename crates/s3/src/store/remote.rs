@@ -237,7 +237,9 @@ impl Store for Remote {
         new_object: NewObject<'a>,
         stream: &'a mut dyn SealedStream,
     ) -> StoreFuture<'a, WriteResult> {
-        Box::pin(writes::put(&self.0, new_object, stream))
+        let (bucket, key) = (&new_object.bucket.name, new_object.key);
+        let write = writes::put(&self.0, new_object, stream);
+        Box::pin(key_names::explain_failure(&self.0, bucket, key, write))
     }
 
     fn copy<'a>(
@@ -247,7 +249,9 @@ impl Store for Remote {
         summary: Summary,
     ) -> StoreFuture<'a, WriteResult> {
         new_object.attributes.checksum = summary.checksum;
-        Box::pin(writes::copy(&self.0, new_object, from))
+        let (bucket, key) = (&new_object.bucket.name, new_object.key);
+        let write = writes::copy(&self.0, new_object, from);
+        Box::pin(key_names::explain_failure(&self.0, bucket, key, write))
     }
 
     fn set_tags<'a>(
@@ -323,7 +327,9 @@ impl Store for Remote {
         upload: &'a Upload,
         completion: Completion<'a>,
     ) -> StoreFuture<'a, WriteResult> {
-        Box::pin(uploads::complete(&self.0, upload, completion))
+        let (bucket, key) = (&upload.bucket, &upload.key);
+        let write = uploads::complete(&self.0, upload, completion);
+        Box::pin(key_names::explain_failure(&self.0, bucket, key, write))
     }
 
     fn abort_upload<'a>(&'a self, upload: &'a Upload) -> StoreFuture<'a, ()> {

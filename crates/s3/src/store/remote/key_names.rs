@@ -8,7 +8,8 @@ use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
 use super::errors::from_response;
-use super::response::header;
+use super::query::{Kind, Query};
+use super::response::is_directory;
 use super::target::Target;
 use super::{BINDING_KEY, Inner, OWN_PREFIX};
 use crate::store::{NewObject, StoreError};
@@ -17,6 +18,12 @@ const ALIASED: &str = "The backing store treats this key as another one. Use a k
     backslashes, leading or repeated slashes, and the segments '.' and '..'.";
 const NESTED: &str = "The backing store cannot keep this key, because the part before a slash is \
     the key of another object. Use another key.";
+const DIRECTORY: &str = "The backing store cannot keep this key, because other keys begin with it \
+    and a slash. Use another key.";
+const LONG_SEGMENT: &str =
+    "The backing store allows at most 255 bytes between the slashes of a key.";
+/// SeaweedFS's default limit on a file name.
+const SEGMENT_BYTES_MAX: usize = 255;
 
 /// Fails if a write to `key` would change another key in the store.
 pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
@@ -50,6 +57,34 @@ pub(super) async fn check_ancestors(
         key = ancestor;
     }
     Ok(())
+}
+
+/// Turns a failed write into a final error if its key cannot be a file name. SeaweedFS reports
+/// that as an internal error, which clients would retry.
+pub(super) async fn explain_failure<T>(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+    write: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let result = write.await;
+    if !matches!(result, Err(StoreError::Failed(_))) || !is_path_like(inner, bucket).await? {
+        return result;
+    }
+    if key
+        .split('/')
+        .any(|segment| segment.len() > SEGMENT_BYTES_MAX)
+    {
+        return Err(invalid(LONG_SEGMENT));
+    }
+    let directory = format!("{key}/");
+    match Query::new(Kind::Objects, bucket, &directory)
+        .has_client_keys(inner)
+        .await
+    {
+        Ok(true) => Err(invalid(DIRECTORY)),
+        _ => result,
+    }
 }
 
 /// Probes with temporary objects, because the behaviour depends on the store's release and the
@@ -90,8 +125,7 @@ async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
 /// Returns whether an object, rather than a directory, has this key. A directory has no length.
 async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
     let headers = inner.client.stat(&Target::new(bucket, key)).await?;
-    let length = headers.and_then(|headers| header(&headers, "content-length"));
-    Ok(length.is_some_and(|length| length != "0"))
+    Ok(headers.is_some_and(|headers| !is_directory(&headers)))
 }
 
 /// SeaweedFS keeps parts and versions under these names, and hides them from listings.

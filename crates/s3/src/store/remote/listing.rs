@@ -1,6 +1,7 @@
 //! Listings of a remote store, without the gateway's own objects and with plaintext sizes. They
 //! keep the store's order and markers, because not every store sorts keys by their bytes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::s3::Code;
@@ -8,7 +9,7 @@ use strongroom_base::UnixMillis;
 
 use super::data::RemoteData;
 use super::query::{Kind, Query, Row, Rows};
-use super::response::{etag, header};
+use super::response::{etag, header, version_id};
 use super::target::Target;
 use super::{Inner, OWN_PREFIX, concurrently, key_names};
 use crate::store::{
@@ -119,7 +120,41 @@ pub(super) async fn versions(
             }))
         }
     };
-    page(inner, Kind::Versions, &options, version_after, convert).await
+    let mut page = page(inner, Kind::Versions, &options, version_after, convert).await?;
+    keep_one_latest(inner, &options.bucket, &mut page).await?;
+    Ok(page)
+}
+
+/// SeaweedFS may flag an object from before versioning as the latest, along with its successor.
+async fn keep_one_latest(
+    inner: &Inner,
+    bucket: &str,
+    page: &mut Page<ListedVersion>,
+) -> Result<(), StoreError> {
+    let mut latest: BTreeMap<String, Vec<&mut ListedVersion>> = BTreeMap::new();
+    for entry in &mut page.entries {
+        if let Entry::Item(version) = entry
+            && version.is_latest
+        {
+            latest
+                .entry(version.object.key.clone())
+                .or_default()
+                .push(version);
+        }
+    }
+    for (key, versions) in latest
+        .into_iter()
+        .filter(|(_, versions)| versions.len() > 1)
+    {
+        let current = inner.client.stat(&Target::new(bucket, &key)).await?;
+        let current = current.as_ref().map(version_id);
+        for version in versions {
+            version.is_latest = current
+                .as_ref()
+                .map_or(version.is_marker, |id| *id == version.version);
+        }
+    }
+    Ok(())
 }
 
 /// Converts a row, replacing its stored length with the plaintext size.

@@ -9,7 +9,7 @@ use strongroom_base::UnixMillis;
 use super::data::{RemoteData, as_replaced};
 use super::errors::{failed, from_response, is_unavailable, is_unsupported};
 use super::query::{Kind, Query};
-use super::response::{etag, header, version_id};
+use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
 use super::{Inner, OWN_PREFIX, attributes, key_names};
 use crate::store::{Attributes, Lookup, NULL_VERSION, StoreError, StoredObject};
@@ -53,6 +53,7 @@ async fn resolve(
         _ if header(&headers, "x-amz-delete-marker").as_deref() == Some("true") => {
             return Ok(Lookup::DeleteMarker(version.map_or(found, str::to_owned)));
         }
+        StatusCode::OK if is_directory(&headers) => return Ok(Lookup::Missing),
         StatusCode::OK if version.is_none_or(|version| version == found) => {}
         // The store ignored the version ID, or could not parse it.
         StatusCode::OK | StatusCode::BAD_REQUEST if version.is_some() => {

@@ -51,3 +51,8 @@ pub(super) fn etag(headers: &HeaderMap) -> Result<String, StoreError> {
 pub(super) fn version_id(headers: &HeaderMap) -> String {
     header(headers, "x-amz-version-id").unwrap_or_else(|| NULL_VERSION.to_owned())
 }
+
+/// Returns whether a response to HEAD describes a directory. An encrypted object is never empty.
+pub(super) fn is_directory(headers: &HeaderMap) -> bool {
+    header(headers, "content-length").is_none_or(|length| length == "0")
+}

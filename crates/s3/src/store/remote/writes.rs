@@ -13,7 +13,7 @@ use super::body::{buffer, empty_body, full_body};
 use super::cleanup::{Cleanup, STAGED_PREFIX};
 use super::copying::{self, CopySource};
 use super::errors::{from_response, is_unsupported, unsupported};
-use super::response::{etag, header, version_id};
+use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
 use super::{
     BINDING_KEY, BUFFERED_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names,
@@ -272,7 +272,8 @@ async fn check_deletion(
     if deletion.condition == DeleteCondition::default() {
         return Ok(None);
     }
-    let Some(headers) = inner.client.stat(target).await? else {
+    let headers = inner.client.stat(target).await?;
+    let Some(headers) = headers.filter(|headers| !is_directory(headers)) else {
         return deletion.condition.check(None).map(|()| None);
     };
     let StoredObject {
