@@ -191,6 +191,15 @@ fn length(request: &Request, framing: Framing) -> Result<u64, Error> {
     };
     let length = request.header(name);
     let length = length.ok_or_else(|| Error::from(Code::MissingContentLength))?;
+    // Otherwise the chunk headers of an undeclared `aws-chunked` body would be stored as content.
+    if request
+        .header("x-amz-decoded-content-length")
+        .is_some_and(|decoded| decoded != length)
+    {
+        let message = "x-amz-decoded-content-length differs from Content-Length. For an aws-chunked \
+                       body, set x-amz-content-sha256 to a STREAMING value.";
+        return Err(Error::new(Code::InvalidRequest, message));
+    }
     match length.parse() {
         Ok(length) if length <= LENGTH_MAX => Ok(length),
         Ok(length) => Err(Error::from(Code::EntityTooLarge)

@@ -27,21 +27,25 @@ pub(super) fn check(
     stored: &StoredObject,
 ) -> Result<Outcome, Error> {
     let header = |name: &str| request.header(&format!("{prefix}{name}"));
-    let date = |name: &str| header(name).and_then(|text| parse_http_date(&text));
+    let date = |name: &str| match request.route.is_read_only() {
+        // RFC 9110 §13.1.3: a read ignores an invalid date.
+        true => Ok(header(name).and_then(|text| parse_http_date(&text))),
+        false => parsed(request, &format!("{prefix}{name}"), timestamp),
+    };
     let matches_object = |tags: Cow<'_, str>| matches_etag(&tags, &stored.etag);
     let is_newer = |date: UnixMillis| stored.modified.seconds() > date.seconds();
     let failed = |name: &str| Err(Error::from(Code::PreconditionFailed).with("Condition", name));
     match header("if-match").map(matches_object) {
         Some(false) => return failed("If-Match"),
         // S3 API, GetObject: `If-Match` takes precedence if both are present.
-        None if date("if-unmodified-since").is_some_and(is_newer) => {
+        None if date("if-unmodified-since")?.is_some_and(is_newer) => {
             return failed("If-Unmodified-Since");
         }
         _ => {}
     }
     Ok(match header("if-none-match").map(matches_object) {
         Some(true) => Outcome::NotModified,
-        None if date("if-modified-since").is_some_and(|date| !is_newer(date)) => {
+        None if date("if-modified-since")?.is_some_and(|date| !is_newer(date)) => {
             Outcome::NotModified
         }
         _ => Outcome::Read,

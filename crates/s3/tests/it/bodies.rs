@@ -195,3 +195,17 @@ impl http_body::Body for Parts {
         std::task::Poll::Ready(self.0.pop())
     }
 }
+
+#[tokio::test]
+async fn undeclared_chunk_framing_is_not_stored() {
+    let gateway = TestGateway::new().await;
+    let headers = [
+        (DIGEST, "UNSIGNED-PAYLOAD"),
+        ("content-encoding", "aws-chunked"),
+        ("x-amz-decoded-content-length", "3"),
+    ];
+    let refused = gateway
+        .send("PUT", "/orders/a", &headers, "3\r\nabc\r\n0\r\n\r\n")
+        .await;
+    assert_eq!(refused.error(), (400, "InvalidRequest".to_owned()));
+}

@@ -325,3 +325,19 @@ async fn bucket_operations_are_forwarded_and_only_empty_buckets_are_deleted() {
     assert_eq!(listed.element("KeyCount").as_deref(), Some("0"));
     gateway.put("/letters/a", &[], b"x").await;
 }
+
+#[tokio::test]
+async fn a_copy_never_ignores_a_date_condition() {
+    let gateway = TestGateway::new().await;
+    gateway.put("/orders/a", &[], b"x").await;
+    for (name, date, status) in [
+        ("unmodified", "2001-01-01T00:00:00Z", 412),
+        ("unmodified", "yesterday", 400),
+        ("modified", "yesterday", 400),
+    ] {
+        let name = format!("x-amz-copy-source-if-{name}-since");
+        let headers = [("x-amz-copy-source", "/orders/a"), (&*name, date)];
+        let refused = gateway.send("PUT", "/orders/b", &headers, "").await;
+        assert_eq!(refused.status, status, "{name}: {date}");
+    }
+}
