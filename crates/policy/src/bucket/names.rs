@@ -137,6 +137,53 @@ pub(super) const SCOPED_KEYS: &[(&[&str], &[&str])] = &[
             "UpdateObjectEncryption",
         ],
     ),
+    (
+        &[
+            "locationconstraint",
+            "x-amz-bucket-namespace",
+            "x-amz-object-ownership",
+        ],
+        &["CreateBucket", "PutBucketOwnershipControls", "TagResource"],
+    ),
+    (
+        &["versionid"],
+        &["*ObjectVersion*", "UpdateObjectEncryption"],
+    ),
+    (
+        &[
+            "x-amz-acl",
+            "x-amz-grant-full-control",
+            "x-amz-grant-read",
+            "x-amz-grant-read-acp",
+            "x-amz-grant-write",
+            "x-amz-grant-write-acp",
+        ],
+        &[
+            "CreateBucket",
+            "PutBucketAcl",
+            "PutObject*",
+            "BypassGovernanceRetention",
+        ],
+    ),
+    (
+        &["if-match"],
+        &[
+            "DeleteObject",
+            "DeleteObjectVersion",
+            "GetObject*",
+            "PutObject*",
+        ],
+    ),
+    (&["if-none-match"], &["GetObject*", "PutObject*"]),
+    (
+        &[
+            "annotation-prefix",
+            "max-annotation-results",
+            "x-amz-object-if-match",
+        ],
+        &["*Annotation*"],
+    ),
+    (&["x-amz-object-annotation-directive"], &["PutObject*"]),
     (&["ObjectCreationOperation"], &["PutObject"]),
     (
         &[
@@ -202,31 +249,15 @@ pub(super) const OTHER_KEYS: &[&str] = &[
     "InventoryAccessibleOptionalFields",
     "ResourceAccount",
     "TlsVersion",
-    "annotation-prefix",
     "authType",
     "deliverySourceArn",
     "destinationRegion",
-    "if-match",
-    "if-none-match",
     "isReplicationPauseRequest",
-    "locationconstraint",
     "logType",
-    "max-annotation-results",
     "resourceArnBeingAuthorized",
     "signatureAge",
     "signatureversion",
-    "versionid",
-    "x-amz-acl",
-    "x-amz-bucket-namespace",
     "x-amz-content-sha256",
-    "x-amz-grant-full-control",
-    "x-amz-grant-read",
-    "x-amz-grant-read-acp",
-    "x-amz-grant-write",
-    "x-amz-grant-write-acp",
-    "x-amz-object-annotation-directive",
-    "x-amz-object-if-match",
-    "x-amz-object-ownership",
 ];
 
 /// Global condition keys.

@@ -79,6 +79,11 @@ fn condition_keys_must_exist_and_apply() {
     }
     for (action, key) in [
         ("s3:GetObject", "s3:prefix"),
+        ("s3:GetObject", "s3:locationconstraint"),
+        ("s3:PutObject", "s3:versionid"),
+        ("s3:PutObject", "s3:x-amz-object-if-match"),
+        ("s3:DeleteObject", "s3:x-amz-acl"),
+        ("s3:DeleteObject", "s3:if-none-match"),
         ("s3:DeleteObject", "s3:ExistingObjectTag/a"),
         ("s3:GetObject', 's3:PutObject", "s3:ExistingObjectTag/a"),
         ("s3:GetObject", "s3:RequestObjectTag/a"),
