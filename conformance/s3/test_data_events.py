@@ -78,6 +78,20 @@ def test_each_trail_gets_the_calls_that_it_selects(endpoint: str) -> None:
     assert [event["EventName"] for event in history["Events"]] == ["CreateBucket"]
 
 
+def test_writes_record_their_version_and_encryption(endpoint: str) -> None:
+    bucket = account = fresh_account()
+    s3, trail = client(endpoint, "s3", account), Trail(endpoint, account)
+    s3.create_bucket(Bucket=bucket)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    trail.select(**basic(f"arn:aws:s3:::{bucket}/"))
+    version = s3.put_object(Bucket=bucket, Key="k")["VersionId"]
+    marker = s3.delete_object(Bucket=bucket, Key="k")["VersionId"]
+    assert {event["eventName"]: event["responseElements"] for event in data_events(trail)} == {
+        "PutObject": {"x-amz-server-side-encryption": "AES256", "x-amz-version-id": version},
+        "DeleteObject": {"x-amz-delete-marker": "true", "x-amz-version-id": marker},
+    }
+
+
 def test_denied_calls_reach_the_owner_and_the_caller_but_no_other_account(endpoint: str) -> None:
     owner, caller, _ = accounts = [fresh_account() for _ in range(3)]
     client(endpoint, "s3", owner).create_bucket(Bucket=owner)

@@ -115,6 +115,11 @@ async fn execute(
         progress: &request.progress,
     };
     let result = operations::run(gateway, request, body).await;
+    if let Ok(reply) = &result
+        && !request.route.is_read_only()
+    {
+        request.progress.record_response(reply.headers());
+    }
     let error = match &result {
         Ok(reply) => reply.extensions().get::<Error>().cloned(),
         Err(error) => Some(error.clone()),

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use strongroom_aws::s3::admission::{Admitted, Outcome, ReportOutcome};
+use http::HeaderMap;
+use strongroom_aws::s3::admission::{AUDITED_RESPONSE_HEADERS, Admitted, Outcome, ReportOutcome};
 use strongroom_aws::s3::{Code, Error};
 use tokio::runtime::Handle;
 
@@ -18,6 +19,7 @@ struct State {
     region: Option<String>,
     is_audited: bool,
     failed_deletions: BTreeMap<usize, Code>,
+    response_headers: Vec<(String, String)>,
 }
 
 impl Progress {
@@ -33,6 +35,20 @@ impl Progress {
         let failed =
             results.filter_map(|(index, result)| Some((index, result.as_ref().err()?.code)));
         self.lock().failed_deletions = failed.collect();
+    }
+
+    /// Records the version and encryption of a write, if the request is audited.
+    pub(crate) fn record_response(&self, headers: &HeaderMap) {
+        let mut state = self.lock();
+        if state.is_audited {
+            let header = |name: &&str| {
+                Some((
+                    (*name).to_owned(),
+                    headers.get(*name)?.to_str().ok()?.to_owned(),
+                ))
+            };
+            state.response_headers = AUDITED_RESPONSE_HEADERS.iter().filter_map(header).collect();
+        }
     }
 
     /// Returns the bucket's Region if the request was admitted.
@@ -72,6 +88,7 @@ impl OutcomeGuard<'_> {
         let report = ReportOutcome {
             request_id: self.request_id.to_owned(),
             outcome,
+            response_headers: std::mem::take(&mut state.response_headers),
             failed_deletions: std::mem::take(&mut state.failed_deletions),
         };
         let service = Arc::clone(self.service);

@@ -182,9 +182,21 @@ pub struct ReportOutcome {
     pub request_id: String,
     /// The outcome of the request as a whole.
     pub outcome: Outcome,
+    /// The [`AUDITED_RESPONSE_HEADERS`] of a successful write.
+    pub response_headers: Vec<(String, String)>,
     /// The objects that DeleteObjects did not delete, by their index in the request.
     pub failed_deletions: BTreeMap<usize, super::Code>,
 }
+
+/// The response headers that a data event records as its response elements.
+pub const AUDITED_RESPONSE_HEADERS: &[&str] = &[
+    "x-amz-copy-source-version-id",
+    "x-amz-delete-marker",
+    "x-amz-server-side-encryption",
+    "x-amz-server-side-encryption-aws-kms-key-id",
+    "x-amz-server-side-encryption-customer-algorithm",
+    "x-amz-version-id",
+];
 
 /// How a request ended.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Data events for object requests. A rejected request is recorded at once, and an admitted one
 //! when the gateway reports its outcome, which it does before it responds.
 
-use strongroom_audit::Outcome as Recorded;
+use strongroom_audit::{Outcome as Recorded, Value};
 use strongroom_aws::s3::admission::{Details, Outcome, ReportOutcome};
 use strongroom_aws::s3::{Code, Error, Operation};
 
@@ -66,7 +66,15 @@ pub(super) async fn record_refusal(
 pub(super) async fn finish(kms: &Kms, report: &ReportOutcome) -> Result<(), Error> {
     let events = kms.pending_events.take(&report.request_id);
     let events = events.ok_or(Code::ServiceUnavailable)?.into_iter();
-    let events = events.map(|(subject, event)| (event, outcome(report, subject)));
+    let events = events.map(|(subject, mut event)| {
+        if matches!(subject, Subject::Request) && !report.response_headers.is_empty() {
+            let headers = report.response_headers.iter();
+            event.record.response = Some(Value::texts(
+                headers.map(|(name, value)| (name.as_str(), truncate(value))),
+            ));
+        }
+        (event, outcome(report, subject))
+    });
     write_all(kms, events.collect())
         .await
         .map_err(|failure| s3_error(&failure))
