@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_base::{Instant, Random, Secret, UnixMillis};
-use strongroom_crypto::Unauthentic;
 use strongroom_hsm_api::application::{self as api, Role, TOKEN_SECONDS};
 use strongroom_hsm_api::error::ErrorCode;
-use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+use strongroom_hsm_api::wire::List;
 
 use crate::objects::{Object, is_key};
 use crate::operations::Operations;
 use crate::quorum::{Spent, Tokens};
 use crate::records::Records;
 use crate::sealing::SealingKey;
+use crate::ticket::Ticket;
 use crate::users::User;
 
 /// The most session objects of an application.
@@ -24,16 +24,6 @@ const OBJECTS_MAX: usize = 4096;
 const OBJECTS_OF_NOBODY_MAX: usize = 64;
 /// The most unused context-specific logins of an application. The oldest is dropped first.
 const REAUTHENTICATIONS_MAX: usize = 1024;
-/// How long a ticket is good for, in milliseconds: 12 hours.
-const TICKET_MILLIS_MAX: i64 = 12 * 60 * 60 * 1000;
-const TICKET_FORMAT: u8 = 1;
-const TICKET_BOUND: &[u8] = b"ticket";
-
-/// Where bytes for an application go.
-pub trait Outlet: Send + Sync {
-    /// Sends a message. Returns false when nobody takes it.
-    fn send(&self, message: &[u8]) -> bool;
-}
 
 /// An application.
 pub(crate) struct Application {
@@ -393,55 +383,6 @@ pub(crate) struct Usage {
     pub(crate) applications: usize,
     pub(crate) connections: usize,
     pub(crate) keys: usize,
-}
-
-/// What lets a connection join others.
-pub(crate) struct Ticket {
-    application: [u8; 16],
-    /// 0 for nobody.
-    user: u32,
-    generation: u32,
-    made: i64,
-}
-
-impl Ticket {
-    fn seal(&self, key: &SealingKey, random: &dyn Random) -> Vec<u8> {
-        let mut out = vec![TICKET_FORMAT];
-        self.application.write(&mut out);
-        self.user.write(&mut out);
-        self.generation.write(&mut out);
-        self.made.write(&mut out);
-        key.seal(random, TICKET_BOUND, &out)
-    }
-
-    /// The ticket in `sealed`, if it is one of this cluster. An expired ticket still joins its
-    /// application, which may stay connected for longer, but does not restore a login.
-    pub(crate) fn open(key: &SealingKey, sealed: &[u8], now: UnixMillis) -> Option<Self> {
-        let opened = key.open(TICKET_BOUND, sealed);
-        let bytes = opened.map_err(|Unauthentic| ()).ok()?;
-        let mut ticket = Self::read(bytes.expose()).ok()?;
-        let age = now.0.saturating_sub(ticket.made);
-        // A clock that went back is no reason to refuse.
-        if age > TICKET_MILLIS_MAX {
-            ticket.user = 0;
-        }
-        Some(ticket)
-    }
-
-    fn read(bytes: &[u8]) -> Result<Self, Malformed> {
-        let mut reader = Reader::new(bytes);
-        if reader.field::<u8>()? != TICKET_FORMAT {
-            return Err(Malformed);
-        }
-        let ticket = Self {
-            application: reader.field()?,
-            user: reader.field()?,
-            generation: reader.field()?,
-            made: reader.field()?,
-        };
-        reader.end()?;
-        Ok(ticket)
-    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! The channel to an application: TLS 1.3, whose server is in here. The service may carry its bytes, and reads none of them.
 
+mod verifier;
+
 use std::io::{Read, Write};
 use std::sync::{Arc, RwLock, Weak};
 
@@ -14,8 +16,9 @@ use strongroom_base::{Clock, Secret};
 use strongroom_crypto::signature::EcKeyPair;
 use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 
-use crate::anchors::{Anchors, Doorkeeper};
 use crate::records::Records;
+use crate::trust_anchors::Anchors;
+use verifier::Doorkeeper;
 
 /// The bytes before a frame that tell its length.
 const PREFIX_BYTES: usize = size_of::<u32>();

@@ -1,112 +1,38 @@
 //! The commands of applications, by their numbers. Those that change what is stored answer when it is stored.
 
-mod anchors;
-mod anew;
-mod approvals;
+mod commit;
+mod crypto;
+mod init_token;
 mod keys;
+mod login;
 mod multipart;
 mod objects;
-mod replicas;
+mod quorum;
+mod replication;
 mod sharing;
-mod storing;
-mod use_of_keys;
+mod trust_anchors;
 mod users;
 
 use std::cell::RefCell;
-use std::sync::{Arc, PoisonError, RwLockReadGuard};
+use std::sync::Arc;
 
 use strongroom_base::{Instant, Secret};
 use strongroom_hsm::keys::rsa_pool::RsaPairs;
 use strongroom_hsm_api::application::{self as api, Command, Role};
-use strongroom_hsm_api::attribute::{self as cka, key_type};
+use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
-use strongroom_hsm_api::mechanism::{self as ckm, Family};
-use strongroom_hsm_api::wire::{self, Malformed, Reader};
+use strongroom_hsm_api::wire::{self, Malformed};
 
-use crate::applications::{Application, Epoch, Login, LoginState, Ticket};
+use crate::applications::{Application, Epoch, Login, LoginState};
+use crate::authorization::Caller;
 use crate::changes::Happened;
-use crate::hsm::{Guest, Hsm, Open};
+use crate::connection::Guest;
+use crate::hsm::{Hsm, Open};
+use crate::jobs::Ask;
 use crate::objects::Object;
 use crate::quorum::Spent;
-use crate::records::Records;
-use crate::rights::Caller;
-use crate::users::Verifier;
-
-/// Which thread has the time for a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
-    /// Any.
-    Now,
-    /// One of the pool: for operations with RSA private keys, and signatures of ML-DSA.
-    Milliseconds,
-    /// The slow worker: for Argon2, and for making and testing RSA keys.
-    Long,
-}
-
-impl Pace {
-    /// Decided by the command alone. One that is malformed is refused at once.
-    pub(crate) fn of(request: &RequestFrame<'_>) -> Self {
-        let mut reader = Reader::new(request.body);
-        match request.command {
-            api::Activate::NUMBER | api::CreateUser::NUMBER | api::ChangePassword::NUMBER => {
-                Self::Long
-            }
-            api::GenerateKeyPair::NUMBER => match family(&mut reader) {
-                Some(Family::RsaKeyPair) => Self::Long,
-                _ => Self::Now,
-            },
-            api::CreateObject::NUMBER => {
-                let command = wire::decode::<api::CreateObject<'_>>(request.body);
-                command.map_or(Self::Now, |command| Self::of_import(command.template))
-            }
-            api::UnwrapKey::NUMBER => {
-                let command = wire::decode::<api::UnwrapKey<'_>>(request.body);
-                command.map_or(Self::Now, |command| {
-                    match (
-                        Self::of_import(command.template),
-                        ckm::find(command.mechanism),
-                    ) {
-                        (Self::Now, Some(mechanism)) => Self::of_private_key(mechanism.family),
-                        (pace, _) => pace,
-                    }
-                })
-            }
-            api::Sign::NUMBER | api::Decrypt::NUMBER => {
-                family(&mut reader).map_or(Self::Now, Self::of_private_key)
-            }
-            _ => Self::Now,
-        }
-    }
-
-    /// The factors of a foreign RSA key are tested for primality.
-    fn of_import(template: cka::Attributes<'_>) -> Self {
-        let is_private = template.number(cka::CLASS) == Some(cka::class::PRIVATE_KEY);
-        match template.number(cka::KEY_TYPE) {
-            Some(key_type::RSA) if is_private => Self::Long,
-            _ => Self::Now,
-        }
-    }
-
-    fn of_private_key(family: Family) -> Self {
-        match family {
-            Family::RsaPkcs
-            | Family::RsaRaw
-            | Family::RsaPss
-            | Family::RsaOaep
-            | Family::RsaAesWrap
-            | Family::MlDsa
-            | Family::HashMlDsa => Self::Milliseconds,
-            _ => Self::Now,
-        }
-    }
-}
-
-/// The family of the mechanism with which a body begins.
-fn family(body: &mut Reader<'_>) -> Option<Family> {
-    let number = body.field().ok()?;
-    ckm::find(number).map(|mechanism| mechanism.family)
-}
+use crate::ticket::Ticket;
 
 /// What every command needs to know.
 pub(crate) struct Visit<'v> {
@@ -126,37 +52,7 @@ pub(crate) struct Visit<'v> {
     objects_read: RefCell<Vec<Arc<Object>>>,
 }
 
-/// A command whose answer waits until something is stored.
-pub(crate) struct Ask {
-    guest: Arc<Guest>,
-    frame: Arc<Secret<Vec<u8>>>,
-    id: u64,
-    tries: u16,
-    /// The hash of the command's new password, kept for retries.
-    verifier: Option<Verifier>,
-    /// Session objects that are removed again unless the commit succeeds.
-    provisional: Vec<u64>,
-}
-
-impl Ask {
-    /// The length of the command's frame.
-    pub(crate) fn bytes(&self) -> usize {
-        self.frame.expose().len()
-    }
-}
-
 impl Open {
-    /// The records as they stand.
-    pub(crate) fn records(&self) -> RwLockReadGuard<'_, Records> {
-        self.records.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the login of an application, after ending it if its user was deleted or has a new
-    /// password.
-    pub(crate) fn revalidate(&self, application: &Application) -> LoginState {
-        application.revalidate(|login| login.is_valid(&self.records()))
-    }
-
     fn visit<'v>(&'v self, application: &'v Arc<Application>, now: Instant) -> Visit<'v> {
         let access_revision = self.records().access_revision();
         let LoginState { login, epoch } = self.revalidate(application);

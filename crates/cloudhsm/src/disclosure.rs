@@ -7,8 +7,8 @@ use strongroom_hsm_api::attribute::{self as cka, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
+use crate::authorization::{Act, Caller};
 use crate::objects::{Object, locks};
-use crate::rights::{Act, Caller};
 
 /// The length of a DigestInfo of SHA-512. With longer input, the multiplicative structure of RSA
 /// turns a few PKCS #1 v1.5 signatures into the raw private operation.

@@ -2,30 +2,36 @@
 //! through a channel that ends inside. It trusts its service with storing records, and with nothing else.
 
 mod admission;
-mod anchors;
 mod applications;
+mod attempts;
+mod authorization;
 mod changes;
 mod channel;
 mod cluster;
+mod cluster_certificates;
 mod commands;
+mod connection;
+mod control;
 mod disclosure;
+mod dispatch;
 mod hsm;
+mod jobs;
 mod material;
 mod mechanisms;
+mod memory;
 mod objects;
 mod operations;
-mod papers;
 mod policies;
 pub mod process;
 mod quorum;
 mod read_set;
 mod records;
-mod rights;
-mod room;
 mod sealing;
-mod tending;
+mod ticket;
+mod trust_anchors;
 mod users;
+mod vault;
 
-pub use applications::Outlet;
-pub use hsm::{Guest, Hsm};
-pub use room::Room;
+pub use connection::{Guest, Outlet};
+pub use hsm::Hsm;
+pub use memory::Room;

@@ -4,7 +4,7 @@ pub(crate) mod derivation;
 pub(crate) mod encryption;
 pub(crate) mod generation;
 mod long_message;
-pub(crate) mod running;
+pub(crate) mod multipart;
 pub(crate) mod signature;
 pub(crate) mod wrapping;
 

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strongroom_base::Random;
 use strongroom_hsm_api::error::ErrorCode;
 
+use crate::authorization::Act;
 use crate::disclosure::Oracle;
-use crate::mechanisms::running::Running;
-use crate::rights::Act;
+use crate::mechanisms::multipart::Running;
 
 /// The most active operations of an application.
 const ACTIVE_MAX: usize = 64;

@@ -12,9 +12,9 @@ use strongroom_hsm::process::Role;
 use strongroom_hsm::serve::connections::{Connections, Host, HungUp, Line, Standing};
 use strongroom_hsm::serve::{Ended, Server};
 
-use crate::applications::Outlet;
-use crate::hsm::{Guest, Hsm};
-use crate::room::Room;
+use crate::connection::{Guest, Outlet};
+use crate::hsm::Hsm;
+use crate::memory::Room;
 
 /// The sockets of the service, each with a lane of its own: one for what it asks, one that waits for changes.
 const OF_SERVICE: usize = 2;

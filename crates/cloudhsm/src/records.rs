@@ -12,11 +12,11 @@ use strongroom_hsm_api::application::{Role, Service};
 use strongroom_hsm_api::attribute::Attributes;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::anchors::Anchors;
 use crate::objects::index::Index;
 use crate::objects::{Object, is_key};
 use crate::policies::Policies;
 use crate::sealing::{IDENTITY_LENGTH, SealingKey};
+use crate::trust_anchors::Anchors;
 use crate::users::User;
 
 /// The most objects that last.

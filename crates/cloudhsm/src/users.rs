@@ -1,7 +1,6 @@
 //! Users of a cluster: who they are, and how they prove it. A password is never kept, and no attempt is forgotten.
 
-mod factor;
-pub(crate) mod login;
+mod mfa;
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::kdf::{self, Argon2Costs};
@@ -13,7 +12,7 @@ use strongroom_hsm_api::application::{
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
 
-pub(crate) use factor::Factor;
+pub(crate) use mfa::Factor;
 
 /// More would protect nobody: verifiers lie under the root key of the cluster.
 const COSTS: Argon2Costs = Argon2Costs {

@@ -3,8 +3,8 @@
 //! number, a length of two bytes, a body. `@@key@@` and a digit in a body stand for the handle of that key.
 
 #[allow(dead_code, reason = "the tests of the HSM need more of it")]
-#[path = "../../../crates/cloudhsm/tests/it/bench.rs"]
-mod bench;
+#[path = "../../../crates/cloudhsm/tests/it/harness.rs"]
+mod harness;
 
 use std::marker::PhantomData;
 use std::sync::atomic::Ordering;
@@ -16,7 +16,7 @@ use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use self::bench::{Bench, Template};
+use self::harness::{Bench, Template};
 
 const COMMANDS_MAX: usize = 8;
 /// What stands for the handle of a key, with a digit after it.
@@ -43,7 +43,7 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
     let open = lasting()
         .flag(cka::EXTRACTABLE, true)
         .flag(cka::SENSITIVE, false);
-    keys.push(bench::make_aes(&hsm, open).handle);
+    keys.push(harness::make_aes(&hsm, open).handle);
     let curve = lasting().bytes(cka::EC_PARAMS, P256);
     let set = || lasting().number(cka::PARAMETER_SET, 1);
     let rsa = lasting().number(cka::MODULUS_BITS, 2048);

@@ -5,6 +5,7 @@ use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_hsm_api::attribute::AttributeSet;
 
 use super::*;
+use crate::records::OBJECTS_MAX;
 
 fn object(handle: usize) -> Record {
     let object = Object::new(

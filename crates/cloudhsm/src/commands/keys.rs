@@ -10,14 +10,15 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Parameter, uses};
 
-use super::{Ask, Visit};
+use super::Visit;
+use crate::authorization::{Act, check_mechanism, decide};
 use crate::disclosure::{Oracle, check_integrity, intermediate};
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::material::{self, Material};
 use crate::mechanisms::{self, derivation, generation, wrapping};
 use crate::objects::template::{self, Origin, Sort, merge};
 use crate::objects::{Object, locks};
-use crate::rights::{Act, check_mechanism, decide};
 
 /// A key that the caller may use as an input of a new key.
 struct Source {

@@ -5,11 +5,11 @@ use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::error::ErrorCode;
 
 use super::Visit;
+use crate::authorization::{Act, Asker, Caller, check_mechanism, decide};
 use crate::disclosure::Oracle;
 use crate::hsm::Hsm;
-use crate::mechanisms::running::Running;
+use crate::mechanisms::multipart::Running;
 use crate::operations::Operation;
-use crate::rights::{Act, Asker, Caller, check_mechanism, decide};
 
 /// The caller of a later part. Approvals and context-specific logins cover a whole operation, and
 /// were consumed when it began.

@@ -8,14 +8,16 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
-use super::{Ask, Visit, sharing};
+use super::{Visit, sharing};
+use crate::authorization::{Act, decide, sees};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::material::{self, Material, Vault};
+use crate::jobs::Ask;
+use crate::material::{self, Material};
 use crate::objects::attributes::is_hidden;
 use crate::objects::template::{self, Origin, Sort};
 use crate::objects::{Object, handle};
-use crate::rights::{Act, decide, sees};
+use crate::vault::Vault;
 
 /// The most bytes of attributes in an answer. One object more may still be in it.
 const FOUND_BYTES_MAX: usize = 24 << 10;

@@ -7,14 +7,15 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
+use super::Visit;
 use super::users::require_admin;
-use super::{Ask, Visit};
+use crate::authorization::{Act, decide};
 use crate::changes::Happened;
 use crate::disclosure;
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::objects::is_key;
 use crate::records::Records;
-use crate::rights::{Act, decide};
 use crate::users::name;
 
 /// The most users that a key is shared with.

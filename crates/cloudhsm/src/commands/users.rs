@@ -6,12 +6,14 @@ use strongroom_hsm_api::application::{self as api, Role, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 
-use super::{Ask, Visit};
+use super::Visit;
+use super::login::ZEROIZE;
+use crate::attempts::{Attempt, CHANGE_PASSWORD, Goal};
+use crate::authorization::Caller;
 use crate::changes::{Edit, Happened};
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::records::{Record, USERS_MAX, user_record};
-use crate::rights::Caller;
-use crate::users::login::{Attempt, CHANGE_PASSWORD, Goal, ZEROIZE};
 use crate::users::{Password, User, Verifier, name};
 
 /// The user whose password anyone may set first.

@@ -5,9 +5,9 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
+use crate::authorization::check_mechanism;
 use crate::objects::template::merge;
 use crate::objects::{Object, locks};
-use crate::rights::check_mechanism;
 
 /// An internal flag: the key may be the temporary AES key of a `CKM_RSA_AES_KEY_WRAP` result.
 pub(super) const POSSIBLE_TRANSPORT_KEY: u32 = 0x8000_5307;

@@ -10,7 +10,7 @@ use strongroom_hsm_api::wire::{self, Malformed};
 
 use super::signature;
 use crate::material::Material;
-use crate::room::Room;
+use crate::memory::Room;
 
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 

@@ -13,9 +13,9 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::ReplyFrame;
 use strongroom_hsm_api::wire::{List, decode};
 
-use crate::bench::{HEAP, Memory, SECRET, applying, setup};
 use crate::client::{Client, Reply, frame};
 use crate::env::{ManualClock, Seeded};
+use crate::harness::{HEAP, Memory, SECRET, applying, setup};
 
 pub(crate) const HSMS: usize = 3;
 /// A request without a reply after this many steps hangs.

@@ -5,10 +5,10 @@ use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::bench::{PASSWORD, Template};
 use crate::client::{Client, frame};
 use crate::cluster::Cluster;
 use crate::fixture::{create_user, generate_key, login, reset_password, token_key};
+use crate::harness::{PASSWORD, Template};
 
 #[test]
 fn stalled_connections_time_out_and_idle_logins_do_not() {

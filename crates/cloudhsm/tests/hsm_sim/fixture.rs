@@ -11,9 +11,9 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::{List, decode};
 
-use crate::bench::{PASSWORD, Template, make_seal};
 use crate::client::{Client, Identity, frame};
 use crate::cluster::{Cluster, Disk, HSMS};
+use crate::harness::{PASSWORD, Template, make_seal};
 
 pub(crate) const USERS: [&str; 5] = ["admin", "admin2", "alice", "bob", "carol"];
 pub(crate) const WRONG: &[u8] = b"wrong password";

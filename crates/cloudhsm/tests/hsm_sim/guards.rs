@@ -4,13 +4,13 @@ use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::bench::PASSWORD;
 use crate::client::frame;
 use crate::cluster::{Cluster, Disk};
 use crate::fixture::{
     begin, create_user, delete_user, generate_key, login, quorum_key, reset_password, set_quorum,
     token_key, zeroize_on_lockout,
 };
+use crate::harness::PASSWORD;
 
 fn set_timeout(approved: u16) -> Vec<u8> {
     frame(&api::SetTokenSeconds {

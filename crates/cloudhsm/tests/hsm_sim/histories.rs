@@ -8,11 +8,11 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::decode;
 
-use crate::bench::{PASSWORD, Template};
 use crate::client::{Client, Reply, frame};
 use crate::cluster::{Cluster, Fault, HSMS};
 use crate::env::{for_each_seed, setting};
 use crate::fixture::{self, USERS, WRONG, role};
+use crate::harness::{PASSWORD, Template};
 use crate::model::{Action, Call, Key, Label, Model, Name, Outcome, State};
 
 /// The user that each client logs in as.

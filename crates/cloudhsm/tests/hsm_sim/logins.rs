@@ -5,11 +5,11 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
-use crate::bench::{PASSWORD, Template};
 use crate::client::frame;
 use crate::cluster::{Cluster, Fault};
 use crate::env::for_each_seed;
 use crate::fixture::{WRONG, begin, forbid_encryption, reset_password, token_key, update};
+use crate::harness::{PASSWORD, Template};
 
 #[test]
 fn an_operation_id_is_not_reused_after_a_logout_or_restart() {

@@ -9,8 +9,8 @@
 )]
 
 #[allow(dead_code, reason = "the simulator needs no sockets or threads")]
-#[path = "../it/bench.rs"]
-mod bench;
+#[path = "../it/harness.rs"]
+mod harness;
 
 mod client;
 mod cluster;

@@ -4,7 +4,6 @@ use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::attribute::Attributes;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::bench::PASSWORD;
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Fault, HSMS};
 use crate::env::for_each_seed;
@@ -12,6 +11,7 @@ use crate::fixture::{
     WRONG, create_user, delete_user, generate_key, login, quorum_key, reset_password, set_factor,
     set_quorum, token_key, zeroize_on_lockout,
 };
+use crate::harness::PASSWORD;
 
 fn successes(cluster: &mut Cluster, requests: &[(&Client, Vec<u8>)]) -> usize {
     cluster

@@ -12,7 +12,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, PASSWORD, Template, make_aes, refusal};
+use crate::harness::{Bench, PASSWORD, Template, make_aes, refusal};
 
 /// Keys that two programs make at one time, each.
 const KEYS: usize = 40;

@@ -8,7 +8,7 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
-use crate::bench::{Bench, PASSWORD, Template, make_aes, refusal};
+use crate::harness::{Bench, PASSWORD, Template, make_aes, refusal};
 
 fn shared() -> Template {
     Template::new()

@@ -10,7 +10,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Hash, Oaep, Parameter};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, Template, make_aes, refusal, refused};
+use crate::harness::{Bench, Template, make_aes, refusal, refused};
 
 fn make_pair(hsm: &Hsm, mechanism: u32, public: Template) -> KeyPair {
     let private = Template::new().flag(cka::EXTRACTABLE, true);

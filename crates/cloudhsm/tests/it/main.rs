@@ -5,17 +5,17 @@
     reason = "helpers of tests fail as tests do"
 )]
 
-mod bench;
+mod harness;
 
-mod approvals;
-mod certificates;
 mod clusters;
 mod disclosure;
-mod hostile;
+mod failover;
 mod keys;
+mod malformed;
+mod mtls;
 mod objects;
 mod persistence;
-mod places;
-mod replicas;
+mod quorum;
+mod replication;
 mod sharing;
 mod users;

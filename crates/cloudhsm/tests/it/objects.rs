@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::Hsm;
 
-use crate::bench::{Bench, Template, make_aes, refusal};
+use crate::harness::{Bench, Template, make_aes, refusal};
 
 fn find(hsm: &Hsm, template: &Template) -> Vec<u64> {
     let template = template.encode();
@@ -86,7 +86,7 @@ fn session_objects_end_with_their_application() {
         .log_in(
             strongroom_hsm_api::application::Role::CryptoUser,
             "alice",
-            crate::bench::PASSWORD,
+            crate::harness::PASSWORD,
         )
         .unwrap();
     assert!(find(&alice, &labelled).is_empty());

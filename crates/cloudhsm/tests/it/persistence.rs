@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::Hsm;
 
-use crate::bench::{Bench, Template, make_aes, refusal, start};
+use crate::harness::{Bench, Template, make_aes, refusal, start};
 
 fn encrypt(hsm: &Hsm, key: u64) -> Vec<u8> {
     let command = Encrypt {

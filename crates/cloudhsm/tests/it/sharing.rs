@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, PASSWORD, Template, make_aes, refused, start};
+use crate::harness::{Bench, PASSWORD, Template, make_aes, refused, start};
 
 fn sees(hsm: &Hsm) -> usize {
     let template = Attributes::empty();

@@ -10,7 +10,7 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, Disk, PASSWORD, Template, make_aes, refusal, refused, start};
+use crate::harness::{Bench, Disk, PASSWORD, Template, make_aes, refusal, refused, start};
 
 fn log_in(hsm: &Hsm, name: &str, password: &[u8]) -> Result<(), ClientError> {
     hsm.log_in(Role::CryptoUser, name, password)

@@ -9,7 +9,7 @@ use strongroom_hsm_api::table::Command;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, Template, make_aes};
+use crate::harness::{Bench, Template, make_aes};
 
 /// A command with whatever body, and whatever reply.
 struct Raw<const NUMBER: u8>(Vec<u8>);

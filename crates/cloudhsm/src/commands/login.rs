@@ -2,91 +2,24 @@
 //! so that no attempt can be had for free; and a user's attempts wait for each other, so that several programs with the right
 //! password do not lock it.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::error::ErrorCode;
 
-use super::{Password, User, Verifier};
-use crate::applications::{Application, Epoch, Login, check_login};
+use crate::applications::{Application, Login, check_login};
+use crate::attempts::{Attempt, Goal, LOGIN};
 use crate::changes::{Change, Edit, Happened, Undone};
-use crate::hsm::{Guest, Hsm, Open};
+use crate::connection::Guest;
+use crate::hsm::{Hsm, Open};
 use crate::read_set::ReadSet;
 use crate::records::Record;
+use crate::users::{Password, User, Verifier};
 
-/// The most attempts of one user that wait.
-const WAITING_MAX: usize = 256;
 /// Logins of unknown users are refused while this many changes wait. Anyone can send them, and their
 /// audit events must not crowd out the changes of users.
 const BACKLOG_MAX: usize = 256;
-const LOGIN: &str = "CN_LOGIN";
-pub(crate) const CHANGE_PASSWORD: &str = "CN_CHANGE_PSWD";
 pub(crate) const ZEROIZE: &str = "CN_ZEROIZE";
-
-/// Somebody who shows a password.
-pub(crate) struct Attempt {
-    pub(crate) guest: Arc<Guest>,
-    /// That of the command.
-    pub(crate) id: u64,
-    pub(crate) application: Arc<Application>,
-    pub(crate) user: u32,
-    pub(crate) password: Password,
-    pub(crate) goal: Goal,
-}
-
-/// What for.
-pub(crate) enum Goal {
-    LogIn,
-    /// A context-specific login for one use of this key.
-    UseKey(u64, Epoch),
-    /// To have this one from now on.
-    ChangePassword(Password),
-}
-
-impl Goal {
-    /// As AWS CloudHSM's log names it.
-    fn operation(&self) -> &'static str {
-        match self {
-            Self::LogIn | Self::UseKey(..) => LOGIN,
-            Self::ChangePassword(_) => CHANGE_PASSWORD,
-        }
-    }
-}
-
-/// The attempts of users that have one under way, which is not among them.
-#[derive(Default)]
-pub(crate) struct Attempts(Mutex<HashMap<u32, VecDeque<Attempt>>>);
-
-impl Attempts {
-    /// Gives the attempt back if it may begin.
-    fn begin(&self, attempt: Attempt) -> Result<Option<Attempt>, ErrorCode> {
-        let mut all = self.all();
-        let Some(waiting) = all.get_mut(&attempt.user) else {
-            all.insert(attempt.user, VecDeque::new());
-            return Ok(Some(attempt));
-        };
-        if waiting.len() >= WAITING_MAX {
-            return Err(ErrorCode::TokenResourceExceeded);
-        }
-        waiting.push_back(attempt);
-        Ok(None)
-    }
-
-    /// The next attempt of a user, whose last one ended.
-    fn next(&self, user: u32) -> Option<Attempt> {
-        let mut all = self.all();
-        let next = all.get_mut(&user)?.pop_front();
-        if next.is_none() {
-            all.remove(&user);
-        }
-        next
-    }
-
-    fn all(&self) -> MutexGuard<'_, HashMap<u32, VecDeque<Attempt>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 impl Hsm {
     /// Begins to log in; the answer comes later.
@@ -100,7 +33,7 @@ impl Hsm {
         id: u64,
         command: &api::Login<'_>,
     ) -> Result<(), ErrorCode> {
-        let name = super::name(command.name).map_err(|_| ErrorCode::PinIncorrect)?;
+        let name = crate::users::name(command.name).map_err(|_| ErrorCode::PinIncorrect)?;
         let application = Arc::clone(guest.application()?);
         let present = application.login();
         check_login(present.as_ref(), command.role, &name)?;

@@ -8,7 +8,7 @@ use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, PASSWORD, Template, make_aes, refused, start};
+use crate::harness::{Bench, PASSWORD, Template, make_aes, refused, start};
 
 fn admin(bench: &Bench) -> Hsm {
     let admin = bench.stranger();

@@ -4,7 +4,7 @@
 use strongroom_hsm::arena::Heap;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::rights::Caller;
+use crate::authorization::Caller;
 
 /// What of the ordinary memory stays free: tables of objects double when they are full.
 const ORDINARY_BYTES_KEPT: usize = 64 << 20;

@@ -7,9 +7,10 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::wire::{Field, decode};
 
-use super::{Ask, Pace, Visit};
+use super::Visit;
 use crate::changes::{Change, Edit, Happened, Undone};
-use crate::hsm::{Hsm, Job};
+use crate::hsm::Hsm;
+use crate::jobs::{Ask, Job, Pace};
 use crate::objects::Object;
 use crate::read_set::ReadSet;
 use crate::records::{OBJECTS_MAX, Record};

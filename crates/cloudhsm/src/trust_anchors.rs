@@ -1,23 +1,11 @@
 //! Who may connect: authorities that admins named, and the certificates by which programs show that one of them knows them. This is
 //! about machines; users log in all the same.
 
-use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
-
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
-use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
-    client::danger::HandshakeSignatureValid,
-};
 use strongroom_base::UnixMillis;
 use strongroom_crypto::certificate::Certificate;
 use strongroom_hsm_api::application::{self as api, TRUST_ANCHOR_LENGTH_MAX, TRUST_ANCHORS_MAX};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
-
-use crate::records::Records;
 
 const FORMAT: u8 = 1;
 
@@ -88,6 +76,16 @@ impl Anchors {
         }
     }
 
+    /// Whether no trust anchor is registered.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Whether clients must present a certificate.
+    pub(crate) fn is_required(&self) -> bool {
+        self.is_required
+    }
+
     /// Whether certificates are required although no anchor could verify one. No command leads to
     /// this state, but stored clusters can be in it.
     pub(crate) fn needs_repair(&self) -> bool {
@@ -152,78 +150,6 @@ impl Anchors {
                 && client.may_prove_clients()
                 && self.all.iter().any(is_signed_by)
         })
-    }
-}
-
-/// Looks at certificates of programs while they connect, by the anchors that there are at that moment.
-pub(crate) struct Doorkeeper {
-    pub(crate) records: Arc<RwLock<Records>>,
-    pub(crate) algorithms: WebPkiSupportedAlgorithms,
-}
-
-impl Doorkeeper {
-    fn ask<T>(&self, question: impl FnOnce(&Anchors) -> T) -> T {
-        let records = self.records.read().unwrap_or_else(PoisonError::into_inner);
-        question(records.anchors())
-    }
-}
-
-impl fmt::Debug for Doorkeeper {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("Doorkeeper")
-    }
-}
-
-impl ClientCertVerifier for Doorkeeper {
-    fn offer_client_auth(&self) -> bool {
-        self.ask(|anchors| !anchors.all.is_empty())
-    }
-
-    fn client_auth_mandatory(&self) -> bool {
-        self.ask(|anchors| anchors.is_required)
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
-    }
-
-    fn verify_client_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        let now = UnixMillis(seconds.saturating_mul(1000));
-        match self.ask(|anchors| anchors.know(end_entity, now)) {
-            true => Ok(ClientCertVerified::assertion()),
-            false => Err(CertificateError::UnknownIssuer.into()),
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        Err(CertificateError::BadSignature.into())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let read = Certificate::read(certificate);
-        let read = read.map_err(|_| CertificateError::BadEncoding)?;
-        let key = SubjectPublicKeyInfoDer::from(read.key());
-        verify_tls13_signature_with_raw_key(message, &key, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
     }
 }
 

@@ -14,7 +14,7 @@ use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::List;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::bench::{Bench, PASSWORD, Template, refused};
+use crate::harness::{Bench, PASSWORD, Template, refused};
 
 /// Somebody with a key for signatures.
 struct Signer {

@@ -9,7 +9,7 @@ use strongroom_hsm_api::application::{
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm, Identity};
 
-use crate::bench::{Bench, PASSWORD, refused};
+use crate::harness::{Bench, PASSWORD, refused};
 
 fn openssl(folder: &Path, arguments: &str) {
     let run = Command::new("openssl")

@@ -6,15 +6,16 @@ use strongroom_hsm_api::application::{self as api, QUORUM_MAX, Role, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
+use super::Visit;
 use super::users::{about_user, require_admin};
-use super::{Ask, Visit};
+use crate::authorization::{Act, Asker, Caller, decide};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::objects::Object;
 use crate::policies::Policies;
 use crate::quorum::{Subject, Token};
 use crate::records::{Record, Records};
-use crate::rights::{Act, Asker, Caller, decide};
 use crate::users::{Factor, User, name};
 
 /// Whether `user` may approve commands on `key`, or on the cluster if there is no key.

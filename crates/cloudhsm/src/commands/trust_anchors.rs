@@ -6,12 +6,13 @@ use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Field;
 
+use super::Visit;
 use super::users::{FIRST_ADMIN, require_admin};
-use super::{Ask, Visit};
-use crate::anchors::Anchors;
 use crate::changes::Edit;
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::records::Record;
+use crate::trust_anchors::Anchors;
 
 /// AWS documents the family of these names, not each.
 const CHANGE: &str = "CN_CERT_AUTH_STORE_CERT";

@@ -8,14 +8,15 @@ use strongroom_hsm_api::attribute::class;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
 
-use super::{Ask, Visit};
+use super::Visit;
+use crate::authorization::{Act, check_mechanism, check_wrapping, decide};
 use crate::disclosure::{Oracle, check_call, check_integrity};
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::material::Material;
-use crate::mechanisms::running::Running;
+use crate::mechanisms::multipart::Running;
 use crate::mechanisms::wrapping::{self, Wrapping};
 use crate::mechanisms::{self, encryption, signature};
-use crate::rights::{Act, check_mechanism, check_wrapping, decide};
 
 impl Visit<'_> {
     /// Authorizes an encryption, decryption, signature or verification, and opens the key.

@@ -6,10 +6,11 @@ use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 
+use super::Visit;
 use super::users::require_admin;
-use super::{Ask, Visit};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::records::{Record, user_record};
 
 const INIT_TOKEN: &str = "CN_INIT_TOKEN";

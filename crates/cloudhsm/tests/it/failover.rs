@@ -14,7 +14,7 @@ use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{ClientError, Endpoint, Hsm};
 
-use crate::bench::{Bench, PASSWORD, Template, make_aes};
+use crate::harness::{Bench, PASSWORD, Template, make_aes};
 
 /// A way to an HSM.
 struct Way {

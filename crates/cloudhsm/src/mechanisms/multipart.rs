@@ -13,7 +13,7 @@ use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
 use super::long_message::LongMessage;
 use super::{encryption, signature};
 use crate::material::Material;
-use crate::room::Room;
+use crate::memory::Room;
 
 /// An operation under way.
 pub(crate) struct Running {

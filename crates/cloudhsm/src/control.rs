@@ -4,8 +4,7 @@ use std::sync::{Arc, MutexGuard, PoisonError, RwLock};
 
 use strongroom_crypto::Unauthentic;
 use strongroom_hsm::arena::with_root_keys;
-use strongroom_hsm::keys::domain::Domain;
-use strongroom_hsm::keys::seal::{Seal, ShareCollector};
+use strongroom_hsm::keys::seal::Seal;
 use strongroom_hsm::serve::{Answers, InLane};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::application::Role;
@@ -16,37 +15,19 @@ use strongroom_hsm_api::status::{Phase, Status};
 use strongroom_hsm_api::wire::{self, Field, List, Malformed};
 
 use crate::applications::Applications;
+use crate::attempts::Attempts;
 use crate::changes::{Change, Changes, Edit, Head};
 use crate::channel;
 use crate::cluster::Cluster;
-use crate::hsm::{Hsm, Open};
-use crate::material::Vault;
-use crate::papers;
+use crate::cluster_certificates;
+use crate::hsm::{Hsm, Life, Loading, Open};
 use crate::read_set::ReadSet;
 use crate::records::{Record, Records, USERS_MAX, identity};
-use crate::users::login::Attempts;
 use crate::users::{Password, User, Verifier};
+use crate::vault::Vault;
 
 /// Who there is in a new cluster for development.
 const FIRST_USERS: &[(Role, &str)] = &[(Role::Admin, "admin"), (Role::CryptoUser, "user")];
-
-/// What there is before applications are answered.
-#[derive(Default)]
-pub(crate) struct Life {
-    seal: Option<Seal>,
-    shares: ShareCollector,
-    /// Between Unseal and OpenCluster alone.
-    domain: Option<Domain>,
-    /// Between OpenCluster and Serve alone.
-    loading: Option<Loading>,
-}
-
-struct Loading {
-    cluster: Cluster,
-    label: String,
-    is_for_development: bool,
-    records: Records,
-}
 
 type Outcome<T> = Result<T, Code>;
 
@@ -210,7 +191,7 @@ impl Hsm {
             )
         };
         let public = cluster.identity.public_spki();
-        let papers = papers::of(domain, &cluster).ok_or(Code::Failed)?;
+        let papers = cluster_certificates::of(domain, &cluster).ok_or(Code::Failed)?;
         // Root key and ring end here: no application ever talks to a process that has them.
         life.domain = None;
         life.loading = Some(Loading {

@@ -10,14 +10,15 @@ use strongroom_hsm_api::attribute::AttributeSet;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Malformed, Reader};
 
+use super::Visit;
 use super::sharing::set_sharers;
 use super::users::{about_user, require_admin, show};
-use super::{Ask, Visit};
+use crate::authorization::{Act, decide};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
+use crate::jobs::Ask;
 use crate::objects::{Object, is_key, locks};
 use crate::records::{Record, Records, USERS_MAX};
-use crate::rights::{Act, decide};
 use crate::users::{User, name};
 
 const KEY: &[u8] = b"replica of a key";
