@@ -1,5 +1,5 @@
-//! Limits on connections: how long they may stall, and what they may send to a cluster whose trust
-//! anchors need repair.
+//! Connection limits: timeouts, and the commands that a cluster accepts while its trust anchors
+//! need repair.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use strongroom_hsm_api::application::{self as api, Command, Role};
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::wire::decode;
 
-/// The time for the TLS handshake and Greet together.
+/// The time allowed for the TLS handshake and Greet together.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time from the first byte of a frame to its last.
+/// The time allowed from the first byte of a frame to its last.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 /// The idle time after which a connection without a login may be evicted.
 const ANONYMOUS_IDLE_TIME: Duration = Duration::from_secs(10);
 
-/// How far a connection has come.
+/// The progress of a connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     Connected,
@@ -41,7 +41,7 @@ impl Activity {
         }
     }
 
-    /// Records that bytes arrived. Further bytes do not extend the time for their frame.
+    /// Records that bytes arrived. Further bytes do not extend the frame's timeout.
     pub(crate) fn record_bytes(&mut self, now: Instant) {
         self.partial_since.get_or_insert(now);
     }
@@ -67,7 +67,7 @@ impl Activity {
     }
 }
 
-/// Whether an admin needs this command to register a trust anchor or to stop requiring one.
+/// Whether an admin needs this command to register a trust anchor or to disable mTLS enforcement.
 pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
     match request.command {
         api::Login::NUMBER => {

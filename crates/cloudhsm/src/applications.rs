@@ -1,5 +1,5 @@
-//! Applications: what several connections of one program have in common. They are logged in together, and have the same
-//! session objects; both end with the last of them.
+//! Applications: the state that all connections of one client program share. They have one login
+//! and the same session objects, which last until the final connection closes.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,20 +12,21 @@ use strongroom_hsm_api::wire::List;
 
 use crate::objects::{Object, is_key};
 use crate::operations::Operations;
-use crate::quorum::{Spent, Tokens};
+use crate::quorum::{ConsumedTokens, Tokens};
 use crate::records::Records;
 use crate::sealing::SealingKey;
 use crate::ticket::Ticket;
 use crate::users::User;
 
-/// The most session objects of an application.
+/// The maximum number of session objects per application.
 const OBJECTS_MAX: usize = 4096;
-/// The same before anybody is logged in.
-const OBJECTS_OF_NOBODY_MAX: usize = 64;
-/// The most unused context-specific logins of an application. The oldest is dropped first.
+/// The maximum number of session objects without a login.
+const ANONYMOUS_OBJECTS_MAX: usize = 64;
+/// The maximum number of unused context-specific logins per application. The oldest is dropped
+/// first.
 const REAUTHENTICATIONS_MAX: usize = 1024;
 
-/// An application.
+/// A client program with one or more connections.
 pub(crate) struct Application {
     id: [u8; 16],
     /// Locked before any other field.
@@ -34,10 +35,10 @@ pub(crate) struct Application {
     pub(crate) operations: Operations,
     /// The key and time of each unused context-specific login.
     reauthentications: Mutex<VecDeque<(u64, Instant)>>,
-    /// What others approve for it.
+    /// The quorum tokens that this application requested.
     pub(crate) tokens: Tokens,
-    /// A login whose password was right, what the user must sign, and since when.
-    awaited: Mutex<Option<(Login, [u8; 32], Instant)>>,
+    /// A login that awaits its MFA signature, with the challenge and the time it was issued.
+    pending_mfa: Mutex<Option<(Login, [u8; 32], Instant)>>,
     connections: AtomicUsize,
 }
 
@@ -52,18 +53,18 @@ pub(crate) struct LoginState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Epoch(u64);
 
-/// Who an application is logged in as.
+/// The user that an application is logged in as.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Login {
     pub(crate) id: u32,
-    /// That of the user when it logged in.
+    /// The user's [password generation](User::generation) at the time of login.
     pub(crate) generation: u32,
     pub(crate) role: Role,
     pub(crate) name: Arc<str>,
 }
 
 impl Login {
-    pub(crate) fn of(user: &User) -> Self {
+    pub(crate) fn new(user: &User) -> Self {
         Self {
             id: user.id,
             generation: user.generation(),
@@ -89,12 +90,12 @@ impl Application {
             operations: Operations::new(random),
             reauthentications: Mutex::default(),
             tokens: Tokens::default(),
-            awaited: Mutex::default(),
+            pending_mfa: Mutex::default(),
             connections: AtomicUsize::new(0),
         }
     }
 
-    /// Who it is logged in as, whether that user is still there or not.
+    /// Returns the login without checking that it is still valid.
     pub(crate) fn login(&self) -> Option<Login> {
         self.state().login
     }
@@ -133,21 +134,22 @@ impl Application {
     }
 
     /// Returns the approvals of a command that had no effect, unless their login has ended.
-    pub(crate) fn refund(&self, epoch: Epoch, spent: &Spent) {
+    pub(crate) fn refund(&self, epoch: Epoch, consumed: &ConsumedTokens) {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         if state.epoch == epoch {
-            spent.give_back(&self.tokens);
+            consumed.refund(&self.tokens);
         }
     }
 
-    /// Logs in, unless somebody is.
+    /// Logs the application in.
     ///
     /// # Errors
-    /// [`ErrorCode::UserAlreadyLoggedIn`], or [`ErrorCode::UserAnotherAlreadyLoggedIn`].
-    pub(crate) fn log_in(&self, wanted: Login) -> Result<(), ErrorCode> {
+    /// [`ErrorCode::UserAlreadyLoggedIn`] or [`ErrorCode::UserAnotherAlreadyLoggedIn`] if it is
+    /// already logged in.
+    pub(crate) fn log_in(&self, login: Login) -> Result<(), ErrorCode> {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-        check_login(state.login.as_ref(), wanted.role, &wanted.name)?;
-        state.login = Some(wanted);
+        check_login(state.login.as_ref(), login.role, &login.name)?;
+        state.login = Some(login);
         Ok(())
     }
 
@@ -166,8 +168,8 @@ impl Application {
         self.objects().retain(is_public);
         self.operations.clear();
         self.tokens.clear();
-        hold(&self.reauthentications).clear();
-        *hold(&self.awaited) = None;
+        lock(&self.reauthentications).clear();
+        *lock(&self.pending_mfa) = None;
         state.epoch
     }
 
@@ -182,7 +184,7 @@ impl Application {
         now: Instant,
     ) -> Result<(), ErrorCode> {
         self.during(epoch, || {
-            let mut unused = hold(&self.reauthentications);
+            let mut unused = lock(&self.reauthentications);
             if unused.len() >= REAUTHENTICATIONS_MAX {
                 unused.pop_front();
             }
@@ -196,31 +198,30 @@ impl Application {
     /// # Errors
     /// [`ErrorCode::UserNotLoggedIn`] if there is none, or it has expired.
     pub(crate) fn use_reauthentication(&self, key: u64, now: Instant) -> Result<(), ErrorCode> {
-        let mut unused = hold(&self.reauthentications);
+        let mut unused = lock(&self.reauthentications);
         unused.retain(|(_, since)| now.since(*since).as_secs() < u64::from(TOKEN_SECONDS));
         let index = unused.iter().position(|(permitted, _)| *permitted == key);
         unused.remove(index.ok_or(ErrorCode::UserNotLoggedIn)?);
         Ok(())
     }
 
-    /// Logs in once the user has signed `digest`.
-    pub(crate) fn await_signature(&self, login: Login, digest: [u8; 32], now: Instant) {
-        *hold(&self.awaited) = Some((login, digest, now));
+    /// Holds `login` back until the user has signed the challenge `digest`.
+    pub(crate) fn await_mfa(&self, login: Login, digest: [u8; 32], now: Instant) {
+        *lock(&self.pending_mfa) = Some((login, digest, now));
     }
 
-    /// The login that waits for a signature, and over what; once.
-    pub(crate) fn take_awaited(&self, now: Instant) -> Option<(Login, [u8; 32])> {
-        let (login, digest, since) = hold(&self.awaited).take()?;
+    /// Removes and returns the login that awaits MFA, with its challenge, unless it has expired.
+    pub(crate) fn take_pending_mfa(&self, now: Instant) -> Option<(Login, [u8; 32])> {
+        let (login, digest, since) = lock(&self.pending_mfa).take()?;
         let age = now.since(since).as_secs();
         (age < TOKEN_SECONDS.into()).then_some((login, digest))
     }
 
-    /// Its session object of this handle.
     pub(crate) fn object(&self, handle: u64) -> Option<Arc<Object>> {
         self.objects().get(&handle).cloned()
     }
 
-    /// All its session objects above `after`.
+    /// Returns the session objects with handles above `after`, in order.
     pub(crate) fn objects_after(&self, after: u64) -> Vec<Arc<Object>> {
         let objects = self.objects();
         let above = objects.range(after.saturating_add(1)..);
@@ -232,12 +233,12 @@ impl Application {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if the application would have too many.
     pub(crate) fn add_objects(&self, new: &[Arc<Object>]) -> Result<(), ErrorCode> {
-        let most = match new.iter().any(|object| object.owner == 0) {
-            true => OBJECTS_OF_NOBODY_MAX,
+        let limit = match new.iter().any(|object| object.owner == 0) {
+            true => ANONYMOUS_OBJECTS_MAX,
             false => OBJECTS_MAX,
         };
         let mut objects = self.objects();
-        if objects.len() + new.len() > most {
+        if objects.len() + new.len() > limit {
             return Err(ErrorCode::DeviceMemory);
         }
         objects.extend(new.iter().map(|object| (object.handle, Arc::clone(object))));
@@ -255,16 +256,16 @@ impl Application {
         }
     }
 
-    /// Ends a session object.
-    pub(crate) fn drop_object(&self, handle: u64) {
+    /// Destroys a session object.
+    pub(crate) fn destroy_object(&self, handle: u64) {
         self.objects().remove(&handle);
     }
 
     fn objects(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Object>>> {
-        hold(&self.objects)
+        lock(&self.objects)
     }
 
-    /// What the application is told of itself.
+    /// Returns the login status with a fresh ticket.
     pub(crate) fn describe(
         &self,
         key: &SealingKey,
@@ -276,7 +277,7 @@ impl Application {
             application: self.id,
             user: login.as_ref().map_or(0, |login| login.id),
             generation: login.as_ref().map_or(0, |login| login.generation),
-            made: now.0,
+            issued: now.0,
         };
         api::LoginStatus {
             ticket: Secret::new(ticket.seal(key, random)),
@@ -287,16 +288,16 @@ impl Application {
     }
 }
 
-/// Whether somebody may log in where `present` is.
+/// Checks that an application with the login `current` may log in.
 ///
 /// # Errors
-/// As of [`Application::log_in`].
+/// The same as [`Application::log_in`].
 pub(crate) fn check_login(
-    present: Option<&Login>,
+    current: Option<&Login>,
     role: Role,
     name: &str,
 ) -> Result<(), ErrorCode> {
-    match present {
+    match current {
         None => Ok(()),
         Some(login) if login.role == role && &*login.name == name => {
             Err(ErrorCode::UserAlreadyLoggedIn)
@@ -305,18 +306,18 @@ pub(crate) fn check_login(
     }
 }
 
-/// The applications that have connections.
+/// The applications that have at least one connection.
 #[derive(Default)]
 pub(crate) struct Applications(Mutex<HashMap<[u8; 16], Arc<Application>>>);
 
 impl Applications {
-    /// All of them.
     pub(crate) fn all(&self) -> Vec<Arc<Application>> {
-        hold(&self.0).values().map(Arc::clone).collect()
+        lock(&self.0).values().map(Arc::clone).collect()
     }
 
-    /// The application that a new connection belongs to: that of the ticket, logged in as it was, or a new one. `find` knows
-    /// the users.
+    /// Adds a connection to the ticket's application, or to a new one if there is no ticket. An
+    /// application that this HSM does not know gets the ticket's login, if `find` returns its user
+    /// with an unchanged password.
     pub(crate) fn join(
         &self,
         ticket: Option<Ticket>,
@@ -326,9 +327,9 @@ impl Applications {
         // `find` locks the records, so calling it under the lock below could deadlock.
         let login = ticket.as_ref().and_then(|ticket| {
             let user = find(ticket.user)?;
-            (user.generation() == ticket.generation).then(|| Login::of(&user))
+            (user.generation() == ticket.generation).then(|| Login::new(&user))
         });
-        let mut all = hold(&self.0);
+        let mut all = lock(&self.0);
         let application =
             match ticket {
                 Some(ticket) => Arc::clone(all.entry(ticket.application).or_insert_with(|| {
@@ -346,12 +347,13 @@ impl Applications {
         application
     }
 
-    /// How much there is of them.
+    /// Counts applications, connections and session keys.
     pub(crate) fn usage(&self) -> Usage {
-        let all = hold(&self.0);
-        let connections = |one: &Arc<Application>| one.connections.load(Ordering::Relaxed);
-        let keys = |one: &Arc<Application>| {
-            let objects = one.objects();
+        let all = lock(&self.0);
+        let connections =
+            |application: &Arc<Application>| application.connections.load(Ordering::Relaxed);
+        let keys = |application: &Arc<Application>| {
+            let objects = application.objects();
             objects
                 .values()
                 .filter(|object| is_key(object.class()))
@@ -364,21 +366,22 @@ impl Applications {
         }
     }
 
-    /// A connection of an application ended.
+    /// Removes a connection, and with the last one the application.
     pub(crate) fn leave(&self, application: &Application) {
-        let mut all = hold(&self.0);
-        // Under the lock, so that nobody joins what is being forgotten.
+        let mut all = lock(&self.0);
+        // Decrement under the lock, so that no connection joins an application that is being
+        // removed.
         if application.connections.fetch_sub(1, Ordering::Relaxed) == 1 {
             all.remove(&application.id);
         }
     }
 }
 
-fn hold<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How much there is of applications, their connections and their keys.
+/// The number of applications, and of their connections and session keys.
 pub(crate) struct Usage {
     pub(crate) applications: usize,
     pub(crate) connections: usize,

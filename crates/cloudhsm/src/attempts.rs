@@ -6,37 +6,37 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strongroom_hsm_api::error::ErrorCode;
 
 use crate::applications::{Application, Epoch};
-use crate::connection::Guest;
+use crate::connection::Connection;
 use crate::users::Password;
 
-/// The most attempts of one user that wait.
+/// The maximum number of queued attempts per user.
 const WAITING_MAX: usize = 256;
 
 pub(crate) const LOGIN: &str = "CN_LOGIN";
 pub(crate) const CHANGE_PASSWORD: &str = "CN_CHANGE_PSWD";
 
-/// Somebody who shows a password.
+/// A password that awaits verification.
 pub(crate) struct Attempt {
-    pub(crate) guest: Arc<Guest>,
-    /// That of the command.
+    pub(crate) connection: Arc<Connection>,
+    /// The id of the request.
     pub(crate) id: u64,
     pub(crate) application: Arc<Application>,
     pub(crate) user: u32,
     pub(crate) password: Password,
-    pub(crate) goal: Goal,
+    pub(crate) purpose: AttemptPurpose,
 }
 
-/// What for.
-pub(crate) enum Goal {
+/// The action that follows a successful attempt.
+pub(crate) enum AttemptPurpose {
     LogIn,
     /// A context-specific login for one use of this key.
     UseKey(u64, Epoch),
-    /// To have this one from now on.
+    /// A change to this password.
     ChangePassword(Password),
 }
 
-impl Goal {
-    /// As AWS CloudHSM's log names it.
+impl AttemptPurpose {
+    /// Returns the opcode for the audit log, as in AWS CloudHSM.
     pub(crate) fn operation(&self) -> &'static str {
         match self {
             Self::LogIn | Self::UseKey(..) => LOGIN,
@@ -45,12 +45,12 @@ impl Goal {
     }
 }
 
-/// The attempts of users that have one under way, which is not among them.
+/// The queued attempts of each user who has one in progress.
 #[derive(Default)]
 pub(crate) struct Attempts(Mutex<HashMap<u32, VecDeque<Attempt>>>);
 
 impl Attempts {
-    /// Gives the attempt back if it may begin.
+    /// Returns the attempt if it can start now, and queues it otherwise.
     pub(crate) fn begin(&self, attempt: Attempt) -> Result<Option<Attempt>, ErrorCode> {
         let mut all = self.all();
         let Some(waiting) = all.get_mut(&attempt.user) else {
@@ -64,7 +64,7 @@ impl Attempts {
         Ok(None)
     }
 
-    /// The next attempt of a user, whose last one ended.
+    /// Returns the user's next attempt, after the previous one has finished.
     pub(crate) fn next(&self, user: u32) -> Option<Attempt> {
         let mut all = self.all();
         let next = all.get_mut(&user)?.pop_front();

@@ -1,5 +1,6 @@
-//! Who may do what with objects: one table, and one function that decides by it. It reads nothing but its arguments. Only it makes
-//! an [`Allowed`], without which no key opens.
+//! Authorization of actions on objects: one table of rules, and one function that evaluates it
+//! using only its arguments. Opening a key requires an [`Authorized`], which only that function
+//! creates.
 
 use strongroom_hsm_api::application::{Role, Service};
 use strongroom_hsm_api::attribute::{self as cka, class};
@@ -7,29 +8,23 @@ use strongroom_hsm_api::error::ErrorCode;
 
 use crate::objects::{Object, is_key};
 
-/// Who asks.
+/// The identity behind a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Caller {
     /// An application that is not logged in.
-    Nobody,
-    /// One that is.
-    User {
-        /// The number of the user.
-        id: u32,
-        /// Its role.
-        role: Role,
-    },
+    Anonymous,
+    /// An application that is logged in.
+    User { id: u32, role: Role },
 }
 
-/// Whoever asks, with what others approved.
-pub(crate) trait Asker {
-    /// Who it is.
+/// A caller, with the approvals and context-specific logins that it can consume.
+pub(crate) trait Requester {
     fn caller(&self) -> Caller;
 
-    /// Uses up the approval of `needed` people.
+    /// Consumes a token that `needed` users have approved.
     ///
     /// # Errors
-    /// [`ErrorCode::QuorumRequired`] and [`ErrorCode::QuorumNotMet`] when there is none.
+    /// [`ErrorCode::QuorumRequired`] or [`ErrorCode::QuorumNotMet`] if there is none.
     fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), ErrorCode>;
 
     /// Consumes one context-specific login for `key`.
@@ -39,70 +34,71 @@ pub(crate) trait Asker {
     fn use_reauthentication(&self, key: u64) -> Result<(), ErrorCode>;
 }
 
-/// What somebody wants of an object.
+/// An action on an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
-    /// To know that it is there, and its attributes.
-    See,
-    /// To know its key material.
+pub(crate) enum Action {
+    /// Find the object and read its attributes.
+    Read,
+    /// Read its key material.
     Reveal,
     Encrypt,
     Decrypt,
     Sign,
     Verify,
-    /// To wrap other keys with it.
+    /// Use it as the wrapping key.
     Wrap,
-    /// To have it wrapped.
+    /// Export it under a wrapping key.
     BeWrapped,
     Unwrap,
     Derive,
     Encapsulate,
     Decapsulate,
     Copy,
-    Change,
-    /// To say who else uses it.
+    Modify,
+    /// Change the users that it is shared with.
     Share,
-    /// To have it in another cluster, too.
+    /// Export it to a cloned cluster.
     Replicate,
     Destroy,
 }
 
-/// Who may, besides the owner.
+/// The callers that may perform an action, in addition to the owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Who {
-    /// Those whom it is shared with; and everybody if it is a public key, which is no secret.
+enum Grantee {
+    /// Sharers, and any caller if the object is a public key.
     Anyone,
-    /// Those whom it is shared with.
+    /// The users that the key is shared with.
     Sharer,
-    /// Nobody.
+    /// Only the owner.
     Owner,
 }
 
-/// A row: who may do something, the attribute that the object needs, what others approve if the key asks for it, and what is said
-/// when there is no such object and when the attribute is missing.
+/// The conditions for one action: the callers, the required attribute and the quorum service.
+/// `not_found` is the error for a missing or invisible object, and `forbidden` for a missing
+/// attribute.
 struct Rule {
-    act: Act,
-    who: Who,
-    needs: Option<u32>,
+    action: Action,
+    grantee: Grantee,
+    attribute: Option<u32>,
     approval: Option<Service>,
-    unknown: ErrorCode,
+    not_found: ErrorCode,
     forbidden: ErrorCode,
 }
 
 const fn rule(
-    act: Act,
-    who: Who,
-    needs: Option<u32>,
+    action: Action,
+    grantee: Grantee,
+    attribute: Option<u32>,
     approval: Option<Service>,
-    unknown: ErrorCode,
+    not_found: ErrorCode,
     forbidden: ErrorCode,
 ) -> Rule {
     Rule {
-        act,
-        who,
-        needs,
+        action,
+        grantee,
+        attribute,
         approval,
-        unknown,
+        not_found,
         forbidden,
     }
 }
@@ -113,142 +109,142 @@ use ErrorCode::{
 };
 
 const NOT_PERMITTED: ErrorCode = KeyFunctionNotPermitted;
-/// Each use of a key gives what other uses give: who decrypts with an RSA key can sign with it.
+/// One quorum covers all uses, because they overlap: RSA decryption can compute a signature.
 const USE: Option<Service> = Some(Service::KeyUsage);
 const MANAGEMENT: Option<Service> = Some(Service::KeyManagement);
 
 const RULES: &[Rule] = &[
     rule(
-        Act::See,
-        Who::Anyone,
+        Action::Read,
+        Grantee::Anyone,
         None,
         None,
         ObjectHandleInvalid,
         ActionProhibited,
     ),
     rule(
-        Act::Reveal,
-        Who::Owner,
+        Action::Reveal,
+        Grantee::Owner,
         Some(cka::EXTRACTABLE),
         MANAGEMENT,
         ObjectHandleInvalid,
         AttributeSensitive,
     ),
     rule(
-        Act::Encrypt,
-        Who::Sharer,
+        Action::Encrypt,
+        Grantee::Sharer,
         Some(cka::ENCRYPT),
         USE,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Decrypt,
-        Who::Sharer,
+        Action::Decrypt,
+        Grantee::Sharer,
         Some(cka::DECRYPT),
         USE,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Sign,
-        Who::Sharer,
+        Action::Sign,
+        Grantee::Sharer,
         Some(cka::SIGN),
         USE,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Verify,
-        Who::Sharer,
+        Action::Verify,
+        Grantee::Sharer,
         Some(cka::VERIFY),
         None,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Wrap,
-        Who::Anyone,
+        Action::Wrap,
+        Grantee::Anyone,
         Some(cka::WRAP),
         MANAGEMENT,
         WrappingKeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::BeWrapped,
-        Who::Owner,
+        Action::BeWrapped,
+        Grantee::Owner,
         Some(cka::EXTRACTABLE),
         MANAGEMENT,
         KeyHandleInvalid,
         KeyUnextractable,
     ),
     rule(
-        Act::Unwrap,
-        Who::Sharer,
+        Action::Unwrap,
+        Grantee::Sharer,
         Some(cka::UNWRAP),
         MANAGEMENT,
         UnwrappingKeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Derive,
-        Who::Sharer,
+        Action::Derive,
+        Grantee::Sharer,
         Some(cka::DERIVE),
         USE,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Encapsulate,
-        Who::Anyone,
+        Action::Encapsulate,
+        Grantee::Anyone,
         Some(cka::ENCAPSULATE),
         None,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Decapsulate,
-        Who::Sharer,
+        Action::Decapsulate,
+        Grantee::Sharer,
         Some(cka::DECAPSULATE),
         USE,
         KeyHandleInvalid,
         NOT_PERMITTED,
     ),
     rule(
-        Act::Copy,
-        Who::Owner,
+        Action::Copy,
+        Grantee::Owner,
         Some(cka::COPYABLE),
         MANAGEMENT,
         ObjectHandleInvalid,
         ActionProhibited,
     ),
     rule(
-        Act::Change,
-        Who::Owner,
+        Action::Modify,
+        Grantee::Owner,
         Some(cka::MODIFIABLE),
         MANAGEMENT,
         ObjectHandleInvalid,
         ActionProhibited,
     ),
     rule(
-        Act::Share,
-        Who::Owner,
+        Action::Share,
+        Grantee::Owner,
         None,
         MANAGEMENT,
         KeyHandleInvalid,
         ActionProhibited,
     ),
     rule(
-        Act::Replicate,
-        Who::Owner,
+        Action::Replicate,
+        Grantee::Owner,
         None,
         MANAGEMENT,
         KeyHandleInvalid,
         ActionProhibited,
     ),
     rule(
-        Act::Destroy,
-        Who::Owner,
+        Action::Destroy,
+        Grantee::Owner,
         Some(cka::DESTROYABLE),
         None,
         ObjectHandleInvalid,
@@ -256,146 +252,146 @@ const RULES: &[Rule] = &[
     ),
 ];
 
-/// The right to do one thing with one object.
-pub(crate) struct Allowed<'o> {
+/// Proof that one action on one object was authorized.
+pub(crate) struct Authorized<'o> {
     object: &'o Object,
-    act: Act,
+    action: Action,
 }
 
-impl<'o> Allowed<'o> {
-    /// With what.
+impl<'o> Authorized<'o> {
     pub(crate) fn object(&self) -> &'o Object {
         self.object
     }
 
-    /// Whether it takes the key itself. Who may only see, change, share or end an object does not get it opened.
-    pub(crate) fn takes_key(&self) -> bool {
-        match self.act {
-            Act::Share | Act::Replicate => false,
-            Act::Copy => true,
-            act => is_about_keys(act),
+    /// Whether the action needs the key material. Reading, modifying, sharing, replicating and
+    /// destroying an object do not.
+    pub(crate) fn needs_key_material(&self) -> bool {
+        match self.action {
+            Action::Share | Action::Replicate => false,
+            Action::Copy => true,
+            action => is_key_action(action),
         }
     }
 }
 
-/// Whether `asker` may do this with `object`, which is `None` if there is none of that handle. Session objects are only
-/// found by their own application.
+/// Authorizes `action` on `object`, which is `None` if the handle is unknown. Callers look up
+/// session objects only in their own application.
 ///
 /// # Errors
-/// The answer to the caller. Who may not see an object is told that there is none.
-pub(crate) fn decide<'o>(
-    asker: &impl Asker,
-    act: Act,
+/// The error for the client. An object that it may not see is reported as missing.
+pub(crate) fn authorize<'o>(
+    requester: &impl Requester,
+    action: Action,
     object: Option<&'o Object>,
-) -> Result<Allowed<'o>, ErrorCode> {
-    let caller = asker.caller();
+) -> Result<Authorized<'o>, ErrorCode> {
+    let caller = requester.caller();
     let rule = RULES
         .iter()
-        .find(|rule| rule.act == act)
+        .find(|rule| rule.action == action)
         .ok_or(ErrorCode::GeneralError)?;
     let object = object
-        .filter(|object| sees(caller, object))
-        .ok_or(rule.unknown)?;
+        .filter(|object| is_visible(caller, object))
+        .ok_or(rule.not_found)?;
     let relation = Relation::between(caller, object);
-    if act != Act::See && relation != Relation::Owner {
+    if action != Action::Read && relation != Relation::Owner {
         let is_public = object.class() == class::PUBLIC_KEY;
-        match (rule.who, relation) {
-            (Who::Anyone, _) if is_public => {}
-            (Who::Anyone | Who::Sharer, Relation::Sharer) => {}
-            // An application ends those of its sessions with them, also when it has logged out before.
-            _ if act == Act::Destroy && object.is_of_session() => {}
-            (Who::Owner, Relation::Sharer) => return Err(rule.forbidden),
-            _ if caller == Caller::Nobody => return Err(ErrorCode::UserNotLoggedIn),
-            _ => return Err(rule.unknown),
+        match (rule.grantee, relation) {
+            (Grantee::Anyone, _) if is_public => {}
+            (Grantee::Anyone | Grantee::Sharer, Relation::Sharer) => {}
+            // Closing a session destroys its objects, even after a logout.
+            _ if action == Action::Destroy && object.is_session_object() => {}
+            (Grantee::Owner, Relation::Sharer) => return Err(rule.forbidden),
+            _ if caller == Caller::Anonymous => return Err(ErrorCode::UserNotLoggedIn),
+            _ => return Err(rule.not_found),
         }
     }
-    if is_key(object.class()) || !is_about_keys(act) {
-        if rule.needs.is_some_and(|needed| !object.flag(needed)) {
+    if is_key(object.class()) || !is_key_action(action) {
+        if rule.attribute.is_some_and(|needed| !object.flag(needed)) {
             return Err(rule.forbidden);
         }
     } else {
-        return Err(rule.unknown);
+        return Err(rule.not_found);
     }
-    if act == Act::Reveal && object.flag(cka::SENSITIVE) {
+    if action == Action::Reveal && object.flag(cka::SENSITIVE) {
         return Err(rule.forbidden);
     }
     if let Some(service) = rule.approval {
         let needed = object.quorum(service);
         if needed > 0 {
-            asker.use_approval(service, object.handle, needed)?;
+            requester.use_approval(service, object.handle, needed)?;
         }
     }
-    let computes = matches!(
-        act,
-        Act::Sign | Act::Decrypt | Act::Unwrap | Act::Derive | Act::Decapsulate
+    let uses_private_key = matches!(
+        action,
+        Action::Sign | Action::Decrypt | Action::Unwrap | Action::Derive | Action::Decapsulate
     );
-    if computes && object.flag(cka::ALWAYS_AUTHENTICATE) {
-        asker.use_reauthentication(object.handle)?;
+    if uses_private_key && object.flag(cka::ALWAYS_AUTHENTICATE) {
+        requester.use_reauthentication(object.handle)?;
     }
-    Ok(Allowed { object, act })
+    Ok(Authorized { object, action })
 }
 
-/// Whether `caller` learns that the object exists.
-pub(crate) fn sees(caller: Caller, object: &Object) -> bool {
-    !object.flag(cka::PRIVATE) || Relation::between(caller, object) != Relation::Stranger
+/// Whether `caller` may learn that the object exists.
+pub(crate) fn is_visible(caller: Caller, object: &Object) -> bool {
+    !object.flag(cka::PRIVATE) || Relation::between(caller, object) != Relation::Unrelated
 }
 
-/// What an object is to somebody.
+/// The relationship of a caller to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Relation {
     Owner,
     Sharer,
-    Stranger,
+    Unrelated,
 }
 
 impl Relation {
     fn between(caller: Caller, object: &Object) -> Self {
-        let is_nobodys = object.is_of_session() && object.owner == 0;
+        let is_unowned = object.is_session_object() && object.owner == 0;
         match caller {
-            // What an application made before it logged in is public, and its own.
-            Caller::Nobody if is_nobodys => Self::Owner,
+            // An object created without a login is public, and belongs to its application.
+            Caller::Anonymous if is_unowned => Self::Owner,
             Caller::User {
                 id,
                 role: Role::CryptoUser,
             } => {
-                if object.owner == id || is_nobodys {
+                if object.owner == id || is_unowned {
                     Self::Owner
                 } else if object.is_shared_with(id) {
                     Self::Sharer
                 } else {
-                    Self::Stranger
+                    Self::Unrelated
                 }
             }
-            Caller::Nobody | Caller::User { .. } => Self::Stranger,
+            Caller::Anonymous | Caller::User { .. } => Self::Unrelated,
         }
     }
 }
 
-/// Whether only keys can be used so.
-fn is_about_keys(act: Act) -> bool {
-    match act {
-        Act::See | Act::Copy | Act::Change | Act::Destroy => false,
-        Act::Share
-        | Act::Replicate
-        | Act::Reveal
-        | Act::Encrypt
-        | Act::Decrypt
-        | Act::Sign
-        | Act::Verify
-        | Act::Wrap
-        | Act::BeWrapped
-        | Act::Unwrap
-        | Act::Derive
-        | Act::Encapsulate
-        | Act::Decapsulate => true,
+/// Whether the action applies only to keys.
+fn is_key_action(action: Action) -> bool {
+    match action {
+        Action::Read | Action::Copy | Action::Modify | Action::Destroy => false,
+        Action::Share
+        | Action::Replicate
+        | Action::Reveal
+        | Action::Encrypt
+        | Action::Decrypt
+        | Action::Sign
+        | Action::Verify
+        | Action::Wrap
+        | Action::BeWrapped
+        | Action::Unwrap
+        | Action::Derive
+        | Action::Encapsulate
+        | Action::Decapsulate => true,
     }
 }
 
-/// Whether a key may be wrapped by this one besides (§5.18.3): a trusted key where it wants one, and with the attributes
-/// that the wrapping key asks for.
+/// Checks `CKA_WRAP_WITH_TRUSTED` of `key` and `CKA_WRAP_TEMPLATE` of `wrapping` (PKCS#11 3.1
+/// §5.18.3).
 ///
 /// # Errors
-/// [`ErrorCode::KeyNotWrappable`] when not.
+/// [`ErrorCode::KeyNotWrappable`] if either forbids the wrapping.
 pub(crate) fn check_wrapping(wrapping: &Object, key: &Object) -> Result<(), ErrorCode> {
     if key.flag(cka::WRAP_WITH_TRUSTED) && !wrapping.flag(cka::TRUSTED) {
         return Err(ErrorCode::KeyNotWrappable);
@@ -409,10 +405,10 @@ pub(crate) fn check_wrapping(wrapping: &Object, key: &Object) -> Result<(), Erro
     }
 }
 
-/// Whether a mechanism may be used with this key (`CKA_ALLOWED_MECHANISMS`).
+/// Checks a mechanism against the key's `CKA_ALLOWED_MECHANISMS`.
 ///
 /// # Errors
-/// [`ErrorCode::MechanismInvalid`] when not.
+/// [`ErrorCode::MechanismInvalid`] if the key has a list that omits it.
 pub(crate) fn check_mechanism(object: &Object, mechanism: u32) -> Result<(), ErrorCode> {
     match object
         .attributes()

@@ -1,5 +1,6 @@
-//! Changes on their way to the disk. The service is asked to store them and says when it did; only then do they take effect,
-//! and only then is anybody answered. What came meanwhile goes in the next transaction, together.
+//! The commit queue. The service takes a transaction, stores it and confirms it. Only then do its
+//! changes take effect and their clients get a reply. Changes submitted in the meantime are batched
+//! into the next transaction.
 
 mod draft;
 mod head;
@@ -15,7 +16,7 @@ use strongroom_hsm_api::control as api;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Malformed;
 
-use crate::cluster::Cluster;
+use crate::cluster::ClusterKeys;
 use crate::objects::Object;
 use crate::read_set::ReadSet;
 use crate::records::{Identity, Record, Records, Root, identity};
@@ -24,60 +25,61 @@ use draft::Draft;
 
 pub(crate) use head::Head;
 
-/// The most changes that wait.
+/// The maximum number of queued changes.
 const WAITING_MAX: usize = 4096;
-/// No content has this identity.
-const NOTHINGS: Identity = [0; IDENTITY_LENGTH];
+/// An identity that no record has.
+const NO_IDENTITY: Identity = [0; IDENTITY_LENGTH];
 
-/// A new state of one record.
+/// A write or deletion of one record.
 pub(crate) struct Edit {
-    /// The name of the record.
+    /// The id of the record.
     id: u64,
-    /// What the change was worked out from; nothing of a new record. If the record is another one by then, the change is
-    /// worked out again.
-    follows: Option<Identity>,
-    /// The record; nothing when it ends.
+    /// The identity of the record that the edit was computed from, or `None` for a new record. The
+    /// commit fails with a conflict if the record has changed since.
+    expected: Option<Identity>,
+    /// The new record, or `None` to delete it.
     record: Option<Record>,
 }
 
 impl Edit {
-    /// A new record.
+    /// Creates a record.
     pub(crate) fn create(record: Record) -> Self {
         Self {
             id: record.id(),
-            follows: None,
+            expected: None,
             record: Some(record),
         }
     }
 
-    /// A record that was worked out from what `records` have now: they must not have been let go since.
+    /// Writes a record that was computed from `records`. The caller must have held their lock
+    /// since.
     pub(crate) fn put(records: &Records, record: Record) -> Self {
         let id = record.id();
         Self {
             id,
-            follows: records.identity(id).copied(),
+            expected: records.identity(id).copied(),
             record: Some(record),
         }
     }
 
-    /// An object that was worked out from `base`, or its end.
+    /// Replaces `base` with `object`, or deletes it.
     pub(crate) fn replace(records: &Records, base: &Arc<Object>, object: Option<Object>) -> Self {
         let id = base.handle;
-        let present = records.object(id);
-        let is_present = present.is_some_and(|present| Arc::ptr_eq(present, base));
-        let identity = records.identity(id).filter(|_| is_present);
+        let current = records.object(id);
+        let is_current = current.is_some_and(|current| Arc::ptr_eq(current, base));
+        let identity = records.identity(id).filter(|_| is_current);
         Self {
             id,
-            follows: Some(identity.copied().unwrap_or(NOTHINGS)),
+            expected: Some(identity.copied().unwrap_or(NO_IDENTITY)),
             record: object.map(|object| Record::Object(Arc::new(object))),
         }
     }
 
-    /// The end of a record that `records` have now.
-    pub(crate) fn end(records: &Records, id: u64) -> Self {
+    /// Deletes a record that exists in `records`.
+    pub(crate) fn delete(records: &Records, id: u64) -> Self {
         Self {
             id,
-            follows: records.identity(id).copied(),
+            expected: records.identity(id).copied(),
             record: None,
         }
     }
@@ -93,13 +95,13 @@ impl Edit {
     }
 
     fn creates_object(&self) -> bool {
-        self.follows.is_none() && matches!(self.record, Some(Record::Object(_)))
+        self.expected.is_none() && matches!(self.record, Some(Record::Object(_)))
     }
 }
 
-/// Something for the audit log.
-pub(crate) struct Happened {
-    /// As AWS CloudHSM's log names it.
+/// An entry for the audit log.
+pub(crate) struct AuditEvent {
+    /// The opcode, as in the audit log of AWS CloudHSM.
     pub(crate) operation: &'static str,
     pub(crate) outcome: u16,
     pub(crate) user: String,
@@ -107,20 +109,20 @@ pub(crate) struct Happened {
     pub(crate) object: u64,
 }
 
-/// What belongs together: all of it is stored, or nothing.
+/// A set of edits that is committed atomically.
 pub(crate) struct Change {
     pub(crate) edits: Vec<Edit>,
     pub(crate) reads: ReadSet,
-    pub(crate) event: Option<Happened>,
-    /// Told how it went.
-    pub(crate) done: Box<dyn FnOnce(Result<(), Undone>) + Send>,
+    pub(crate) event: Option<AuditEvent>,
+    /// Called with the outcome of the commit.
+    pub(crate) done: Box<dyn FnOnce(Result<(), CommitError>) + Send>,
 }
 
 impl Change {
     /// A change that only adds `event` to the audit log.
     pub(crate) fn audit(
-        event: Happened,
-        done: impl FnOnce(Result<(), Undone>) + Send + 'static,
+        event: AuditEvent,
+        done: impl FnOnce(Result<(), CommitError>) + Send + 'static,
     ) -> Self {
         Self {
             edits: Vec::new(),
@@ -131,52 +133,54 @@ impl Change {
     }
 }
 
-/// Why a change did not happen.
+/// The reason that a change was not committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Undone {
-    /// A record was changed by somebody else: work the change out again.
-    Overtaken,
-    /// It could not be stored.
+pub(crate) enum CommitError {
+    /// State that the change depends on was modified. The caller should recompute it.
+    Conflict,
+    /// The change could not be stored.
     NotStored,
 }
 
-impl From<Undone> for ErrorCode {
-    fn from(_: Undone) -> Self {
+impl From<CommitError> for ErrorCode {
+    fn from(_: CommitError) -> Self {
         Self::DeviceError
     }
 }
 
-/// The changes of a cluster.
-pub(crate) struct Changes {
-    desk: Mutex<Desk>,
-    came: Condvar,
-    /// Set under the lock of the desk. From then on only the zeroization is committed.
+/// The changes that wait to be committed on one HSM.
+pub(crate) struct CommitQueue {
+    inner: Mutex<Inner>,
+    submitted: Condvar,
+    /// Set while `inner` is locked. From then on only the zeroization is committed.
     is_zeroized: AtomicBool,
-    is_over: AtomicBool,
+    is_terminated: AtomicBool,
 }
 
-struct Desk {
+struct Inner {
     head: Head,
     waiting: VecDeque<Change>,
     /// Requests to zeroize. They are offered to the service until it confirms them.
     zeroizations: VecDeque<Change>,
-    /// What the service has and has not confirmed.
-    given: Option<Given>,
+    /// The transaction that the service has taken and not yet settled.
+    transaction: Option<Transaction>,
 }
 
-impl Desk {
-    fn settle(&mut self, sequence: u64) -> Result<Given, Code> {
-        let given = self.given.take_if(|given| given.head.sequence == sequence);
-        given.ok_or(Code::NothingPending)
+impl Inner {
+    fn settle(&mut self, sequence: u64) -> Result<Transaction, Code> {
+        let transaction = self
+            .transaction
+            .take_if(|transaction| transaction.head.sequence == sequence);
+        transaction.ok_or(Code::NothingPending)
     }
 
     /// Puts the changes of an uncommitted transaction back at the front of their queue.
-    fn requeue(&mut self, given: Given) {
-        let queue = match given.is_last {
+    fn requeue(&mut self, transaction: Transaction) {
+        let queue = match transaction.is_zeroization {
             true => &mut self.zeroizations,
             false => &mut self.waiting,
         };
-        for change in given.changes.into_iter().rev() {
+        for change in transaction.changes.into_iter().rev() {
             queue.push_front(change);
         }
     }
@@ -186,89 +190,91 @@ impl Desk {
     }
 }
 
-struct Given {
+struct Transaction {
     head: Head,
     changes: Vec<Change>,
-    /// The identities of new states, in the order of the changes and their edits.
+    /// The identities of the written records, in the order of the changes and their edits.
     identities: Vec<Identity>,
-    /// Whether they tell that the HSM was wiped.
-    is_last: bool,
+    /// Whether the transaction records a zeroization.
+    is_zeroization: bool,
 }
 
-impl Changes {
-    /// Those that follow `head`.
-    pub(crate) fn after(head: Head) -> Self {
-        let desk = Desk {
+impl CommitQueue {
+    /// Creates an empty queue whose first transaction follows `head`.
+    pub(crate) fn new(head: Head) -> Self {
+        let inner = Inner {
             head,
             waiting: VecDeque::new(),
             zeroizations: VecDeque::new(),
-            given: None,
+            transaction: None,
         };
         Self {
-            desk: Mutex::new(desk),
-            came: Condvar::new(),
+            inner: Mutex::new(inner),
+            submitted: Condvar::new(),
             is_zeroized: AtomicBool::new(false),
-            is_over: AtomicBool::new(false),
+            is_terminated: AtomicBool::new(false),
         }
     }
 
-    /// Takes in a change; it is told how it went, perhaps at once.
-    pub(crate) fn ask(&self, change: Change) {
-        let mut desk = self.desk();
-        if desk.waiting.len() >= WAITING_MAX || self.is_zeroized() {
-            drop(desk);
-            return (change.done)(Err(Undone::NotStored));
+    /// Queues a change. If the queue is full or the HSM is zeroized, the change fails immediately.
+    pub(crate) fn submit(&self, change: Change) {
+        let mut inner = self.inner();
+        if inner.waiting.len() >= WAITING_MAX || self.is_zeroized() {
+            drop(inner);
+            return (change.done)(Err(CommitError::NotStored));
         }
-        desk.waiting.push_back(change);
-        drop(desk);
-        self.came.notify_one();
+        inner.waiting.push_back(change);
+        drop(inner);
+        self.submitted.notify_one();
     }
 
     /// The number of changes that the service has not taken yet.
     pub(crate) fn backlog(&self) -> usize {
-        self.desk().len()
+        self.inner().len()
     }
 
     /// Zeroizes the HSM. It stops serving at once, and calls `reply` when the service has durably
     /// recorded that it must never start again. Other HSMs of the cluster are not affected.
-    pub(crate) fn zeroize(&self, event: Happened, reply: impl FnOnce() + Send + 'static) {
-        let mut desk = self.desk();
+    pub(crate) fn zeroize(&self, event: AuditEvent, reply: impl FnOnce() + Send + 'static) {
+        let mut inner = self.inner();
         self.is_zeroized.store(true, Ordering::Release);
-        desk.zeroizations
+        inner
+            .zeroizations
             .push_back(Change::audit(event, |_| reply()));
-        drop(desk);
-        self.came.notify_one();
+        drop(inner);
+        self.submitted.notify_one();
     }
 
-    /// Whether the HSM was wiped.
+    /// Whether the HSM has been zeroized.
     pub(crate) fn is_zeroized(&self) -> bool {
         self.is_zeroized.load(Ordering::Acquire)
     }
 
-    /// Whether it was, and the service knows: there is nothing left to do.
-    pub(crate) fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Acquire)
+    /// Whether the service has confirmed the zeroization, so that the process can exit.
+    pub(crate) fn is_terminated(&self) -> bool {
+        self.is_terminated.load(Ordering::Acquire)
     }
 
-    /// Takes in what another HSM of the cluster had stored. Changes of this one that are on their way go back to those that
-    /// wait.
+    /// Applies a transaction that another HSM of the cluster committed. If this HSM has an
+    /// unsettled transaction, its changes are queued again.
     ///
     /// # Errors
-    /// [`Code::AnchorRefused`] when they are not the next ones; [`Code::TokenRefused`] when a record is none. Nothing changes.
+    /// [`Code::AnchorRefused`] if the transaction does not follow the current head, and
+    /// [`Code::TokenRefused`] if a record is not authentic. Nothing is applied in either case.
     pub(crate) fn apply(
         &self,
         changes: &api::Apply<'_>,
         records: &RwLock<Records>,
-        cluster: &Cluster,
+        keys: &ClusterKeys,
     ) -> Result<(), Code> {
         let opened = changes.records.0.iter().map(|stored| {
-            let record = Record::open(&cluster.records, stored.id, stored.value).ok()?;
+            let record = Record::open(&keys.records, stored.id, stored.value).ok()?;
             Some((record, identity(stored.value)?))
         });
         let opened: Vec<_> = opened.collect::<Option<_>>().ok_or(Code::TokenRefused)?;
-        let mut desk = self.desk();
+        let mut inner = self.inner();
         let mut records = records.write().unwrap_or_else(PoisonError::into_inner);
-        let key = &cluster.heads;
+        let key = &keys.heads;
         let without = |root: Root, id: u64| match records.identity(id) {
             Some(identity) => root.without(key, id, identity),
             None => root,
@@ -277,12 +283,12 @@ impl Changes {
             .deleted
             .0
             .iter()
-            .fold(desk.head.root, |root, id| without(root, *id));
+            .fold(inner.head.root, |root, id| without(root, *id));
         let root = opened.iter().fold(root, |root, (record, identity)| {
             without(root, record.id()).with(key, record.id(), identity)
         });
         let head = Head::read(changes.head, key, root).map_err(|Malformed| Code::AnchorRefused)?;
-        if head.sequence != changes.sequence || head.sequence != desk.head.sequence.wrapping_add(1)
+        if head.sequence != changes.sequence || head.sequence != inner.head.sequence.wrapping_add(1)
         {
             return Err(Code::AnchorRefused);
         }
@@ -292,19 +298,19 @@ impl Changes {
         for (record, identity) in opened {
             records.put(record, identity);
         }
-        desk.head = head;
-        if let Some(given) = desk.given.take() {
-            desk.requeue(given);
+        inner.head = head;
+        if let Some(transaction) = inner.transaction.take() {
+            inner.requeue(transaction);
         }
-        drop((records, desk));
-        self.came.notify_one();
+        drop((records, inner));
+        self.submitted.notify_one();
         Ok(())
     }
 
     /// Blocks until there are changes, or a transaction is unsettled.
     pub(crate) fn wait(&self) {
-        let is_idle = |desk: &mut Desk| desk.len() == 0 && desk.given.is_none();
-        drop(self.came.wait_while(self.desk(), is_idle));
+        let is_idle = |inner: &mut Inner| inner.len() == 0 && inner.transaction.is_none();
+        drop(self.submitted.wait_while(self.inner(), is_idle));
     }
 
     /// Returns the next transaction, or `None` if no valid change is waiting.
@@ -314,44 +320,45 @@ impl Changes {
     pub(crate) fn take(
         &self,
         records: &RwLock<Records>,
-        cluster: &Cluster,
+        keys: &ClusterKeys,
         clock: &dyn Clock,
         random: &dyn Random,
     ) -> Result<Option<api::Changes>, Code> {
-        let mut desk = self.desk();
-        if desk.given.is_some() {
+        let mut inner = self.inner();
+        if inner.transaction.is_some() {
             return Err(Code::ChangePending);
         }
         let records = records.read().unwrap_or_else(PoisonError::into_inner);
-        let mut draft = Draft::after(desk.head, &records, cluster, random);
-        draft.given.is_last = self.is_zeroized();
-        let (rejected, reason) = if draft.given.is_last {
-            draft.fill(&mut desk.zeroizations);
-            (desk.waiting.drain(..).collect(), Undone::NotStored)
+        let mut draft = Draft::new(inner.head, &records, keys, random);
+        draft.transaction.is_zeroization = self.is_zeroized();
+        let (rejected, reason) = if draft.transaction.is_zeroization {
+            draft.fill(&mut inner.zeroizations);
+            (inner.waiting.drain(..).collect(), CommitError::NotStored)
         } else {
-            (draft.fill(&mut desk.waiting), Undone::Overtaken)
+            (draft.fill(&mut inner.waiting), CommitError::Conflict)
         };
-        let has_changes = !draft.given.changes.is_empty();
-        let changes = has_changes.then(|| draft.finish(clock, &mut desk));
-        drop((records, desk));
+        let has_changes = !draft.transaction.changes.is_empty();
+        let changes = has_changes.then(|| draft.finish(clock, &mut inner));
+        drop((records, inner));
         for change in rejected {
             (change.done)(Err(reason));
         }
         Ok(changes)
     }
 
-    /// The changes of this sequence are stored: they take effect.
+    /// Applies the transaction `sequence`, which the service has stored, and reports success to its
+    /// changes.
     ///
     /// # Errors
-    /// [`Code::NothingPending`] when none of this sequence were given.
+    /// [`Code::NothingPending`] if that transaction is not the unsettled one.
     pub(crate) fn confirm(&self, sequence: u64, records: &RwLock<Records>) -> Result<(), Code> {
-        let mut desk = self.desk();
-        let given = desk.settle(sequence)?;
-        desk.head = given.head;
-        let mut identities = given.identities.into_iter();
-        let mut answers = Vec::with_capacity(given.changes.len());
+        let mut inner = self.inner();
+        let transaction = inner.settle(sequence)?;
+        inner.head = transaction.head;
+        let mut identities = transaction.identities.into_iter();
+        let mut callbacks = Vec::with_capacity(transaction.changes.len());
         let mut records = records.write().unwrap_or_else(PoisonError::into_inner);
-        for change in given.changes {
+        for change in transaction.changes {
             for edit in change.edits {
                 match edit.record {
                     Some(record) => {
@@ -361,35 +368,37 @@ impl Changes {
                     None => records.remove(edit.id),
                 }
             }
-            answers.push(change.done);
+            callbacks.push(change.done);
         }
-        drop((records, desk));
-        answers.into_iter().for_each(|done| done(Ok(())));
+        drop((records, inner));
+        callbacks.into_iter().for_each(|done| done(Ok(())));
         // The process may exit from here on, so the replies go first.
-        self.is_over.fetch_or(given.is_last, Ordering::Release);
+        self.is_terminated
+            .fetch_or(transaction.is_zeroization, Ordering::Release);
         Ok(())
     }
 
-    /// The changes of this sequence are not stored. They fail, but a zeroization is offered again.
+    /// Fails the changes of the transaction `sequence`, which the service did not store. A
+    /// zeroization is offered again instead.
     ///
     /// # Errors
-    /// As of [`Changes::confirm`].
+    /// The same as [`Self::confirm`].
     pub(crate) fn abandon(&self, sequence: u64) -> Result<(), Code> {
-        let mut desk = self.desk();
-        let given = desk.settle(sequence)?;
-        if given.is_last {
-            desk.requeue(given);
+        let mut inner = self.inner();
+        let transaction = inner.settle(sequence)?;
+        if transaction.is_zeroization {
+            inner.requeue(transaction);
             return Ok(());
         }
-        drop(desk);
-        for change in given.changes {
-            (change.done)(Err(Undone::NotStored));
+        drop(inner);
+        for change in transaction.changes {
+            (change.done)(Err(CommitError::NotStored));
         }
         Ok(())
     }
 
-    fn desk(&self) -> MutexGuard<'_, Desk> {
-        self.desk.lock().unwrap_or_else(PoisonError::into_inner)
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,4 +1,5 @@
-//! The channel to an application: TLS 1.3, whose server is in here. The service may carry its bytes, and reads none of them.
+//! The server side of the TLS 1.3 channel to an application. TLS terminates inside the HSM, so the
+//! service can relay the bytes but not read them.
 
 mod verifier;
 
@@ -17,116 +18,119 @@ use strongroom_crypto::signature::EcKeyPair;
 use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 
 use crate::records::Records;
-use crate::trust_anchors::Anchors;
-use verifier::Doorkeeper;
+use crate::trust_anchors::TrustAnchors;
+use verifier::ClientVerifier;
 
-/// The bytes before a frame that tell its length.
+/// The size of a frame's length prefix.
 const PREFIX_BYTES: usize = size_of::<u32>();
-/// What an application may have said before it is answered: a frame, and the beginning of the next.
-const HEARD_BYTES_MAX: usize = 2 * FRAME_LENGTH_MAX;
+/// The receive buffer limit: one frame and the start of the next.
+const RECEIVE_BYTES_MAX: usize = 2 * FRAME_LENGTH_MAX;
 
-/// What an application may say before it has greeted, with the longest certificate: twice what it needs.
+/// The limit on bytes received before Greet: twice the amount needed with the longest certificate.
 const GREETING_BYTES_MAX: usize = 20 << 10;
-/// What every application may have said before it is answered, however little memory there is.
-const HEARD_BYTES_LITTLE: usize = 4 << 10;
+/// The receive buffer size that every connection may use when memory is low.
+const SMALL_BUFFER_BYTES: usize = 4 << 10;
 
-/// The other side does not speak as it should, or said goodbye.
+/// The peer violated the protocol or closed the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Broken;
+pub(crate) struct ChannelError;
 
-/// What the channels of a cluster have in common.
+/// Builds the TLS configuration that all channels of a cluster share.
 pub(crate) fn configure(
     identity: &EcKeyPair,
     records: &Arc<RwLock<Records>>,
 ) -> Result<Arc<ServerConfig>, rustls::Error> {
     let provider = CryptoProvider {
         cipher_suites: vec![cipher_suite::TLS13_AES_256_GCM_SHA384],
-        // Named, as defaults change: and the first is what most handshakes take.
+        // Listed explicitly because defaults change. Most handshakes use the first.
         kx_groups: vec![kx_group::X25519MLKEM768, kx_group::X25519],
         ..default_provider()
     };
     let private = PrivatePkcs8KeyDer::from(identity.to_pkcs8().expose().clone());
     let key = any_ecdsa_type(&PrivateKeyDer::Pkcs8(private))?;
-    // RFC 7250: the public key takes the place of a certificate.
+    // RFC 7250: a raw public key replaces the certificate.
     let public = CertificateDer::from(identity.public_spki());
     let certified = Arc::new(CertifiedKey::new(vec![public], key));
-    let doorkeeper = Doorkeeper {
+    let verifier = ClientVerifier {
         records: Arc::clone(records),
         algorithms: provider.signature_verification_algorithms,
     };
     let mut config = ServerConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&TLS13])?
-        .with_client_cert_verifier(Arc::new(doorkeeper))
+        .with_client_cert_verifier(Arc::new(verifier))
         .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(certified)));
-    // Applications have tickets of their own, which mean a login.
+    // Disable TLS resumption. Applications have their own tickets, which carry the login.
     config.send_tls13_tickets = 0;
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok(Arc::new(config))
 }
 
-/// One channel.
+/// The TLS state of one connection.
 pub(crate) struct Channel {
     tls: ServerConnection,
-    heard: Vec<u8>,
-    /// What it may still say before it has greeted, TLS included.
+    received: Vec<u8>,
+    /// The bytes that the client may still send before Greet, including TLS overhead.
     greeting_bytes: Option<usize>,
     /// The trust anchors under which the client was last admitted.
-    admitted_by: Weak<Anchors>,
+    admitted_by: Weak<TrustAnchors>,
 }
 
 impl Channel {
-    /// A channel that waits for an application to begin.
-    pub(crate) fn new(config: &Arc<ServerConfig>) -> Result<Self, Broken> {
-        let tls = ServerConnection::new(Arc::clone(config)).map_err(|_| Broken)?;
+    /// Creates a channel that waits for the client's handshake.
+    pub(crate) fn new(config: &Arc<ServerConfig>) -> Result<Self, ChannelError> {
+        let tls = ServerConnection::new(Arc::clone(config)).map_err(|_| ChannelError)?;
         Ok(Self {
             tls,
-            heard: Vec::new(),
+            received: Vec::new(),
             greeting_bytes: Some(GREETING_BYTES_MAX),
             admitted_by: Weak::new(),
         })
     }
 
-    /// Takes what came, and gives what must be sent back at once.
+    /// Processes received bytes, and returns any handshake bytes to send back.
     ///
     /// # Errors
-    /// [`Broken`], as it says.
-    pub(crate) fn take(&mut self, mut bytes: &[u8]) -> Result<Vec<u8>, Broken> {
-        if let Some(left) = &mut self.greeting_bytes {
-            *left = left.checked_sub(bytes.len()).ok_or(Broken)?;
+    /// [`ChannelError`] if TLS fails, the peer closes the channel or a size limit is exceeded.
+    pub(crate) fn receive(&mut self, mut bytes: &[u8]) -> Result<Vec<u8>, ChannelError> {
+        if let Some(remaining) = &mut self.greeting_bytes {
+            *remaining = remaining.checked_sub(bytes.len()).ok_or(ChannelError)?;
         }
         while !bytes.is_empty() {
-            if self.tls.read_tls(&mut bytes).map_err(|_| Broken)? == 0 {
-                return Err(Broken);
+            if self.tls.read_tls(&mut bytes).map_err(|_| ChannelError)? == 0 {
+                return Err(ChannelError);
             }
-            let state = self.tls.process_new_packets().map_err(|_| Broken)?;
-            let (start, more) = (self.heard.len(), state.plaintext_bytes_to_read());
-            if start + more > HEARD_BYTES_MAX || state.peer_has_closed() {
-                return Err(Broken);
+            let state = self.tls.process_new_packets().map_err(|_| ChannelError)?;
+            let (start, added) = (self.received.len(), state.plaintext_bytes_to_read());
+            if start + added > RECEIVE_BYTES_MAX || state.peer_has_closed() {
+                return Err(ChannelError);
             }
-            self.heard.resize(start + more, 0);
-            let place = self.heard.get_mut(start..).ok_or(Broken)?;
-            self.tls.reader().read_exact(place).map_err(|_| Broken)?;
+            self.received.resize(start + added, 0);
+            let buffer = self.received.get_mut(start..).ok_or(ChannelError)?;
+            self.tls
+                .reader()
+                .read_exact(buffer)
+                .map_err(|_| ChannelError)?;
         }
         self.outgoing()
     }
 
-    /// The application has greeted.
-    pub(crate) fn trust(&mut self) {
+    /// Lifts the limit that applies before Greet.
+    pub(crate) fn mark_greeted(&mut self) {
         self.greeting_bytes = None;
     }
 
-    /// The client certificate, whose private key the handshake has proven.
+    /// Returns the client certificate. The handshake has proven possession of its private key.
     pub(crate) fn certificate(&self) -> Option<&[u8]> {
         Some(self.tls.peer_certificates()?.first()?.as_ref())
     }
 
     /// Whether the client has full access under `anchors`. The certificate is verified again only
     /// when they have changed.
-    pub(crate) fn is_admitted(&mut self, anchors: &Arc<Anchors>, clock: &dyn Clock) -> bool {
+    pub(crate) fn is_admitted(&mut self, anchors: &Arc<TrustAnchors>, clock: &dyn Clock) -> bool {
         if std::ptr::eq(self.admitted_by.as_ptr(), Arc::as_ptr(anchors)) {
             return true;
         }
-        let is_admitted = anchors.admit(self.certificate(), clock.now());
+        let is_admitted = anchors.admits(self.certificate(), clock.now());
         if is_admitted {
             self.admitted_by = Arc::downgrade(anchors);
         }
@@ -135,57 +139,57 @@ impl Channel {
 
     /// Whether bytes of a further frame have arrived.
     pub(crate) fn has_partial_frame(&self) -> bool {
-        !self.heard.is_empty()
+        !self.received.is_empty()
     }
 
-    /// Whether what it heard takes much memory.
-    pub(crate) fn holds_much(&self) -> bool {
-        self.heard.len() > HEARD_BYTES_LITTLE
+    /// Whether the receive buffer exceeds [`SMALL_BUFFER_BYTES`].
+    pub(crate) fn has_large_buffer(&self) -> bool {
+        self.received.len() > SMALL_BUFFER_BYTES
     }
 
-    /// The next whole frame that was heard, with its length.
+    /// Removes and returns the next complete frame, including its length prefix.
     ///
     /// # Errors
-    /// [`Broken`] when it is longer than any.
-    pub(crate) fn next_frame(&mut self) -> Result<Option<Secret<Vec<u8>>>, Broken> {
-        let Some(prefix) = self.heard.first_chunk::<PREFIX_BYTES>() else {
+    /// [`ChannelError`] if the frame exceeds the maximum length.
+    pub(crate) fn next_frame(&mut self) -> Result<Option<Secret<Vec<u8>>>, ChannelError> {
+        let Some(prefix) = self.received.first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
         };
-        let length = usize::try_from(u32::from_be_bytes(*prefix)).map_err(|_| Broken)?;
+        let length = usize::try_from(u32::from_be_bytes(*prefix)).map_err(|_| ChannelError)?;
         if length > FRAME_LENGTH_MAX {
-            return Err(Broken);
+            return Err(ChannelError);
         }
-        let whole = PREFIX_BYTES + length;
-        if self.heard.len() < whole {
+        let frame_length = PREFIX_BYTES + length;
+        if self.received.len() < frame_length {
             return Ok(None);
         }
-        let rest = self.heard.split_off(whole);
-        Ok(Some(std::mem::replace(&mut self.heard, rest).into()))
+        let rest = self.received.split_off(frame_length);
+        Ok(Some(std::mem::replace(&mut self.received, rest).into()))
     }
 
-    /// The bytes that say `frame` to the application.
+    /// Encrypts `frame` into TLS records.
     ///
     /// # Errors
-    /// [`Broken`] before the handshake is done.
-    pub(crate) fn say(&mut self, frame: &[u8]) -> Result<Vec<u8>, Broken> {
+    /// [`ChannelError`] before the handshake is complete.
+    pub(crate) fn encrypt(&mut self, frame: &[u8]) -> Result<Vec<u8>, ChannelError> {
         if self.tls.is_handshaking() {
-            return Err(Broken);
+            return Err(ChannelError);
         }
         let mut rest = frame;
         let mut out = Vec::with_capacity(frame.len() + 128);
         while !rest.is_empty() {
-            // It takes as much as it has room for.
-            let taken = self.tls.writer().write(rest).map_err(|_| Broken)?;
-            rest = rest.get(taken..).ok_or(Broken)?;
+            // rustls accepts only as much as fits its send buffer.
+            let written = self.tls.writer().write(rest).map_err(|_| ChannelError)?;
+            rest = rest.get(written..).ok_or(ChannelError)?;
             out.extend(self.outgoing()?);
         }
         Ok(out)
     }
 
-    fn outgoing(&mut self) -> Result<Vec<u8>, Broken> {
+    fn outgoing(&mut self) -> Result<Vec<u8>, ChannelError> {
         let mut out = Vec::new();
         while self.tls.wants_write() {
-            self.tls.write_tls(&mut out).map_err(|_| Broken)?;
+            self.tls.write_tls(&mut out).map_err(|_| ChannelError)?;
         }
         Ok(out)
     }

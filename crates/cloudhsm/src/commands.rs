@@ -1,4 +1,5 @@
-//! The commands of applications, by their numbers. Those that change what is stored answer when it is stored.
+//! Routes application commands to their implementations. A command that changes stored state
+//! replies only after its commit.
 
 mod commit;
 mod crypto;
@@ -26,51 +27,55 @@ use strongroom_hsm_api::wire::{self, Malformed};
 
 use crate::applications::{Application, Epoch, Login, LoginState};
 use crate::authorization::Caller;
-use crate::changes::Happened;
-use crate::connection::Guest;
-use crate::hsm::{Hsm, Open};
-use crate::jobs::Ask;
+use crate::changes::AuditEvent;
+use crate::connection::Connection;
+use crate::hsm::{ClusterState, Hsm};
+use crate::jobs::PendingReply;
 use crate::objects::Object;
-use crate::quorum::Spent;
+use crate::quorum::ConsumedTokens;
 use crate::ticket::Ticket;
 
-/// What every command needs to know.
-pub(crate) struct Visit<'v> {
-    pub(crate) open: &'v Open,
+/// The caller of a command, and the state that the command has read.
+pub(crate) struct RequestContext<'v> {
+    pub(crate) state: &'v ClusterState,
     pub(crate) application: &'v Arc<Application>,
     pub(crate) caller: Caller,
     pub(crate) epoch: Epoch,
     /// The name of the user, for the audit log.
     pub(crate) user: String,
     pub(crate) now: Instant,
-    /// The approvals that the command has used.
-    pub(crate) spent: Spent,
+    /// The quorum tokens that the command has consumed.
+    pub(crate) consumed: ConsumedTokens,
     login: Option<Login>,
-    /// [`Records::access_revision`] before the command read anything.
+    /// The access revision of the records before the command read anything.
     access_revision: u64,
     /// The token objects that the command has looked up.
     objects_read: RefCell<Vec<Arc<Object>>>,
 }
 
-impl Open {
-    fn visit<'v>(&'v self, application: &'v Arc<Application>, now: Instant) -> Visit<'v> {
+impl ClusterState {
+    fn context<'v>(
+        &'v self,
+        application: &'v Arc<Application>,
+        now: Instant,
+    ) -> RequestContext<'v> {
         let access_revision = self.records().access_revision();
         let LoginState { login, epoch } = self.revalidate(application);
         let (caller, user) = match &login {
-            None => (Caller::Nobody, String::new()),
+            None => (Caller::Anonymous, String::new()),
             Some(login) => {
                 let (id, role) = (login.id, login.role);
                 (Caller::User { id, role }, login.name.to_string())
             }
         };
-        Visit {
-            open: self,
+        RequestContext {
+            state: self,
             application,
             caller,
             epoch,
             user,
             now,
-            spent: Spent::default(),
+            consumed: ConsumedTokens::default(),
             login,
             access_revision,
             objects_read: RefCell::default(),
@@ -78,15 +83,15 @@ impl Open {
     }
 }
 
-impl Visit<'_> {
-    /// The number of the user.
+impl RequestContext<'_> {
+    /// Returns the id of the logged-in user.
     ///
     /// # Errors
-    /// [`ErrorCode::UserNotLoggedIn`] when nobody is.
+    /// [`ErrorCode::UserNotLoggedIn`] without a login.
     fn user_id(&self) -> Result<u32, ErrorCode> {
         match self.caller {
             Caller::User { id, .. } => Ok(id),
-            Caller::Nobody => Err(ErrorCode::UserNotLoggedIn),
+            Caller::Anonymous => Err(ErrorCode::UserNotLoggedIn),
         }
     }
 
@@ -100,8 +105,8 @@ impl Visit<'_> {
         )
     }
 
-    fn happened(&self, operation: &'static str, object: u64) -> Happened {
-        Happened {
+    fn audit_event(&self, operation: &'static str, object: u64) -> AuditEvent {
+        AuditEvent {
             operation,
             outcome: 0,
             user: self.user.clone(),
@@ -112,189 +117,215 @@ impl Visit<'_> {
 }
 
 impl Hsm {
-    /// Carries out a command of an application, whose frame is whole.
-    pub(crate) fn carry_out(self: &Arc<Self>, guest: &Arc<Guest>, frame: Secret<Vec<u8>>) {
+    /// Executes the command in a complete frame.
+    pub(crate) fn execute(self: &Arc<Self>, connection: &Arc<Connection>, frame: Secret<Vec<u8>>) {
         let Ok(request) = wire::decode::<RequestFrame<'_>>(frame.expose()) else {
             return;
         };
         let id = request.id;
         if api::is_retryable(request.command) {
-            if let Err(refusal) = self.use_keys(guest, &request) {
-                guest.refuse(id, refusal);
+            if let Err(error) = self.execute_retryable(connection, &request) {
+                connection.reply_error(id, error);
             }
             return;
         }
-        self.change_something(Ask {
-            guest: Arc::clone(guest),
+        self.execute_mutating(PendingReply {
+            connection: Arc::clone(connection),
             frame: Arc::new(frame),
             id,
-            tries: 0,
+            retries: 0,
             verifier: None,
             provisional: Vec::new(),
         });
     }
 
-    /// A command that leaves nothing behind.
-    fn use_keys(&self, guest: &Guest, request: &RequestFrame<'_>) -> Result<(), ErrorCode> {
-        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
+    /// Executes a command that the client may safely send again.
+    fn execute_retryable(
+        &self,
+        connection: &Connection,
+        request: &RequestFrame<'_>,
+    ) -> Result<(), ErrorCode> {
+        let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
         if request.command == api::Greet::NUMBER {
-            let greeting = self.greet(open, guest, &read(request)?);
-            guest.answer(request.id, greeting);
+            let greeting = self.greet(state, connection, &read(request)?);
+            connection.reply(request.id, greeting);
             return Ok(());
         }
-        let application = guest.application()?;
-        let visit = open.visit(application, self.clock.monotonic());
-        macro_rules! answer {
+        let application = connection.application()?;
+        let context = state.context(application, self.clock.monotonic());
+        macro_rules! reply {
             ($method:ident) => {{
-                let answer = self.$method(&visit, &read(request)?);
-                if answer.is_err() {
-                    application.refund(visit.epoch, &visit.spent);
+                let result = self.$method(&context, &read(request)?);
+                if result.is_err() {
+                    application.refund(context.epoch, &context.consumed);
                 }
-                guest.answer(request.id, answer);
+                connection.reply(request.id, result);
                 Ok(())
             }};
         }
         match request.command {
-            api::ListTokens::NUMBER => answer!(list_tokens),
-            api::GetPolicies::NUMBER => answer!(get_policies),
-            api::GetAccess::NUMBER => answer!(get_access),
-            api::ListKeys::NUMBER => answer!(list_keys),
-            api::ExposesWrappedKeys::NUMBER => answer!(exposes_wrapped_keys),
-            api::ListTrustAnchors::NUMBER => answer!(list_anchors),
-            api::GetTokenState::NUMBER => answer!(get_token_state),
-            api::ListUsers::NUMBER => answer!(list_users),
-            api::FindObjects::NUMBER => answer!(find_objects),
-            api::GetObject::NUMBER => answer!(get_object),
-            api::RevealKey::NUMBER => answer!(reveal_key),
-            api::GenerateRandom::NUMBER => answer!(generate_random),
-            api::Encrypt::NUMBER => answer!(encrypt),
-            api::Decrypt::NUMBER => answer!(decrypt),
-            api::Sign::NUMBER => answer!(sign),
-            api::Verify::NUMBER => answer!(verify),
+            api::ListTokens::NUMBER => reply!(list_tokens),
+            api::GetPolicies::NUMBER => reply!(get_policies),
+            api::GetAccess::NUMBER => reply!(get_access),
+            api::ListKeys::NUMBER => reply!(list_keys),
+            api::ExposesWrappedKeys::NUMBER => reply!(exposes_wrapped_keys),
+            api::ListTrustAnchors::NUMBER => reply!(list_trust_anchors),
+            api::GetTokenState::NUMBER => reply!(get_token_state),
+            api::ListUsers::NUMBER => reply!(list_users),
+            api::FindObjects::NUMBER => reply!(find_objects),
+            api::GetObject::NUMBER => reply!(get_object),
+            api::RevealKey::NUMBER => reply!(reveal_key),
+            api::GenerateRandom::NUMBER => reply!(generate_random),
+            api::Encrypt::NUMBER => reply!(encrypt),
+            api::Decrypt::NUMBER => reply!(decrypt),
+            api::Sign::NUMBER => reply!(sign),
+            api::Verify::NUMBER => reply!(verify),
             _ => Err(ErrorCode::FunctionNotSupported),
         }
     }
 
-    /// A command that changes something, here or on the disk. To be called again when others overtake it.
-    pub(crate) fn change_something(self: &Arc<Self>, ask: Ask) {
-        let (guest, id) = (Arc::clone(&ask.guest), ask.id);
-        if let Err(refusal) = self.begin_change(&guest, ask) {
-            guest.refuse(id, refusal);
+    /// Executes a command that changes stored or in-memory state. It runs again after a conflict.
+    pub(crate) fn execute_mutating(self: &Arc<Self>, pending: PendingReply) {
+        let (connection, id) = (Arc::clone(&pending.connection), pending.id);
+        if let Err(error) = self.start_mutating(&connection, pending) {
+            connection.reply_error(id, error);
         }
     }
 
-    fn begin_change(self: &Arc<Self>, guest: &Arc<Guest>, ask: Ask) -> Result<(), ErrorCode> {
-        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
-        let frame = Arc::clone(&ask.frame);
+    fn start_mutating(
+        self: &Arc<Self>,
+        connection: &Arc<Connection>,
+        pending: PendingReply,
+    ) -> Result<(), ErrorCode> {
+        let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
+        let frame = Arc::clone(&pending.frame);
         let request: RequestFrame<'_> =
             wire::decode(frame.expose()).map_err(|Malformed| ErrorCode::ArgumentsBad)?;
-        let visit = open.visit(guest.application()?, self.clock.monotonic());
-        self.dispatch_change(&visit, guest, ask, &request)
-            .inspect_err(|_| visit.application.refund(visit.epoch, &visit.spent))
+        let context = state.context(connection.application()?, self.clock.monotonic());
+        self.dispatch_mutating(&context, connection, pending, &request)
+            .inspect_err(|_| context.application.refund(context.epoch, &context.consumed))
     }
 
-    fn dispatch_change(
+    fn dispatch_mutating(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        guest: &Arc<Guest>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        connection: &Arc<Connection>,
+        pending: PendingReply,
         request: &RequestFrame<'_>,
     ) -> Result<(), ErrorCode> {
-        let open = visit.open;
-        macro_rules! answer {
+        let state = context.state;
+        macro_rules! reply {
             ($method:ident) => {{
-                guest.answer(ask.id, Ok(self.$method(visit, &read(request)?)?));
+                connection.reply(pending.id, Ok(self.$method(context, &read(request)?)?));
                 Ok(())
             }};
         }
         match request.command {
-            api::Activate::NUMBER => self.activate(visit, ask, &read(request)?),
-            api::Login::NUMBER => self.log_in(open, guest, ask.id, &read(request)?),
-            api::Reauthenticate::NUMBER => self.reauthenticate(visit, &ask, &read(request)?),
-            api::Logout::NUMBER => answer!(log_out),
-            api::VerifyMfa::NUMBER => self.prove_factor(open, guest, ask.id, &read(request)?),
-            api::SetMfaKey::NUMBER => self.set_factor(visit, ask, &read(request)?),
-            api::SetQuorumValue::NUMBER => self.set_quorum_value(visit, ask, &read(request)?),
-            api::SetLockoutPolicy::NUMBER => self.set_lockout_policy(visit, ask, &read(request)?),
-            api::SetTokenSeconds::NUMBER => self.set_token_seconds(visit, ask, &read(request)?),
-            api::AddTrustAnchor::NUMBER => self.add_anchor(visit, ask, &read(request)?),
-            api::RemoveTrustAnchor::NUMBER => self.remove_anchor(visit, ask, &read(request)?),
+            api::Activate::NUMBER => self.activate(context, pending, &read(request)?),
+            api::Login::NUMBER => self.log_in(state, connection, pending.id, &read(request)?),
+            api::Reauthenticate::NUMBER => self.reauthenticate(context, &pending, &read(request)?),
+            api::Logout::NUMBER => reply!(log_out),
+            api::VerifyMfa::NUMBER => {
+                self.verify_mfa(state, connection, pending.id, &read(request)?)
+            }
+            api::SetMfaKey::NUMBER => self.set_mfa_key(context, pending, &read(request)?),
+            api::SetQuorumValue::NUMBER => self.set_quorum_value(context, pending, &read(request)?),
+            api::SetLockoutPolicy::NUMBER => {
+                self.set_lockout_policy(context, pending, &read(request)?)
+            }
+            api::SetTokenSeconds::NUMBER => {
+                self.set_token_seconds(context, pending, &read(request)?)
+            }
+            api::AddTrustAnchor::NUMBER => self.add_trust_anchor(context, pending, &read(request)?),
+            api::RemoveTrustAnchor::NUMBER => {
+                self.remove_trust_anchor(context, pending, &read(request)?)
+            }
             api::SetMtlsEnforcement::NUMBER => {
-                self.require_certificates(visit, ask, &read(request)?)
+                self.set_mtls_enforcement(context, pending, &read(request)?)
             }
             api::Zeroize::NUMBER => {
                 let api::Zeroize {} = read(request)?;
-                self.zeroize(visit, &ask)
+                self.zeroize(context, &pending)
             }
-            api::ShareKey::NUMBER => self.share_key(visit, ask, &read(request)?),
-            api::UnshareKey::NUMBER => self.unshare_key(visit, ask, &read(request)?),
-            api::SetTrusted::NUMBER => self.set_trusted(visit, ask, &read(request)?),
-            api::WrapKey::NUMBER => self.wrap_key(visit, ask, &read(request)?),
-            api::ExportKeyReplica::NUMBER => self.give_key(visit, ask, &read(request)?),
-            api::ImportKeyReplica::NUMBER => self.take_key(visit, ask, &read(request)?),
-            api::ExportUserReplica::NUMBER => self.give_user(visit, ask, &read(request)?),
-            api::ClearToken::NUMBER => self.clear_token(visit, ask, &read(request)?),
-            api::SetTokenLabel::NUMBER => self.name_token(visit, ask, &read(request)?),
-            api::ImportUserReplica::NUMBER => self.take_user(visit, ask, &read(request)?),
-            api::NewChallenge::NUMBER => answer!(new_challenge),
-            api::NewToken::NUMBER => answer!(new_token),
-            api::ApproveToken::NUMBER => answer!(approve_token),
-            api::DeleteTokens::NUMBER => answer!(delete_tokens),
-            api::CreateUser::NUMBER => self.create_user(visit, ask, &read(request)?),
-            api::DeleteUser::NUMBER => self.delete_user(visit, ask, &read(request)?),
-            api::ChangePassword::NUMBER => self.change_password(visit, ask, &read(request)?),
-            api::CreateObject::NUMBER => self.create_object(visit, ask, &read(request)?),
-            api::CopyObject::NUMBER => self.copy_object(visit, ask, &read(request)?),
-            api::DestroyObject::NUMBER => self.destroy_object(visit, ask, &read(request)?),
-            api::SetAttributes::NUMBER => self.set_attributes(visit, ask, &read(request)?),
-            api::GenerateKey::NUMBER => self.generate_key(visit, ask, &read(request)?),
-            api::GenerateKeyPair::NUMBER => self.generate_key_pair(visit, ask, &read(request)?),
-            api::UnwrapKey::NUMBER => self.unwrap_key(visit, ask, &read(request)?),
-            api::DeriveKey::NUMBER => self.derive_key(visit, ask, &read(request)?),
-            api::EncapsulateKey::NUMBER => self.encapsulate_key(visit, ask, &read(request)?),
-            api::DecapsulateKey::NUMBER => self.decapsulate_key(visit, ask, &read(request)?),
-            api::InitOperation::NUMBER => answer!(begin),
-            api::UpdateOperation::NUMBER => answer!(update),
-            api::FinishOperation::NUMBER => answer!(finish),
-            api::CancelOperation::NUMBER => answer!(cancel),
+            api::ShareKey::NUMBER => self.share_key(context, pending, &read(request)?),
+            api::UnshareKey::NUMBER => self.unshare_key(context, pending, &read(request)?),
+            api::SetTrusted::NUMBER => self.set_trusted(context, pending, &read(request)?),
+            api::WrapKey::NUMBER => self.wrap_key(context, pending, &read(request)?),
+            api::ExportKeyReplica::NUMBER => {
+                self.export_key_replica(context, pending, &read(request)?)
+            }
+            api::ImportKeyReplica::NUMBER => {
+                self.import_key_replica(context, pending, &read(request)?)
+            }
+            api::ExportUserReplica::NUMBER => {
+                self.export_user_replica(context, pending, &read(request)?)
+            }
+            api::ClearToken::NUMBER => self.clear_token(context, pending, &read(request)?),
+            api::SetTokenLabel::NUMBER => self.set_token_label(context, pending, &read(request)?),
+            api::ImportUserReplica::NUMBER => {
+                self.import_user_replica(context, pending, &read(request)?)
+            }
+            api::NewChallenge::NUMBER => reply!(new_challenge),
+            api::NewToken::NUMBER => reply!(new_token),
+            api::ApproveToken::NUMBER => reply!(approve_token),
+            api::DeleteTokens::NUMBER => reply!(delete_tokens),
+            api::CreateUser::NUMBER => self.create_user(context, pending, &read(request)?),
+            api::DeleteUser::NUMBER => self.delete_user(context, pending, &read(request)?),
+            api::ChangePassword::NUMBER => self.change_password(context, pending, &read(request)?),
+            api::CreateObject::NUMBER => self.create_object(context, pending, &read(request)?),
+            api::CopyObject::NUMBER => self.copy_object(context, pending, &read(request)?),
+            api::DestroyObject::NUMBER => self.destroy_object(context, pending, &read(request)?),
+            api::SetAttributes::NUMBER => self.set_attributes(context, pending, &read(request)?),
+            api::GenerateKey::NUMBER => self.generate_key(context, pending, &read(request)?),
+            api::GenerateKeyPair::NUMBER => {
+                self.generate_key_pair(context, pending, &read(request)?)
+            }
+            api::UnwrapKey::NUMBER => self.unwrap_key(context, pending, &read(request)?),
+            api::DeriveKey::NUMBER => self.derive_key(context, pending, &read(request)?),
+            api::EncapsulateKey::NUMBER => self.encapsulate_key(context, pending, &read(request)?),
+            api::DecapsulateKey::NUMBER => self.decapsulate_key(context, pending, &read(request)?),
+            api::InitOperation::NUMBER => reply!(init_operation),
+            api::UpdateOperation::NUMBER => reply!(update_operation),
+            api::FinishOperation::NUMBER => reply!(finish_operation),
+            api::CancelOperation::NUMBER => reply!(cancel_operation),
             _ => Err(ErrorCode::FunctionNotSupported),
         }
     }
 
     fn greet(
         &self,
-        open: &Open,
-        guest: &Guest,
+        state: &ClusterState,
+        connection: &Connection,
         command: &api::Greet<'_>,
     ) -> Result<api::Greeting, ErrorCode> {
         if command.version > api::VERSION {
             return Err(ErrorCode::FunctionNotSupported);
         }
         let now = self.clock.now();
-        let ticket = Ticket::open(&open.cluster.tickets, command.ticket, now);
-        let find = |id| open.records().user(id).cloned();
-        let joined = open.applications.join(ticket, find, &*self.random);
-        if let Err(joined) = guest.belong(joined) {
-            // It has greeted before, and is who it was.
-            open.applications.leave(&joined);
+        let ticket = Ticket::open(&state.keys.tickets, command.ticket, now);
+        let find = |id| state.records().user(id).cloned();
+        let joined = state.applications.join(ticket, find, &*self.random);
+        if let Err(joined) = connection.attach(joined) {
+            // A repeated Greet leaves the connection with its first application.
+            state.applications.leave(&joined);
         }
-        let application = guest.application()?;
-        open.revalidate(application);
-        let records = open.records();
+        let application = connection.application()?;
+        state.revalidate(application);
+        let records = state.records();
         let is_activated = records.has_admin();
-        let label = records.label().unwrap_or(&open.label).to_owned();
+        let label = records.label().unwrap_or(&state.label).to_owned();
         drop(records);
         Ok(api::Greeting {
             label,
-            serial: open.cluster.serial(),
-            is_for_development: open.is_for_development,
+            serial: state.keys.serial(),
+            is_for_development: state.is_for_development,
             is_activated,
-            certificate: open.certificate.clone(),
-            state: application.describe(&open.cluster.tickets, &*self.random, now),
+            certificate: state.certificate.clone(),
+            state: application.describe(&state.keys.tickets, &*self.random, now),
         })
     }
 
-    /// Spare RSA keys, of which more are made once somebody asks.
+    /// Returns the pool of pregenerated RSA keys, and asks it to keep keys of this size ready.
     fn rsa_pairs(&self, template: cka::Attributes<'_>) -> RsaPairs<'_> {
         let size = crate::mechanisms::generation::rsa_size(template);
         size.and_then(|size| RsaPairs::reserve(&self.rsa, size))

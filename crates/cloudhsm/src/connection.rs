@@ -11,25 +11,25 @@ use crate::admission::Activity;
 use crate::applications::Application;
 use crate::channel::Channel;
 
-/// Where bytes for an application go.
-pub trait Outlet: Send + Sync {
-    /// Sends a message. Returns false when nobody takes it.
+/// The sending half of a client connection.
+pub trait Transport: Send + Sync {
+    /// Sends a message. Returns false if it cannot be delivered.
     fn send(&self, message: &[u8]) -> bool;
 }
 
-/// A connection of an application.
-pub struct Guest {
-    pub(crate) outlet: Arc<dyn Outlet>,
+/// A connection from an application.
+pub struct Connection {
+    pub(crate) transport: Arc<dyn Transport>,
     channel: Mutex<Channel>,
     activity: Mutex<Activity>,
-    /// Once it has greeted.
+    /// Set by Greet.
     pub(crate) application: OnceLock<Arc<Application>>,
 }
 
-impl Guest {
-    pub(crate) fn new(outlet: Arc<dyn Outlet>, channel: Channel, now: Instant) -> Self {
+impl Connection {
+    pub(crate) fn new(transport: Arc<dyn Transport>, channel: Channel, now: Instant) -> Self {
         Self {
-            outlet,
+            transport,
             channel: Mutex::new(channel),
             activity: Mutex::new(Activity::new(now)),
             application: OnceLock::new(),
@@ -54,40 +54,41 @@ impl Guest {
         application.is_some_and(|application| application.login().is_some())
     }
 
-    /// The application that it belongs to.
+    /// Returns the application that the connection belongs to.
     ///
     /// # Errors
-    /// [`ErrorCode::FunctionFailed`] before it has greeted.
+    /// [`ErrorCode::FunctionFailed`] before Greet.
     pub(crate) fn application(&self) -> Result<&Arc<Application>, ErrorCode> {
         self.application.get().ok_or(ErrorCode::FunctionFailed)
     }
 
-    /// Says which application it belongs to, once.
-    pub(crate) fn belong(&self, application: Arc<Application>) -> Result<(), Arc<Application>> {
-        self.channel().trust();
+    /// Attaches the connection to `application`, or returns it if the connection already has one.
+    pub(crate) fn attach(&self, application: Arc<Application>) -> Result<(), Arc<Application>> {
+        self.channel().mark_greeted();
         self.application.set(application)
     }
 
-    /// Answers a command.
-    pub(crate) fn answer<'a, R: Field<'a>>(&self, id: u64, reply: Result<R, ErrorCode>) {
+    /// Sends the reply to the command `id`.
+    pub(crate) fn reply<'a, R: Field<'a>>(&self, id: u64, reply: Result<R, ErrorCode>) {
         match reply {
-            Ok(reply) => self.say(id, SUCCESS, |out| reply.write(out)),
-            Err(refusal) => self.refuse(id, refusal),
+            Ok(reply) => self.send(id, SUCCESS, |out| reply.write(out)),
+            Err(error) => self.reply_error(id, error),
         }
     }
 
-    pub(crate) fn refuse(&self, id: u64, refusal: ErrorCode) {
-        self.say(id, refusal.number(), |_| {});
+    pub(crate) fn reply_error(&self, id: u64, error: ErrorCode) {
+        self.send(id, error.number(), |_| {});
     }
 
-    fn say(&self, id: u64, status: u16, write: impl FnOnce(&mut Vec<u8>)) {
+    fn send(&self, id: u64, status: u16, write: impl FnOnce(&mut Vec<u8>)) {
         let mut frame = Vec::with_capacity(256);
         append_reply_with_status(&mut frame, id, status, write);
         let frame = Secret::new(frame);
         let mut channel = self.channel();
-        // Sent under the lock: the records of a channel have an order. Who is gone is noticed by whoever waits for them.
-        if let Ok(bytes) = channel.say(frame.expose()) {
-            let _sent = self.outlet.send(&bytes);
+        // Send under the lock to keep TLS records in order. The reading thread detects a closed
+        // peer.
+        if let Ok(bytes) = channel.encrypt(frame.expose()) {
+            let _sent = self.transport.send(&bytes);
         }
     }
 }

@@ -7,19 +7,19 @@ use strongroom_hsm_api::attribute::{self as cka, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
-use crate::authorization::{Act, Caller};
+use crate::authorization::{Action, Caller};
 use crate::objects::{Object, locks};
 
 /// The length of a DigestInfo of SHA-512. With longer input, the multiplicative structure of RSA
 /// turns a few PKCS #1 v1.5 signatures into the raw private operation.
 const DIGEST_INFO_BYTES_MAX: usize = 83;
-/// Shorter AES-GCM tags can be forged by trying (SP 800-38D appendix C).
+/// Shorter AES-GCM tags can be forged by repeated guessing (SP 800-38D appendix C).
 const STRONG_TAG_BITS_MIN: u8 = 96;
 
 /// The primitive that a call evaluates under the key, on input of the caller's choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Oracle {
-    /// None that wrapping or derivation relies on.
+    /// No primitive that wrapping or derivation relies on.
     None,
     /// AES encryption of a block, from which GCM's key stream and CMAC follow.
     BlockCipher,
@@ -35,14 +35,14 @@ pub(crate) enum Oracle {
 
 impl Oracle {
     /// Classifies a call on `data`. The match is exhaustive so that no new mechanism escapes it.
-    pub(crate) fn of(
-        act: Act,
+    pub(crate) fn classify(
+        action: Action,
         mechanism: &Mechanism,
         parameter: &Parameter<'_>,
         data: &[u8],
     ) -> Self {
-        let encrypts = matches!(act, Act::Encrypt | Act::Wrap);
-        let (decrypts, signs) = (act == Act::Decrypt, act == Act::Sign);
+        let encrypts = matches!(action, Action::Encrypt | Action::Wrap);
+        let (decrypts, signs) = (action == Action::Decrypt, action == Action::Sign);
         let when = |condition, oracle| if condition { oracle } else { Self::None };
         match mechanism.family {
             Family::AesEcb | Family::AesCbc | Family::AesCbcPad => {
@@ -124,16 +124,17 @@ impl Oracle {
 pub(crate) fn check_call(
     caller: Caller,
     key: &Object,
-    act: Act,
+    action: Action,
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     data: &[u8],
 ) -> Result<(), ErrorCode> {
-    let check = |act: Act| Oracle::of(act, mechanism, parameter, data).check(caller, key);
-    check(act)?;
-    match act {
-        Act::Encrypt if key.flag(cka::DECRYPT) => check(Act::Decrypt),
-        Act::Wrap if key.flag(cka::UNWRAP) => check(Act::Unwrap),
+    let check =
+        |action: Action| Oracle::classify(action, mechanism, parameter, data).check(caller, key);
+    check(action)?;
+    match action {
+        Action::Encrypt if key.flag(cka::DECRYPT) => check(Action::Decrypt),
+        Action::Wrap if key.flag(cka::UNWRAP) => check(Action::Unwrap),
         _ => Ok(()),
     }
 }

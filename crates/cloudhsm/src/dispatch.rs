@@ -12,140 +12,153 @@ use strongroom_hsm_api::wire::decode;
 
 use crate::admission::{Stage, is_for_repair};
 use crate::authorization::Caller;
-use crate::channel::{Broken, Channel};
-use crate::connection::{Guest, Outlet};
-use crate::hsm::{Hsm, Open};
-use crate::jobs::{Job, Pace};
+use crate::channel::{Channel, ChannelError};
+use crate::connection::{Connection, Transport};
+use crate::hsm::{ClusterState, Hsm};
+use crate::jobs::{Job, Worker};
 
 impl Hsm {
-    /// Somebody connected.
+    /// Accepts a connection.
     ///
     /// # Errors
-    /// [`ErrorCode::GeneralError`] while the HSM is not open, and [`ErrorCode::DeviceMemory`] where there is none left.
-    pub fn welcome(&self, outlet: Arc<dyn Outlet>) -> Result<Guest, ErrorCode> {
-        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
-        self.room.check_for_little()?;
-        let channel = Channel::new(&open.tls).map_err(|Broken| ErrorCode::GeneralError)?;
-        self.guests.fetch_add(1, Ordering::Relaxed);
-        Ok(Guest::new(outlet, channel, self.clock.monotonic()))
+    /// [`ErrorCode::GeneralError`] before the HSM serves, and [`ErrorCode::DeviceMemory`] if memory
+    /// is low.
+    pub fn accept(&self, transport: Arc<dyn Transport>) -> Result<Connection, ErrorCode> {
+        let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
+        self.budget.check_for_small_allocation()?;
+        let channel = Channel::new(&state.tls).map_err(|ChannelError| ErrorCode::GeneralError)?;
+        self.connection_count.fetch_add(1, Ordering::Relaxed);
+        Ok(Connection::new(transport, channel, self.clock.monotonic()))
     }
 
-    /// Takes what came through a connection. Returns false when the connection shall end.
-    pub fn hear(self: &Arc<Self>, guest: &Arc<Guest>, message: &[u8]) -> bool {
-        self.listen(guest, message).is_ok()
+    /// Processes bytes from a connection. Returns false if the connection must be closed.
+    pub fn receive(self: &Arc<Self>, connection: &Arc<Connection>, message: &[u8]) -> bool {
+        self.process_message(connection, message).is_ok()
     }
 
-    fn listen(self: &Arc<Self>, guest: &Arc<Guest>, message: &[u8]) -> Result<(), Broken> {
+    fn process_message(
+        self: &Arc<Self>,
+        connection: &Arc<Connection>,
+        message: &[u8],
+    ) -> Result<(), ChannelError> {
         let now = self.clock.monotonic();
-        self.serving().ok_or(Broken)?;
-        guest.activity().record_bytes(now);
-        let mut channel = guest.channel();
-        let outgoing = channel.take(message)?;
-        // Any message can grow the buffers of TLS. Closing the connection releases them.
-        let checked = match self.room.check(Caller::Nobody) {
-            Err(_) if guest.is_logged_in() => self.room.check_for_buffer(),
-            Err(_) if !channel.holds_much() => self.room.check_for_anonymous_buffer(),
+        self.serving().ok_or(ChannelError)?;
+        connection.activity().record_bytes(now);
+        let mut channel = connection.channel();
+        let outgoing = channel.receive(message)?;
+        // Any message can grow the TLS buffers. Closing the connection releases them.
+        let checked = match self.budget.check(Caller::Anonymous) {
+            Err(_) if connection.is_logged_in() => self.budget.check_for_buffer(),
+            Err(_) if !channel.has_large_buffer() => self.budget.check_for_anonymous_buffer(),
             checked => checked,
         };
-        checked.map_err(|_| Broken)?;
-        if !outgoing.is_empty() && !guest.outlet.send(&outgoing) {
-            return Err(Broken);
+        checked.map_err(|_| ChannelError)?;
+        if !outgoing.is_empty() && !connection.transport.send(&outgoing) {
+            return Err(ChannelError);
         }
         loop {
             if channel.has_partial_frame() {
-                guest.activity().record_bytes(now);
+                connection.activity().record_bytes(now);
             }
             let frame = channel.next_frame()?;
             drop(channel);
             let Some(frame) = frame else {
                 return Ok(());
             };
-            guest.activity().record_frame(now);
-            self.hand_out(guest, frame)?;
-            channel = guest.channel();
+            connection.activity().record_frame(now);
+            self.dispatch(connection, frame)?;
+            channel = connection.channel();
         }
     }
 
-    /// Carries out a command, or leaves it to whoever has the time.
-    fn hand_out(
+    /// Executes a command inline, or queues it for a worker.
+    fn dispatch(
         self: &Arc<Self>,
-        guest: &Arc<Guest>,
+        connection: &Arc<Connection>,
         frame: Secret<Vec<u8>>,
-    ) -> Result<(), Broken> {
-        let request: RequestFrame<'_> = decode(frame.expose()).map_err(|_| Broken)?;
-        let (open, id) = (self.serving().ok_or(Broken)?, request.id);
-        let anchors = Arc::clone(open.records().anchors());
-        if !guest.channel().is_admitted(&anchors, &*self.clock) {
+    ) -> Result<(), ChannelError> {
+        let request: RequestFrame<'_> = decode(frame.expose()).map_err(|_| ChannelError)?;
+        let (state, id) = (self.serving().ok_or(ChannelError)?, request.id);
+        let anchors = Arc::clone(state.records().anchors());
+        if !connection.channel().is_admitted(&anchors, &*self.clock) {
             if !anchors.needs_repair() {
-                return Err(Broken);
+                return Err(ChannelError);
             }
             if !is_for_repair(&request) {
-                guest.refuse(id, ErrorCode::ActionProhibited);
+                connection.reply_error(id, ErrorCode::ActionProhibited);
                 return Ok(());
             }
         }
-        let pace = self.pace(open, guest, &request);
-        if pace == Pace::Now {
-            self.carry_out(guest, frame);
+        let worker = self.select_worker(state, connection, &request);
+        if worker == Worker::Inline {
+            self.execute(connection, frame);
             return Ok(());
         }
         let job = Job::Command {
-            guest: Arc::clone(guest),
+            connection: Arc::clone(connection),
             frame,
         };
         let queued = self
-            .room
+            .budget
             .check_for_queue()
-            .and_then(|()| self.enqueue(pace, job));
-        if let Err(refusal) = queued {
-            guest.refuse(id, refusal);
+            .and_then(|()| self.enqueue(worker, job));
+        if let Err(error) = queued {
+            connection.reply_error(id, error);
         }
         Ok(())
     }
 
-    fn pace(&self, open: &Open, guest: &Guest, request: &RequestFrame<'_>) -> Pace {
-        match Pace::of(request) {
-            Pace::Now => Pace::Now,
-            pace if request.command == Activate::NUMBER && !open.records().has_admin() => pace,
+    fn select_worker(
+        &self,
+        state: &ClusterState,
+        connection: &Connection,
+        request: &RequestFrame<'_>,
+    ) -> Worker {
+        match Worker::for_request(request) {
+            Worker::Inline => Worker::Inline,
+            worker if request.command == Activate::NUMBER && !state.records().has_admin() => worker,
             // Every other slow command fails at once without a login, and must not fill a queue.
-            _ if !guest.is_logged_in() => Pace::Now,
-            // Nobody else waits for this thread, and handing it on takes as long as a tenth of it.
-            Pace::Milliseconds if self.guests.load(Ordering::Relaxed) == 1 => Pace::Now,
-            pace => pace,
+            _ if !connection.is_logged_in() => Worker::Inline,
+            // With one connection no other client is delayed, and a handoff would add a tenth to
+            // the latency.
+            Worker::Pool if self.connection_count.load(Ordering::Relaxed) == 1 => Worker::Inline,
+            worker => worker,
         }
     }
 
-    /// A connection ended.
-    pub fn part(&self, guest: &Guest) {
-        self.guests.fetch_sub(1, Ordering::Relaxed);
-        if let (Some(open), Some(application)) = (self.open.get(), guest.application.get()) {
-            open.applications.leave(application);
+    /// Releases a closed connection.
+    pub fn close(&self, connection: &Connection) {
+        self.connection_count.fetch_sub(1, Ordering::Relaxed);
+        if let (Some(state), Some(application)) = (self.state.get(), connection.application.get()) {
+            state.applications.leave(application);
         }
     }
 
     /// Whether a connection has timed out or may be evicted.
-    pub fn standing(&self, guest: &Guest) -> Standing {
-        let stage = match (self.open.get(), guest.application.get()) {
-            (Some(open), Some(application)) => match open.revalidate(application).login {
+    pub fn standing(&self, connection: &Connection) -> Standing {
+        let stage = match (self.state.get(), connection.application.get()) {
+            (Some(state), Some(application)) => match state.revalidate(application).login {
                 Some(_) => Stage::LoggedIn,
                 None => Stage::Greeted,
             },
             _ => Stage::Connected,
         };
-        guest.activity().standing(stage, self.clock.monotonic())
+        connection
+            .activity()
+            .standing(stage, self.clock.monotonic())
     }
 
-    /// Does the next thing that takes milliseconds.
-    pub fn work_in_pool(self: &Arc<Self>) {
+    /// Waits for the next job in the pool's queue and runs it.
+    pub fn run_pool_job(self: &Arc<Self>) {
         if let Some(job) = self.pooled.next(|| false) {
-            self.do_job(job);
+            self.run_job(job);
         }
     }
 
-    /// Does the next thing that takes long, or makes something ahead of time.
-    pub fn work_slowly(self: &Arc<Self>) {
+    /// Runs the next slow job, or pregenerates an RSA key if there is none.
+    pub fn run_slow_job(self: &Arc<Self>) {
         match self.slow.next(|| self.rsa.wants_spare()) {
-            Some(job) => self.do_job(job),
+            Some(job) => self.run_job(job),
             None => self.rsa.make_spare(),
         }
     }
@@ -157,17 +170,17 @@ impl Hsm {
             .pooled
             .next(|| true)
             .or_else(|| self.slow.next(|| true));
-        job.map(|job| self.do_job(job)).is_some()
+        job.map(|job| self.run_job(job)).is_some()
     }
 
-    fn do_job(self: &Arc<Self>, job: Job) {
+    fn run_job(self: &Arc<Self>, job: Job) {
         if self.serving().is_none() {
             return;
         }
         match job {
-            Job::Command { guest, frame } => self.carry_out(&guest, frame),
-            Job::Retry(ask) => self.change_something(ask),
-            Job::Attempt(attempt, counted) => self.compare_password(attempt, counted),
+            Job::Command { connection, frame } => self.execute(&connection, frame),
+            Job::Retry(pending) => self.execute_mutating(pending),
+            Job::Attempt(attempt, counted) => self.verify_attempt(attempt, counted),
         }
     }
 }

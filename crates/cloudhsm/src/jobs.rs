@@ -11,21 +11,19 @@ use strongroom_hsm_api::mechanism::{self as ckm, Family};
 use strongroom_hsm_api::wire::{self, Reader};
 
 use crate::attempts::Attempt;
-use crate::connection::Guest;
+use crate::connection::Connection;
 use crate::users::{User, Verifier};
 
-/// What waits for a thread that has the time.
+/// Work for a worker thread.
 pub(crate) enum Job {
-    /// A command of an application.
+    /// A command from an application.
     Command {
-        /// Who asked.
-        guest: Arc<Guest>,
-        /// The whole frame.
+        connection: Arc<Connection>,
         frame: Secret<Vec<u8>>,
     },
     /// A command that runs again after a conflict.
-    Retry(Ask),
-    /// A password to compare, and the user as stored when the attempt was counted.
+    Retry(PendingReply),
+    /// A password to verify, and the user as stored when the attempt was counted.
     Attempt(Attempt, Arc<User>),
 }
 
@@ -33,68 +31,68 @@ impl Bytes for Job {
     fn bytes(&self) -> usize {
         match self {
             Self::Command { frame, .. } => frame.expose().len(),
-            Self::Retry(ask) => ask.bytes(),
+            Self::Retry(pending) => pending.bytes(),
             Self::Attempt(..) => 0,
         }
     }
 }
 
-/// Which thread has the time for a command.
+/// The thread on which a command runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
-    /// Any.
-    Now,
-    /// One of the pool: for operations with RSA private keys, and signatures of ML-DSA.
-    Milliseconds,
-    /// The slow worker: for Argon2, and for making and testing RSA keys.
-    Long,
+pub(crate) enum Worker {
+    /// The thread that received the command.
+    Inline,
+    /// A pool thread, for RSA private key operations and ML-DSA signatures.
+    Pool,
+    /// The slow worker, for Argon2 and for generating and validating RSA keys.
+    Slow,
 }
 
-impl Pace {
-    /// Decided by the command alone. One that is malformed is refused at once.
-    pub(crate) fn of(request: &RequestFrame<'_>) -> Self {
+impl Worker {
+    /// Selects the thread from the request alone. Malformed requests run inline, where they fail.
+    pub(crate) fn for_request(request: &RequestFrame<'_>) -> Self {
         let mut reader = Reader::new(request.body);
         match request.command {
             api::Activate::NUMBER | api::CreateUser::NUMBER | api::ChangePassword::NUMBER => {
-                Self::Long
+                Self::Slow
             }
             api::GenerateKeyPair::NUMBER => match family(&mut reader) {
-                Some(Family::RsaKeyPair) => Self::Long,
-                _ => Self::Now,
+                Some(Family::RsaKeyPair) => Self::Slow,
+                _ => Self::Inline,
             },
             api::CreateObject::NUMBER => {
                 let command = wire::decode::<api::CreateObject<'_>>(request.body);
-                command.map_or(Self::Now, |command| Self::of_import(command.template))
+                command.map_or(Self::Inline, |command| Self::for_import(command.template))
             }
             api::UnwrapKey::NUMBER => {
                 let command = wire::decode::<api::UnwrapKey<'_>>(request.body);
-                command.map_or(Self::Now, |command| {
+                command.map_or(Self::Inline, |command| {
                     match (
-                        Self::of_import(command.template),
+                        Self::for_import(command.template),
                         ckm::find(command.mechanism),
                     ) {
-                        (Self::Now, Some(mechanism)) => Self::of_private_key(mechanism.family),
-                        (pace, _) => pace,
+                        (Self::Inline, Some(mechanism)) => Self::for_private_key(mechanism.family),
+                        (worker, _) => worker,
                     }
                 })
             }
             api::Sign::NUMBER | api::Decrypt::NUMBER => {
-                family(&mut reader).map_or(Self::Now, Self::of_private_key)
+                family(&mut reader).map_or(Self::Inline, Self::for_private_key)
             }
-            _ => Self::Now,
+            _ => Self::Inline,
         }
     }
 
-    /// The factors of a foreign RSA key are tested for primality.
-    fn of_import(template: cka::Attributes<'_>) -> Self {
+    /// Importing an RSA private key tests its factors for primality.
+    fn for_import(template: cka::Attributes<'_>) -> Self {
         let is_private = template.number(cka::CLASS) == Some(cka::class::PRIVATE_KEY);
         match template.number(cka::KEY_TYPE) {
-            Some(key_type::RSA) if is_private => Self::Long,
-            _ => Self::Now,
+            Some(key_type::RSA) if is_private => Self::Slow,
+            _ => Self::Inline,
         }
     }
 
-    fn of_private_key(family: Family) -> Self {
+    fn for_private_key(family: Family) -> Self {
         match family {
             Family::RsaPkcs
             | Family::RsaRaw
@@ -102,31 +100,31 @@ impl Pace {
             | Family::RsaOaep
             | Family::RsaAesWrap
             | Family::MlDsa
-            | Family::HashMlDsa => Self::Milliseconds,
-            _ => Self::Now,
+            | Family::HashMlDsa => Self::Pool,
+            _ => Self::Inline,
         }
     }
 }
 
-/// The family of the mechanism with which a body begins.
+/// Reads the mechanism at the start of a request body, and returns its family.
 fn family(body: &mut Reader<'_>) -> Option<Family> {
     let number = body.field().ok()?;
     ckm::find(number).map(|mechanism| mechanism.family)
 }
 
-/// A command whose answer waits until something is stored.
-pub(crate) struct Ask {
-    pub(crate) guest: Arc<Guest>,
+/// A command whose reply may have to wait for a commit.
+pub(crate) struct PendingReply {
+    pub(crate) connection: Arc<Connection>,
     pub(crate) frame: Arc<Secret<Vec<u8>>>,
     pub(crate) id: u64,
-    pub(crate) tries: u16,
+    pub(crate) retries: u16,
     /// The hash of the command's new password, kept for retries.
     pub(crate) verifier: Option<Verifier>,
     /// Session objects that are removed again unless the commit succeeds.
     pub(crate) provisional: Vec<u64>,
 }
 
-impl Ask {
+impl PendingReply {
     /// The length of the command's frame.
     pub(crate) fn bytes(&self) -> usize {
         self.frame.expose().len()

@@ -1,5 +1,6 @@
-//! An HSM for applications: a state machine without I/O that has users, objects and keys, and answers each application
-//! through a channel that ends inside. It trusts its service with storing records, and with nothing else.
+//! An HSM for applications: users, objects and keys in a state machine without I/O. Each
+//! application connects through a TLS channel that terminates inside the HSM. The service is
+//! trusted only to store records.
 
 mod admission;
 mod applications;
@@ -32,6 +33,6 @@ mod trust_anchors;
 mod users;
 mod vault;
 
-pub use connection::{Guest, Outlet};
+pub use connection::{Connection, Transport};
 pub use hsm::Hsm;
-pub use memory::Room;
+pub use memory::MemoryBudget;

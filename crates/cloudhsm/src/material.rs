@@ -1,5 +1,5 @@
-//! Key material: taken in, sealed into tokens, ready for use, and shown as attributes. What a key may do is decided in
-//! `rights`, before any of this is opened.
+//! Key material: import, serialization and the form used for wrapping. Callers must authorize a use
+//! before they open a key.
 
 mod attributes;
 mod parameters;
@@ -14,7 +14,7 @@ use strongroom_hsm::keys::cache::{PLACE_BYTES, Weigh};
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::objects::template::Sort;
+use crate::objects::template::ObjectType;
 use parameters::{ml_dsa_number, ml_kem_number, parameter_set};
 
 pub(crate) use attributes::complete_public;
@@ -23,12 +23,12 @@ pub(crate) use parameters::{
     point_25519,
 };
 
-/// The longest secret key in bytes.
+/// The maximum length of a secret key, in bytes.
 pub(crate) const SECRET_BYTES_MAX: usize = 800;
 
-/// A key ready for use.
+/// A secret or private key in plaintext.
 pub(crate) enum Material {
-    /// Of AES, HMAC and all that is made of it.
+    /// An AES key, HMAC key or generic secret.
     Secret(Secret<Vec<u8>>),
     Rsa(rsa::PrivateKey),
     Ec(EcKeyPair),
@@ -39,7 +39,7 @@ pub(crate) enum Material {
     MlKem(MlKemKeyPair),
 }
 
-/// What sealed material begins with. A number never changes its meaning.
+/// The tag that starts serialized key material. Values are stored, so they must never change.
 mod form {
     pub(super) const SECRET: u8 = 1;
     pub(super) const RSA: u8 = 2;
@@ -47,9 +47,9 @@ mod form {
     pub(super) const ED25519: u8 = 4;
     pub(super) const X25519: u8 = 5;
     pub(super) const ED448: u8 = 6;
-    /// And the next two, by parameter set.
+    /// The base value, to which the parameter set (1 to 3) is added.
     pub(super) const ML_DSA: u8 = 16;
-    /// And the next two, by parameter set.
+    /// The base value, to which the parameter set (1 to 3) is added.
     pub(super) const ML_KEM: u8 = 24;
 }
 
@@ -110,10 +110,10 @@ impl Material {
         }
     }
 
-    /// The bytes of a secret key.
+    /// Returns the value of a secret key.
     ///
     /// # Errors
-    /// [`ErrorCode::KeyTypeInconsistent`] of others.
+    /// [`ErrorCode::KeyTypeInconsistent`] for a private key.
     pub(crate) fn secret(&self) -> Result<&[u8], ErrorCode> {
         match self {
             Self::Secret(bytes) => Ok(bytes.expose()),
@@ -121,15 +121,19 @@ impl Material {
         }
     }
 
-    /// The key of a template (PKCS#11 3.1 §5.7.1), from somebody who is not trusted.
+    /// Imports and validates the key in an untrusted template (PKCS#11 3.1 §5.7.1).
     ///
     /// # Errors
-    /// [`ErrorCode::TemplateIncomplete`] without what the type needs, [`ErrorCode::AttributeValueInvalid`] when it is none.
-    pub(crate) fn of_template(sort: Sort, template: Attributes<'_>) -> Result<Self, ErrorCode> {
+    /// [`ErrorCode::TemplateIncomplete`] if a component is missing, and
+    /// [`ErrorCode::AttributeValueInvalid`] if the key is invalid.
+    pub(crate) fn from_template(
+        object_type: ObjectType,
+        template: Attributes<'_>,
+    ) -> Result<Self, ErrorCode> {
         let get = |number| template.get(number).ok_or(ErrorCode::TemplateIncomplete);
-        let made = match (sort.class, sort.key_type) {
+        let imported = match (object_type.class, object_type.key_type) {
             (class::SECRET_KEY, _) => {
-                return Self::of_secret(sort.key_type, get(cka::VALUE)?.to_vec().into());
+                return Self::from_secret(object_type.key_type, get(cka::VALUE)?.to_vec().into());
             }
             (_, key_type::RSA) => {
                 let numbers = rsa::Numbers {
@@ -167,7 +171,7 @@ impl Material {
             (_, key_type::ML_DSA) => {
                 let level = parameter_set(template)?;
                 let level = ml_dsa_level(level).ok_or(ErrorCode::ParameterSetNotSupported)?;
-                // An expanded key alone cannot be checked.
+                // The seed is required, because an expanded key alone cannot be validated.
                 let seed = exactly(get(cka::SEED)?);
                 seed.map(|seed| Self::MlDsa(MlDsaKeyPair::from_seed(level, seed)))
             }
@@ -179,32 +183,32 @@ impl Material {
             }
             _ => return Err(ErrorCode::AttributeValueInvalid),
         };
-        made.map_err(|KeyRejected| ErrorCode::AttributeValueInvalid)
+        imported.map_err(|KeyRejected| ErrorCode::AttributeValueInvalid)
     }
 
-    /// A secret key of this type.
+    /// Imports a secret key of the given type.
     ///
     /// # Errors
-    /// [`ErrorCode::AttributeValueInvalid`] when keys of the type are not as long, or there is no such type.
-    pub(crate) fn of_secret(key_type: u64, bytes: Secret<Vec<u8>>) -> Result<Self, ErrorCode> {
+    /// [`ErrorCode::AttributeValueInvalid`] if the type is unknown or does not allow this length.
+    pub(crate) fn from_secret(key_type: u64, bytes: Secret<Vec<u8>>) -> Result<Self, ErrorCode> {
         let length = bytes.expose().len();
-        let suits = match key_type {
+        let is_valid = match key_type {
             key_type::AES => matches!(length, 16 | 24 | 32),
             _ if key_type::is_plain_secret(key_type) => (1..=SECRET_BYTES_MAX).contains(&length),
             _ => false,
         };
-        if suits {
+        if is_valid {
             Ok(Self::Secret(bytes))
         } else {
             Err(ErrorCode::AttributeValueInvalid)
         }
     }
 
-    /// The private key in a PrivateKeyInfo (RFC 5958), in DER, from somebody who is not trusted.
+    /// Imports and validates an untrusted DER PrivateKeyInfo (RFC 5958).
     ///
     /// # Errors
-    /// [`KeyRejected`] when it is none of this type.
-    pub(crate) fn of_pkcs8(key_type: u64, der: &[u8]) -> Result<Self, KeyRejected> {
+    /// [`KeyRejected`] if it is not a valid key of this type.
+    pub(crate) fn from_pkcs8(key_type: u64, der: &[u8]) -> Result<Self, KeyRejected> {
         match key_type {
             key_type::RSA => rsa::PrivateKey::from_foreign_pkcs8(der).map(Self::Rsa),
             key_type::EC => EcKeyPair::from_pkcs8(der).map(Self::Ec),
@@ -217,11 +221,11 @@ impl Material {
         }
     }
 
-    /// What a wrapping mechanism wraps: the bytes of a secret key, or a PrivateKeyInfo.
+    /// Returns the plaintext for key wrapping: the value of a secret key, or a PrivateKeyInfo.
     ///
     /// # Errors
-    /// [`ErrorCode::KeyNotWrappable`] of ML-DSA keys, which have no settled form yet.
-    pub(crate) fn to_wrap(&self) -> Result<Secret<Vec<u8>>, ErrorCode> {
+    /// [`ErrorCode::KeyNotWrappable`] for ML-DSA keys, whose encoding is not settled.
+    pub(crate) fn wrapping_plaintext(&self) -> Result<Secret<Vec<u8>>, ErrorCode> {
         match self {
             Self::Secret(bytes) => Ok(bytes.expose().clone().into()),
             Self::Rsa(key) => Ok(key.to_pkcs8()),

@@ -1,4 +1,4 @@
-//! What mechanisms do with keys. That a key may be used so is decided before: see `rights`.
+//! The implementations of mechanisms. Callers must authorize the use of a key first.
 
 pub(crate) mod derivation;
 pub(crate) mod encryption;
@@ -12,17 +12,17 @@ use strongroom_crypto::hash::Hash;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Mechanism};
 
-/// The row of a mechanism that can be used so, with one of [`ckm::uses`].
+/// Looks up a mechanism that supports one of the [`ckm::uses`] flags in `uses`.
 ///
 /// # Errors
-/// [`ErrorCode::MechanismInvalid`] when there is none.
+/// [`ErrorCode::MechanismInvalid`] if there is none.
 pub(crate) fn find(number: u32, uses: u32) -> Result<&'static Mechanism, ErrorCode> {
     ckm::find(number)
         .filter(|mechanism| mechanism.uses & uses != 0)
         .ok_or(ErrorCode::MechanismInvalid)
 }
 
-/// A hash function in the terms of the crypto crate.
+/// Converts a hash function to the type of the crypto crate.
 pub(crate) fn hash(hash: ckm::Hash) -> Hash {
     match hash {
         ckm::Hash::Sha1 => Hash::Sha1,

@@ -1,26 +1,26 @@
-//! Memory: the arena, and ordinary memory for what is no secret. An allocation that fails ends the process, so whatever stays because
-//! others asked for it is refused in time.
+//! The memory budget for the secret arena and for ordinary memory. A failed allocation aborts the
+//! process, so requests that retain memory are rejected while a reserve is still free.
 
 use strongroom_hsm::arena::Heap;
 use strongroom_hsm_api::error::ErrorCode;
 
 use crate::authorization::Caller;
 
-/// What of the ordinary memory stays free: tables of objects double when they are full.
-const ORDINARY_BYTES_KEPT: usize = 64 << 20;
+/// The reserve of ordinary memory. Object tables double in size when they are full.
+const ORDINARY_RESERVE_BYTES: usize = 64 << 20;
 
-/// What is left of the memory.
-pub struct Room {
+/// Admits or rejects allocations according to the free memory.
+pub struct MemoryBudget {
     free: Box<dyn Fn() -> usize + Send + Sync>,
-    /// What was free at first.
-    whole: usize,
-    /// Where objects are kept; in the memory of the tests without.
+    /// The free bytes at startup.
+    total: usize,
+    /// The heap that holds objects. It is `None` in unit tests.
     heap: Option<&'static Heap>,
 }
 
-impl Room {
-    /// The memory of `heap`.
-    pub fn of(heap: &'static Heap) -> Self {
+impl MemoryBudget {
+    /// Creates the budget for `heap`.
+    pub fn new(heap: &'static Heap) -> Self {
         Self {
             heap: Some(heap),
             // Large allocations need contiguous pages, so gaps count for at most a third.
@@ -31,53 +31,52 @@ impl Room {
         }
     }
 
-    /// Memory of which `free` bytes are free.
+    /// Creates a budget whose free bytes are reported by `free`.
     fn with(free: impl Fn() -> usize + Send + Sync + 'static) -> Self {
-        let whole = free();
+        let total = free();
         Self {
             free: Box::new(free),
-            whole,
+            total,
             heap: None,
         }
     }
 
-    /// Where objects are kept.
     pub(crate) fn heap(&self) -> Option<&'static Heap> {
         self.heap
     }
 
-    /// Refuses to keep one more object that lasts where there is little ordinary memory left.
+    /// Checks that another token object may be added.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`], as it says.
+    /// [`ErrorCode::DeviceMemory`] if ordinary memory is low.
     pub(crate) fn check_for_object(&self) -> Result<(), ErrorCode> {
         match self.heap {
-            Some(heap) if heap.free_ordinary_bytes() < ORDINARY_BYTES_KEPT => {
+            Some(heap) if heap.free_ordinary_bytes() < ORDINARY_RESERVE_BYTES => {
                 Err(ErrorCode::DeviceMemory)
             }
             _ => Ok(()),
         }
     }
 
-    /// Refuses to keep anything more where there is little left. The last third is for connections and commands, and half is out of
-    /// reach of those who are not logged in.
+    /// Checks that `caller` may retain more memory. The last third is reserved for connections and
+    /// commands, and anonymous callers cannot use the last half.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`], as it says.
+    /// [`ErrorCode::DeviceMemory`] if less than the caller's reserve is free.
     pub(crate) fn check(&self, caller: Caller) -> Result<(), ErrorCode> {
         match caller {
             Caller::User { .. } => self.check_for_user(),
-            Caller::Nobody => self.check_kept(self.whole / 2),
+            Caller::Anonymous => self.check_reserve(self.total / 2),
         }
     }
 
     /// Checks that a user's object or cached key may be kept. This fails before connections are
-    /// refused, so that users can still connect to a full HSM and delete objects.
+    /// rejected, so that users can still connect to a full HSM and delete objects.
     ///
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than a third is free.
     pub(crate) fn check_for_user(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 3)
+        self.check_reserve(self.total / 3)
     }
 
     /// Checks that a user may begin a multi-part operation, which must work in an HSM that is
@@ -86,7 +85,7 @@ impl Room {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than a quarter is free.
     pub(crate) fn check_for_operation(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 4)
+        self.check_reserve(self.total / 4)
     }
 
     /// Allocates a large buffer for a user.
@@ -94,7 +93,7 @@ impl Room {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than a third would remain free.
     pub(crate) fn allocate(&self, capacity: usize) -> Result<Vec<u8>, ErrorCode> {
-        self.check_kept((self.whole / 3).saturating_add(capacity))?;
+        self.check_reserve((self.total / 3).saturating_add(capacity))?;
         let mut buffer = Vec::new();
         buffer
             .try_reserve_exact(capacity)
@@ -104,12 +103,12 @@ impl Room {
         Ok(buffer)
     }
 
-    /// The same for what everybody may have, and what takes little.
+    /// Checks that a small allocation, such as a connection or a loaded record, may be made.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`], as it says.
-    pub(crate) fn check_for_little(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 4)
+    /// [`ErrorCode::DeviceMemory`] if less than a quarter is free.
+    pub(crate) fn check_for_small_allocation(&self) -> Result<(), ErrorCode> {
+        self.check_reserve(self.total / 4)
     }
 
     /// Checks that a command may wait in a queue. In a small arena, full queues would not fit.
@@ -117,7 +116,7 @@ impl Room {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than a sixth is free.
     pub(crate) fn check_for_queue(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 6)
+        self.check_reserve(self.total / 6)
     }
 
     /// Checks that a connection without a login may keep its buffers.
@@ -125,7 +124,7 @@ impl Room {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than a fifth is free.
     pub(crate) fn check_for_anonymous_buffer(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 5)
+        self.check_reserve(self.total / 5)
     }
 
     /// Checks that a logged-in connection may keep its buffers.
@@ -133,11 +132,11 @@ impl Room {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if less than an eighth is free, which running commands need.
     pub(crate) fn check_for_buffer(&self) -> Result<(), ErrorCode> {
-        self.check_kept(self.whole / 8)
+        self.check_reserve(self.total / 8)
     }
 
-    fn check_kept(&self, kept: usize) -> Result<(), ErrorCode> {
-        if (self.free)() < kept {
+    fn check_reserve(&self, reserve: usize) -> Result<(), ErrorCode> {
+        if (self.free)() < reserve {
             return Err(ErrorCode::DeviceMemory);
         }
         Ok(())
@@ -155,43 +154,43 @@ mod tests {
 
     #[test]
     fn operations_begin_when_objects_no_longer_fit() {
-        let room = |free| Room {
-            whole: 1000,
-            ..Room::with(move || free)
+        let budget = |free| MemoryBudget {
+            total: 1000,
+            ..MemoryBudget::with(move || free)
         };
-        assert_eq!(room(250).check_for_user(), Err(ErrorCode::DeviceMemory));
-        assert_eq!(room(250).check_for_operation(), Ok(()));
+        assert_eq!(budget(250).check_for_user(), Err(ErrorCode::DeviceMemory));
+        assert_eq!(budget(250).check_for_operation(), Ok(()));
         assert_eq!(
-            room(249).check_for_operation(),
+            budget(249).check_for_operation(),
             Err(ErrorCode::DeviceMemory)
         );
-        assert!(room(433).allocate(100).is_ok());
-        assert_eq!(room(432).allocate(100), Err(ErrorCode::DeviceMemory));
+        assert!(budget(433).allocate(100).is_ok());
+        assert_eq!(budget(432).allocate(100), Err(ErrorCode::DeviceMemory));
     }
 
     #[test]
-    fn strangers_cannot_take_the_memory_of_users() {
+    fn anonymous_callers_cannot_exhaust_the_memory_of_users() {
         let free = Arc::new(AtomicUsize::new(1000));
         let seen = Arc::clone(&free);
-        let room = Room::with(move || seen.load(Ordering::Relaxed));
+        let budget = MemoryBudget::with(move || seen.load(Ordering::Relaxed));
         let user = Caller::User {
             id: 1,
             role: Role::CryptoUser,
         };
-        let refuses = |bytes| {
+        let rejects = |bytes| {
             free.store(bytes, Ordering::Relaxed);
             let checks = [
-                room.check(Caller::Nobody),
-                room.check(user),
-                room.check_for_little(),
+                budget.check(Caller::Anonymous),
+                budget.check(user),
+                budget.check_for_small_allocation(),
             ];
             checks.map(|checked| checked == Err(ErrorCode::DeviceMemory))
         };
-        assert_eq!(refuses(500), [false, false, false]);
-        assert_eq!(refuses(499), [true, false, false]);
-        assert_eq!(refuses(333), [true, false, false]);
-        assert_eq!(refuses(332), [true, true, false]);
-        assert_eq!(refuses(250), [true, true, false]);
-        assert_eq!(refuses(249), [true, true, true]);
+        assert_eq!(rejects(500), [false, false, false]);
+        assert_eq!(rejects(499), [true, false, false]);
+        assert_eq!(rejects(333), [true, false, false]);
+        assert_eq!(rejects(332), [true, true, false]);
+        assert_eq!(rejects(250), [true, true, false]);
+        assert_eq!(rejects(249), [true, true, true]);
     }
 }

@@ -1,4 +1,5 @@
-//! Objects: keys, certificates and data, with their attributes. Key material is in them only as a sealed token.
+//! Objects: keys, certificates and data, with their attributes. Objects hold key material only in
+//! sealed form.
 
 pub(crate) mod attributes;
 pub(crate) mod index;
@@ -12,33 +13,33 @@ use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 use attributes::is_secret;
 
-/// The most bytes of all attributes of an object: a certificate of 32 KiB, and names.
+/// The maximum size of an object's attributes: a certificate of 32 KiB, plus names.
 const ATTRIBUTES_LENGTH_MAX: usize = 34 << 10;
-/// Handles of session objects have this bit, and those of token objects have not.
-const OF_SESSION: u64 = 1 << 47;
+/// The bit that is set in the handles of session objects only.
+const SESSION_BIT: u64 = 1 << 47;
 const FORMAT: u8 = 1;
 
-/// An object, which never changes: another one takes its place.
+/// An immutable object. A modification replaces it with a new one.
 #[derive(Clone)]
 pub(crate) struct Object {
     pub(crate) handle: u64,
-    /// The user who made it; 0 of a session object that nobody made who was logged in.
+    /// The id of the owner, or 0 for a session object that was created without a login.
     pub(crate) owner: u32,
     attributes: Box<[u8]>,
-    /// The sealed key material; empty without any.
-    pub(crate) token: Box<[u8]>,
+    /// The sealed key material, or empty if the object has none.
+    pub(crate) sealed_key: Box<[u8]>,
 }
 
 impl Object {
-    /// An object with these attributes.
+    /// Creates an object.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`] when they are too long.
+    /// [`ErrorCode::DeviceMemory`] if the attributes are too large.
     pub(crate) fn new(
         handle: u64,
         owner: u32,
         attributes: &AttributeSet,
-        token: Vec<u8>,
+        sealed_key: Vec<u8>,
     ) -> Result<Self, ErrorCode> {
         let attributes = attributes.encode();
         if attributes.len() > ATTRIBUTES_LENGTH_MAX {
@@ -48,21 +49,26 @@ impl Object {
             handle,
             owner,
             attributes: attributes.into(),
-            token: token.into(),
+            sealed_key: sealed_key.into(),
         })
     }
 
-    /// The same object with other attributes.
+    /// Returns a copy with other attributes.
     ///
     /// # Errors
-    /// As of [`Object::new`].
+    /// The same as [`Object::new`].
     pub(crate) fn with(&self, attributes: &AttributeSet) -> Result<Self, ErrorCode> {
-        Self::new(self.handle, self.owner, attributes, self.token.to_vec())
+        Self::new(
+            self.handle,
+            self.owner,
+            attributes,
+            self.sealed_key.to_vec(),
+        )
     }
 
-    /// Its attributes but key material.
+    /// Returns all attributes except key material.
     pub(crate) fn attributes(&self) -> Attributes<'_> {
-        // We encoded them, or read them when they were loaded.
+        // The bytes were encoded by `new` or validated by `decode`.
         Attributes::from_encoded(&self.attributes)
     }
 
@@ -89,13 +95,13 @@ impl Object {
 
     /// Whether other keys may have been wrapped under this one.
     pub(crate) fn is_wrapping_key(&self) -> bool {
-        let signs = [
+        let flags = [
             cka::WRAP,
             cka::UNWRAP,
             cka::TRUSTED,
             cka::FORMER_WRAPPING_KEY,
         ];
-        signs.into_iter().any(|number| self.flag(number))
+        flags.into_iter().any(|number| self.flag(number))
     }
 
     /// Whether the owner is barred from enabling or setting an attribute.
@@ -106,7 +112,7 @@ impl Object {
             || self.flag(cka::TRUSTED) && locks::LOCKED_BY_TRUST.contains(&number)
     }
 
-    /// The numbers of those who may use it besides its owner.
+    /// Returns the ids of the users that the key is shared with.
     pub(crate) fn sharers(&self) -> impl Iterator<Item = u32> {
         let numbers = self.attributes().get(cka::SHARED_WITH).unwrap_or_default();
         let (numbers, _) = numbers.as_chunks::<8>();
@@ -118,12 +124,12 @@ impl Object {
         self.sharers().any(|sharer| sharer == user)
     }
 
-    /// Whether it is this user's, or shared with it.
+    /// Whether `user` owns the object or shares it.
     pub(crate) fn is_used_by(&self, user: u32) -> bool {
         self.owner == user || self.is_shared_with(user)
     }
 
-    /// How many of its users must approve something of this service; 0 if nobody need.
+    /// Returns the number of approvals that `service` needs for this key, or 0 if it needs none.
     pub(crate) fn quorum(&self, service: Service) -> u8 {
         let attribute = match service {
             Service::KeyUsage => cka::USE_QUORUM,
@@ -134,16 +140,18 @@ impl Object {
         u8::try_from(needed).unwrap_or(u8::MAX)
     }
 
-    /// Whether its attributes show what only its owner may see: the value of a private object that is no key.
-    pub(crate) fn has_open_secret(&self) -> bool {
+    /// Whether the attributes themselves are confidential, as for a private object that is not a
+    /// key.
+    pub(crate) fn has_confidential_attributes(&self) -> bool {
         self.flag(cka::PRIVATE) && !is_key(self.class())
     }
 
-    pub(crate) fn is_of_session(&self) -> bool {
-        self.handle & OF_SESSION != 0
+    pub(crate) fn is_session_object(&self) -> bool {
+        self.handle & SESSION_BIT != 0
     }
 
-    /// Whether it has every attribute of `template`. Key material is never compared: that would be a way to guess it.
+    /// Whether the object has every attribute of `template`. Key material never matches, because a
+    /// search could otherwise confirm guesses.
     pub(crate) fn matches(&self, template: Attributes<'_>) -> bool {
         let (own, class) = (self.attributes(), self.class());
         template
@@ -155,7 +163,7 @@ impl Object {
             })
     }
 
-    /// What an application is shown of it.
+    /// Converts to the form that clients receive.
     pub(crate) fn snapshot(&self) -> application::Object {
         application::Object {
             handle: self.handle,
@@ -163,20 +171,20 @@ impl Object {
         }
     }
 
-    /// What a record holds of it.
+    /// Encodes the content of the stored record.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(self.attributes.len() + self.token.len() + 16);
+        let mut out = Vec::with_capacity(self.attributes.len() + self.sealed_key.len() + 16);
         out.push(FORMAT);
         self.owner.write(&mut out);
         (&*self.attributes).write(&mut out);
-        (&*self.token).write(&mut out);
+        (&*self.sealed_key).write(&mut out);
         out
     }
 
-    /// Reads what [`Object::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// [`Malformed`] when this version did not.
+    /// [`Malformed`] if the bytes are invalid or in an unknown format.
     pub(crate) fn decode(handle: u64, bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         if reader.field::<u8>()? != FORMAT {
@@ -184,25 +192,25 @@ impl Object {
         }
         let owner = reader.field()?;
         let attributes: Attributes<'_> = reader.field()?;
-        let token: &[u8] = reader.field()?;
+        let sealed_key: &[u8] = reader.field()?;
         reader.end()?;
         Ok(Self {
             handle,
             owner,
             attributes: attributes.bytes().into(),
-            token: token.into(),
+            sealed_key: sealed_key.into(),
         })
     }
 }
 
-/// A handle for a new object, made of random bytes: HSMs of a cluster give handles without asking each other.
-pub(crate) fn handle(drawn: [u8; 8], is_token: bool) -> u64 {
-    // Zero is the handle of nothing.
-    let number = (u64::from_be_bytes(drawn) & (OF_SESSION - 1)).max(1);
+/// Builds a handle from random bytes, so that the HSMs of a cluster need no coordination.
+pub(crate) fn handle(random_bytes: [u8; 8], is_token: bool) -> u64 {
+    // Zero is `CK_INVALID_HANDLE`.
+    let number = (u64::from_be_bytes(random_bytes) & (SESSION_BIT - 1)).max(1);
     if is_token {
         number
     } else {
-        number | OF_SESSION
+        number | SESSION_BIT
     }
 }
 

@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strongroom_base::Random;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::authorization::Act;
+use crate::authorization::Action;
 use crate::disclosure::Oracle;
-use crate::mechanisms::multipart::Running;
+use crate::mechanisms::multipart::Multipart;
 
-/// The most active operations of an application.
+/// The maximum number of active operations per application.
 const ACTIVE_MAX: usize = 64;
 
 /// An active operation, with the permission that each of its parts needs.
 pub(crate) struct Operation {
-    pub(crate) running: Running,
-    pub(crate) act: Act,
+    pub(crate) multipart: Multipart,
+    pub(crate) action: Action,
     pub(crate) oracle: Oracle,
     pub(crate) mechanism: u32,
     pub(crate) key: u64,

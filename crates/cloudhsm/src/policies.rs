@@ -1,4 +1,4 @@
-//! What a cluster demands of its admins: how many must approve what, and what their wrong passwords cost.
+//! Cluster policies: the admins' quorums, the lifetimes of quorum tokens and the lockout policy.
 
 use strongroom_hsm_api::application::{
     self as api, LockoutPolicy, Role, Service, TOKEN_SECONDS, TOKEN_SECONDS_MAX,
@@ -15,20 +15,19 @@ pub(crate) struct Policies {
     quorum: u8,
     cluster: u8,
     lockout: LockoutPolicy,
-    /// How long tokens are good.
-    pub(crate) seconds: Seconds,
+    pub(crate) lifetimes: Lifetimes,
 }
 
-/// For how many seconds something is good that others approve.
+/// The lifetimes of a quorum token, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Seconds {
-    /// From when it is made.
+pub(crate) struct Lifetimes {
+    /// Counted from its creation.
     pub(crate) generated: u16,
-    /// From the first approval on.
+    /// Counted from its first approval.
     pub(crate) approved: u16,
 }
 
-impl Default for Seconds {
+impl Default for Lifetimes {
     fn default() -> Self {
         Self {
             generated: TOKEN_SECONDS,
@@ -44,13 +43,13 @@ impl Default for Policies {
             quorum: 0,
             cluster: 0,
             lockout: LockoutPolicy::Lock,
-            seconds: Seconds::default(),
+            lifetimes: Lifetimes::default(),
         }
     }
 }
 
 impl Policies {
-    /// How many admins must approve something of this service; 0 if nobody need.
+    /// Returns the number of admins who must approve a command of `service`, or 0 without a quorum.
     pub(crate) fn needed(&self, service: Service) -> u8 {
         match service {
             Service::User => self.user,
@@ -60,7 +59,7 @@ impl Policies {
         }
     }
 
-    /// The most admins that any service needs.
+    /// Returns the highest quorum of any service.
     pub(crate) fn most_needed(&self) -> u8 {
         self.user.max(self.quorum).max(self.cluster)
     }
@@ -68,10 +67,10 @@ impl Policies {
     /// The approvals needed to replace these policies with `new`. Weakening a quorum takes at least
     /// that quorum.
     pub(crate) fn needed_to_adopt(&self, new: &Self) -> u8 {
-        let extends_tokens = new.seconds.generated > self.seconds.generated
-            || new.seconds.approved > self.seconds.approved;
-        // Wrong passwords would then zeroize an HSM, which the quorum of `cluster` guards.
-        let enables_zeroize = new.wipes_for(Role::Admin) && !self.wipes_for(Role::Admin);
+        let extends_tokens = new.lifetimes.generated > self.lifetimes.generated
+            || new.lifetimes.approved > self.lifetimes.approved;
+        // Wrong passwords could then zeroize an HSM, an action that the `cluster` quorum protects.
+        let enables_zeroize = new.zeroizes_for(Role::Admin) && !self.zeroizes_for(Role::Admin);
         let mut needed = self.quorum;
         if new.user < self.user || extends_tokens {
             needed = needed.max(self.user);
@@ -91,7 +90,8 @@ impl Policies {
         }
     }
 
-    /// The same with another number; nothing for a service that is not about the cluster.
+    /// Returns a copy with a new quorum for `service`, or `None` if it is not a cluster-wide
+    /// service.
     pub(crate) fn with(self, service: Service, needed: u8) -> Option<Self> {
         match service {
             Service::User => Some(Self {
@@ -110,56 +110,55 @@ impl Policies {
         }
     }
 
-    /// The same with another cost of wrong passwords.
     pub(crate) fn with_lockout(self, lockout: LockoutPolicy) -> Self {
         Self { lockout, ..self }
     }
 
-    /// The same with other times; 0 leaves one as it is.
+    /// Returns a copy with new token lifetimes. A value of 0 keeps the current one.
     ///
     /// # Errors
     /// [`ErrorCode::ArgumentsBad`] for more than an hour.
-    pub(crate) fn with_seconds(self, generated: u16, approved: u16) -> Result<Self, ErrorCode> {
-        let choose = |wanted, present| match wanted {
-            0 => Ok(present),
-            1..=TOKEN_SECONDS_MAX => Ok(wanted),
+    pub(crate) fn with_lifetimes(self, generated: u16, approved: u16) -> Result<Self, ErrorCode> {
+        let choose = |requested, current| match requested {
+            0 => Ok(current),
+            1..=TOKEN_SECONDS_MAX => Ok(requested),
             _ => Err(ErrorCode::ArgumentsBad),
         };
-        let seconds = Seconds {
-            generated: choose(generated, self.seconds.generated)?,
-            approved: choose(approved, self.seconds.approved)?,
+        let lifetimes = Lifetimes {
+            generated: choose(generated, self.lifetimes.generated)?,
+            approved: choose(approved, self.lifetimes.approved)?,
         };
-        Ok(Self { seconds, ..self })
+        Ok(Self { lifetimes, ..self })
     }
 
-    /// Whether an HSM wipes itself after too many wrong passwords of this role.
-    pub(crate) fn wipes_for(&self, role: Role) -> bool {
+    /// Whether locking out a user of this role zeroizes the HSM.
+    pub(crate) fn zeroizes_for(&self, role: Role) -> bool {
         role == Role::Admin && self.lockout == LockoutPolicy::Zeroize
     }
 
-    /// What applications are told.
-    pub(crate) fn show(&self) -> api::Policies {
+    /// Converts to the form that clients receive.
+    pub(crate) fn to_api(self) -> api::Policies {
         api::Policies {
             user: self.user,
             quorum: self.quorum,
             cluster: self.cluster,
             lockout: self.lockout,
-            generated_seconds: self.seconds.generated,
-            approved_seconds: self.seconds.approved,
+            generated_seconds: self.lifetimes.generated,
+            approved_seconds: self.lifetimes.approved,
         }
     }
 
-    /// What a record holds of them.
+    /// Encodes the content of the stored record.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT];
-        self.show().write(&mut out);
+        self.to_api().write(&mut out);
         out
     }
 
-    /// Reads what [`Policies::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// [`Malformed`] when this version did not.
+    /// [`Malformed`] if the bytes are invalid or in an unknown format.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         if reader.field::<u8>()? != FORMAT {
@@ -179,7 +178,7 @@ impl Policies {
             quorum,
             cluster,
             lockout,
-            seconds: Seconds {
+            lifetimes: Lifetimes {
                 generated,
                 approved,
             },

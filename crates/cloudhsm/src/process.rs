@@ -1,4 +1,4 @@
-//! An HSM as a role of the key process: its three sockets, and who serves them.
+//! Runs an HSM as a role of the key process: its three sockets and the threads that serve them.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::BorrowedFd;
@@ -12,36 +12,39 @@ use strongroom_hsm::process::Role;
 use strongroom_hsm::serve::connections::{Connections, Host, HungUp, Line, Standing};
 use strongroom_hsm::serve::{Ended, Server};
 
-use crate::connection::{Guest, Outlet};
+use crate::connection::{Connection, Transport};
 use crate::hsm::Hsm;
-use crate::memory::Room;
+use crate::memory::MemoryBudget;
 
-/// The sockets of the service, each with a lane of its own: one for what it asks, one that waits for changes.
-const OF_SERVICE: usize = 2;
+/// The number of control sockets, each with its own lane: one for commands, and one on which the
+/// service waits for changes.
+const CONTROL_SOCKETS: usize = 2;
 
-/// The role. Its sockets are two SOCK_SEQPACKET ends of the service, and a listener for applications of the same type.
+/// The HSM role. It inherits two SOCK_SEQPACKET control sockets, and a listener of the same type
+/// for applications.
 pub struct HsmProcess {
     hsm: Arc<Hsm>,
     service: Server<'static, Arc<Hsm>>,
-    connections: Connections<Guest>,
+    connections: Connections<Connection>,
 }
 
-/// The sockets, ready for use.
+/// The sockets of an HSM process.
 pub struct Sockets {
     service: Vec<BorrowedFd<'static>>,
-    connections: Connections<Guest>,
+    connections: Connections<Connection>,
 }
 
 impl Role for HsmProcess {
     const CONTACTS: Contacts = Contacts::Applications;
-    const LANES_MIN: usize = OF_SERVICE + 1;
+    const LANES_MIN: usize = CONTROL_SOCKETS + 1;
     const ORDINARY_BYTES: usize = 1 << 30;
-    // Programs that keep all processors busy wait for their own RSA signatures: these must not wait for the programs.
+    // The pool keeps normal priority. Otherwise clients that saturate the processors would starve
+    // their own RSA signatures.
     const POOL_NICENESS: Option<i32> = None;
     type Sockets = Sockets;
 
     fn prepare(mut sockets: Vec<BorrowedFd<'static>>) -> io::Result<Self::Sockets> {
-        let listener = sockets.pop().filter(|_| sockets.len() == OF_SERVICE);
+        let listener = sockets.pop().filter(|_| sockets.len() == CONTROL_SOCKETS);
         let listener = listener.ok_or(ErrorKind::InvalidInput)?;
         Ok(Sockets {
             service: sockets,
@@ -50,8 +53,8 @@ impl Role for HsmProcess {
     }
 
     fn begin(sockets: Self::Sockets, setup: Setup, heap: &'static Heap) -> Self {
-        let room = Room::of(heap);
-        let hsm = Arc::new(Hsm::new(setup, room));
+        let budget = MemoryBudget::new(heap);
+        let hsm = Arc::new(Hsm::new(setup, budget));
         Self {
             service: Server::new(Arc::clone(&hsm), sockets.service),
             hsm,
@@ -60,7 +63,7 @@ impl Role for HsmProcess {
     }
 
     fn run_lane(&self, lane: usize, before_waiting: fn()) -> Ended {
-        if lane < OF_SERVICE {
+        if lane < CONTROL_SOCKETS {
             return self.service.run_lane(lane, before_waiting);
         }
         self.hsm.wait_until_open();
@@ -70,39 +73,39 @@ impl Role for HsmProcess {
     fn run_pooled(&self, before_waiting: fn()) -> Ended {
         loop {
             before_waiting();
-            self.hsm.work_in_pool();
+            self.hsm.run_pool_job();
         }
     }
 
     fn run_slow(&self, before_waiting: fn()) -> Ended {
         loop {
             before_waiting();
-            self.hsm.work_slowly();
+            self.hsm.run_slow_job();
         }
     }
 }
 
 impl Host for HsmProcess {
-    type Guest = Guest;
+    type Guest = Connection;
 
-    fn welcome(&self, line: Arc<Line>) -> Option<Guest> {
-        self.hsm.welcome(line).ok()
+    fn welcome(&self, line: Arc<Line>) -> Option<Connection> {
+        self.hsm.accept(line).ok()
     }
 
-    fn hear(&self, guest: &Arc<Guest>, message: &[u8]) -> Result<(), HungUp> {
-        if self.hsm.hear(guest, message) {
+    fn hear(&self, connection: &Arc<Connection>, message: &[u8]) -> Result<(), HungUp> {
+        if self.hsm.receive(connection, message) {
             Ok(())
         } else {
             Err(HungUp)
         }
     }
 
-    fn part(&self, guest: &Guest) {
-        self.hsm.part(guest);
+    fn part(&self, connection: &Connection) {
+        self.hsm.close(connection);
     }
 
-    fn standing(&self, guest: &Guest) -> Standing {
-        self.hsm.standing(guest)
+    fn standing(&self, connection: &Connection) -> Standing {
+        self.hsm.standing(connection)
     }
 
     fn now(&self) -> Instant {
@@ -110,7 +113,7 @@ impl Host for HsmProcess {
     }
 }
 
-impl Outlet for Line {
+impl Transport for Line {
     fn send(&self, message: &[u8]) -> bool {
         Line::send(self, message).is_ok()
     }

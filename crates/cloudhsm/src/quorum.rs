@@ -1,5 +1,5 @@
-//! What others must approve: M of N people sign a token, and the application that asked for it may do one thing once. Tokens live
-//! in the memory of one HSM, and end with the login that they belong to.
+//! Quorum tokens (M of N). Once enough users have signed a token, the application that requested it
+//! may run one command. Tokens live in the memory of one HSM and end with their login.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,47 +9,47 @@ use strongroom_hsm_api::application::{Service, TOKEN_LENGTH};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Field;
 
-use crate::policies::Seconds;
+use crate::policies::Lifetimes;
 
-/// The most tokens that an application has: a ceremony may be about many keys.
+/// The maximum number of tokens per application. A ceremony may involve many keys.
 const TOKENS_MAX: usize = 64;
-/// The bytes of a user's name in a token.
+/// The size of the user name field in a token.
 const NAME_LENGTH: usize = 32;
-/// The format of tokens about keys, and of those about the cluster.
-const ABOUT_KEY: u16 = 2;
-const ABOUT_CLUSTER: u16 = 1;
+/// The format numbers of key tokens and cluster tokens.
+const KEY_FORMAT: u16 = 2;
+const CLUSTER_FORMAT: u16 = 1;
 
-/// Something that others approve.
+/// A request for approval.
 pub(crate) struct Token {
     data: [u8; TOKEN_LENGTH],
-    /// What is signed: the SHA-256 of the data, or random bytes.
+    /// The value that users sign: the SHA-256 of the data, or a random challenge.
     pub(crate) digest: [u8; 32],
     pub(crate) service: Service,
-    /// 0 if it is about none.
+    /// The handle of the key, or 0 for a cluster token.
     pub(crate) key: u64,
-    /// When it was made, or approved for the first time.
+    /// The time of creation, or of the first approval.
     since: Instant,
-    /// For how many seconds it is good from then on.
+    /// The lifetime, counted from `since`.
     seconds: u16,
-    /// The numbers of those who did.
+    /// The ids of the users who have approved.
     pub(crate) approvers: Vec<u32>,
-    /// The approvals that the latest command asked of it, which can exceed its service's value.
-    pub(crate) demanded: u8,
+    /// The approvals that the latest command required, which can exceed the service's quorum.
+    pub(crate) required: u8,
 }
 
 impl Token {
-    /// For how many seconds it is good; nothing once it is not.
+    /// Returns the remaining lifetime, or `None` if the token has expired.
     pub(crate) fn seconds_left(&self, now: Instant) -> Option<u16> {
         let age = u16::try_from(now.since(self.since).as_secs()).unwrap_or(u16::MAX);
         self.seconds.checked_sub(age).filter(|left| *left > 0)
     }
 
-    fn is_about(&self, service: Service, key: u64) -> bool {
+    fn covers(&self, service: Service, key: u64) -> bool {
         (self.service, self.key) == (service, key)
     }
 }
 
-/// What is to be signed, and by whose name.
+/// The service and key that a token covers, and the user who requests it.
 pub(crate) struct Subject<'n> {
     pub(crate) service: Service,
     pub(crate) key: u64,
@@ -61,62 +61,62 @@ pub(crate) struct Subject<'n> {
 pub(crate) struct Tokens(Mutex<Vec<Token>>);
 
 impl Tokens {
-    /// Makes a token. One about users, numbers or trust anchors takes the place of an older one.
+    /// Generates a token. A cluster token replaces an earlier one for the same service.
     ///
     /// # Errors
-    /// [`ErrorCode::TokenResourceExceeded`] when there are too many.
-    pub(crate) fn make(
+    /// [`ErrorCode::TokenResourceExceeded`] if the application has too many.
+    pub(crate) fn generate(
         &self,
         subject: &Subject<'_>,
         random: &dyn Random,
         (now, time): (Instant, UnixMillis),
-        seconds: Seconds,
+        lifetimes: Lifetimes,
     ) -> Result<[u8; TOKEN_LENGTH], ErrorCode> {
         let Subject { service, key, user } = *subject;
         if user.is_empty() {
             return Err(ErrorCode::UserNotLoggedIn);
         }
         let data = encode(subject, random, time)?;
-        self.keep(Token {
+        self.insert(Token {
             data,
             digest: sha256(&[&data]),
             service,
             key,
             since: now,
-            seconds: seconds.generated,
+            seconds: lifetimes.generated,
             approvers: Vec::new(),
-            demanded: 0,
+            required: 0,
         })?;
         Ok(data)
     }
 
-    /// Remembers random bytes, for a user to sign in place of a token of [`Service::Registration`].
+    /// Records a random challenge, which a user signs instead of a [`Service::Registration`] token.
     ///
     /// # Errors
-    /// As of [`Tokens::make`].
+    /// The same as [`Tokens::generate`].
     pub(crate) fn challenge(
         &self,
         digest: [u8; 32],
         now: Instant,
-        seconds: Seconds,
+        lifetimes: Lifetimes,
     ) -> Result<(), ErrorCode> {
-        self.keep(Token {
+        self.insert(Token {
             data: [0; TOKEN_LENGTH],
             digest,
             service: Service::Registration,
             key: 0,
             since: now,
-            seconds: seconds.generated,
+            seconds: lifetimes.generated,
             approvers: Vec::new(),
-            demanded: 0,
+            required: 0,
         })
     }
 
-    fn keep(&self, token: Token) -> Result<(), ErrorCode> {
+    fn insert(&self, token: Token) -> Result<(), ErrorCode> {
         let (service, key, now) = (token.service, token.key, token.since);
         let mut tokens = self.all();
         tokens.retain(|token| {
-            token.seconds_left(now).is_some() && (key != 0 || !token.is_about(service, key))
+            token.seconds_left(now).is_some() && (key != 0 || !token.covers(service, key))
         });
         if tokens.len() >= TOKENS_MAX {
             return Err(ErrorCode::TokenResourceExceeded);
@@ -125,15 +125,15 @@ impl Tokens {
         Ok(())
     }
 
-    /// Notes who approved a token, after `verify` has said so for its digest, service and key.
+    /// Adds the approvers that `verify` returns to the token with this `data`.
     ///
     /// # Errors
-    /// [`ErrorCode::ApprovalInvalid`] without such a token, and those of `verify`.
+    /// [`ErrorCode::ApprovalInvalid`] if there is no such token, and the errors of `verify`.
     pub(crate) fn approve(
         &self,
         data: &[u8],
         now: Instant,
-        seconds: Seconds,
+        lifetimes: Lifetimes,
         verify: impl FnOnce(&Token) -> Result<Vec<u32>, ErrorCode>,
     ) -> Result<(), ErrorCode> {
         let mut tokens = self.all();
@@ -143,7 +143,7 @@ impl Tokens {
         let token = token.ok_or(ErrorCode::ApprovalInvalid)?;
         let approvers = verify(token)?;
         if token.approvers.is_empty() {
-            (token.since, token.seconds) = (now, seconds.approved);
+            (token.since, token.seconds) = (now, lifetimes.approved);
         }
         token.approvers.extend(approvers);
         token.approvers.sort_unstable();
@@ -151,10 +151,11 @@ impl Tokens {
         Ok(())
     }
 
-    /// Takes a token that enough people approved.
+    /// Removes and returns a token that has `needed` valid approvals.
     ///
     /// # Errors
-    /// [`ErrorCode::QuorumRequired`] without any approval, [`ErrorCode::QuorumNotMet`] with too few. The token stays.
+    /// [`ErrorCode::QuorumRequired`] without any approval, and [`ErrorCode::QuorumNotMet`] with too
+    /// few. The token is kept.
     pub(crate) fn take(
         &self,
         (service, key): (Service, u64),
@@ -164,30 +165,27 @@ impl Tokens {
     ) -> Result<Token, ErrorCode> {
         let mut tokens = self.all();
         tokens.retain(|token| token.seconds_left(now).is_some());
-        for token in tokens
-            .iter_mut()
-            .filter(|token| token.is_about(service, key))
-        {
-            token.demanded = needed;
+        for token in tokens.iter_mut().filter(|token| token.covers(service, key)) {
+            token.required = needed;
         }
         let approvals = |token: &Token| {
             let approvers = token.approvers.iter();
             approvers.filter(|user| still_approves(**user)).count()
         };
-        let about = || tokens.iter().filter(|token| token.is_about(service, key));
-        let most = about().map(approvals).max().unwrap_or(0);
+        let matching = || tokens.iter().filter(|token| token.covers(service, key));
+        let most = matching().map(approvals).max().unwrap_or(0);
         if most == 0 {
             return Err(ErrorCode::QuorumRequired);
         }
         let is_enough = |token: &Token| approvals(token) >= usize::from(needed);
         let found = tokens
             .iter()
-            .position(|token| token.is_about(service, key) && is_enough(token));
+            .position(|token| token.covers(service, key) && is_enough(token));
         let found = found.ok_or(ErrorCode::QuorumNotMet)?;
         Ok(tokens.swap_remove(found))
     }
 
-    /// Takes what the user was asked to sign to show that a key is its own.
+    /// Removes and returns the token that a user signs to prove possession of a new MFA key.
     pub(crate) fn take_registration(&self, now: Instant) -> Option<Token> {
         let mut tokens = self.all();
         let found = tokens.iter().position(|token| {
@@ -196,37 +194,35 @@ impl Tokens {
         found.map(|found| tokens.swap_remove(found))
     }
 
-    /// Forgets all.
     pub(crate) fn clear(&self) {
         self.all().clear();
     }
 
-    /// All of them.
     pub(crate) fn all(&self) -> MutexGuard<'_, Vec<Token>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The tokens that a command has used up: it returns them when it is refused or runs again.
+/// The tokens that a command has consumed. They are refunded if it fails or is retried.
 #[derive(Clone, Default)]
-pub(crate) struct Spent(Arc<Mutex<Vec<Token>>>);
+pub(crate) struct ConsumedTokens(Arc<Mutex<Vec<Token>>>);
 
-impl Spent {
-    /// Whether the command has an approval already.
+impl ConsumedTokens {
+    /// Whether the command has already consumed a token for this service and key.
     pub(crate) fn has(&self, service: Service, key: u64) -> bool {
-        self.all().iter().any(|token| token.is_about(service, key))
+        self.all().iter().any(|token| token.covers(service, key))
     }
 
-    /// What was signed to register a key.
+    /// Returns the digest of the consumed registration token.
     pub(crate) fn registration(&self) -> Option<[u8; 32]> {
-        let spent = self.all();
-        let found = spent
+        let consumed = self.all();
+        let found = consumed
             .iter()
             .find(|token| token.service == Service::Registration);
         found.map(|token| token.digest)
     }
 
-    /// Whether the command has used no token.
+    /// Whether the command has consumed no token.
     pub(crate) fn is_empty(&self) -> bool {
         self.all().is_empty()
     }
@@ -235,8 +231,8 @@ impl Spent {
         self.all().push(token);
     }
 
-    /// Nothing happened: the tokens are good again.
-    pub(crate) fn give_back(&self, tokens: &Tokens) {
+    /// Returns the tokens to the application after a command that had no effect.
+    pub(crate) fn refund(&self, tokens: &Tokens) {
         tokens.all().append(&mut self.all());
     }
 
@@ -250,19 +246,19 @@ fn encode(
     random: &dyn Random,
     time: UnixMillis,
 ) -> Result<[u8; TOKEN_LENGTH], ErrorCode> {
-    let mut drawn = [0; 20];
-    random.fill(&mut drawn);
+    let mut random_bytes = [0; 20];
+    random.fill(&mut random_bytes);
     let mut name = subject.user.as_bytes().to_vec();
     name.resize(NAME_LENGTH, 0);
     let format = match subject.key {
-        0 => ABOUT_CLUSTER,
-        _ => ABOUT_KEY,
+        0 => CLUSTER_FORMAT,
+        _ => KEY_FORMAT,
     };
     let mut out = Vec::with_capacity(TOKEN_LENGTH);
     format.write(&mut out);
     u16::from(subject.service.number()).write(&mut out);
-    // Number and nonce: together they are never the same.
-    let (number, nonce) = drawn.split_at(4);
+    // The number and nonce together make the token unique.
+    let (number, nonce) = random_bytes.split_at(4);
     out.extend_from_slice(number);
     subject.key.write(&mut out);
     out.extend_from_slice(nonce);

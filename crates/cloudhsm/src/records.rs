@@ -1,5 +1,4 @@
-//! The records of a cluster as they stand: what was stored and confirmed, and nothing else. A record is stored sealed, under a
-//! name that says what it is.
+//! The committed records of a cluster. Each is stored sealed, under an id that encodes its kind.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -16,68 +15,70 @@ use crate::objects::index::Index;
 use crate::objects::{Object, is_key};
 use crate::policies::Policies;
 use crate::sealing::{IDENTITY_LENGTH, SealingKey};
-use crate::trust_anchors::Anchors;
+use crate::trust_anchors::TrustAnchors;
 use crate::users::User;
 
-/// The most objects that last.
+/// The maximum number of token objects.
 pub(crate) const OBJECTS_MAX: usize = 250_000;
-/// The most users.
+/// The maximum number of users.
 pub(crate) const USERS_MAX: usize = 1024;
-/// The names of users have this bit; those of objects are their handles.
+/// The bit that marks the id of a user record. The id of an object record is its handle.
 const USER: u64 = 1 << 56;
-/// The name of the policies.
+/// The id of the policies record.
 const POLICIES: u64 = 1 << 57;
-/// The name of the name of the token.
+/// The id of the token label record.
 const LABEL: u64 = 1 << 59;
-/// The name of the trust anchors.
+/// The id of the trust anchors record.
 const ANCHORS: u64 = 1 << 58;
 
-/// A record.
+/// The unit of storage.
 #[derive(Clone)]
 pub(crate) enum Record {
     Object(Arc<Object>),
     User(Arc<User>),
     Policies(Policies),
-    Anchors(Arc<Anchors>),
-    /// What the token of an HSM for development is called.
+    TrustAnchors(Arc<TrustAnchors>),
+    /// The token label of a development HSM.
     Label(Arc<str>),
 }
 
 impl Record {
-    /// Its name in the store.
+    /// Returns the id under which the record is stored.
     pub(crate) fn id(&self) -> u64 {
         match self {
             Self::Object(object) => object.handle,
-            Self::User(user) => user_record(user.place),
+            Self::User(user) => user_record(user.index),
             Self::Policies(_) => POLICIES,
-            Self::Anchors(_) => ANCHORS,
+            Self::TrustAnchors(_) => ANCHORS,
             Self::Label(_) => LABEL,
         }
     }
 
-    /// What is stored of it.
+    /// Encodes and seals the record for storage.
     pub(crate) fn seal(&self, key: &SealingKey, random: &dyn Random) -> Vec<u8> {
         let content = match self {
             Self::Object(object) => object.encode(),
             Self::User(user) => user.encode(),
             Self::Policies(policies) => policies.encode(),
-            Self::Anchors(anchors) => anchors.encode(),
+            Self::TrustAnchors(anchors) => anchors.encode(),
             Self::Label(label) => label.as_bytes().to_vec(),
         };
         key.seal(random, &self.id().to_be_bytes(), &content)
     }
 
-    /// The record that was stored as `value` under this name.
+    /// Opens the record that was stored under `id`.
     ///
     /// # Errors
-    /// [`Unauthentic`] when none was.
+    /// [`Unauthentic`] if `value` is not a record that this cluster sealed for that id.
     pub(crate) fn open(key: &SealingKey, id: u64, value: &[u8]) -> Result<Self, Unauthentic> {
         let content = key.open(&id.to_be_bytes(), value)?;
         let content = content.expose();
         let record = if id == POLICIES {
             Self::Policies(Policies::decode(content).map_err(|_| Unauthentic)?)
         } else if id == ANCHORS {
-            Self::Anchors(Arc::new(Anchors::decode(content).map_err(|_| Unauthentic)?))
+            Self::TrustAnchors(Arc::new(
+                TrustAnchors::decode(content).map_err(|_| Unauthentic)?,
+            ))
         } else if id == LABEL {
             Self::Label(
                 std::str::from_utf8(content)
@@ -99,31 +100,31 @@ impl Record {
     }
 }
 
-/// The name of the record of the user in this place.
-pub(crate) fn user_record(place: u32) -> u64 {
-    USER | u64::from(place)
+/// Returns the record id of the user with this index.
+pub(crate) fn user_record(index: u32) -> u64 {
+    USER | u64::from(index)
 }
 
-/// What stands for one content of one record: its name, and what its box begins with.
+/// Identifies one version of a record: the format and random salt that start its sealed value.
 pub(crate) type Identity = [u8; IDENTITY_LENGTH];
 
-/// The identity of a stored value.
+/// Returns the identity of a sealed value.
 pub(crate) fn identity(value: &[u8]) -> Option<Identity> {
     value.first_chunk().copied()
 }
 
-/// What all records are together: the sum of a keyed hash of each, in four lanes. Nobody without the key finds others with
-/// the same sum.
+/// A multiset hash of all records: the sum of a keyed hash of each, in four 64-bit lanes. Finding
+/// another set with the same sum requires the key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Root([u64; 4]);
 
 impl Root {
-    /// With a record of this name and identity.
+    /// Adds a record.
     pub(crate) fn with(self, key: &HmacSha256, id: u64, identity: &Identity) -> Self {
         self.changed(key, id, identity, u64::wrapping_add)
     }
 
-    /// Without it.
+    /// Removes a record.
     pub(crate) fn without(self, key: &HmacSha256, id: u64, identity: &Identity) -> Self {
         self.changed(key, id, identity, u64::wrapping_sub)
     }
@@ -143,7 +144,6 @@ impl Root {
         self
     }
 
-    /// Its bytes.
     pub(crate) fn bytes(self) -> [u8; 32] {
         let mut out = [0; 32];
         let (parts, _) = out.as_chunks_mut::<8>();
@@ -154,36 +154,36 @@ impl Root {
     }
 }
 
-/// All records.
+/// All committed records, indexed for lookup.
 #[derive(Default)]
 pub(crate) struct Records {
     objects: HashMap<u64, Arc<Object>>,
     index: Index,
     users: BTreeMap<u32, Arc<User>>,
     policies: Policies,
-    anchors: Arc<Anchors>,
+    anchors: Arc<TrustAnchors>,
     label: Option<Arc<str>>,
     identities: HashMap<u64, Identity>,
     access_revision: u64,
-    /// Has ordinary memory for objects: they may be many, and their key material is sealed.
+    /// Objects go in this heap's ordinary memory, because they can be numerous and their key
+    /// material is sealed.
     heap: Option<&'static Heap>,
 }
 
 impl Records {
-    /// None yet; objects will lie in the ordinary memory of `heap`.
-    pub(crate) fn on(heap: Option<&'static Heap>) -> Self {
+    /// Creates an empty set that keeps objects in the ordinary memory of `heap`.
+    pub(crate) fn new(heap: Option<&'static Heap>) -> Self {
         Self {
             heap,
             ..Self::default()
         }
     }
 
-    /// The object of a handle.
     pub(crate) fn object(&self, handle: u64) -> Option<&Arc<Object>> {
         self.objects.get(&handle)
     }
 
-    /// Objects above `after` that match, by handle.
+    /// Returns the objects above `after` that match `template`, ordered by handle.
     pub(crate) fn matching<'r>(
         &'r self,
         template: Attributes<'r>,
@@ -195,107 +195,100 @@ impl Records {
             .filter(move |object| object.matches(template))
     }
 
-    /// How many objects there are.
     pub(crate) fn object_count(&self) -> usize {
         self.objects.len()
     }
 
-    /// How many of them are keys.
     pub(crate) fn key_count(&self) -> usize {
         let objects = self.objects.values();
         objects.filter(|object| is_key(object.class())).count()
     }
 
-    /// Whether this user owns anything.
     pub(crate) fn owns_objects(&self, user: u32) -> bool {
         self.objects.values().any(|object| object.owner == user)
     }
 
-    /// The user of a number.
     pub(crate) fn user(&self, id: u32) -> Option<&Arc<User>> {
         self.users.get(&id)
     }
 
-    /// The user of a name, which there may be once for each role.
+    /// Looks up a user by name. Names are unique within a role.
     pub(crate) fn user_named(&self, role: Role, name: &str) -> Option<&Arc<User>> {
         self.users
             .values()
             .find(|user| user.role == role && user.name == name)
     }
 
-    /// Whether the cluster is activated: an admin cannot delete itself, so there is one from then on.
+    /// Whether the cluster is activated. An admin cannot delete itself, so one always remains.
     pub(crate) fn has_admin(&self) -> bool {
         self.users.values().any(|user| user.role == Role::Admin)
     }
 
-    /// What is demanded of admins.
     pub(crate) fn policies(&self) -> Policies {
         self.policies
     }
 
-    /// What the token is called, if an application said so.
+    /// Returns the token label, if an application has set one.
     pub(crate) fn label(&self) -> Option<&str> {
         self.label.as_deref()
     }
 
-    /// Who may connect.
-    pub(crate) fn anchors(&self) -> &Arc<Anchors> {
+    pub(crate) fn anchors(&self) -> &Arc<TrustAnchors> {
         &self.anchors
     }
 
-    /// How many admins can approve things.
+    /// Returns the number of admins who have a key to approve with.
     pub(crate) fn approvers(&self) -> usize {
-        self.approvers_but(0)
+        self.approvers_except(0)
     }
 
-    fn approvers_but(&self, except: u32) -> usize {
+    fn approvers_except(&self, except: u32) -> usize {
         let users = self.users.values();
         let admins = users.filter(|user| user.role == Role::Admin && user.id != except);
-        admins.filter(|user| user.factor.is_some()).count()
+        admins.filter(|user| user.mfa_key.is_some()).count()
     }
 
-    /// Whether enough admins can approve things without the key or the user that is about to go.
+    /// Checks that every cluster quorum stays reachable without `user` as an approver.
     ///
     /// # Errors
-    /// [`ErrorCode::TooFewApprovers`] when not.
+    /// [`ErrorCode::TooFewApprovers`] if one does not.
     pub(crate) fn check_approvers_without(&self, user: &User) -> Result<(), ErrorCode> {
-        let is_approver = user.role == Role::Admin && user.factor.is_some();
-        let remaining = self.approvers_but(user.id);
+        let is_approver = user.role == Role::Admin && user.mfa_key.is_some();
+        let remaining = self.approvers_except(user.id);
         if is_approver && remaining < self.policies.most_needed().into() {
             return Err(ErrorCode::TooFewApprovers);
         }
         Ok(())
     }
 
-    /// Users by place, from the one after `after`.
+    /// Returns the users with an index above `after`, in order.
     pub(crate) fn users_after(&self, after: u32) -> Vec<&Arc<User>> {
         let users = self.users.values();
-        let mut users: Vec<_> = users.filter(|user| user.place > after).collect();
-        users.sort_by_key(|user| user.place);
+        let mut users: Vec<_> = users.filter(|user| user.index > after).collect();
+        users.sort_by_key(|user| user.index);
         users
     }
 
-    /// How many users there are.
     pub(crate) fn user_count(&self) -> usize {
         self.users.len()
     }
 
-    /// A number and a place for a new user.
+    /// Returns a random id and the next index for a new user.
     pub(crate) fn next_user(&self, random: &dyn Random) -> (u32, u32) {
-        let draw = || {
-            let mut drawn = [0; 4];
-            random.fill(&mut drawn);
-            u32::from_be_bytes(drawn)
+        let random_id = || {
+            let mut random_bytes = [0; 4];
+            random.fill(&mut random_bytes);
+            u32::from_be_bytes(random_bytes)
         };
-        let mut id = draw();
+        let mut id = random_id();
         while id == 0 || self.users.contains_key(&id) {
-            id = draw();
+            id = random_id();
         }
-        let last = self.users.values().map(|user| user.place).max();
+        let last = self.users.values().map(|user| user.index).max();
         (id, last.map_or(1, |last| last.saturating_add(1)))
     }
 
-    /// What stands for the present content of a record.
+    /// Returns the identity of the current version of a record.
     pub(crate) fn identity(&self, id: u64) -> Option<&Identity> {
         self.identities.get(&id)
     }
@@ -320,7 +313,7 @@ impl Records {
     pub(crate) fn is_needed_user(&self, id: u64) -> bool {
         let is_needed = |user| self.owns_objects(user) || self.completes_key_quorum(user);
         let mut users = self.users.values();
-        id & USER != 0 && users.any(|user| user_record(user.place) == id && is_needed(user.id))
+        id & USER != 0 && users.any(|user| user_record(user.index) == id && is_needed(user.id))
     }
 
     /// Whether a key that is shared with `user` can reach its quorum only with that user.
@@ -334,7 +327,8 @@ impl Records {
         })
     }
 
-    /// `sharers` without duplicates and deleted users. Deleting a user does not rewrite keys.
+    /// Returns `sharers` without duplicates and deleted users. Deleting a user does not rewrite
+    /// keys.
     pub(crate) fn existing_sharers(&self, sharers: impl Iterator<Item = u32>) -> Vec<u32> {
         let mut seen = BTreeSet::new();
         sharers
@@ -342,38 +336,38 @@ impl Records {
             .collect()
     }
 
-    /// Puts a record in its place.
+    /// Inserts or replaces a record.
     pub(crate) fn put(&mut self, record: Record, identity: Identity) {
         let id = record.id();
         self.access_revision += u64::from(self.affects_access(id, Some(&record)));
-        self.vacate(id);
+        self.unlink(id);
         in_ordinary(self.heap, || self.identities.insert(id, identity));
         match record {
             Record::Object(object) => in_ordinary(self.heap, || {
-                // Nobody may find what a user keeps in a private data object.
-                let kept = match object.has_open_secret() {
+                // Cloning moves the object to ordinary memory. Confidential data must stay in the
+                // arena.
+                let stored = match object.has_confidential_attributes() {
                     true => object,
                     false => Arc::new(Object::clone(&object)),
                 };
-                self.index.insert(&kept);
-                self.objects.insert(id, kept);
+                self.index.insert(&stored);
+                self.objects.insert(id, stored);
             }),
             Record::User(user) => {
                 self.users.insert(user.id, user);
             }
             Record::Policies(policies) => self.policies = policies,
-            Record::Anchors(anchors) => self.anchors = anchors,
+            Record::TrustAnchors(anchors) => self.anchors = anchors,
             Record::Label(label) => self.label = Some(label),
         }
     }
 
-    /// Ends a record.
     pub(crate) fn remove(&mut self, id: u64) {
         self.access_revision += u64::from(self.affects_access(id, None));
-        self.vacate(id);
+        self.unlink(id);
     }
 
-    fn vacate(&mut self, id: u64) {
+    fn unlink(&mut self, id: u64) {
         self.identities.remove(&id);
         if let Some(object) = self.objects.remove(&id) {
             self.index.remove(&object);
@@ -385,16 +379,15 @@ impl Records {
             self.anchors = Arc::default();
         }
         if id & USER != 0 {
-            self.users.retain(|_, user| user_record(user.place) != id);
+            self.users.retain(|_, user| user_record(user.index) != id);
         }
     }
 
-    /// Whether there is none.
     pub(crate) fn is_empty(&self) -> bool {
         self.identities.is_empty()
     }
 
-    /// The root of all records.
+    /// Computes the root of all records.
     pub(crate) fn root(&self, key: &HmacSha256) -> Root {
         self.identities
             .iter()
@@ -404,7 +397,7 @@ impl Records {
     }
 }
 
-/// Does `work`, whose allocations are no secrets.
+/// Runs `work` with its allocations in ordinary memory. They must hold no secrets.
 fn in_ordinary<T>(heap: Option<&'static Heap>, work: impl FnOnce() -> T) -> T {
     match heap {
         Some(heap) => heap.in_ordinary(work),

@@ -1,5 +1,5 @@
-//! Boxes under keys of the cluster. Each has a salt, which gives a key of its own that is used once: so the nonce need not
-//! vary, and salt and format stand for one content.
+//! Authenticated encryption under a cluster key. Each sealed value has a random salt that derives a
+//! single-use key, so the nonce can be constant and the salt identifies the value.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
@@ -11,47 +11,46 @@ const FORMAT: u8 = 1;
 const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
 const LABEL: &[u8] = b"strongroom hsm box v1";
 
-/// What a box begins with: format and salt.
+/// The length of the format and salt that start a sealed value.
 pub(crate) const IDENTITY_LENGTH: usize = 1 + SALT_LENGTH;
 
-/// A key that boxes are sealed with.
+/// A key that seals and opens values.
 pub(crate) struct SealingKey(HmacSha256);
 
 impl SealingKey {
-    /// The key with these bytes.
     pub(crate) fn new(key: &Secret<[u8; 32]>) -> Self {
         Self(HmacSha256::new(key.expose()))
     }
 
-    /// A box of `plaintext`, bound to `bound`: format ‖ salt ‖ AES-256-GCM.
-    pub(crate) fn seal(&self, random: &dyn Random, bound: &[u8], plaintext: &[u8]) -> Vec<u8> {
+    /// Seals `plaintext` with the additional data `aad`, as format ‖ salt ‖ AES-256-GCM output.
+    pub(crate) fn seal(&self, random: &dyn Random, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
         let mut salt = [0; SALT_LENGTH];
         random.fill(&mut salt);
         let mut sealed = Vec::with_capacity(IDENTITY_LENGTH + plaintext.len() + aead::TAG_BYTES);
         sealed.push(FORMAT);
         sealed.extend_from_slice(&salt);
-        let key = self.key_of(&salt);
-        aead::seal(key.expose(), &NONCE, bound, plaintext, &mut sealed);
+        let key = self.derive_key(&salt);
+        aead::seal(key.expose(), &NONCE, aad, plaintext, &mut sealed);
         sealed
     }
 
-    /// The content of a box.
+    /// Opens a sealed value.
     ///
     /// # Errors
-    /// [`Unauthentic`] when it was not sealed with this key, or is bound to something else.
-    pub(crate) fn open(&self, bound: &[u8], sealed: &[u8]) -> Result<Secret<Vec<u8>>, Unauthentic> {
+    /// [`Unauthentic`] if it was altered, or sealed with another key or other additional data.
+    pub(crate) fn open(&self, aad: &[u8], sealed: &[u8]) -> Result<Secret<Vec<u8>>, Unauthentic> {
         let (salt, content) = split(sealed).ok_or(Unauthentic)?;
-        aead::open(self.key_of(salt).expose(), &NONCE, bound, content)
+        aead::open(self.derive_key(salt).expose(), &NONCE, aad, content)
     }
 
-    fn key_of(&self, salt: &[u8; SALT_LENGTH]) -> Secret<[u8; 32]> {
+    fn derive_key(&self, salt: &[u8; SALT_LENGTH]) -> Secret<[u8; 32]> {
         let mut key = Secret::zeroed();
         kdf::kbkdf(&self.0, LABEL, &[salt], key.expose_mut());
         key
     }
 }
 
-/// The salt of a box, and what it holds.
+/// Splits a sealed value into its salt and ciphertext.
 pub(crate) fn split(sealed: &[u8]) -> Option<(&[u8; SALT_LENGTH], &[u8])> {
     sealed.strip_prefix(&[FORMAT])?.split_first_chunk()
 }

@@ -6,18 +6,18 @@ use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
 use crate::sealing::SealingKey;
 
-/// How long a ticket is good for, in milliseconds: 12 hours.
+/// The lifetime of a ticket in milliseconds: 12 hours.
 const TICKET_MILLIS_MAX: i64 = 12 * 60 * 60 * 1000;
 const TICKET_FORMAT: u8 = 1;
-const TICKET_BOUND: &[u8] = b"ticket";
+const TICKET_AAD: &[u8] = b"ticket";
 
-/// What lets a connection join others.
+/// The credential with which a connection joins an application.
 pub(crate) struct Ticket {
     pub(crate) application: [u8; 16],
-    /// 0 for nobody.
+    /// The id of the logged-in user, or 0.
     pub(crate) user: u32,
     pub(crate) generation: u32,
-    pub(crate) made: i64,
+    pub(crate) issued: i64,
 }
 
 impl Ticket {
@@ -26,18 +26,18 @@ impl Ticket {
         self.application.write(&mut out);
         self.user.write(&mut out);
         self.generation.write(&mut out);
-        self.made.write(&mut out);
-        key.seal(random, TICKET_BOUND, &out)
+        self.issued.write(&mut out);
+        key.seal(random, TICKET_AAD, &out)
     }
 
-    /// The ticket in `sealed`, if it is one of this cluster. An expired ticket still joins its
-    /// application, which may stay connected for longer, but does not restore a login.
+    /// Opens a ticket, or returns `None` if this cluster did not issue it. An expired ticket still
+    /// joins its application, which may stay connected for longer, but does not restore a login.
     pub(crate) fn open(key: &SealingKey, sealed: &[u8], now: UnixMillis) -> Option<Self> {
-        let opened = key.open(TICKET_BOUND, sealed);
+        let opened = key.open(TICKET_AAD, sealed);
         let bytes = opened.map_err(|Unauthentic| ()).ok()?;
         let mut ticket = Self::read(bytes.expose()).ok()?;
-        let age = now.0.saturating_sub(ticket.made);
-        // A clock that went back is no reason to refuse.
+        let age = now.0.saturating_sub(ticket.issued);
+        // A negative age means that the clock was set back, and is accepted.
         if age > TICKET_MILLIS_MAX {
             ticket.user = 0;
         }
@@ -53,7 +53,7 @@ impl Ticket {
             application: reader.field()?,
             user: reader.field()?,
             generation: reader.field()?,
-            made: reader.field()?,
+            issued: reader.field()?,
         };
         reader.end()?;
         Ok(ticket)

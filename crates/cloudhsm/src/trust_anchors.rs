@@ -1,5 +1,5 @@
-//! Who may connect: authorities that admins named, and the certificates by which programs show that one of them knows them. This is
-//! about machines; users log in all the same.
+//! Trust anchors for mutual TLS: the CA certificates that client certificates are verified against.
+//! They authenticate machines; users still have to log in.
 
 use strongroom_base::UnixMillis;
 use strongroom_crypto::certificate::Certificate;
@@ -11,30 +11,32 @@ const FORMAT: u8 = 1;
 
 /// The trust anchors of a cluster.
 #[derive(Clone, Default)]
-pub(crate) struct Anchors {
-    all: Vec<Anchor>,
-    /// Whether programs without a certificate are sent away.
+pub(crate) struct TrustAnchors {
+    all: Vec<TrustAnchor>,
+    /// Whether clients without a valid certificate are rejected.
     is_required: bool,
 }
 
 #[derive(Clone)]
-struct Anchor {
+struct TrustAnchor {
     number: u8,
     certificate: Vec<u8>,
 }
 
-impl Anchors {
-    /// With one more, and its number: the first that is free.
+impl TrustAnchors {
+    /// Returns a copy with `certificate` added, and the number assigned to it: the lowest unused
+    /// one.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`] where there is no room, [`ErrorCode::PublicKeyInvalid`] for what is no certificate of a usual key, and
-    /// [`ErrorCode::ActionProhibited`] for one that is there.
+    /// [`ErrorCode::DeviceMemory`] if there are too many anchors or the certificate is too long,
+    /// [`ErrorCode::PublicKeyInvalid`] if it is malformed or its key is unsupported, and
+    /// [`ErrorCode::ActionProhibited`] if it is already registered.
     pub(crate) fn with(&self, certificate: &[u8]) -> Result<(Self, u8), ErrorCode> {
         if self.all.len() >= TRUST_ANCHORS_MAX || certificate.len() > TRUST_ANCHOR_LENGTH_MAX {
             return Err(ErrorCode::DeviceMemory);
         }
-        let read = Certificate::read(certificate).map_err(|_| ErrorCode::PublicKeyInvalid)?;
-        if !read.has_usual_key() {
+        let parsed = Certificate::read(certificate).map_err(|_| ErrorCode::PublicKeyInvalid)?;
+        if !parsed.has_usual_key() {
             return Err(ErrorCode::PublicKeyInvalid);
         }
         let mut known = self.all.iter();
@@ -44,7 +46,7 @@ impl Anchors {
         let is_free = |number: &u8| self.all.iter().all(|anchor| anchor.number != *number);
         let number = (1..=u8::MAX).find(is_free).ok_or(ErrorCode::DeviceMemory)?;
         let mut changed = self.clone();
-        changed.all.push(Anchor {
+        changed.all.push(TrustAnchor {
             number,
             certificate: certificate.to_vec(),
         });
@@ -52,10 +54,11 @@ impl Anchors {
         Ok((changed, number))
     }
 
-    /// Without one.
+    /// Returns a copy without the anchor `number`.
     ///
     /// # Errors
-    /// [`ErrorCode::ArgumentsBad`] when there is no such anchor, [`ErrorCode::ActionProhibited`] when nobody could connect afterwards.
+    /// [`ErrorCode::ArgumentsBad`] if there is no such anchor, and [`ErrorCode::ActionProhibited`]
+    /// if it is the last one and mTLS is enforced.
     pub(crate) fn without(&self, number: u8) -> Result<Self, ErrorCode> {
         let mut changed = self.clone();
         changed.all.retain(|anchor| anchor.number != number);
@@ -68,8 +71,8 @@ impl Anchors {
         }
     }
 
-    /// The same, with or without a need for certificates.
-    pub(crate) fn required(&self, is_required: bool) -> Self {
+    /// Returns a copy with mTLS enforcement enabled or disabled.
+    pub(crate) fn with_enforcement(&self, is_required: bool) -> Self {
         Self {
             is_required,
             ..self.clone()
@@ -93,12 +96,12 @@ impl Anchors {
     }
 
     /// Whether a connection with this client certificate, or with none, has full access.
-    pub(crate) fn admit(&self, certificate: Option<&[u8]>, now: UnixMillis) -> bool {
-        !self.is_required || certificate.is_some_and(|certificate| self.know(certificate, now))
+    pub(crate) fn admits(&self, certificate: Option<&[u8]>, now: UnixMillis) -> bool {
+        !self.is_required || certificate.is_some_and(|certificate| self.trusts(certificate, now))
     }
 
-    /// What applications are told.
-    pub(crate) fn show(&self) -> api::TrustAnchors {
+    /// Converts to the form that clients receive.
+    pub(crate) fn to_api(&self) -> api::TrustAnchors {
         let anchors = self.all.iter().map(|anchor| api::TrustAnchor {
             number: anchor.number,
             certificate: anchor.certificate.clone(),
@@ -109,17 +112,17 @@ impl Anchors {
         }
     }
 
-    /// What a record holds of them.
+    /// Encodes the content of the stored record.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT];
-        self.show().write(&mut out);
+        self.to_api().write(&mut out);
         out
     }
 
-    /// Reads what [`Anchors::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// [`Malformed`] when this version did not.
+    /// [`Malformed`] if the bytes are invalid or in an unknown format.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         if reader.field::<u8>()? != FORMAT {
@@ -127,7 +130,7 @@ impl Anchors {
         }
         let stored: api::TrustAnchors = reader.field()?;
         reader.end()?;
-        let all = stored.anchors.0.into_iter().map(|anchor| Anchor {
+        let all = stored.anchors.0.into_iter().map(|anchor| TrustAnchor {
             number: anchor.number,
             certificate: anchor.certificate,
         });
@@ -137,14 +140,13 @@ impl Anchors {
         })
     }
 
-    /// Whether a program with this certificate may connect. An anchor vouches for it directly: there are no authorities between.
-    pub(crate) fn know(&self, certificate: &[u8], now: UnixMillis) -> bool {
+    /// Whether `certificate` is a valid client certificate that an anchor signed directly.
+    /// Intermediate CAs are not supported.
+    pub(crate) fn trusts(&self, certificate: &[u8], now: UnixMillis) -> bool {
         Certificate::read(certificate).is_ok_and(|client| {
-            let is_signed_by = |anchor: &Anchor| {
-                let authority = Certificate::read(&anchor.certificate);
-                authority.is_ok_and(|authority| {
-                    authority.is_good_at(now) && client.is_signed_by(&authority)
-                })
+            let is_signed_by = |anchor: &TrustAnchor| {
+                let ca = Certificate::read(&anchor.certificate);
+                ca.is_ok_and(|ca| ca.is_good_at(now) && client.is_signed_by(&ca))
             };
             client.is_good_at(now)
                 && client.may_prove_clients()

@@ -1,4 +1,5 @@
-//! Users of a cluster: who they are, and how they prove it. A password is never kept, and no attempt is forgotten.
+//! Users and their credentials. Passwords are stored only as Argon2id hashes, and failed attempts
+//! are stored with the user.
 
 mod mfa;
 
@@ -12,9 +13,9 @@ use strongroom_hsm_api::application::{
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
 
-pub(crate) use mfa::Factor;
+pub(crate) use mfa::MfaKey;
 
-/// More would protect nobody: verifiers lie under the root key of the cluster.
+/// Higher costs would add no protection, because verifiers are sealed under the cluster's root key.
 const COSTS: Argon2Costs = Argon2Costs {
     memory_kib: 8 * 1024,
     iterations: 1,
@@ -22,25 +23,26 @@ const COSTS: Argon2Costs = Argon2Costs {
 };
 const FORMAT: u8 = 1;
 
-/// A user.
+/// An admin or crypto user.
 #[derive(Clone)]
 pub(crate) struct User {
-    /// Drawn at random, so that nobody gets the objects and logins of a user who was deleted. Never 0.
+    /// Random and nonzero, so that a new user does not inherit the objects or logins of a deleted
+    /// one.
     pub(crate) id: u32,
-    /// Its place among users, which names its record. Of two who take the same place at once, one has to try again, and then
-    /// sees the other's name.
-    pub(crate) place: u32,
+    /// Orders users and determines the record id. Concurrent creations take the same index and
+    /// conflict, so the one that retries sees the other's name.
+    pub(crate) index: u32,
     pub(crate) role: Role,
     /// In lower case.
     pub(crate) name: String,
-    /// Wrong passwords since the last right one.
+    /// The number of failed attempts since the last successful one.
     pub(crate) attempts: u8,
-    /// What it signs with, if it does.
-    pub(crate) factor: Option<Factor>,
+    /// The key for approvals and MFA, if one is registered.
+    pub(crate) mfa_key: Option<MfaKey>,
     verifier: Verifier,
 }
 
-/// What tells whether a password is right.
+/// A salted password hash.
 #[derive(Clone)]
 pub(crate) struct Verifier {
     costs: Argon2Costs,
@@ -48,30 +50,34 @@ pub(crate) struct Verifier {
     hash: [u8; 32],
 }
 
-/// A password that may be one.
+/// A password with a valid length and valid characters.
 pub(crate) struct Password(Secret<Vec<u8>>);
 
 impl Password {
-    /// Takes a password for somebody to have from now on.
+    /// Validates a new password.
     ///
     /// # Errors
-    /// [`ErrorCode::PinLengthRange`], or [`ErrorCode::PinInvalid`] for what cannot be typed.
-    pub(crate) fn chosen(password: &[u8], is_for_development: bool) -> Result<Self, ErrorCode> {
-        let least = match is_for_development {
+    /// [`ErrorCode::PinLengthRange`] if it is too short or too long, and [`ErrorCode::PinInvalid`]
+    /// if it is not UTF-8 or contains control characters.
+    pub(crate) fn for_storage(
+        password: &[u8],
+        is_for_development: bool,
+    ) -> Result<Self, ErrorCode> {
+        let length_min = match is_for_development {
             true => PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
             false => PASSWORD_LENGTH_MIN,
         };
-        if password.len() < least {
+        if password.len() < length_min {
             return Err(ErrorCode::PinLengthRange);
         }
-        Self::offered(password)
+        Self::for_verification(password)
     }
 
-    /// Takes a password to be compared.
+    /// Validates a password that is to be verified.
     ///
     /// # Errors
-    /// As of [`Password::chosen`], but it may be short.
-    pub(crate) fn offered(password: &[u8]) -> Result<Self, ErrorCode> {
+    /// The same as [`Password::for_storage`], without the minimum length.
+    pub(crate) fn for_verification(password: &[u8]) -> Result<Self, ErrorCode> {
         if password.len() > PASSWORD_LENGTH_MAX {
             return Err(ErrorCode::PinLengthRange);
         }
@@ -101,25 +107,25 @@ impl Password {
 }
 
 impl User {
-    /// Creates a user without a signing key.
+    /// Creates a user without an MFA key.
     pub(crate) fn new(
-        (id, place): (u32, u32),
+        (id, index): (u32, u32),
         role: Role,
         name: String,
         verifier: Verifier,
     ) -> Self {
         Self {
             id,
-            place,
+            index,
             role,
             name,
             attempts: 0,
-            factor: None,
+            mfa_key: None,
             verifier,
         }
     }
 
-    /// The same user with another password, unlocked.
+    /// Returns an unlocked copy with a new password.
     pub(crate) fn with_password(&self, verifier: Verifier) -> Self {
         Self {
             attempts: 0,
@@ -128,7 +134,6 @@ impl User {
         }
     }
 
-    /// The same user with so many wrong passwords.
     pub(crate) fn with_attempts(&self, attempts: u8) -> Self {
         Self {
             attempts,
@@ -136,52 +141,52 @@ impl User {
         }
     }
 
-    /// The same user with another key for signatures, or without one. What is open stays open.
-    pub(crate) fn with_factor(&self, factor: Option<Factor>) -> Self {
+    /// Returns a copy with another MFA key, or none. Existing logins stay valid.
+    pub(crate) fn with_mfa_key(&self, mfa_key: Option<MfaKey>) -> Self {
         Self {
-            factor,
+            mfa_key,
             ..self.clone()
         }
     }
 
-    /// The same user in another place.
-    pub(crate) fn at(&self, place: u32) -> Self {
+    pub(crate) fn with_index(&self, index: u32) -> Self {
         Self {
-            place,
+            index,
             ..self.clone()
         }
     }
 
-    /// Tells its passwords apart: what an older one opened is closed. Never 0, and no number that is counted: clusters that come
-    /// from one backup take each other's tickets, and there the same user may have other passwords.
+    /// Returns a nonzero number that identifies the current password. A login is valid only for its
+    /// generation. It is random rather than a counter, because cloned clusters accept each other's
+    /// tickets and may have different passwords for the same user.
     pub(crate) fn generation(&self) -> u32 {
         let [first, second, third, fourth, ..] = self.verifier.salt;
         u32::from_be_bytes([first, second, third, fourth]).max(1)
     }
 
-    /// Whether `other` is the same user with the same password and signing key.
+    /// Whether `other` is the same user with the same password and MFA key.
     pub(crate) fn has_credentials_of(&self, other: &Self) -> bool {
         self.id == other.id
             && self.verifier.salt == other.verifier.salt
-            && self.factor == other.factor
+            && self.mfa_key == other.mfa_key
     }
 
-    /// Whether it must sign when it logs in.
-    pub(crate) fn must_sign(&self) -> bool {
-        let factor = self.factor.as_ref();
-        factor.is_some_and(|factor| factor.is_for_login)
+    /// Whether logging in requires a signature.
+    pub(crate) fn requires_mfa(&self) -> bool {
+        let mfa_key = self.mfa_key.as_ref();
+        mfa_key.is_some_and(|mfa_key| mfa_key.is_for_login)
     }
 
-    /// Whether it had too many wrong passwords.
+    /// Whether failed attempts have locked the user out.
     pub(crate) fn is_locked(&self) -> bool {
         self.attempts >= ATTEMPTS_MAX
     }
 
-    /// Whether this is its password. Takes some milliseconds.
+    /// Verifies a password, which takes several milliseconds.
     ///
     /// # Errors
-    /// As of [`Verifier::new`].
-    pub(crate) fn has(
+    /// The same as [`Verifier::new`].
+    pub(crate) fn verify_password(
         &self,
         password: &Password,
         memory: &mut dyn WorkingMemory,
@@ -190,23 +195,23 @@ impl User {
         Ok(password.hash(*costs, salt, memory)?.matches(hash))
     }
 
-    /// What a record holds of it.
+    /// Encodes the content of the stored record.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![FORMAT];
         self.id.write(&mut out);
-        self.place.write(&mut out);
+        self.index.write(&mut out);
         self.role.write(&mut out);
         self.name.write(&mut out);
         self.attempts.write(&mut out);
-        List(self.factor.iter().cloned().collect()).write(&mut out);
+        List(self.mfa_key.iter().cloned().collect()).write(&mut out);
         self.verifier.write(&mut out);
         out
     }
 
-    /// Reads what [`User::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     ///
     /// # Errors
-    /// [`Malformed`] when this version did not.
+    /// [`Malformed`] if the bytes are invalid or in an unknown format.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         if reader.field::<u8>()? != FORMAT {
@@ -214,11 +219,11 @@ impl User {
         }
         let user = Self {
             id: reader.field()?,
-            place: reader.field()?,
+            index: reader.field()?,
             role: reader.field()?,
             name: reader.field()?,
             attempts: reader.field()?,
-            factor: reader.field::<List<Factor>>()?.0.pop(),
+            mfa_key: reader.field::<List<MfaKey>>()?.0.pop(),
             verifier: reader.field()?,
         };
         reader.end()?;
@@ -227,10 +232,10 @@ impl User {
 }
 
 impl Verifier {
-    /// That of a password. Takes some milliseconds.
+    /// Hashes a password, which takes several milliseconds.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`] without memory to hash it in.
+    /// [`ErrorCode::DeviceMemory`] if the working memory is unavailable.
     pub(crate) fn new(
         password: &Password,
         memory: &mut dyn WorkingMemory,
@@ -269,10 +274,10 @@ impl Field<'_> for Verifier {
     }
 }
 
-/// The name of a user as it is kept: case does not matter.
+/// Validates a user name and converts it to lower case.
 ///
 /// # Errors
-/// [`ErrorCode::ArgumentsBad`] for what is no name.
+/// [`ErrorCode::ArgumentsBad`] for an invalid length or character.
 pub(crate) fn name(name: &[u8]) -> Result<String, ErrorCode> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     if !(1..=USER_NAME_LENGTH_MAX).contains(&name.len()) || !name.iter().all(is_allowed) {

@@ -7,28 +7,28 @@ use strongroom_crypto::Unauthentic;
 use strongroom_hsm::keys::cache::KeyCache;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::authorization::Allowed;
-use crate::memory::Room;
+use crate::authorization::Authorized;
+use crate::memory::MemoryBudget;
 use crate::sealing::{self, SealingKey};
 
 use crate::material::Material;
 
-/// The sealed keys of a cluster, and those that are open.
+/// A cache of unsealed keys.
 pub(crate) struct Vault {
-    opened: KeyCache<Material>,
-    room: Arc<Room>,
+    cache: KeyCache<Material>,
+    budget: Arc<MemoryBudget>,
 }
 
 impl Vault {
-    /// One whose open keys take at most about `bytes_max`.
-    pub(crate) fn new(bytes_max: usize, room: Arc<Room>) -> Self {
+    /// Creates a cache of about `bytes_max` bytes.
+    pub(crate) fn new(bytes_max: usize, budget: Arc<MemoryBudget>) -> Self {
         Self {
-            opened: KeyCache::new(bytes_max),
-            room,
+            cache: KeyCache::new(bytes_max),
+            budget,
         }
     }
 
-    /// The token of `material`, for the object with this handle alone.
+    /// Seals `material` and binds it to the object `handle`.
     pub(crate) fn seal(
         key: &SealingKey,
         random: &dyn Random,
@@ -38,31 +38,31 @@ impl Vault {
         key.seal(random, &handle.to_be_bytes(), material.encode().expose())
     }
 
-    /// The key that somebody may use.
+    /// Returns the key material of an authorized object.
     ///
     /// # Errors
-    /// [`ErrorCode::KeyTypeInconsistent`] of a public key, which has no material.
+    /// [`ErrorCode::KeyTypeInconsistent`] if the object has none, as for a public key.
     pub(crate) fn open(
         &self,
         key: &SealingKey,
-        allowed: &Allowed<'_>,
+        authorized: &Authorized<'_>,
     ) -> Result<Arc<Material>, ErrorCode> {
-        if !allowed.takes_key() {
+        if !authorized.needs_key_material() {
             return Err(ErrorCode::GeneralError);
         }
-        let object = allowed.object();
-        let (salt, _) = sealing::split(&object.token).ok_or(ErrorCode::KeyTypeInconsistent)?;
-        if let Some(material) = self.opened.get(salt, &object.token) {
+        let object = authorized.object();
+        let (salt, _) = sealing::split(&object.sealed_key).ok_or(ErrorCode::KeyTypeInconsistent)?;
+        if let Some(material) = self.cache.get(salt, &object.sealed_key) {
             return Ok(material);
         }
         let bytes = key
-            .open(&object.handle.to_be_bytes(), &object.token)
+            .open(&object.handle.to_be_bytes(), &object.sealed_key)
             .map_err(|Unauthentic| ErrorCode::GeneralError)?;
         let material = Material::decode(bytes.expose()).map_err(|_| ErrorCode::GeneralError)?;
         let material = Arc::new(material);
-        // Where there is little, it is opened again the next time.
-        if self.room.check_for_user().is_ok() {
-            self.opened.insert(*salt, &object.token, &material);
+        // If memory is low, the key is unsealed again on its next use.
+        if self.budget.check_for_user().is_ok() {
+            self.cache.insert(*salt, &object.sealed_key, &material);
         }
         Ok(material)
     }

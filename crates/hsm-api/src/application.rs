@@ -1,5 +1,6 @@
-//! What an application asks an HSM, through a channel that ends in both. The words are those of PKCS#11; the HSM knows no
-//! sessions of it, but connections, and the application that they belong to. A command's number is never reused.
+//! The application protocol: the commands that a client sends to an HSM over an end-to-end TLS
+//! channel. It uses the terms of PKCS#11, except that the HSM has connections and applications
+//! instead of sessions. Command numbers are never reused.
 
 use strongroom_base::Secret;
 
@@ -10,36 +11,36 @@ use crate::wire::List;
 
 pub use crate::table::Command;
 
-/// The version of this table. An HSM answers every application whose version is not above its own.
+/// The protocol version. An HSM serves every client whose version is not above its own.
 pub const VERSION: u16 = 1;
-/// The most bytes that one command takes as data.
+/// The maximum length of the data in one command, in bytes.
 pub const DATA_LENGTH_MAX: usize = 60_000;
-/// The most random bytes of one command.
+/// The maximum number of random bytes that one command returns.
 pub const RANDOM_LENGTH_MAX: usize = 16_384;
-/// The longest name of a user, in bytes.
+/// The maximum length of a user name, in bytes.
 pub const USER_NAME_LENGTH_MAX: usize = 31;
-/// The longest password, in bytes.
+/// The maximum length of a password, in bytes.
 pub const PASSWORD_LENGTH_MAX: usize = 32;
-/// The shortest password, in bytes, but of an HSM for development.
+/// The minimum length of a password, in bytes.
 pub const PASSWORD_LENGTH_MIN: usize = 8;
-/// The same of an HSM for development.
+/// The minimum length of a password on a development HSM, in bytes.
 pub const PASSWORD_LENGTH_MIN_IN_DEVELOPMENT: usize = 4;
-/// How many wrong passwords lock a user.
+/// The number of consecutive wrong passwords that locks a user out.
 pub const ATTEMPTS_MAX: u8 = 5;
-/// The most people who must approve something.
+/// The highest quorum value.
 pub const QUORUM_MAX: u8 = 8;
-/// How long a token of approvals is good for, unless an admin says something else: 10 minutes.
+/// The default lifetime of a quorum token: 10 minutes.
 pub const TOKEN_SECONDS: u16 = 600;
-/// The longest that an admin may say: an hour.
+/// The longest lifetime that an admin may set: one hour.
 pub const TOKEN_SECONDS_MAX: u16 = 3600;
-/// The most trust anchors of a cluster.
+/// The maximum number of trust anchors per cluster.
 pub const TRUST_ANCHORS_MAX: usize = 2;
-/// The longest certificate of a trust anchor, in bytes.
+/// The maximum length of a trust anchor's certificate, in bytes.
 pub const TRUST_ANCHOR_LENGTH_MAX: usize = 6980;
-/// The bytes of a token: format (u16), service (u16), number (u32), key (u64), nonce (16 bytes), name of the user (32 bytes, filled
-/// up with zeroes), seconds since the Unix epoch (u64), zero (u64).
+/// The length of a quorum token: format (u16), service (u16), number (u32), key (u64), nonce (16
+/// bytes), user name (32 bytes, padded with zeros), seconds since the Unix epoch (u64), zero (u64).
 pub const TOKEN_LENGTH: usize = 80;
-/// The first number of a command that leaves nothing behind: who does not know whether it was carried out asks again.
+/// Commands from this number on store nothing, so a client can resend one whose outcome is unknown.
 const RETRYABLE_FROM: u8 = 64;
 
 /// Whether a command may be sent again after its connection was lost.
@@ -47,56 +48,56 @@ pub fn is_retryable(command: u8) -> bool {
     command >= RETRYABLE_FROM
 }
 
-/// Whether a command makes, changes or uses keys.
+/// Whether a command creates, modifies or uses keys.
 pub fn is_key_command(command: u8) -> bool {
     matches!(command, 16..=32 | 80..)
 }
 
 crate::numbers! {
-    /// What a user may do.
+    /// The role of a user.
     Role: u8 {
-        /// Makes and deletes users; uses no keys.
+        /// Manages users, and cannot use keys.
         Admin = 1,
-        /// Makes keys and uses them.
+        /// Creates and uses keys.
         CryptoUser = 2,
     }
-    /// What several people may have to approve (M of N).
+    /// A group of commands that can require a quorum (M of N).
     Service: u8 {
-        /// To register one's key for approvals. This one approves itself.
+        /// Registration of a user's signing key. A signature by that key approves it.
         Registration = 1,
-        /// Changes of trust anchors.
+        /// Changes to trust anchors, and zeroization.
         Cluster = 2,
-        /// Changes of users.
+        /// Changes to users.
         User = 3,
-        /// Changes of how many approvals are needed.
+        /// Changes to quorum values and other policies.
         Quorum = 4,
-        /// Each use of a key that asks for approvals.
+        /// Each use of a key that has a quorum.
         KeyUsage = 5,
-        /// Each change of such a key, and wrapping it or with it.
+        /// Each change to a key that has a quorum, wrapping it, and wrapping or unwrapping with it.
         KeyManagement = 6,
     }
-    /// What an HSM does when an admin has shown too many wrong passwords.
+    /// The action that an HSM takes when an admin has entered too many wrong passwords.
     LockoutPolicy: u8 {
-        /// It locks the admin.
+        /// Lock the admin out.
         Lock = 0,
-        /// It locks the admin, wipes itself and ends; the other HSMs of the cluster go on.
+        /// Lock the admin out, zeroize this HSM and exit. The other HSMs of the cluster continue.
         Zeroize = 1,
     }
-    /// What a key is used for in an operation of several parts.
+    /// The function of a multi-part operation.
     Purpose: u8 {
-        /// Encrypts.
+        /// Encryption.
         Encrypt = 1,
-        /// Decrypts.
+        /// Decryption.
         Decrypt = 2,
-        /// Makes a signature or MAC.
+        /// Generation of a signature or MAC.
         Sign = 3,
-        /// Verifies a signature or MAC.
+        /// Verification of a MAC.
         Verify = 4,
     }
 }
 
 commands! {
-    /// Sets the first password of the user `admin`. Anyone may, once.
+    /// Creates the user `admin`. Needs no login, and succeeds only once.
     1 Activate<'a> {
         /// The password.
         password: &'a [u8],
@@ -105,14 +106,15 @@ commands! {
     2 Login<'a> {
         /// The role of the user.
         role: Role,
-        /// The name; case does not matter.
+        /// The user name, which is case-insensitive.
         name: &'a [u8],
         /// The password.
         password: &'a [u8],
     } -> LoginStatus;
-    /// Logs the application out; its private session objects end. Succeeds without a login, too.
+    /// Logs the application out and destroys its private session objects. Also succeeds without a
+    /// login.
     3 Logout {} -> LoginStatus;
-    /// Makes a user. For admins.
+    /// Creates a user. Admins only.
     4 CreateUser<'a> {
         /// The role.
         role: Role,
@@ -121,92 +123,96 @@ commands! {
         /// The password.
         password: &'a [u8],
     } -> ();
-    /// Deletes a user who owns no objects. For admins.
+    /// Deletes a user who owns no objects. Admins only.
     5 DeleteUser<'a> {
         /// The role.
         role: Role,
         /// The name.
         name: &'a [u8],
     } -> ();
-    /// Sets the password of a user, and unlocks it. For admins, and for the user itself.
+    /// Sets a user's password and clears its lockout. Users may change their own, and admins any.
     6 ChangePassword<'a> {
         /// The role.
         role: Role,
         /// The name.
         name: &'a [u8],
-        /// The present password, of a user who changes its own; else empty.
+        /// The current password if users change their own, and empty otherwise.
         current: &'a [u8],
-        /// The new one.
+        /// The new password.
         password: &'a [u8],
     } -> ();
-    /// Ends the login of a user whose password was right, and who needs more than that.
+    /// Completes a login that requires MFA.
     7 VerifyMfa<'a> {
-        /// An RSA signature over the challenge that came with the answer to Login.
+        /// An RSA signature over the challenge in the reply to [`Login`].
         signature: &'a [u8],
     } -> LoginStatus;
-    /// Gives a user a key for signatures, or takes it. For the user itself, and for admins.
+    /// Registers or removes a user's key for MFA and approvals. Users may set their own, and admins
+    /// any.
     8 SetMfaKey<'a> {
         /// The role.
         role: Role,
         /// The name.
         name: &'a [u8],
-        /// An RSA public key of 2,048 bits, a DER SubjectPublicKeyInfo; empty to have none from now on.
+        /// A 2,048-bit RSA public key as a DER SubjectPublicKeyInfo, or empty to remove the key.
         public: &'a [u8],
-        /// Whether the user must sign when it logs in, besides approving things.
+        /// Whether logins also require a signature by this key.
         is_for_login: bool,
-        /// A signature of this key over the challenge or the token of [`Service::Registration`] that the application got last.
+        /// A signature by this key over the application's latest challenge or
+        /// [`Service::Registration`] token.
         signature: &'a [u8],
     } -> ();
-    /// Says how many admins must approve something. For admins.
+    /// Sets the number of admins who must approve the commands of a service. Admins only.
     9 SetQuorumValue {
         /// [`Service::User`], [`Service::Quorum`] or [`Service::Cluster`].
         service: Service,
-        /// 2 to [`QUORUM_MAX`]; 0 and 1 if nobody need approve.
+        /// 2 to [`QUORUM_MAX`], or 0 or 1 to require no approval.
         value: u8,
     } -> ();
-    /// Says what happens when an admin has shown too many wrong passwords. For admins.
+    /// Sets the lockout policy. Admins only.
     10 SetLockoutPolicy {
-        /// What.
+        /// The new policy.
         policy: LockoutPolicy,
     } -> ();
-    /// Wipes this HSM and ends it. For admins. Without any HSM left, nothing opens what the cluster stored but a backup.
+    /// Zeroizes this HSM, which then exits. Admins only. Once no HSM remains, the cluster's data
+    /// can be recovered only from a backup.
     11 Zeroize {} -> ();
-    /// Says for how many seconds tokens are good. For admins.
+    /// Sets the lifetimes of quorum tokens. Admins only.
     12 SetTokenSeconds {
-        /// From when they are made; 0 to leave it as it is.
+        /// Seconds from the creation of a token, or 0 to keep the current value.
         generated: u16,
-        /// From the first approval on; 0 to leave it as it is.
+        /// Seconds from its first approval, or 0 to keep the current value.
         approved: u16,
     } -> ();
-    /// Takes the certificate of an authority: programs with a certificate that it signed may connect. For admins.
+    /// Registers a CA certificate for verifying client certificates. Admins only.
     13 AddTrustAnchor<'a> {
-        /// In DER.
+        /// The certificate in DER.
         certificate: &'a [u8],
     } -> TrustAnchor;
-    /// Forgets one. For admins.
+    /// Deregisters a trust anchor. Admins only.
     14 RemoveTrustAnchor {
-        /// Its number.
+        /// The number of the trust anchor.
         number: u8,
     } -> ();
-    /// Says whether programs without such a certificate may still connect. For the user `admin`, over a connection that has shown one.
+    /// Enables or disables mTLS enforcement. Only the user `admin` may, over a connection with a
+    /// valid client certificate.
     15 SetMtlsEnforcement {
-        /// Whether they may not.
+        /// Whether clients must present a certificate.
         is_required: bool,
     } -> ();
 
-    /// Makes an object of attributes, with key material if it is a key.
+    /// Creates an object from a template, which for a key includes its key material.
     16 CreateObject<'a> {
-        /// Its attributes.
+        /// The attributes of the new object.
         template: Attributes<'a>,
     } -> Object;
-    /// Makes another object of one.
+    /// Copies an object.
     17 CopyObject<'a> {
         /// The object.
         object: u64,
-        /// What shall be different.
+        /// The attributes to change in the copy.
         template: Attributes<'a>,
     } -> Object;
-    /// Ends an object.
+    /// Destroys an object.
     18 DestroyObject {
         /// The object.
         object: u64,
@@ -218,181 +224,181 @@ commands! {
         /// The new values.
         template: Attributes<'a>,
     } -> Object;
-    /// Makes a secret key.
+    /// Generates a secret key.
     20 GenerateKey<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
         /// The attributes of the key.
         template: Attributes<'a>,
     } -> Object;
-    /// Makes a key pair.
+    /// Generates a key pair.
     21 GenerateKeyPair<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
         /// The attributes of the public key.
         public: Attributes<'a>,
-        /// Those of the private key.
+        /// The attributes of the private key.
         private: Attributes<'a>,
     } -> KeyPair;
-    /// Makes a key of wrapped key material.
+    /// Unwraps a key.
     22 UnwrapKey<'a> {
-        /// How it was wrapped.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
-        /// The key that unwraps.
+        /// The unwrapping key.
         unwrapping: u64,
         /// The wrapped key.
         wrapped: &'a [u8],
         /// The attributes of the new key.
         template: Attributes<'a>,
     } -> Object;
-    /// Makes a key of another one.
+    /// Derives a key from a base key.
     23 DeriveKey<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
-        /// The key that it comes from.
+        /// The base key.
         base: u64,
         /// The attributes of the new key.
         template: Attributes<'a>,
     } -> Object;
-    /// Makes a secret key, and what a private key restores it from.
+    /// Generates a secret key and its encapsulation under a public key.
     24 EncapsulateKey<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The public key.
         public: u64,
         /// The attributes of the new key.
         template: Attributes<'a>,
     } -> Encapsulated;
-    /// Restores a secret key.
+    /// Recovers an encapsulated secret key.
     25 DecapsulateKey<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The private key.
         private: u64,
-        /// What the other side sent.
+        /// The encapsulation.
         ciphertext: &'a [u8],
         /// The attributes of the new key.
         template: Attributes<'a>,
     } -> Object;
-    /// Lets another crypto user use a key. For its owner.
+    /// Shares a key with another crypto user. Owner only.
     26 ShareKey<'a> {
         /// The key.
         key: u64,
         /// The name of the crypto user.
         name: &'a [u8],
     } -> ();
-    /// Ends that.
+    /// Stops sharing a key with a crypto user. Owner only.
     27 UnshareKey<'a> {
         /// The key.
         key: u64,
         /// The name of the crypto user.
         name: &'a [u8],
     } -> ();
-    /// Says whether a key may wrap those that only trusted keys wrap. For admins.
+    /// Sets `CKA_TRUSTED`, which lets a key wrap those with `CKA_WRAP_WITH_TRUSTED`. Admins only.
     28 SetTrusted {
         /// The key.
         key: u64,
-        /// Whether it may.
+        /// The new value.
         is_trusted: bool,
     } -> ();
     /// Wraps a key.
     29 WrapKey<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
-        /// The key that wraps.
+        /// The wrapping key.
         wrapping: u64,
         /// The key to be wrapped.
         key: u64,
     } -> Data;
-    /// Seals a key for another cluster with the same root key: one was made of a backup of the other. For its owner, and for admins.
+    /// Seals a key for a cloned cluster, which has the same root key. Its owner and admins only.
     30 ExportKeyReplica {
         /// The key.
         key: u64,
     } -> Replica;
-    /// Takes in what [`ExportKeyReplica`] gave, for the same owner and the same others.
+    /// Imports a key replica, with the same owner and sharers.
     31 ImportKeyReplica<'a> {
-        /// What another cluster gave.
+        /// The reply to [`ExportKeyReplica`] from the other cluster.
         sealed: &'a [u8],
     } -> Object;
-    /// Begins an operation of several parts, for data longer than [`DATA_LENGTH_MAX`].
+    /// Starts a multi-part operation, for data longer than [`DATA_LENGTH_MAX`].
     32 InitOperation<'a> {
-        /// For what.
+        /// The function to perform.
         purpose: Purpose,
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
         /// The key.
         key: u64,
     } -> OperationStarted;
-    /// Goes on with it.
+    /// Processes the next part of a multi-part operation.
     33 UpdateOperation<'a> {
         /// The operation.
         operation: u32,
-        /// The next data.
+        /// The next part.
         data: &'a [u8],
     } -> Data;
-    /// Ends it.
+    /// Finishes a multi-part operation.
     34 FinishOperation<'a> {
         /// The operation.
         operation: u32,
-        /// The signature or MAC to verify; else empty.
+        /// The MAC or GCM tag to verify, or empty.
         signature: &'a [u8],
     } -> Data;
-    /// Forgets it.
+    /// Cancels a multi-part operation.
     35 CancelOperation {
         /// The operation.
         operation: u32,
     } -> ();
-    /// Random bytes for somebody to sign.
+    /// Generates a random challenge for [`SetMfaKey`].
     40 NewChallenge {} -> Challenge;
-    /// Something for others to approve, by signing its SHA-256. It ends when it was used, when the application logs out, and after the
-    /// time that [`Policies`] say.
+    /// Generates a quorum token, which users approve by signing its SHA-256. It is valid until it
+    /// is used, the application logs out or the lifetime in [`Policies`] has passed.
     41 NewToken {
-        /// What they approve.
+        /// The service to approve.
         service: Service,
-        /// The key, if it is about one; else 0.
+        /// The key for a key service, and 0 otherwise.
         key: u64,
     } -> Token;
-    /// Hands over approvals. The next command of this application that needs them uses them up.
+    /// Submits approvals. The application's next command that needs them consumes the token.
     42 ApproveToken<'a> {
         /// The token.
         data: &'a [u8],
-        /// Who approved it.
+        /// The signatures of the approvers.
         approvals: List<Approval<'a>>,
     } -> ();
-    /// Forgets tokens of this application, or of all for admins.
+    /// Deletes the application's quorum tokens.
     43 DeleteTokens {
-        /// Whether those of others, too.
+        /// Whether to delete the tokens of all applications. Admins only.
         all: bool,
     } -> ();
-    /// Seals a user for another cluster, as [`ExportKeyReplica`] does keys. For admins.
+    /// Seals a user for a cloned cluster. Admins only.
     44 ExportUserReplica<'a> {
         /// The role.
         role: Role,
         /// The name.
         name: &'a [u8],
     } -> Replica;
-    /// Takes in what [`ExportUserReplica`] gave. The user has the password that it had there. For admins.
+    /// Imports a user replica, including its password. Admins only.
     45 ImportUserReplica<'a> {
-        /// What another cluster gave.
+        /// The reply to [`ExportUserReplica`] from the other cluster.
         sealed: &'a [u8],
     } -> User;
-    /// Ends some objects and crypto users of an HSM for development. For admins.
+    /// Deletes one batch of the objects and crypto users of a development HSM. Admins only.
     46 ClearToken {} -> Cleared;
-    /// Gives the token of an HSM for development another name. For admins.
+    /// Sets the token label of a development HSM. Admins only.
     47 SetTokenLabel<'a> {
-        /// The name, at most 32 bytes of UTF-8.
+        /// The label: at most 32 bytes of UTF-8.
         label: &'a [u8],
     } -> ();
     /// Verifies the password of the logged-in user again, and permits one use of a key with
@@ -404,55 +410,55 @@ commands! {
         password: &'a [u8],
     } -> ();
 
-    /// Begins a connection: nothing else is answered before.
+    /// Opens a connection. Every other command fails before it.
     64 Greet<'a> {
-        /// The [`VERSION`] of the application.
+        /// The client's protocol [`VERSION`].
         version: u16,
-        /// A ticket of the application, to join its other connections; empty for the first.
+        /// A ticket to join an existing application, or empty to start a new one.
         ticket: &'a [u8],
     } -> Greeting;
-    /// Lists users. For everybody.
+    /// Lists users. Needs no login.
     65 ListUsers {
-        /// Only those after this one; 0 for the first.
+        /// The id of the last user on the previous page, or 0.
         after: u32,
     } -> Users;
-    /// The objects that have all attributes of a template, with what they look like, by ascending handle.
+    /// Returns the objects that match a template, with their attributes, by ascending handle.
     66 FindObjects<'a> {
         /// The template.
         template: Attributes<'a>,
-        /// Only objects after this one; 0 for the first.
+        /// The last handle on the previous page, or 0.
         after: u64,
     } -> Objects;
-    /// What an object looks like now.
+    /// Returns the current attributes of an object.
     67 GetObject {
         /// The object.
         object: u64,
     } -> Object;
-    /// The secret attributes of a key that may be shown.
+    /// Returns the key material of an extractable key that is not sensitive.
     68 RevealKey {
         /// The key.
         key: u64,
     } -> Revealed;
-    /// Random bytes.
+    /// Generates random bytes.
     69 GenerateRandom {
-        /// How many, at most [`RANDOM_LENGTH_MAX`].
+        /// The number of bytes, at most [`RANDOM_LENGTH_MAX`].
         length: u16,
     } -> Data;
-    /// The tokens that there are: those of the user, or all for admins.
+    /// Lists the user's pending quorum tokens, or those of all users for an admin.
     70 ListTokens {} -> Tokens;
-    /// What the cluster demands of its admins. For everybody.
+    /// Returns the cluster's policies. Needs no login.
     71 GetPolicies {} -> Policies;
-    /// Who may use a key, and who must approve that. For those who see it.
+    /// Returns the owner, sharers and quorums of a key that the caller can see.
     72 GetAccess {
         /// The key.
         key: u64,
     } -> Access;
-    /// The keys of all users, by their handles alone. For admins.
+    /// Lists the handles of all users' keys. Admins only.
     73 ListKeys {
-        /// Only keys after this one; 0 for the first.
+        /// The last handle on the previous page, or 0.
         after: u64,
     } -> Keys;
-    /// Who may connect. For everybody.
+    /// Lists the trust anchors. Needs no login.
     74 ListTrustAnchors {} -> TrustAnchors;
     /// Returns the state of the token that other applications can change. Needs no login.
     75 GetTokenState<'a> {
@@ -461,14 +467,15 @@ commands! {
         /// The admin whose failed logins are reported.
         admin: &'a [u8],
     } -> TokenState;
-    /// Whether a secret key's users can read the keys that are wrapped under it. For admins.
+    /// Returns whether a secret key's users can read the keys that are wrapped under it. Admins
+    /// only.
     76 ExposesWrappedKeys {
         /// The key.
         key: u64,
     } -> bool;
-    /// Encrypts.
+    /// Encrypts data in a single part.
     80 Encrypt<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
@@ -477,9 +484,9 @@ commands! {
         /// The data, at most [`DATA_LENGTH_MAX`] bytes.
         data: &'a [u8],
     } -> Data;
-    /// Decrypts.
+    /// Decrypts data in a single part.
     81 Decrypt<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
@@ -488,9 +495,9 @@ commands! {
         /// The data, at most [`DATA_LENGTH_MAX`] bytes.
         data: &'a [u8],
     } -> Data;
-    /// Makes a signature or MAC. Mechanisms of RSA and ECDSA with a hash take the digest.
+    /// Generates a signature or MAC. RSA and ECDSA mechanisms that name a hash take the digest.
     82 Sign<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
@@ -499,9 +506,9 @@ commands! {
         /// The data, at most [`DATA_LENGTH_MAX`] bytes.
         data: &'a [u8],
     } -> Data;
-    /// Verifies a MAC. Signatures need no key that is secret: applications verify them.
+    /// Verifies a MAC. Clients verify signatures themselves, because that needs no secret.
     83 Verify<'a> {
-        /// How.
+        /// The mechanism.
         mechanism: u32,
         /// The parameters of the mechanism.
         parameter: Parameter<'a>,
@@ -515,19 +522,19 @@ commands! {
 }
 
 crate::message! {
-    /// The answer to Greet.
+    /// The reply to Greet.
     Greeting {
-        /// The name of the cluster.
+        /// The token label.
         label: String,
-        /// What tells it from others: 16 hexadecimal digits.
+        /// The cluster's serial number: 16 hexadecimal digits.
         serial: String,
-        /// Whether the HSM is for development, with short passwords.
+        /// Whether this is a development HSM, which allows short passwords.
         is_for_development: bool,
-        /// Whether the user `admin` has a password.
+        /// Whether the cluster has an admin.
         is_activated: bool,
-        /// The certificate of the cluster in DER; empty without one.
+        /// The cluster certificate in DER, or empty.
         certificate: Vec<u8>,
-        /// Who the application is.
+        /// The application's login status.
         state: LoginStatus,
     }
     /// The reply to GetTokenState.
@@ -545,47 +552,47 @@ crate::message! {
         /// The same for the admin.
         admin_attempts: u8,
     }
-    /// Who an application is now.
+    /// The login status of an application.
     LoginStatus {
-        /// Lets further connections join, here and at the cluster's other HSMs. A secret.
+        /// A secret with which further connections join the application, on any HSM of the cluster.
         ticket: Secret<Vec<u8>>,
-        /// The role; nothing while nobody is logged in.
+        /// The user's role, or empty without a login.
         role: List<Role>,
         /// The name of the user.
         name: String,
-        /// What the user must sign before it is logged in, with [`VerifyMfa`]; empty where the password was enough.
+        /// The challenge to sign for [`VerifyMfa`], or empty if the password was sufficient.
         challenge: Vec<u8>,
     }
     /// A user.
     User {
-        /// Its place among users.
+        /// The position in the list of users.
         id: u32,
         /// The role.
         role: Role,
         /// The name.
         name: String,
-        /// Whether wrong passwords locked it.
+        /// Whether wrong passwords have locked the user out.
         is_locked: bool,
-        /// Whether it must sign when it logs in.
+        /// Whether logins require MFA.
         has_mfa: bool,
-        /// Whether it has a key to approve things with.
+        /// Whether the user has a key for approvals.
         can_approve: bool,
     }
-    /// The answer to ListUsers.
+    /// The reply to ListUsers.
     Users {
-        /// The users, by place.
+        /// The users, by ascending id.
         users: List<User>,
         /// Whether there are more.
         has_more: bool,
     }
-    /// An object, and what it looked like when the answer was made.
+    /// An object with its attributes at the time of the reply.
     Object {
         /// Its handle.
         handle: u64,
-        /// Its attributes but secret ones, as [`Attributes::read`] takes them.
+        /// All attributes except key material, encoded for [`Attributes::read`].
         attributes: Vec<u8>,
     }
-    /// The answer to FindObjects.
+    /// The reply to FindObjects.
     Objects {
         /// The objects, by ascending handle.
         objects: List<Object>,
@@ -599,29 +606,29 @@ crate::message! {
         /// The private key.
         private: Object,
     }
-    /// A new key, and what restores it.
+    /// A new key and its encapsulation.
     Encapsulated {
         /// The key.
         key: Object,
-        /// What the other side needs.
+        /// The encapsulation, for the holder of the private key.
         ciphertext: Vec<u8>,
     }
-    /// The secret attributes of a key.
+    /// The key material of a key.
     Revealed {
-        /// As [`Attributes::read`] takes them.
+        /// The attributes, encoded for [`Attributes::read`].
         attributes: Secret<Vec<u8>>,
     }
-    /// The answer to NewChallenge.
+    /// The reply to NewChallenge.
     Challenge {
-        /// What is to be signed in place of a SHA-256 digest (PKCS #1 v1.5).
+        /// The value to sign as if it were a SHA-256 digest (PKCS #1 v1.5).
         digest: [u8; 32],
     }
-    /// The answer to NewToken.
+    /// The reply to NewToken.
     Token {
-        /// What it is about: [`TOKEN_LENGTH`] bytes, whose SHA-256 is to be signed.
+        /// The token: [`TOKEN_LENGTH`] bytes, whose SHA-256 approvers sign.
         data: Vec<u8>,
     }
-    /// Somebody's approval of a token.
+    /// One user's approval of a token.
     Approval<'a> {
         /// The role.
         role: Role,
@@ -630,96 +637,96 @@ crate::message! {
         /// The signature over the token's SHA-256 (PKCS #1 v1.5).
         signature: &'a [u8],
     }
-    /// A token that waits to be used.
+    /// A quorum token that has not been used.
     PendingToken {
-        /// Whose it is.
+        /// The user who requested it.
         user: String,
-        /// What it is for.
+        /// The service that it covers.
         service: Service,
         /// The key, or 0.
         key: u64,
-        /// How many approvals it needs.
+        /// The number of approvals required.
         needed: u8,
-        /// How many it has.
+        /// The number of approvals submitted.
         approvals: u8,
-        /// For how many seconds it is still good.
+        /// The remaining lifetime.
         seconds: u16,
     }
-    /// The answer to ListTokens.
+    /// The reply to ListTokens.
     Tokens {
         /// The tokens, at most 255.
         tokens: List<PendingToken>,
     }
-    /// The answer to GetPolicies.
+    /// The reply to GetPolicies.
     Policies {
-        /// How many admins must approve changes of users; 0 if none.
+        /// The quorum of [`Service::User`], or 0.
         user: u8,
-        /// The same for changes of these numbers.
+        /// The quorum of [`Service::Quorum`], or 0.
         quorum: u8,
-        /// The same for changes of trust anchors.
+        /// The quorum of [`Service::Cluster`], or 0.
         cluster: u8,
-        /// What wrong passwords of admins cost.
+        /// The lockout policy.
         lockout: LockoutPolicy,
-        /// For how many seconds a token is good that nobody has approved.
+        /// The lifetime of a token without approvals.
         generated_seconds: u16,
-        /// The same from its first approval on.
+        /// The lifetime of a token from its first approval.
         approved_seconds: u16,
     }
-    /// An authority whose certificates let programs connect.
+    /// A CA certificate for verifying client certificates.
     TrustAnchor {
-        /// What tells it from the others.
+        /// The number that identifies it.
         number: u8,
         /// Its certificate in DER.
         certificate: Vec<u8>,
     }
-    /// The answer to ListTrustAnchors.
+    /// The reply to ListTrustAnchors.
     TrustAnchors {
-        /// The authorities.
+        /// The trust anchors.
         anchors: List<TrustAnchor>,
-        /// Whether programs need a certificate.
+        /// Whether clients must present a certificate.
         is_required: bool,
     }
-    /// The answer to ClearToken.
+    /// The reply to ClearToken.
     Cleared {
-        /// Whether something was ended, and there may be more.
+        /// Whether anything was deleted, in which case more may remain.
         has_more: bool,
     }
-    /// Something that another cluster takes in, and nobody else can read.
+    /// A key or user that only a cloned cluster can open.
     Replica {
-        /// The bytes.
+        /// The sealed replica.
         sealed: Vec<u8>,
     }
-    /// The answer to GetAccess.
+    /// The reply to GetAccess.
     Access {
         /// The name of the crypto user who owns the key.
         owner: String,
-        /// The names of those who may use it besides.
+        /// The names of the users that the key is shared with.
         shared_with: List<String>,
-        /// How many of them must approve its changes; 0 if none.
+        /// The quorum of [`Service::KeyManagement`], or 0.
         manage_quorum: u8,
-        /// The same for its uses.
+        /// The quorum of [`Service::KeyUsage`], or 0.
         use_quorum: u8,
     }
     /// A key as admins see it.
     Key {
         /// Its handle.
         handle: u64,
-        /// Whether it may wrap those that only trusted keys wrap.
+        /// The value of `CKA_TRUSTED`.
         is_trusted: bool,
     }
-    /// The answer to ListKeys.
+    /// The reply to ListKeys.
     Keys {
         /// The keys, by ascending handle.
         keys: List<Key>,
         /// Whether there are more.
         has_more: bool,
     }
-    /// An operation of several parts.
+    /// The reply to InitOperation.
     OperationStarted {
-        /// Its number.
+        /// The id of the operation.
         operation: u32,
     }
-    /// What came out.
+    /// The output of an operation.
     Data {
         /// The bytes.
         data: Secret<Vec<u8>>,

@@ -1,22 +1,22 @@
-//! The attributes of objects (PKCS#11 3.1 §4): their numbers, what their values look like, and lists of them as they travel
-//! and are stored. What an attribute means, and who may set it, is the HSM's to decide.
+//! Object attributes (PKCS#11 3.1 §4): their numbers, their value types, and the encoding of
+//! attribute lists for transport and storage. The HSM defines their meaning and who may set them.
 
 use std::collections::BTreeMap;
 
 use crate::wire::{Field, Malformed, Reader};
 
-/// What the value of an attribute looks like.
+/// The type of an attribute's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// One byte, 0 or 1.
     Flag,
-    /// A number of eight bytes, big endian.
+    /// A big-endian integer of eight bytes.
     Number,
-    /// Any bytes, also texts, DER and great numbers.
+    /// Arbitrary bytes, including text, DER and big integers.
     Bytes,
-    /// Nothing, or a date as eight digits.
+    /// Empty, or a date of eight digits.
     Date,
-    /// Numbers one after the other.
+    /// A sequence of numbers.
     Numbers,
     /// A list of attributes.
     Template,
@@ -29,7 +29,7 @@ macro_rules! attributes {
             pub const $name: u32 = $number;
         )*
 
-        /// What the value of an attribute looks like; none of what this version does not know.
+        /// Returns the value type of an attribute, or `None` if it is unknown.
         pub fn kind(number: u32) -> Option<Kind> {
             match number {
                 $($number => Some(Kind::$kind),)*
@@ -37,7 +37,7 @@ macro_rules! attributes {
             }
         }
 
-        /// The name of an attribute without its prefix, for messages.
+        /// Returns the name of an attribute without its prefix, for messages.
         pub fn name(number: u32) -> Option<&'static str> {
             match number {
                 $($number => Some(stringify!($name)),)*
@@ -114,7 +114,7 @@ attributes! {
     0x4000_0212 UNWRAP_TEMPLATE Template;
     0x4000_0213 DERIVE_TEMPLATE Template;
     0x4000_0600 ALLOWED_MECHANISMS Numbers;
-    // Of this HSM alone. SHARE_WITH is for templates: names of crypto users, with a comma between them.
+    // Vendor attributes. SHARE_WITH occurs only in templates, as comma-separated crypto user names.
     0x8000_5301 SHARE_WITH Bytes;
     0x8000_5302 SHARED_WITH Numbers;
     0x8000_5303 MANAGE_QUORUM Number;
@@ -125,7 +125,7 @@ attributes! {
     0x8000_5306 FORMER_WRAPPING_KEY Flag;
 }
 
-/// What a number is that cannot be told (`CK_UNAVAILABLE_INFORMATION`).
+/// `CK_UNAVAILABLE_INFORMATION`.
 pub const UNAVAILABLE: u64 = u64::MAX;
 
 /// Values of [`CLASS`].
@@ -190,55 +190,57 @@ pub mod key_type {
     }
 }
 
-/// Encoded attributes: (number u32, length u16, value) each, by ascending number, none twice.
+/// An encoded attribute list. Each entry is number (u32), length (u16) and value, in strictly
+/// ascending order of number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attributes<'a>(&'a [u8]);
 
 impl<'a> Attributes<'a> {
-    /// The attributes that `bytes` encode.
+    /// Validates an encoded attribute list. Unknown attributes are accepted with any value, so that
+    /// the HSM can report them.
     ///
     /// # Errors
-    /// [`Malformed`] when they are not in order, or a value is not of its attribute's kind. Numbers that this version does
-    /// not know are let through, with any value: the HSM names them in its answer.
+    /// [`Malformed`] if the entries are out of order or a value has the wrong type.
     pub fn read(bytes: &'a [u8]) -> Result<Self, Malformed> {
         check(bytes, DEPTH_MAX)?;
         Ok(Self(bytes))
     }
 
-    /// The same without a check, of bytes that were read or encoded before. Others would only hide attributes.
+    /// Wraps bytes that are already validated or were encoded locally. Invalid bytes are safe, but
+    /// hide the attributes that follow them.
     pub const fn from_encoded(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
 
-    /// None at all.
+    /// Returns an empty list.
     pub const fn empty() -> Self {
         Self(&[])
     }
 
-    /// The bytes that encode them.
+    /// Returns the encoded bytes.
     pub fn bytes(&self) -> &'a [u8] {
         self.0
     }
 
-    /// Each with its value, by ascending number.
+    /// Iterates over numbers and values, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &'a [u8])> + use<'a> {
         let mut reader = Reader::new(self.0);
         std::iter::from_fn(move || Some((reader.field().ok()?, reader.field().ok()?)))
     }
 
-    /// The value of one.
+    /// Returns the value of an attribute.
     pub fn get(&self, number: u32) -> Option<&'a [u8]> {
         self.iter()
             .take_while(|(found, _)| *found <= number)
             .find_map(|(found, value)| (found == number).then_some(value))
     }
 
-    /// The value of a flag.
+    /// Returns the value of a boolean attribute.
     pub fn flag(&self, number: u32) -> Option<bool> {
         self.get(number).map(|value| value == [1])
     }
 
-    /// The value of a number.
+    /// Returns the value of a numeric attribute.
     pub fn number(&self, number: u32) -> Option<u64> {
         self.get(number)?.try_into().ok().map(u64::from_be_bytes)
     }
@@ -282,7 +284,7 @@ impl<'a> Field<'a> for Attributes<'a> {
     }
 }
 
-/// A template may hold no other: deeper ones have no meaning.
+/// A nested template may not contain another, because that has no meaning.
 const DEPTH_MAX: u8 = 1;
 
 fn check(bytes: &[u8], depth: u8) -> Result<(), Malformed> {
@@ -291,7 +293,9 @@ fn check(bytes: &[u8], depth: u8) -> Result<(), Malformed> {
     while reader.end().is_err() {
         let number: u32 = reader.field()?;
         let value: &[u8] = reader.field()?;
-        if previous.is_some_and(|previous| previous >= number) || !suits(number, value, depth) {
+        if previous.is_some_and(|previous| previous >= number)
+            || !has_valid_type(number, value, depth)
+        {
             return Err(Malformed);
         }
         previous = Some(number);
@@ -299,8 +303,8 @@ fn check(bytes: &[u8], depth: u8) -> Result<(), Malformed> {
     Ok(())
 }
 
-/// Whether `value` is of the kind of its attribute.
-fn suits(number: u32, value: &[u8], depth: u8) -> bool {
+/// Whether `value` has the type of the attribute `number`.
+fn has_valid_type(number: u32, value: &[u8], depth: u8) -> bool {
     match kind(number) {
         Some(Kind::Flag) => matches!(value, [0 | 1]),
         Some(Kind::Number) => value.len() == size_of::<u64>(),
@@ -313,12 +317,12 @@ fn suits(number: u32, value: &[u8], depth: u8) -> bool {
     }
 }
 
-/// Attributes to be changed, by number.
+/// A mutable set of attributes.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct AttributeSet(BTreeMap<u32, Vec<u8>>);
 
 impl AttributeSet {
-    /// A copy of `attributes`.
+    /// Copies `attributes`.
     pub fn from_attributes(attributes: Attributes<'_>) -> Self {
         let copied = attributes
             .iter()
@@ -326,49 +330,49 @@ impl AttributeSet {
         Self(copied.collect())
     }
 
-    /// Sets one.
+    /// Sets an attribute.
     pub fn set(&mut self, number: u32, value: impl Into<Vec<u8>>) {
         self.0.insert(number, value.into());
     }
 
-    /// Sets a flag.
+    /// Sets a boolean attribute.
     pub fn set_flag(&mut self, number: u32, value: bool) {
         self.set(number, [u8::from(value)]);
     }
 
-    /// Sets a number.
+    /// Sets a numeric attribute.
     pub fn set_number(&mut self, number: u32, value: u64) {
         self.set(number, value.to_be_bytes());
     }
 
-    /// Takes one out.
+    /// Removes an attribute and returns its value.
     pub fn take(&mut self, number: u32) -> Option<Vec<u8>> {
         self.0.remove(&number)
     }
 
-    /// The value of one.
+    /// Returns the value of an attribute.
     pub fn get(&self, number: u32) -> Option<&[u8]> {
         self.0.get(&number).map(Vec::as_slice)
     }
 
-    /// The value of a flag; false where it is missing.
+    /// Returns the value of a boolean attribute, or false if it is missing.
     pub fn flag(&self, number: u32) -> bool {
         self.get(number) == Some(&[1])
     }
 
-    /// The value of a number.
+    /// Returns the value of a numeric attribute.
     pub fn number(&self, number: u32) -> Option<u64> {
         self.get(number)?.try_into().ok().map(u64::from_be_bytes)
     }
 
-    /// Each with its value, by ascending number.
+    /// Iterates over numbers and values, in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = (u32, &[u8])> {
         self.0
             .iter()
             .map(|(number, value)| (*number, value.as_slice()))
     }
 
-    /// The bytes that [`Attributes::read`] takes.
+    /// Encodes the set for [`Attributes::read`].
     pub fn encode(&self) -> Vec<u8> {
         let length = self.0.values().map(|value| value.len() + 6).sum();
         let mut out = Vec::with_capacity(length);

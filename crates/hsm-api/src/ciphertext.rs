@@ -1,5 +1,5 @@
-//! The header of a symmetric ciphertext, whose layout `docs/reference/formats.md` draws. The key process writes it; the service reads
-//! from it which material a ciphertext was made with.
+//! The header of a symmetric KMS ciphertext. The key process writes it, and the service reads the
+//! key material id from it. `docs/reference/formats.md` has the layout.
 
 use crate::key::MaterialId;
 
@@ -23,7 +23,7 @@ pub const HEADER_LENGTH: usize = PREFIX.len()
     + COMMITMENT_LENGTH
     + NONCE_LENGTH;
 
-/// Which operation made a ciphertext.
+/// The operation that produced a ciphertext.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maker {
     /// Encrypt and ReEncrypt.
@@ -32,16 +32,16 @@ pub enum Maker {
     DataKey = 3,
 }
 
-/// What stands before the encrypted bytes.
+/// The fields that precede the encrypted bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header<'h> {
-    /// What made it.
+    /// The operation that produced the ciphertext.
     pub maker: Maker,
-    /// The material of the key.
+    /// The id of the key material.
     pub material_id: &'h MaterialId,
-    /// Makes the message key another one each time.
+    /// Makes each message key unique.
     pub salt: &'h [u8; SALT_LENGTH],
-    /// Ties the ciphertext to its message key.
+    /// Binds the ciphertext to its message key.
     pub commitment: &'h [u8; COMMITMENT_LENGTH],
     /// The nonce of AES-GCM.
     pub nonce: &'h [u8; NONCE_LENGTH],
@@ -76,7 +76,7 @@ impl<'h> Header<'h> {
     }
 }
 
-/// The material that a ciphertext was made with. Reads no further: whether the rest is right is for the key process to say.
+/// Returns the key material id of a ciphertext. Only the key process validates the remainder.
 pub fn material_id(ciphertext: &[u8]) -> Option<&MaterialId> {
     beginning(ciphertext).map(|(_, material_id, _)| material_id)
 }

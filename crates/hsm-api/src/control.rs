@@ -1,5 +1,6 @@
-//! What the service and an HSM say to each other. The service starts the HSM, gives it what it stored, and stores what it is
-//! given; it learns no key, and nothing of what a key may do. A command's number is never reused.
+//! The control protocol between the service and an HSM. The service starts the HSM, loads its
+//! stored records and stores its transactions. It sees neither keys nor their attributes. Command
+//! numbers are never reused.
 
 use crate::command::UnsealProgress;
 use crate::status::Status;
@@ -8,164 +9,168 @@ use crate::wire::List;
 
 pub use crate::table::Command;
 
-/// The most bytes of records in a message, either way: the rest follows in the next.
+/// The maximum size of the records in one message, in either direction.
 pub const RECORDS_LENGTH_MAX: usize = 60 * 1024;
-/// The longest record.
+/// The maximum length of a record.
 pub const RECORD_LENGTH_MAX: usize = 40 * 1024;
 
 commands! {
-    /// Answered in every phase: Empty, Sealed, Open once the cluster is, Failed.
+    /// Returns the phase: Empty, Sealed, Open once unsealed, or Failed. Available in every phase.
     1 GetStatus {} -> Status;
-    /// Hands over the bytes of `hsm.seal`. First.
+    /// Loads the contents of `hsm.seal`. This is the first step.
     3 LoadSeal<'a> {
-        /// The file's bytes.
+        /// The contents of the file.
         seal: &'a [u8],
     } -> ();
-    /// Offers the unseal secret, as to the key process of the KMS.
+    /// Submits an unseal secret, as for the KMS key process.
     4 Unseal<'a> {
-        /// Key file, passphrase or one share, in a box to the exchange key.
+        /// A key file, passphrase or share, encrypted to the exchange key.
         secret: &'a [u8],
     } -> UnsealProgress;
-    /// Makes or opens the cluster, and forgets the domain. Answers with what proves the cluster to its owner, while the domain
-    /// is there.
+    /// Creates or opens the cluster, and then drops the domain. The reply contains the cluster's
+    /// certificates, because signing them needs the domain.
     16 OpenCluster<'a> {
-        /// The bytes of the cluster's seal; empty for a new cluster.
+        /// The cluster's seal, or empty to create a cluster.
         seal: &'a [u8],
         /// The name of the cluster.
         label: &'a [u8],
-        /// Whether it is for development: short passwords are good enough.
+        /// Whether this is a development cluster, which allows short passwords.
         is_for_development: bool,
     } -> ClusterSeal;
-    /// Makes the first admin, `admin`, and the first crypto user, `user`, with one password. For development, and for a cluster
-    /// that has no records: what comes back is to be stored, and then handed over as any other.
+    /// Creates the admin `admin` and the crypto user `user` in a development cluster without
+    /// records. The service stores the returned transaction and loads it like any other records.
     19 CreateInitialUsers<'a> {
-        /// The password of both.
+        /// The password of both users.
         password: &'a [u8],
     } -> Changes;
-    /// Hands over stored records, in any order, until there are no more.
+    /// Loads a batch of stored records, in any order.
     17 LoadRecords<'a> {
         /// The records.
         records: List<StoredRecord<'a>>,
     } -> ();
-    /// Says that these were all. From here on applications are answered.
+    /// Ends loading, and starts serving applications.
     18 Serve<'a> {
-        /// The stored head; empty if there is none.
+        /// The stored head, or empty if there is none.
         head: &'a [u8],
-        /// The cluster's certificate in DER, which its owner signed; empty without one.
+        /// The cluster certificate that the owner signed, in DER, or empty.
         certificate: &'a [u8],
     } -> ();
-    /// Hands over changes that another HSM of the cluster made. They are stored, and take effect here, too. What this one
-    /// had given to be stored is worked out again, as far as it is still needed.
+    /// Applies a stored transaction from another HSM of the cluster. This HSM revalidates the
+    /// changes of its own unsettled transaction and offers them again.
     21 Apply<'a> {
-        /// Their number, the one after the last.
+        /// The sequence number, which must follow the current one.
         sequence: u64,
-        /// Records that are new or replace others.
+        /// The records that were created or replaced.
         records: List<StoredRecord<'a>>,
-        /// Records that end.
+        /// The ids of the deleted records.
         deleted: List<u64>,
         /// The new head.
         head: &'a [u8],
     } -> ();
-    /// Tells what the HSM is busy with, for metrics.
+    /// Returns usage counts for metrics.
     22 GetUsage {} -> Usage;
 
-    /// Waits until there is something to store, and gives it. To be asked on the second socket, which it keeps.
+    /// Waits for the next transaction and returns it. It blocks its socket, so the service sends it
+    /// on the second one.
     32 TakeChanges {} -> Changes;
-    /// Says that changes are durable, and that every other HSM of the cluster has them: they take effect, and whoever asked for
-    /// them is answered.
+    /// Reports that a transaction is durable and applied on every other HSM of the cluster. Its
+    /// changes take effect and their clients get a reply.
     33 Confirm {
-        /// The sequence that they came with.
+        /// The sequence number of the transaction.
         sequence: u64,
     } -> ();
-    /// Says that changes are not stored, and will not be.
+    /// Reports that a transaction was not stored and never will be.
     34 Abandon {
-        /// The sequence that they came with.
+        /// The sequence number of the transaction.
         sequence: u64,
     } -> ();
 }
 
 crate::message! {
-    /// A record as it is stored.
+    /// A stored record.
     StoredRecord<'a> {
-        /// Its name.
+        /// The record id.
         id: u64,
-        /// Its bytes.
+        /// The sealed value.
         value: &'a [u8],
     }
     /// A record to be stored.
     Record {
-        /// Its name.
+        /// The record id.
         id: u64,
-        /// Its bytes.
+        /// The sealed value.
         value: Vec<u8>,
     }
-    /// The answer to OpenCluster.
+    /// The reply to OpenCluster.
     ClusterSeal {
-        /// What must be durable before anything else of the cluster is; empty if nothing changed.
+        /// The seal of a new cluster, which must be durable before any of its records. Empty for an
+        /// existing cluster.
         seal: Vec<u8>,
-        /// The public key of the cluster, a DER SubjectPublicKeyInfo: what applications know it by.
+        /// The cluster's TLS public key as a DER SubjectPublicKeyInfo, which clients pin.
         public: Vec<u8>,
-        /// What proves it to its owner.
+        /// The certificates with which the owner verifies the cluster.
         certificates: ClusterCertificates,
     }
-    /// What proves to its owner that an HSM of this domain made a cluster's key. All in DER.
+    /// Proof that an HSM of this domain generated a cluster's key. All fields are DER.
     ClusterCertificates {
-        /// The request for the cluster's certificate, PKCS #10.
+        /// The cluster's certificate signing request (PKCS #10).
         request: Vec<u8>,
-        /// The certificate of the HSM, with the same key.
+        /// The HSM certificate, for the same key.
         hsm: Vec<u8>,
-        /// The certificate of the key that signed it.
+        /// The hardware certificate, which issued the HSM certificate.
         hardware: Vec<u8>,
-        /// The certificate that signed that: the root of the domain.
+        /// The domain's root certificate, which issued the hardware certificate.
         root: Vec<u8>,
     }
-    /// What an HSM is busy with.
+    /// The usage counts of an HSM.
     Usage {
-        /// Connections of applications.
+        /// The number of client connections.
         connections: u32,
-        /// Applications.
+        /// The number of applications.
         applications: u32,
-        /// Keys that last.
+        /// The number of token keys.
         token_keys: u32,
-        /// Keys of sessions.
+        /// The number of session keys.
         session_keys: u32,
-        /// Users.
+        /// The number of users.
         users: u32,
-        /// How many there may be.
+        /// The maximum number of users.
         users_max: u32,
     }
-    /// Something that the audit log shall have.
+    /// An entry for the audit log.
     Event {
-        /// Counts the events of a cluster, without gaps.
+        /// Numbers the events of a cluster, without gaps.
         sequence: u64,
-        /// When, in milliseconds since the Unix epoch.
+        /// Milliseconds since the Unix epoch.
         time: u64,
-        /// What was done, by the name that AWS CloudHSM's log has for it.
+        /// The opcode, as in the audit log of AWS CloudHSM.
         operation: String,
-        /// How it deleted: the number of a [`ErrorCode`](crate::error::ErrorCode), or 0.
+        /// The number of an [`ErrorCode`](crate::error::ErrorCode), or 0 for success.
         outcome: u16,
-        /// Who did it; empty for nobody who is known.
+        /// The name of the caller, or empty if there is none.
         user: String,
-        /// On whom, if on a user.
+        /// The name of the affected user, or empty.
         subject: String,
-        /// On what, if on an object; else 0.
+        /// The handle of the affected object, or 0.
         object: u64,
     }
-    /// What is to be stored in one transaction, if the stored head is that of sequence `follows`.
+    /// A transaction, to be stored atomically if the stored head has the sequence number
+    /// `previous`.
     Changes {
-        /// Their number.
+        /// The sequence number.
         sequence: u64,
-        /// The number of the changes before, 0 if there are none.
+        /// The sequence number of the preceding transaction, or 0.
         previous: u64,
-        /// Records that are new or replace others.
+        /// The records to create or replace.
         records: List<Record>,
-        /// Records that end.
+        /// The ids of the records to delete.
         deleted: List<u64>,
-        /// What the audit log shall have.
+        /// The entries for the audit log.
         events: List<Event>,
         /// The new head.
         head: Vec<u8>,
-        /// Whether the HSM wiped itself: it ends when these are confirmed, and is not to be started again.
+        /// Whether the HSM has zeroized itself. It exits after the confirmation, and must never be
+        /// started again.
         is_zeroized: bool,
     }
 }

@@ -1,4 +1,4 @@
-//! The mechanisms of an HSM (PKCS#11 3.1 §6): one table that the library lists and the HSM decides by.
+//! The mechanism table (PKCS#11 3.1 §6), which the library lists and the HSM enforces.
 
 mod validation;
 
@@ -10,7 +10,7 @@ pub const GCM_IV_BYTES: usize = 12;
 crate::numbers! {
     /// A hash function.
     Hash: u8 {
-        /// SHA-1, for peers that know no other.
+        /// SHA-1, for legacy peers.
         Sha1 = 1,
         /// SHA-224.
         Sha224 = 2,
@@ -32,7 +32,7 @@ crate::numbers! {
 }
 
 impl Hash {
-    /// The length of a digest in bytes.
+    /// Returns the length of a digest in bytes.
     pub fn bytes(self) -> usize {
         match self {
             Self::Sha1 => 20,
@@ -44,12 +44,12 @@ impl Hash {
     }
 }
 
-/// What a mechanism does, apart from its hash.
+/// The algorithm of a mechanism, without its hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
-    /// Makes an RSA key pair.
+    /// RSA key pair generation.
     RsaKeyPair,
-    /// RSA with the padding of PKCS #1 v1.5. Without a hash it takes what is to be padded.
+    /// RSA with PKCS #1 v1.5 padding. Without a hash, the input is padded as it is.
     RsaPkcs,
     /// RSA without padding.
     RsaRaw,
@@ -57,73 +57,74 @@ pub enum Family {
     RsaPss,
     /// RSAES-OAEP.
     RsaOaep,
-    /// RSAES-OAEP of an AES key, and AES key wrap with padding under that.
+    /// RSAES-OAEP of a temporary AES key, followed by AES key wrap with padding under that key.
     RsaAesWrap,
-    /// Makes a key pair on a curve of prime order.
+    /// Key pair generation on a curve of prime order.
     EcKeyPair,
     /// ECDSA.
     Ecdsa,
     /// Elliptic curve Diffie-Hellman.
     Ecdh,
-    /// Makes an Ed25519 or Ed448 key pair.
+    /// Ed25519 or Ed448 key pair generation.
     EdwardsKeyPair,
-    /// Generates an X25519 key pair.
+    /// X25519 key pair generation.
     MontgomeryKeyPair,
     /// Ed25519 and Ed448.
     Eddsa,
-    /// Makes an ML-DSA key pair.
+    /// ML-DSA key pair generation.
     MlDsaKeyPair,
     /// ML-DSA.
     MlDsa,
     /// HashML-DSA, which signs digests.
     HashMlDsa,
-    /// Makes an ML-KEM key pair.
+    /// ML-KEM key pair generation.
     MlKemKeyPair,
     /// ML-KEM.
     MlKem,
-    /// Makes an AES key.
+    /// AES key generation.
     AesKey,
-    /// AES, block by block.
+    /// AES in ECB mode.
     AesEcb,
-    /// AES in CBC mode, of whole blocks.
+    /// AES in CBC mode, without padding.
     AesCbc,
-    /// The same with the padding of PKCS #7.
+    /// AES in CBC mode, with PKCS #7 padding.
     AesCbcPad,
     /// AES in counter mode.
     AesCtr,
     /// AES in Galois/counter mode.
     AesGcm,
-    /// The MAC of AES.
+    /// AES-CMAC.
     AesCmac,
-    /// Derives a key by encrypting data with AES.
+    /// Key derivation by AES encryption of data.
     AesDerive,
     /// AES key wrap (RFC 3394).
     AesKeyWrap,
     /// AES key wrap with padding (RFC 5649).
     AesKeyWrapPadded,
-    /// AES key wrap of what was padded as PKCS #7 has it, to whole blocks of eight bytes.
+    /// AES key wrap after PKCS #7 padding to a multiple of eight bytes.
     AesKeyWrapPkcs7,
-    /// Makes a secret of any length.
+    /// Generation of a generic secret.
     GenericSecret,
     /// HMAC.
     Hmac,
-    /// A hash alone.
+    /// A message digest.
     Digest,
     /// HKDF (RFC 5869).
     Hkdf,
-    /// The KDF in counter mode of SP 800-108.
+    /// The counter mode KDF of SP 800-108.
     CounterKdf,
 }
 
-/// What a mechanism can be used for, as the bits of `CK_MECHANISM_INFO`.
+/// The functions that a mechanism supports, as the flags of `CK_MECHANISM_INFO`.
 pub mod uses {
     /// `CKF_MESSAGE_ENCRYPT`.
     pub const MESSAGE_ENCRYPT: u32 = 0x2;
     /// `CKF_MESSAGE_DECRYPT`.
     pub const MESSAGE_DECRYPT: u32 = 0x4;
-    /// `CKF_MESSAGE_SIGN`, `CKF_MESSAGE_VERIFY` and `CKF_MULTI_MESSAGE`: whatever signs takes messages too, also in parts.
+    /// `CKF_MESSAGE_SIGN`, `CKF_MESSAGE_VERIFY` and `CKF_MULTI_MESSAGE`, which all signature
+    /// mechanisms have.
     pub const MESSAGE_SIGNATURE: u32 = 0x8 | 0x10 | 0x20;
-    /// `CKF_MULTI_MESSAGE`: messages may come in parts.
+    /// `CKF_MULTI_MESSAGE`: a message may have several parts.
     pub const MULTI_MESSAGE: u32 = 0x20;
     /// `CKF_ENCRYPT`.
     pub const ENCRYPT: u32 = 0x100;
@@ -133,7 +134,7 @@ pub mod uses {
     pub const DIGEST: u32 = 0x400;
     /// `CKF_SIGN`.
     pub const SIGN: u32 = 0x800;
-    /// `CKF_SIGN_RECOVER` and `CKF_VERIFY_RECOVER`: signatures that show what was signed.
+    /// `CKF_SIGN_RECOVER` and `CKF_VERIFY_RECOVER`: signatures with message recovery.
     pub const RECOVERY: u32 = 0x1000 | 0x4000;
     /// `CKF_VERIFY`.
     pub const VERIFY: u32 = 0x2000;
@@ -147,7 +148,8 @@ pub mod uses {
     pub const UNWRAP: u32 = 0x4_0000;
     /// `CKF_DERIVE`.
     pub const DERIVE: u32 = 0x8_0000;
-    /// `CKF_EC_F_P`, `CKF_EC_NAMEDCURVE` and `CKF_EC_UNCOMPRESS`: what curves there are, and how they are named.
+    /// `CKF_EC_F_P`, `CKF_EC_NAMEDCURVE` and `CKF_EC_UNCOMPRESS`: named prime curves with
+    /// uncompressed points.
     pub const CURVES: u32 = 0x10_0000 | 0x80_0000 | 0x100_0000;
     /// `CKF_ENCAPSULATE`.
     pub const ENCAPSULATE: u32 = 0x1000_0000;
@@ -155,20 +157,20 @@ pub mod uses {
     pub const DECAPSULATE: u32 = 0x2000_0000;
 }
 
-/// A row of the table.
+/// A supported mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mechanism {
-    /// Its number (`CKM_…`).
+    /// The number (`CKM_…`).
     pub number: u32,
-    /// Its name without the prefix.
+    /// The name without its prefix.
     pub name: &'static str,
-    /// What it does.
+    /// The algorithm.
     pub family: Family,
-    /// With which hash.
+    /// The hash that the mechanism names, if any.
     pub hash: Option<Hash>,
-    /// What it can be used for.
+    /// The supported functions, as [`uses`] flags.
     pub uses: u32,
-    /// The smallest and the greatest key, in the unit that the standard has for the mechanism.
+    /// The minimum and maximum key size, in the unit that PKCS#11 specifies for the mechanism.
     pub sizes: (u32, u32),
 }
 
@@ -279,7 +281,8 @@ mechanisms! {
 }
 
 impl Mechanism {
-    /// The hash of what HashML-DSA signs, and the context; `None` for parameters that do not fit.
+    /// Returns the hash and context for HashML-DSA, or `None` if the parameter does not suit the
+    /// mechanism.
     pub fn prehash<'a>(&self, parameter: &Parameter<'a>) -> Option<(Hash, &'a [u8])> {
         match (self.hash, parameter) {
             (Some(hash), Parameter::None) => Some((hash, &[])),
@@ -296,7 +299,7 @@ impl Mechanism {
     }
 }
 
-/// The row of a mechanism.
+/// Looks up a mechanism by number.
 pub fn find(number: u32) -> Option<&'static Mechanism> {
     let found = TABLE.binary_search_by_key(&number, |mechanism| mechanism.number);
     TABLE.get(found.ok()?)
@@ -305,22 +308,22 @@ pub fn find(number: u32) -> Option<&'static Mechanism> {
 /// The parameters of a mechanism.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Parameter<'a> {
-    /// None.
+    /// No parameter.
     None,
     /// An initialization vector.
     Iv(&'a [u8]),
-    /// The first block of a counter.
+    /// The parameters of AES-CTR.
     Counter {
-        /// How many of its last bits count.
+        /// The number of low-order bits that form the counter.
         bits: u8,
-        /// The block.
+        /// The initial counter block.
         block: [u8; 16],
     },
-    /// Those of AES-GCM.
+    /// The parameters of AES-GCM.
     Gcm {
         /// The initialization vector.
         iv: &'a [u8],
-        /// What is authenticated but not encrypted.
+        /// The additional authenticated data.
         associated: &'a [u8],
         /// The length of the tag.
         tag_bits: u8,
@@ -332,74 +335,74 @@ pub enum Parameter<'a> {
         /// The length of the tag.
         tag_bits: u8,
     },
-    /// Those of RSASSA-PSS.
+    /// The parameters of RSASSA-PSS.
     Pss {
         /// The hash of the message.
         hash: Hash,
-        /// That of the mask.
+        /// The hash of MGF1.
         mask: Hash,
         /// The length of the salt in bytes.
         salt: u16,
     },
-    /// Those of RSAES-OAEP.
+    /// The parameters of RSAES-OAEP.
     Oaep(Oaep<'a>),
-    /// Those of `RSA_AES_KEY_WRAP`.
+    /// The parameters of `RSA_AES_KEY_WRAP`.
     RsaAes {
-        /// The length of the AES key.
+        /// The length of the temporary AES key.
         key_bits: u16,
-        /// How that is encrypted.
+        /// The parameters for encrypting that key.
         oaep: Oaep<'a>,
     },
-    /// Those of Diffie-Hellman.
+    /// The parameters of Diffie-Hellman.
     Agreement {
-        /// The hash of the KDF of ANSI X9.63; none gives the secret as it is.
+        /// The hash of the ANSI X9.63 KDF, or `None` for the raw secret.
         kdf: Option<Hash>,
-        /// What goes into the KDF besides the secret.
+        /// The KDF's shared info.
         shared: &'a [u8],
-        /// The point of the other side, as it is or as a DER OCTET STRING.
+        /// The peer's public point, raw or in a DER OCTET STRING.
         public: &'a [u8],
     },
-    /// Those of EdDSA and ML-DSA.
+    /// The parameters of EdDSA and ML-DSA.
     Signature {
-        /// Ed25519ph, which signs SHA-512 of the message.
+        /// Selects the prehashed variant of EdDSA. For ML-DSA, the data is μ.
         is_prehashed: bool,
         /// The context of the signature.
         context: &'a [u8],
     },
-    /// Those of HashML-DSA where the mechanism names no hash.
+    /// The parameters of HashML-DSA when the mechanism names no hash.
     Prehashed {
-        /// The hash that the data are a digest of.
+        /// The hash that produced the digest.
         hash: Hash,
         /// The context of the signature.
         context: &'a [u8],
     },
-    /// Those of derivation by encryption.
+    /// The parameters of derivation by encryption.
     EncryptData {
         /// The IV of CBC; empty for ECB.
         iv: &'a [u8],
-        /// Whole blocks.
+        /// The data to encrypt, in whole blocks.
         data: &'a [u8],
     },
-    /// Those of HKDF.
+    /// The parameters of HKDF.
     Hkdf {
-        /// Whether the first step is done.
+        /// Whether to perform the extract step.
         extracts: bool,
-        /// Whether the second step is done.
+        /// Whether to perform the expand step.
         expands: bool,
         /// The hash.
         hash: Hash,
-        /// The salt; empty without one.
+        /// The salt, or empty.
         salt: &'a [u8],
-        /// The handle of a key that is the salt; 0 without one.
+        /// The handle of a key to use as the salt, or 0.
         salt_key: u64,
-        /// What the second step binds the key to.
+        /// The info input of the expand step.
         info: &'a [u8],
     },
-    /// Those of the KDF in counter mode.
+    /// The parameters of the counter mode KDF.
     CounterKdf {
-        /// The hash of the HMAC; none for AES-CMAC.
+        /// The hash of the HMAC, or `None` for AES-CMAC.
         hash: Option<Hash>,
-        /// What is hashed for each block.
+        /// The layout of the PRF input.
         input: List<KdfInput<'a>>,
     },
 }
@@ -409,30 +412,30 @@ pub enum Parameter<'a> {
 pub struct Oaep<'a> {
     /// The hash of the label.
     pub hash: Hash,
-    /// That of the mask.
+    /// The hash of MGF1.
     pub mask: Hash,
     /// The label.
     pub label: &'a [u8],
 }
 
-/// A part of what a KDF in counter mode hashes.
+/// A field in the PRF input of the counter mode KDF.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KdfInput<'a> {
-    /// The number of the block, in so many bits.
+    /// The block counter.
     Counter {
-        /// 8, 16, 24 or 32.
+        /// The width: 8, 16, 24 or 32.
         bits: u8,
-        /// Whether the last byte comes first.
+        /// Whether the least significant byte comes first.
         is_little_endian: bool,
     },
-    /// The length of what is derived, in bits.
+    /// The length of the derived key, in bits.
     Length {
-        /// 8 to 64.
+        /// The width: 8 to 64.
         bits: u8,
-        /// Whether the last byte comes first.
+        /// Whether the least significant byte comes first.
         is_little_endian: bool,
     },
-    /// Bytes as they are.
+    /// Literal bytes.
     Bytes(&'a [u8]),
 }
 
@@ -653,7 +656,7 @@ impl<'a> Field<'a> for KdfInput<'a> {
     }
 }
 
-/// A hash, or 0 for none.
+/// Reads an optional hash, where 0 means `None`.
 fn optional(reader: &mut Reader<'_>) -> Result<Option<Hash>, Malformed> {
     let number: u8 = reader.field()?;
     if number == 0 {

@@ -1,16 +1,17 @@
-//! What every table of commands is made with: numbers, fields and replies in one place.
+//! The macro that declares a command table: numbers, fields and replies in one place.
 
 use crate::wire::Field;
 
-/// A request with its number and the reply it gets.
+/// A request, with its command number and reply type.
 pub trait Command<'a>: Field<'a> {
-    /// The number.
+    /// The command number.
     const NUMBER: u8;
-    /// The reply's fields.
+    /// The body of a successful reply.
     type Reply: for<'b> Field<'b>;
 }
 
-/// Declares the commands of one table, each with its number, fields and reply, and `TABLE` of them all.
+/// Declares the commands of one table, each with its number, fields and reply, and `TABLE` of them
+/// all.
 macro_rules! commands {
     ($($(#[$meta:meta])* $number:literal $name:ident $(<$life:lifetime>)? { $($(#[$field_meta:meta])* $field:ident: $type:ty),* $(,)? } -> $reply:ty;)*) => {
         $(

@@ -1,18 +1,16 @@
-//! The certificate by which a cluster is known: it has the key that the HSM has proven, and is signed by the authority of whoever
-//! owns the cluster.
+//! Verification of the cluster certificate, which binds the HSM's key to the cluster owner's CA.
 
 use strongroom_crypto::certificate::Certificate;
 
 #[cfg(test)]
 mod tests;
 
-/// Whether `certificate` is one of `key`, a DER SubjectPublicKeyInfo, and signed by `authority`, a DER certificate. When it was
-/// made and until when it is good says nothing: whoever trusts the authority's file trusts what it signed.
-pub(crate) fn proves(certificate: &[u8], key: &[u8], authority: &[u8]) -> bool {
-    match (Certificate::read(certificate), Certificate::read(authority)) {
-        (Ok(certificate), Ok(authority)) => {
-            certificate.key() == key && certificate.is_signed_by(&authority)
-        }
+/// Whether `certificate` certifies `key`, a DER SubjectPublicKeyInfo, and is signed by the DER
+/// certificate `ca`. Validity periods are not checked: configuring the CA trusts all that it has
+/// signed.
+pub(crate) fn certifies(certificate: &[u8], key: &[u8], ca: &[u8]) -> bool {
+    match (Certificate::read(certificate), Certificate::read(ca)) {
+        (Ok(certificate), Ok(ca)) => certificate.key() == key && certificate.is_signed_by(&ca),
         _ => false,
     }
 }

@@ -1,4 +1,4 @@
-//! The application's side of the channel: TLS 1.3 with an HSM whose public key is known before (RFC 7250).
+//! The client side of the channel: TLS 1.3 with a raw public key for the HSM (RFC 7250).
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::sync::Arc;
@@ -19,24 +19,24 @@ use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 
 use crate::configuration::{Cluster, Trust};
 
-/// The bytes before a frame that tell its length.
+/// The size of a frame's length prefix.
 const PREFIX_BYTES: usize = size_of::<u32>();
 
-/// What all channels to one cluster have in common.
+/// Builds the TLS configuration that all channels to one cluster share.
 pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {
     let provider = CryptoProvider {
         cipher_suites: vec![cipher_suite::TLS13_AES_256_GCM_SHA384],
         kx_groups: vec![kx_group::X25519MLKEM768, kx_group::X25519],
         ..default_provider()
     };
-    let known = KnownKey {
+    let verifier = ServerVerifier {
         trust: cluster.trust.clone(),
         algorithms: provider.signature_verification_algorithms,
     };
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(known));
+        .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match &cluster.identity {
         Some(identity) => config.with_client_cert_resolver(identity.resolver()),
         None => config.with_no_client_auth(),
@@ -46,14 +46,14 @@ pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {
     Ok(Arc::new(config))
 }
 
-/// Takes one public key and no other, unless the connection has proven enough.
+/// Checks the HSM's key against a pinned one. The other kinds of [`Trust`] are checked outside TLS.
 #[derive(Debug)]
-struct KnownKey {
+struct ServerVerifier {
     trust: Trust,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for KnownKey {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -66,7 +66,7 @@ impl ServerCertVerifier for KnownKey {
             Trust::PinnedKey(key) if sha256(&[end_entity]) != *key => {
                 Err(CertificateError::ApplicationVerificationFailure.into())
             }
-            // The certificate comes with the first answer.
+            // The CA is checked against the reply to Greet, and the user before the handshake.
             Trust::PinnedKey(_) | Trust::Ca(_) | Trust::SameUser => {
                 Ok(ServerCertVerified::assertion())
             }
@@ -101,35 +101,36 @@ impl ServerCertVerifier for KnownKey {
     }
 }
 
-/// One channel, without its socket.
+/// The TLS state of one connection, without its socket.
 pub(crate) struct Channel {
     tls: ClientConnection,
-    heard: Vec<u8>,
+    received: Vec<u8>,
 }
 
 impl Channel {
-    /// A channel that begins with [`Channel::outgoing`].
+    /// Creates a channel. The handshake starts with the bytes from [`Channel::outgoing`].
     pub(crate) fn new(config: &Arc<ClientConfig>) -> Result<Self, Error> {
-        // Nobody reads it: the key says who is there.
+        // The name is a placeholder, because the key identifies the HSM.
         let name = ServerName::try_from("hsm").map_err(|_| Error::UnsupportedNameType)?;
         Ok(Self {
             tls: ClientConnection::new(Arc::clone(config), name)?,
-            heard: Vec::new(),
+            received: Vec::new(),
         })
     }
 
-    /// Whether the HSM has proven that it is the right one.
+    /// Whether the handshake is complete.
     pub(crate) fn is_open(&self) -> bool {
         !self.tls.is_handshaking()
     }
 
-    /// The public key that the HSM has proven to have, a DER SubjectPublicKeyInfo.
+    /// Returns the HSM's public key as a DER SubjectPublicKeyInfo. The handshake proves possession
+    /// of it.
     pub(crate) fn key(&self) -> &[u8] {
-        let shown = self.tls.peer_certificates().and_then(<[_]>::first);
-        shown.map_or(&[], |key| key.as_ref())
+        let presented = self.tls.peer_certificates().and_then(<[_]>::first);
+        presented.map_or(&[], |key| key.as_ref())
     }
 
-    /// What must be sent now.
+    /// Returns the TLS bytes that are ready to send.
     pub(crate) fn outgoing(&mut self) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
         while self.tls.wants_write() {
@@ -138,20 +139,20 @@ impl Channel {
         Ok(out)
     }
 
-    /// Takes what came.
-    pub(crate) fn take(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+    /// Processes received bytes.
+    pub(crate) fn receive(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             if self.tls.read_tls(&mut bytes)? == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
             let state = self.tls.process_new_packets().map_err(io::Error::other)?;
-            let (start, more) = (self.heard.len(), state.plaintext_bytes_to_read());
-            if start + more > FRAME_LENGTH_MAX + PREFIX_BYTES {
+            let (start, added) = (self.received.len(), state.plaintext_bytes_to_read());
+            if start + added > FRAME_LENGTH_MAX + PREFIX_BYTES {
                 return Err(ErrorKind::InvalidData.into());
             }
-            self.heard.resize(start + more, 0);
-            let endpoint = self.heard.get_mut(start..).unwrap_or_default();
-            self.tls.reader().read_exact(endpoint)?;
+            self.received.resize(start + added, 0);
+            let buffer = self.received.get_mut(start..).unwrap_or_default();
+            self.tls.reader().read_exact(buffer)?;
             if state.peer_has_closed() {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
@@ -159,26 +160,26 @@ impl Channel {
         Ok(())
     }
 
-    /// The bytes that say `frame` to the HSM.
-    pub(crate) fn say(&mut self, frame: &[u8]) -> io::Result<Vec<u8>> {
+    /// Encrypts `frame` into TLS records.
+    pub(crate) fn encrypt(&mut self, frame: &[u8]) -> io::Result<Vec<u8>> {
         let mut rest = frame;
         let mut out = Vec::with_capacity(frame.len() + 128);
         while !rest.is_empty() {
-            let taken = self.tls.writer().write(rest)?;
-            rest = rest.get(taken..).unwrap_or_default();
+            let written = self.tls.writer().write(rest)?;
+            rest = rest.get(written..).unwrap_or_default();
             out.extend(self.outgoing()?);
         }
         Ok(out)
     }
 
-    /// The reply, once all of it was heard.
+    /// Returns the reply frame once it is complete.
     pub(crate) fn reply(&mut self) -> Option<Vec<u8>> {
-        let prefix = self.heard.first_chunk::<PREFIX_BYTES>()?;
+        let prefix = self.received.first_chunk::<PREFIX_BYTES>()?;
         let length = usize::try_from(u32::from_be_bytes(*prefix)).ok()?;
-        if self.heard.len() < PREFIX_BYTES + length {
+        if self.received.len() < PREFIX_BYTES + length {
             return None;
         }
-        // One question has one answer: nothing follows it.
-        Some(std::mem::take(&mut self.heard))
+        // Each request has exactly one reply, so no other bytes follow it.
+        Some(std::mem::take(&mut self.received))
     }
 }

@@ -1,5 +1,5 @@
-//! Which clusters an application may use: a TOML file that the service writes for a development server, and an operator for
-//! others.
+//! The client configuration: a TOML file that lists the clusters an application may use. A
+//! development server writes it, and an operator does for other servers.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -10,38 +10,38 @@ use strongroom_base::{FileFault, input};
 
 use crate::{Identity, files};
 
-/// Names the file with the clusters.
+/// The environment variable that overrides the path of the configuration file.
 pub const PATH_VARIABLE: &str = "STRONGROOM_PKCS11";
-/// The file where nothing names one.
-const USUAL_FILE: &str = "/etc/strongroom/pkcs11.toml";
-/// The port of an address that names none, as in AWS CloudHSM.
+/// The default path of the configuration file.
+const DEFAULT_PATH: &str = "/etc/strongroom/pkcs11.toml";
+/// The default port, as in AWS CloudHSM.
 const DEFAULT_PORT: u16 = 2223;
-/// The most clusters that a file may name.
+/// The maximum number of clusters in a file.
 const CLUSTERS_MAX: usize = 64;
-/// The most HSMs of a cluster, as AWS has them.
+/// The maximum number of HSMs per cluster, as in AWS CloudHSM.
 const ENDPOINTS_MAX: usize = 28;
 
-/// The clusters of a file, in its order.
+/// A validated configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
-    /// Each is a slot.
+    /// The clusters in file order. Each becomes a PKCS#11 slot.
     pub clusters: Vec<Cluster>,
 }
 
-/// Where a cluster is, and how it is known.
+/// The endpoints of a cluster, and how its HSMs are authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
-    /// Its name, which applications see as that of the token.
+    /// The name, which applications see as the token label.
     pub name: String,
-    /// What the service calls it, if it told: `cluster-…`.
+    /// The cluster id (`cluster-…`), if it is configured.
     pub id: Option<String>,
-    /// Its HSMs, one at least.
+    /// The endpoints of its HSMs. There is at least one.
     pub endpoints: Vec<Endpoint>,
-    /// How they prove that they are the right ones.
+    /// How the client authenticates the HSMs.
     pub trust: Trust,
-    /// What the application shows them, where they ask.
+    /// The client certificate for mTLS.
     pub identity: Option<Identity>,
-    /// Whether keys are made and used only while two HSMs answer.
+    /// Whether key commands require two reachable HSMs.
     pub availability_check: bool,
 }
 
@@ -54,16 +54,16 @@ impl Cluster {
     }
 }
 
-/// Where an HSM listens.
+/// The location of an HSM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Endpoint {
-    /// At a socket of this machine, or at any of those in a folder, whose names end in `.sock`.
+    /// A Unix socket, or a folder of sockets whose names end in `.sock`.
     Socket(PathBuf),
-    /// On another machine.
+    /// A TCP address.
     Address {
         /// `HOST:PORT`.
         address: String,
-        /// The id of the cluster, by which a server with several knows which is meant.
+        /// The cluster id, which selects the cluster on a server that hosts several.
         cluster: Option<String>,
     },
 }
@@ -75,21 +75,22 @@ impl Endpoint {
     }
 }
 
-/// What tells the right HSMs from others.
+/// How a client authenticates an HSM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// SHA-256 of their public key, a DER SubjectPublicKeyInfo.
+    /// By the SHA-256 of its public key, a DER SubjectPublicKeyInfo.
     PinnedKey([u8; 32]),
-    /// The DER certificate of the authority that signed the cluster's.
+    /// By a cluster certificate that this CA certificate (DER) signed.
     Ca(Arc<[u8]>),
-    /// They listen as the user that the application runs as: a development server, which has a key only once it is used.
+    /// By its socket's owner, who must be the application's user. This suits a development server,
+    /// whose key does not exist before first use.
     SameUser,
 }
 
-/// Why a file says nothing.
+/// The reason that a configuration is invalid.
 #[derive(Debug)]
 pub enum ConfigurationError {
-    /// It, or one that it names, cannot be used.
+    /// The file, or one that it names, cannot be used.
     File(FileFault),
     /// An address of the named cluster is not in the expected form.
     Address(String, &'static str),
@@ -97,13 +98,13 @@ pub enum ConfigurationError {
     Path(String, &'static str),
     /// A key is not 64 hexadecimal digits.
     Key(String),
-    /// Of a certificate and its private key, one is missing.
+    /// Only one of the client certificate and its private key is configured.
     Identity(String),
-    /// A cluster has no HSM, or too many.
+    /// A cluster has no endpoint, or too many.
     Endpoints(String),
-    /// Whoever answers at an address could be anybody.
-    Unproven(String),
-    /// There are more clusters than an application may have.
+    /// A cluster has a TCP address, but neither a key nor a CA to authenticate it.
+    Unauthenticated(String),
+    /// The file lists too many clusters.
     TooMany,
 }
 
@@ -128,13 +129,13 @@ impl fmt::Display for ConfigurationError {
             ),
             Self::Endpoints(name) => write!(
                 out,
-                "cluster {name} must have a socket, sockets or an address, for {ENDPOINTS_MAX} HSMs at most"
+                "cluster {name} must have a socket, sockets or an address, for at most {ENDPOINTS_MAX} HSMs"
             ),
-            Self::Unproven(name) => write!(
+            Self::Unauthenticated(name) => write!(
                 out,
-                "cluster {name} has an address, and needs key or ca to be known by"
+                "cluster {name} has an address, so it needs key or ca to authenticate its HSMs"
             ),
-            Self::TooMany => write!(out, "there may be {CLUSTERS_MAX} clusters at most"),
+            Self::TooMany => write!(out, "the file may list at most {CLUSTERS_MAX} clusters"),
         }
     }
 }
@@ -149,14 +150,14 @@ impl From<FileFault> for ConfigurationError {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct RawConfiguration {
     #[serde(default)]
-    cluster: Vec<WrittenCluster>,
+    cluster: Vec<RawCluster>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenCluster {
+struct RawCluster {
     name: String,
     id: Option<String>,
     socket: Option<PathBuf>,
@@ -178,8 +179,8 @@ enum OneOrMore {
     More(Vec<String>),
 }
 
-impl WrittenCluster {
-    /// The cluster, whose files lie in `folder` unless they say where.
+impl RawCluster {
+    /// Validates the cluster. Relative paths are resolved against `folder`.
     fn read(self, folder: &Path) -> Result<Cluster, ConfigurationError> {
         let addresses = match self.address {
             None => Vec::new(),
@@ -213,13 +214,15 @@ impl WrittenCluster {
             _ => return Err(ConfigurationError::Identity(self.name)),
         };
         let trust = match (&self.key, &self.ca) {
-            // The key says more.
+            // A pinned key is stricter than a CA, so it takes precedence.
             (Some(key), _) => {
                 let key = input::hex(key).and_then(|key| key.try_into().ok());
                 Trust::PinnedKey(key.ok_or_else(|| ConfigurationError::Key(self.name.clone()))?)
             }
-            (None, Some(file)) => Trust::Ca(authority(&resolve(file)?)?),
-            (None, None) if has_address => return Err(ConfigurationError::Unproven(self.name)),
+            (None, Some(file)) => Trust::Ca(read_ca(&resolve(file)?)?),
+            (None, None) if has_address => {
+                return Err(ConfigurationError::Unauthenticated(self.name));
+            }
             (None, None) => Trust::SameUser,
         };
         Ok(Cluster {
@@ -233,25 +236,26 @@ impl WrittenCluster {
     }
 }
 
-fn authority(path: &Path) -> Result<Arc<[u8]>, FileFault> {
+fn read_ca(path: &Path) -> Result<Arc<[u8]>, FileFault> {
     let certificates = files::certificates(path)?;
     let first = certificates.first().map(AsRef::as_ref);
     Ok(first.unwrap_or_default().into())
 }
 
 impl Configuration {
-    /// The file that an application reads: the one that [`PATH_VARIABLE`] names, or that of the machine.
+    /// Returns the path in [`PATH_VARIABLE`], or else the system-wide default.
     pub fn default_path() -> PathBuf {
         let named = std::env::var_os(PATH_VARIABLE);
-        let path = named.map_or_else(|| USUAL_FILE.into(), PathBuf::from);
+        let path = named.map_or_else(|| DEFAULT_PATH.into(), PathBuf::from);
         // A path that cannot be resolved is reported when it is opened.
         input::path::configured(Path::new(""), &path).unwrap_or(path)
     }
 
-    /// Reads the file at `path`. Files that it names without a folder lie beside it.
+    /// Reads the file at `path`. Relative paths in it are resolved against its folder.
     ///
     /// # Errors
-    /// [`ConfigurationError`], as it says.
+    /// [`ConfigurationError`] if the file is unreadable or invalid, or a file that it names cannot
+    /// be used.
     pub fn read(path: &Path) -> Result<Self, ConfigurationError> {
         Self::parse(path, files::text(path)?.expose())
     }
@@ -261,12 +265,12 @@ impl Configuration {
     /// # Errors
     /// [`ConfigurationError`] if the text is invalid, or a file that it names cannot be used.
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigurationError> {
-        let written: Written = files::toml(path, text)?;
-        if written.cluster.len() > CLUSTERS_MAX {
+        let raw: RawConfiguration = files::toml(path, text)?;
+        if raw.cluster.len() > CLUSTERS_MAX {
             return Err(ConfigurationError::TooMany);
         }
         let folder = path.parent().unwrap_or(Path::new("."));
-        let clusters = written.cluster.into_iter();
+        let clusters = raw.cluster.into_iter();
         let clusters = clusters.map(|cluster| cluster.read(folder));
         Ok(Self {
             clusters: clusters.collect::<Result<_, _>>()?,

@@ -1,4 +1,4 @@
-//! One connection to an HSM: a question, then its answer, and nothing in between.
+//! A connection to an HSM, with one request in flight at a time.
 
 use std::io::{self, ErrorKind, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -23,47 +23,46 @@ use zeroize::Zeroize;
 use crate::channel::Channel;
 use crate::configuration::{Endpoint, Trust};
 
-/// How long an HSM may take for an answer: it makes RSA keys for one application after the other.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(180);
+/// The timeout for a reply. It is long because an HSM generates RSA keys for all clients in turn.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// How long it may take to accept a question.
-const QUESTION_TIME_MAX: Duration = Duration::from_secs(10);
+/// The timeout for sending a request.
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long an answer is awaited before the thread sleeps. Most take a third of that.
-const AWAKE: Duration = Duration::from_micros(60);
+/// The time to poll for a reply before the thread blocks. Most replies take a third of it.
+const SPIN_TIME: Duration = Duration::from_micros(60);
 
-/// A connection.
+/// A socket and its TLS channel.
 pub(crate) struct Connection {
     socket: OwnedFd,
     channel: Channel,
-    /// What comes, one message at a time.
+    /// Holds one received message.
     buffer: Vec<u8>,
     watch: Watch,
-    /// Where the HSM is.
     pub(crate) endpoint: Arc<Endpoint>,
 }
 
-/// Why there was no answer.
-pub(crate) enum Lost {
-    /// The question did not get there: it may be asked again.
-    Before,
-    /// It may have got there.
-    After,
+/// The point at which a connection failed.
+pub(crate) enum Disconnect {
+    /// The request did not reach the HSM, so it can be sent again.
+    BeforeSend,
+    /// The request may have reached the HSM.
+    AfterSend,
 }
 
 impl Connection {
-    /// Connects to the HSM at `endpoint`, which may take `patience` for each step, and makes sure that it is the right one. With
-    /// [`Trust::Ca`] it remains to be seen whose [`Connection::key`] is.
+    /// Connects to `endpoint` and authenticates the HSM, allowing `timeout` for each step. With
+    /// [`Trust::Ca`], the caller must still verify [`Connection::key`].
     pub(crate) fn open(
         endpoint: &Arc<Endpoint>,
         trust: &Trust,
         config: &Arc<ClientConfig>,
-        patience: Duration,
+        timeout: Duration,
     ) -> io::Result<Self> {
         let socket = match &**endpoint {
-            Endpoint::Socket(path) => beside(path, patience)?,
+            Endpoint::Socket(path) => connect_unix(path, timeout)?,
             Endpoint::Address { address, cluster } => {
-                elsewhere(address, cluster.as_deref(), patience)?
+                connect_tcp(address, cluster.as_deref(), timeout)?
             }
         };
         if *trust == Trust::SameUser && socket_peercred(&socket)?.uid != geteuid() {
@@ -73,21 +72,21 @@ impl Connection {
             socket,
             channel: Channel::new(config).map_err(io::Error::other)?,
             buffer: vec![0; MESSAGE_LENGTH_MAX],
-            watch: Watch::of(AWAKE),
+            watch: Watch::of(SPIN_TIME),
             endpoint: Arc::clone(endpoint),
         };
-        connection.shake_hands()?;
+        connection.handshake()?;
         Ok(connection)
     }
 
-    /// The HSM is the right one, and has the time that it needs from now on.
-    pub(crate) fn trust(&self) -> io::Result<()> {
-        set_socket_timeout(&self.socket, Timeout::Recv, Some(ANSWER_TIME_MAX))?;
-        set_socket_timeout(&self.socket, Timeout::Send, Some(QUESTION_TIME_MAX))?;
+    /// Switches to the timeouts for requests, after the HSM has been authenticated.
+    pub(crate) fn set_request_timeouts(&self) -> io::Result<()> {
+        set_socket_timeout(&self.socket, Timeout::Recv, Some(REPLY_TIMEOUT))?;
+        set_socket_timeout(&self.socket, Timeout::Send, Some(SEND_TIMEOUT))?;
         Ok(())
     }
 
-    /// The public key that the HSM has, a DER SubjectPublicKeyInfo.
+    /// Returns the HSM's public key as a DER SubjectPublicKeyInfo.
     pub(crate) fn key(&self) -> &[u8] {
         self.channel.key()
     }
@@ -100,7 +99,7 @@ impl Connection {
             && recv(&self.socket, &mut [0_u8; 1], flags).err() != Some(Errno::AGAIN)
     }
 
-    fn shake_hands(&mut self) -> io::Result<()> {
+    fn handshake(&mut self) -> io::Result<()> {
         loop {
             let outgoing = self.channel.outgoing()?;
             if !outgoing.is_empty() {
@@ -113,19 +112,22 @@ impl Connection {
         }
     }
 
-    /// Asks `question`, a whole frame, and waits for the answer.
-    pub(crate) fn ask(&mut self, question: &[u8]) -> Result<Secret<Vec<u8>>, Lost> {
-        let bytes = self.channel.say(question).map_err(|_| Lost::Before)?;
-        self.send(&bytes).map_err(|_| Lost::Before)?;
+    /// Sends a request frame and waits for the reply.
+    pub(crate) fn round_trip(&mut self, request: &[u8]) -> Result<Secret<Vec<u8>>, Disconnect> {
+        let bytes = self
+            .channel
+            .encrypt(request)
+            .map_err(|_| Disconnect::BeforeSend)?;
+        self.send(&bytes).map_err(|_| Disconnect::BeforeSend)?;
         loop {
-            self.receive().map_err(|_| Lost::After)?;
+            self.receive().map_err(|_| Disconnect::AfterSend)?;
             if let Some(reply) = self.channel.reply() {
                 return Ok(reply.into());
             }
         }
     }
 
-    /// Sends `message`: at once to a socket of this machine, which keeps messages apart, and else in as many pieces as it takes.
+    /// Sends `message`. A SOCK_SEQPACKET socket takes it whole, while TCP may need several writes.
     fn send(&self, message: &[u8]) -> io::Result<()> {
         let mut rest = message;
         while !rest.is_empty() {
@@ -156,35 +158,35 @@ impl Connection {
             Some(length) => length?,
         };
         let message = self.buffer.get_mut(..length).unwrap_or_default();
-        let taken = self.channel.take(message);
+        let processed = self.channel.receive(message);
         message.zeroize();
-        taken
+        processed
     }
 }
 
-/// A connection to a socket of this machine.
-fn beside(path: &Path, patience: Duration) -> io::Result<OwnedFd> {
+/// Connects to a Unix socket.
+fn connect_unix(path: &Path, timeout: Duration) -> io::Result<OwnedFd> {
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
     let socket = socket_with(family, kind, SocketFlags::CLOEXEC, None)?;
-    limit(&socket, patience)?;
+    set_timeouts(&socket, timeout)?;
     connect(&socket, &SocketAddrUnix::new(path)?)?;
     Ok(socket)
 }
 
-/// A connection to another machine, where a line says which cluster is meant.
-fn elsewhere(address: &str, cluster: Option<&str>, patience: Duration) -> io::Result<OwnedFd> {
+/// Connects over TCP, and sends the cluster id on a line of its own if there is one.
+fn connect_tcp(address: &str, cluster: Option<&str>, timeout: Duration) -> io::Result<OwnedFd> {
     let mut failure = ErrorKind::NotFound.into();
     for address in address.to_socket_addrs()? {
-        match TcpStream::connect_timeout(&address, patience) {
+        match TcpStream::connect_timeout(&address, timeout) {
             Ok(mut stream) => {
-                // A question is one piece, and waits for nothing.
+                // Each request is a single write, so Nagle's algorithm would only delay it.
                 stream.set_nodelay(true)?;
-                stream.set_write_timeout(Some(patience))?;
+                stream.set_write_timeout(Some(timeout))?;
                 if let Some(cluster) = cluster {
                     stream.write_all(format!("{cluster}\n").as_bytes())?;
                 }
                 let socket = OwnedFd::from(stream);
-                limit(&socket, patience)?;
+                set_timeouts(&socket, timeout)?;
                 return Ok(socket);
             }
             Err(error) => failure = error,
@@ -193,9 +195,9 @@ fn elsewhere(address: &str, cluster: Option<&str>, patience: Duration) -> io::Re
     Err(failure)
 }
 
-fn limit(socket: &OwnedFd, patience: Duration) -> io::Result<()> {
+fn set_timeouts(socket: &OwnedFd, timeout: Duration) -> io::Result<()> {
     for direction in [Timeout::Recv, Timeout::Send] {
-        set_socket_timeout(socket, direction, Some(patience))?;
+        set_socket_timeout(socket, direction, Some(timeout))?;
     }
     Ok(())
 }

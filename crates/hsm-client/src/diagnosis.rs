@@ -9,7 +9,7 @@ pub(crate) const UNTRUSTED: &str =
     "the HSM is not the one that the configuration names; check `ca` or `key`";
 
 /// Prefixes a cause with the socket or address that it concerns.
-pub(crate) fn at(endpoint: &Endpoint, cause: &str) -> String {
+pub(crate) fn with_endpoint(endpoint: &Endpoint, cause: &str) -> String {
     match endpoint {
         Endpoint::Socket(path) => format!("{}: {cause}", path.display()),
         Endpoint::Address { address, .. } => format!("{address}: {cause}"),
@@ -17,7 +17,7 @@ pub(crate) fn at(endpoint: &Endpoint, cause: &str) -> String {
 }
 
 /// Explains an error while connecting or during the TLS handshake.
-pub(crate) fn of_connecting(endpoint: &Endpoint, error: &io::Error) -> String {
+pub(crate) fn connect_error(endpoint: &Endpoint, error: &io::Error) -> String {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
     if let Some(rustls::Error::InvalidCertificate(_)) = tls {
         return UNTRUSTED.to_owned();
@@ -68,7 +68,7 @@ fn closed_by_server(endpoint: &Endpoint) -> &'static str {
 
 /// Explains a connection that ends right after the handshake. In TLS 1.3, that is when a client
 /// learns that its certificate was rejected.
-pub(crate) fn of_rejection(cluster: &Cluster) -> &'static str {
+pub(crate) fn rejection(cluster: &Cluster) -> &'static str {
     match cluster.identity {
         None => {
             "the HSM closed the connection; if the cluster enforces mTLS, configure a client certificate"
@@ -81,13 +81,13 @@ pub(crate) fn of_rejection(cluster: &Cluster) -> &'static str {
 }
 
 /// Explains why the configured folders yield no socket.
-pub(crate) fn of_empty_folders(cluster: &Cluster) -> Option<String> {
+pub(crate) fn empty_folders(cluster: &Cluster) -> Option<String> {
     let endpoint @ Endpoint::Socket(folder) = cluster.endpoints.first()? else {
         return None;
     };
     Some(match std::fs::read_dir(folder) {
-        Err(error) => at(endpoint, &of_connecting(endpoint, &error)),
-        Ok(_) => at(
+        Err(error) => with_endpoint(endpoint, &connect_error(endpoint, &error)),
+        Ok(_) => with_endpoint(
             endpoint,
             "no HSM is active here; `strongroom status` shows whether they are sealed, uninitialized or zeroized",
         ),

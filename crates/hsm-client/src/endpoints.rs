@@ -1,4 +1,4 @@
-//! In which order an application looks for an HSM of its cluster.
+//! The order in which a client tries the HSMs of a cluster.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,28 +8,28 @@ use crate::Endpoint;
 #[cfg(test)]
 mod tests;
 
-/// How the names of sockets end.
+/// The file extension of sockets.
 const SOCKET: &str = "sock";
 
-/// Every endpoint of `endpoints`: first the present one, where session objects are, then the others. Each process begins elsewhere, so that
-/// they spread over the HSMs.
+/// Returns all endpoints, starting with `current`, which holds the session objects. Each process
+/// rotates the others differently, which spreads clients over the HSMs.
 pub(crate) fn in_order(
     endpoints: &[Endpoint],
-    present: Option<Arc<Endpoint>>,
+    current: Option<Arc<Endpoint>>,
 ) -> Vec<Arc<Endpoint>> {
-    let mut all: Vec<_> = endpoints.iter().flat_map(each).map(Arc::new).collect();
+    let mut all: Vec<_> = endpoints.iter().flat_map(expand).map(Arc::new).collect();
     let count = all.len().max(1);
     let start = usize::try_from(std::process::id()).unwrap_or(0) % count;
     all.rotate_left(start);
-    if let Some(present) = present {
-        all.retain(|endpoint| *endpoint != present);
-        all.insert(0, present);
+    if let Some(current) = current {
+        all.retain(|endpoint| *endpoint != current);
+        all.insert(0, current);
     }
     all
 }
 
-/// The sockets of a folder, which are others when HSMs come and go; everything else is itself.
-fn each(endpoint: &Endpoint) -> Vec<Endpoint> {
+/// Expands a folder to the sockets that it contains now. Other endpoints are returned unchanged.
+fn expand(endpoint: &Endpoint) -> Vec<Endpoint> {
     match endpoint {
         Endpoint::Socket(path) if path.is_dir() => sockets(path),
         endpoint => vec![endpoint.clone()],

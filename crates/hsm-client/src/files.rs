@@ -1,4 +1,5 @@
-//! The files of a configuration, however they were saved. What is wrong with one is told without what is in it.
+//! Reads configuration files in the encodings that editors save. Errors never include a file's
+//! content.
 
 use std::fs::File;
 use std::path::Path;
@@ -8,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde::de::DeserializeOwned;
 use strongroom_base::{FileFault, Secret, saved};
 
-/// The longest file: 64 clusters need a tenth of it.
+/// The maximum file size. A configuration of 64 clusters needs a tenth of it.
 const BYTES_MAX: u64 = 256 << 10;
 
 /// Reads the text file at `path`.
@@ -37,7 +38,7 @@ pub(crate) fn toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, Fi
     })
 }
 
-/// The certificates in the PEM file at `path`, one at least.
+/// Reads the certificates in a PEM file, which must have at least one.
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileFault> {
     let pem = pem(path)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.expose()).collect();
@@ -45,7 +46,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
     found.ok_or_else(|| FileFault::new(path, "there is no PEM certificate in it"))
 }
 
-/// The private key in the PEM file at `path`.
+/// Reads the private key in a PEM file.
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, FileFault> {
     let pem = pem(path)?;
     let reason = "there is no PEM private key without a password in it";

@@ -1,5 +1,6 @@
-//! A cluster as an application sees it: one HSM that is always there, though connections come and go. Each call has a connection to
-//! itself. The application stays with one HSM while that answers, as its session objects are there alone.
+//! A cluster client with connection pooling and failover. Each call has exclusive use of a
+//! connection. The client stays with one HSM while it is reachable, because session objects exist
+//! only there.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -15,78 +16,80 @@ use strongroom_hsm_api::frame::{ReplyFrame, append_request};
 use strongroom_hsm_api::wire::{Field, decode};
 
 use crate::certificate;
-use crate::connection::{Connection, Lost};
+use crate::connection::{Connection, Disconnect};
 use crate::diagnosis;
 use crate::endpoints;
 use crate::{Cluster, Endpoint, Trust};
 
-/// The most connections that are kept for the next call.
+/// The maximum number of idle connections.
 const IDLE_MAX: usize = 16;
-/// How often a call is tried: connections that were kept may all be old.
-const TRIES_MAX: usize = IDLE_MAX + 1;
-/// How long an HSM may take to begin while there are others.
-const PATIENCE_BESIDE_OTHERS: Duration = Duration::from_millis(500);
-/// For how long it is believed that two HSMs of the cluster answer.
-const CERTAINTY: Duration = Duration::from_secs(1);
-/// How long it may take when there are none. One that is sealed does not answer at all.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The maximum number of attempts per call. Every idle connection may turn out to be closed.
+const ATTEMPTS_MAX: usize = IDLE_MAX + 1;
+/// The connect timeout of the first round, when there are other HSMs to try.
+const FAILOVER_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time for which a successful availability check is cached.
+const AVAILABILITY_CACHE_TIME: Duration = Duration::from_secs(1);
+/// The connect timeout of the last round. A sealed HSM never responds.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often it is tried to reach an HSM whose server ended a moment ago, and whether a user is still locked.
-const PAUSE: Duration = Duration::from_millis(50);
-/// How often a locked user is asked for again. Where more HSMs than a user has attempts compare its right password at one time, it
-/// is locked until the first is done.
-const LOCKED_LOOKS_MAX: u32 = 5;
+/// The delay between retries, while a server restarts or a user is locked out.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// The number of retries of a login that finds its user locked out. If more HSMs verify a user's
+/// correct password at once than the user has attempts, the user is locked until the first
+/// finishes.
+const LOCKED_RETRIES_MAX: u32 = 5;
 
-/// A cluster.
+/// A client for the HSMs of one cluster.
 pub struct Hsm {
     cluster: Cluster,
     tls: Arc<ClientConfig>,
-    /// The connections that nobody uses, all to the same HSM.
+    /// The idle connections, all to the current HSM.
     idle: Mutex<Vec<Connection>>,
-    /// The HSM that the application is with; nothing before the first connection.
-    present: Mutex<Option<Arc<Endpoint>>>,
-    /// The key that the cluster's certificate proved. All its HSMs have the same.
-    proven: OnceLock<Vec<u8>>,
-    /// What lets new connections join the application; empty before the first.
+    /// The current HSM, or `None` before the first connection.
+    current: Mutex<Option<Arc<Endpoint>>>,
+    /// The key that the cluster certificate has certified. All HSMs of a cluster share it.
+    certified_key: OnceLock<Vec<u8>>,
+    /// The ticket with which new connections join the application. It is empty before the first.
     ticket: Mutex<Arc<Secret<Vec<u8>>>>,
-    /// When two HSMs answered, if that is looked at.
-    were_two: Mutex<Option<Instant>>,
-    /// Held while connecting: two first connections would be two applications.
+    /// The time of the last successful availability check.
+    last_available: Mutex<Option<Instant>>,
+    /// Held while connecting, because two concurrent first connections would start two
+    /// applications.
     connecting: Mutex<()>,
     connect_error: Mutex<Option<String>>,
 }
 
-/// Why a call has no reply.
+/// The reason that a call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientError {
-    /// The HSM says no.
+    /// The HSM returned an error.
     Refused(ErrorCode),
-    /// No HSM is there, or all are others.
+    /// No HSM could be reached and authenticated.
     Unreachable,
-    /// Fewer than two HSMs of the cluster answer, and the configuration wants two.
+    /// The availability check is enabled, and fewer than two HSMs are reachable.
     TooFewHsms,
-    /// The connection was lost while the HSM had a command that changes something: nobody knows whether it did.
+    /// The connection was lost during a mutating command, which may or may not have taken effect.
     OutcomeUnknown,
 }
 
-/// Why there is no connection.
-enum Missed {
-    /// There is a socket, and nobody listens any more.
-    Ended,
+/// The reason that connecting failed.
+enum ConnectError {
+    /// The endpoint exists, but no server is listening.
+    NotListening,
     Failed(ClientError),
 }
 
-impl From<ClientError> for Missed {
+impl From<ClientError> for ConnectError {
     fn from(failure: ClientError) -> Self {
         Self::Failed(failure)
     }
 }
 
-impl From<Missed> for ClientError {
-    fn from(missed: Missed) -> Self {
-        match missed {
-            Missed::Ended => Self::Unreachable,
-            Missed::Failed(failure) => failure,
+impl From<ConnectError> for ClientError {
+    fn from(cause: ConnectError) -> Self {
+        match cause {
+            ConnectError::NotListening => Self::Unreachable,
+            ConnectError::Failed(failure) => failure,
         }
     }
 }
@@ -94,16 +97,14 @@ impl From<Missed> for ClientError {
 impl fmt::Display for ClientError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(refusal) => write!(
+            Self::Refused(code) => write!(
                 out,
                 "the HSM refused with PKCS#11 error {:#x}",
-                *refusal as u16
+                *code as u16
             ),
-            Self::Unreachable => out.write_str("the HSM cannot be reached, or is another one"),
-            Self::TooFewHsms => out.write_str("fewer than two HSMs of the cluster answer"),
-            Self::OutcomeUnknown => {
-                out.write_str("the connection was lost before the HSM answered")
-            }
+            Self::Unreachable => out.write_str("no HSM could be reached and authenticated"),
+            Self::TooFewHsms => out.write_str("fewer than two HSMs of the cluster are reachable"),
+            Self::OutcomeUnknown => out.write_str("the connection was lost before the HSM replied"),
         }
     }
 }
@@ -111,101 +112,103 @@ impl fmt::Display for ClientError {
 impl std::error::Error for ClientError {}
 
 impl From<ErrorCode> for ClientError {
-    fn from(refusal: ErrorCode) -> Self {
-        Self::Refused(refusal)
+    fn from(code: ErrorCode) -> Self {
+        Self::Refused(code)
     }
 }
 
 impl Hsm {
-    /// The HSMs of `cluster`. Nothing is connected yet.
+    /// Creates a client for `cluster` without connecting.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`] when this machine cannot speak to any.
+    /// [`ClientError::Unreachable`] if TLS cannot be configured.
     pub fn new(cluster: &Cluster) -> Result<Self, ClientError> {
         let tls = crate::channel::configure(cluster);
         Ok(Self {
             cluster: cluster.clone(),
             tls: tls.map_err(|_| ClientError::Unreachable)?,
             idle: Mutex::default(),
-            present: Mutex::default(),
-            proven: OnceLock::new(),
+            current: Mutex::default(),
+            certified_key: OnceLock::new(),
             ticket: Mutex::new(Arc::new(Secret::new(Vec::new()))),
-            were_two: Mutex::default(),
+            last_available: Mutex::default(),
             connecting: Mutex::default(),
             connect_error: Mutex::default(),
         })
     }
 
-    /// Has the HSM carry out a command.
+    /// Executes a command. After a lost connection it is sent again if that is safe.
     ///
     /// # Errors
-    /// [`ClientError`], as it says.
+    /// [`ClientError::Refused`] with the HSM's error, or another [`ClientError`] if there is no
+    /// reply.
     pub fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, ClientError> {
         if self.cluster.availability_check && is_key_command(C::NUMBER) {
-            self.check_two()?;
+            self.check_availability()?;
         }
-        let question = question(command);
-        for _ in 0..TRIES_MAX {
+        let request = encode_request(command);
+        for _ in 0..ATTEMPTS_MAX {
             let mut connection = self.connection()?;
-            match connection.ask(question.expose()) {
-                Ok(answer) => {
-                    self.keep(connection);
-                    return read(answer.expose());
+            match connection.round_trip(request.expose()) {
+                Ok(reply) => {
+                    self.release(connection);
+                    return decode_reply(reply.expose());
                 }
-                // It was old: the HSM ended it, or is another process by now.
-                Err(Lost::Before) => {}
-                Err(Lost::After) if is_retryable(C::NUMBER) => {}
-                Err(Lost::After) => return Err(ClientError::OutcomeUnknown),
+                // The idle connection was dead: the HSM closed it or has restarted.
+                Err(Disconnect::BeforeSend) => {}
+                Err(Disconnect::AfterSend) if is_retryable(C::NUMBER) => {}
+                Err(Disconnect::AfterSend) => return Err(ClientError::OutcomeUnknown),
             }
         }
         Err(ClientError::Unreachable)
     }
 
-    /// Tells what the HSM is, and who the application is there.
+    /// Opens a connection, and returns the HSM's description and the login status.
     ///
     /// # Errors
-    /// As of [`Hsm::call`].
+    /// The same as [`Hsm::call`].
     pub fn greet(&self) -> Result<api::Greeting, ClientError> {
         let (connection, greeting) = self.connect()?;
-        self.keep(connection);
+        self.release(connection);
         Ok(greeting)
     }
 
-    /// The HSMs of the cluster that answer now, with what they say. Who only asks this is no application of theirs afterwards.
+    /// Returns the greeting of every reachable HSM. The connections are closed again, and the
+    /// current HSM does not change.
     pub fn greet_all(&self) -> Vec<(Arc<Endpoint>, api::Greeting)> {
-        let _alone = hold(&self.connecting);
+        let _guard = lock(&self.connecting);
         let endpoints = endpoints::in_order(&self.cluster.endpoints, None).into_iter();
-        let answers = endpoints.filter_map(|endpoint| {
-            let (_, greeting) = self.connect_to(&endpoint, PATIENCE_BESIDE_OTHERS).ok()?;
+        let greetings = endpoints.filter_map(|endpoint| {
+            let (_, greeting) = self.connect_to(&endpoint, FAILOVER_TIMEOUT).ok()?;
             Some((endpoint, greeting))
         });
-        answers.collect()
+        greetings.collect()
     }
 
     /// Returns the cause and remedy of the most recent failure to connect.
     pub fn connect_error(&self) -> Option<String> {
-        hold(&self.connect_error).clone()
+        lock(&self.connect_error).clone()
     }
 
-    fn unreachable(&self, endpoint: &Endpoint, cause: &str) -> Missed {
-        *hold(&self.connect_error) = Some(diagnosis::at(endpoint, cause));
+    fn unreachable(&self, endpoint: &Endpoint, cause: &str) -> ConnectError {
+        *lock(&self.connect_error) = Some(diagnosis::with_endpoint(endpoint, cause));
         ClientError::Unreachable.into()
     }
 
-    fn check_two(&self) -> Result<(), ClientError> {
-        let mut were_two = hold(&self.were_two);
+    fn check_availability(&self) -> Result<(), ClientError> {
+        let mut last_available = lock(&self.last_available);
         let now = SystemClock.monotonic();
-        if were_two.is_some_and(|then| now.since(then) < CERTAINTY) {
+        if last_available.is_some_and(|then| now.since(then) < AVAILABILITY_CACHE_TIME) {
             return Ok(());
         }
-        *were_two = Some(now).filter(|_| self.greet_all().len() > 1);
-        were_two.map(drop).ok_or(ClientError::TooFewHsms)
+        *last_available = Some(now).filter(|_| self.greet_all().len() > 1);
+        last_available.map(drop).ok_or(ClientError::TooFewHsms)
     }
 
-    /// Logs the application in.
+    /// Logs the application in with a password alone.
     ///
     /// # Errors
-    /// As of [`Hsm::call`]; [`ErrorCode::MfaRequired`] of a user who must sign, too.
+    /// [`ErrorCode::MfaRequired`] if the user requires MFA, and the errors of [`Hsm::call`].
     pub fn log_in(&self, role: Role, name: &str, password: &[u8]) -> Result<(), ClientError> {
         match self.begin_login(role, name, password)? {
             None => Ok(()),
@@ -213,10 +216,10 @@ impl Hsm {
         }
     }
 
-    /// Logs the application in, unless the user must sign something first: that is what this returns.
+    /// Logs the application in, or returns the challenge to sign if the user requires MFA.
     ///
     /// # Errors
-    /// As of [`Hsm::call`].
+    /// The same as [`Hsm::call`].
     pub fn begin_login(
         &self,
         role: Role,
@@ -229,7 +232,7 @@ impl Hsm {
             password,
         };
         let mut logged_in = self.call(&login);
-        for _ in 0..LOCKED_LOOKS_MAX {
+        for _ in 0..LOCKED_RETRIES_MAX {
             if !matches!(logged_in, Err(ClientError::Refused(ErrorCode::PinLocked))) {
                 break;
             }
@@ -240,60 +243,61 @@ impl Hsm {
         if !logged_in.challenge.is_empty() {
             return Ok(Some(logged_in.challenge));
         }
-        self.take_ticket(logged_in.ticket);
+        self.set_ticket(logged_in.ticket);
         Ok(None)
     }
 
-    /// Ends a login with the signature over what [`Hsm::begin_login`] returned.
+    /// Completes a login with the signature over the challenge from [`Hsm::begin_login`].
     ///
     /// # Errors
-    /// As of [`Hsm::call`].
+    /// The same as [`Hsm::call`].
     pub fn finish_login(&self, signature: &[u8]) -> Result<(), ClientError> {
         let logged_in = self.call(&api::VerifyMfa { signature })?;
-        self.take_ticket(logged_in.ticket);
+        self.set_ticket(logged_in.ticket);
         Ok(())
     }
 
-    /// Logs the application out. It is logged out afterwards even if the call fails.
+    /// Logs the application out. The client drops its login even if the call fails.
     ///
     /// # Errors
-    /// As of [`Hsm::call`].
+    /// The same as [`Hsm::call`].
     pub fn log_out(&self) -> Result<(), ClientError> {
         // The old ticket would restore the login when the HSM is back.
         let logged_out = self.call(&api::Logout {}).inspect_err(|_| self.reset())?;
-        self.take_ticket(logged_out.ticket);
+        self.set_ticket(logged_out.ticket);
         Ok(())
     }
 
-    /// Ends all connections that nobody uses, and forgets who the application was.
+    /// Closes all idle connections and discards the ticket, so that the next call starts a new
+    /// application.
     pub fn reset(&self) {
-        self.take_ticket(Secret::new(Vec::new()));
-        hold(&self.idle).clear();
+        self.set_ticket(Secret::new(Vec::new()));
+        lock(&self.idle).clear();
     }
 
     fn connection(&self) -> Result<Connection, ClientError> {
-        let mut idle = std::iter::from_fn(|| hold(&self.idle).pop());
+        let mut idle = std::iter::from_fn(|| lock(&self.idle).pop());
         match idle.find(|connection| !connection.is_stale()) {
             Some(connection) => Ok(connection),
             None => self.connect().map(|(connection, _)| connection),
         }
     }
 
-    /// A connection to the HSM that the application is with, or to the next one that answers.
+    /// Connects to the current HSM, or fails over to the next reachable one.
     fn connect(&self) -> Result<(Connection, api::Greeting), ClientError> {
-        let _alone = hold(&self.connecting);
-        let present = hold(&self.present).clone();
-        let (was_there, began) = (present.is_some(), SystemClock.monotonic());
-        let endpoints = endpoints::in_order(&self.cluster.endpoints, present);
-        *hold(&self.connect_error) = match endpoints.is_empty() {
-            true => diagnosis::of_empty_folders(&self.cluster),
+        let _guard = lock(&self.connecting);
+        let current = lock(&self.current).clone();
+        let (was_connected, start) = (current.is_some(), SystemClock.monotonic());
+        let endpoints = endpoints::in_order(&self.cluster.endpoints, current);
+        *lock(&self.connect_error) = match endpoints.is_empty() {
+            true => diagnosis::empty_folders(&self.cluster),
             false => None,
         };
         loop {
             match self.connect_to_any(&endpoints) {
-                // Its server was killed, and left the socket: it may be back soon.
-                Err(Missed::Ended)
-                    if was_there && SystemClock.monotonic().since(began) < PATIENCE =>
+                // The server was killed and left its socket behind. It may restart soon.
+                Err(ConnectError::NotListening)
+                    if was_connected && SystemClock.monotonic().since(start) < CONNECT_TIMEOUT =>
                 {
                     pause();
                 }
@@ -305,25 +309,28 @@ impl Hsm {
     fn connect_to_any(
         &self,
         endpoints: &[Arc<Endpoint>],
-    ) -> Result<(Connection, api::Greeting), Missed> {
+    ) -> Result<(Connection, api::Greeting), ConnectError> {
         let rounds: &[Duration] = match endpoints.len() {
-            0 | 1 => &[PATIENCE],
-            _ => &[PATIENCE_BESIDE_OTHERS, PATIENCE],
+            0 | 1 => &[CONNECT_TIMEOUT],
+            _ => &[FAILOVER_TIMEOUT, CONNECT_TIMEOUT],
         };
-        let mut failure = Missed::Failed(ClientError::Unreachable);
-        for (patience, endpoint) in rounds
+        let mut failure = ConnectError::Failed(ClientError::Unreachable);
+        for (timeout, endpoint) in rounds
             .iter()
-            .flat_map(|patience| endpoints.iter().map(move |endpoint| (patience, endpoint)))
+            .flat_map(|timeout| endpoints.iter().map(move |endpoint| (timeout, endpoint)))
         {
-            match self.connect_to(endpoint, *patience) {
+            match self.connect_to(endpoint, *timeout) {
                 Ok(connected) => {
-                    self.stay_with(endpoint);
+                    self.set_current(endpoint);
                     return Ok(connected);
                 }
-                Err(missed @ (Missed::Ended | Missed::Failed(ClientError::Refused(_)))) => {
-                    failure = missed;
+                Err(
+                    cause @ (ConnectError::NotListening
+                    | ConnectError::Failed(ClientError::Refused(_))),
+                ) => {
+                    failure = cause;
                 }
-                Err(Missed::Failed(_)) => {}
+                Err(ConnectError::Failed(_)) => {}
             }
         }
         Err(failure)
@@ -331,9 +338,9 @@ impl Hsm {
 
     /// Opens a connection. Without a configured id, a name that looks like one is tried as the id.
     /// It may be only a name, so a server that rejects it is asked for its default cluster.
-    fn open(&self, endpoint: &Arc<Endpoint>, patience: Duration) -> io::Result<Connection> {
+    fn open(&self, endpoint: &Arc<Endpoint>, timeout: Duration) -> io::Result<Connection> {
         let open = |endpoint: &Arc<Endpoint>| {
-            Connection::open(endpoint, &self.cluster.trust, &self.tls, patience)
+            Connection::open(endpoint, &self.cluster.trust, &self.tls, timeout)
         };
         if let Endpoint::Address {
             address,
@@ -360,100 +367,103 @@ impl Hsm {
     fn connect_to(
         &self,
         endpoint: &Arc<Endpoint>,
-        patience: Duration,
-    ) -> Result<(Connection, api::Greeting), Missed> {
-        let opened = self.open(endpoint, patience);
+        timeout: Duration,
+    ) -> Result<(Connection, api::Greeting), ConnectError> {
+        let opened = self.open(endpoint, timeout);
         let mut connection = opened.map_err(|error| {
-            let missed = self.unreachable(endpoint, &diagnosis::of_connecting(endpoint, &error));
+            let cause = self.unreachable(endpoint, &diagnosis::connect_error(endpoint, &error));
             match error.kind() {
-                ErrorKind::ConnectionRefused => Missed::Ended,
-                _ => missed,
+                ErrorKind::ConnectionRefused => ConnectError::NotListening,
+                _ => cause,
             }
         })?;
-        // INVARIANT: nothing secret is said before the HSM is known. Until a certificate has proven its key, no ticket is.
-        let authority = match (&self.cluster.trust, self.proven.get()) {
-            (Trust::Ca(_), Some(proven)) if proven != connection.key() => {
+        // INVARIANT: no secret is sent before the HSM is authenticated, so the ticket is withheld
+        // until a certificate has certified the HSM's key.
+        let ca = match (&self.cluster.trust, self.certified_key.get()) {
+            (Trust::Ca(_), Some(certified_key)) if certified_key != connection.key() => {
                 return Err(self.unreachable(endpoint, diagnosis::UNTRUSTED));
             }
-            (Trust::Ca(authority), None) => Some(authority),
+            (Trust::Ca(ca), None) => Some(ca),
             _ => None,
         };
-        let ticket = Arc::clone(&hold(&self.ticket));
-        let question = question(&api::Greet {
+        let ticket = Arc::clone(&lock(&self.ticket));
+        let request = encode_request(&api::Greet {
             version: api::VERSION,
-            ticket: match authority {
+            ticket: match ca {
                 Some(_) => &[],
                 None => ticket.expose(),
             },
         });
-        let answer = connection.ask(question.expose());
-        let answer = answer
-            .map_err(|_| self.unreachable(endpoint, diagnosis::of_rejection(&self.cluster)))?;
-        let mut greeting: api::Greeting = read(answer.expose())?;
-        if let Some(authority) = authority {
-            if !certificate::proves(&greeting.certificate, connection.key(), authority) {
+        let reply = connection.round_trip(request.expose());
+        let reply =
+            reply.map_err(|_| self.unreachable(endpoint, diagnosis::rejection(&self.cluster)))?;
+        let mut greeting: api::Greeting = decode_reply(reply.expose())?;
+        if let Some(ca) = ca {
+            if !certificate::certifies(&greeting.certificate, connection.key(), ca) {
                 return Err(self.unreachable(endpoint, diagnosis::UNTRUSTED));
             }
-            let _first = self.proven.set(connection.key().to_vec());
+            let _first = self.certified_key.set(connection.key().to_vec());
         }
-        connection.trust().map_err(|_| ClientError::Unreachable)?;
+        connection
+            .set_request_timeouts()
+            .map_err(|_| ClientError::Unreachable)?;
         let fresh = std::mem::replace(&mut greeting.state.ticket, Secret::new(Vec::new()));
-        // Only if nobody logged in or out meanwhile.
-        let mut present = hold(&self.ticket);
-        if Arc::ptr_eq(&present, &ticket) {
-            *present = Arc::new(fresh);
+        // Keep the ticket of a login or logout that happened in the meantime.
+        let mut current = lock(&self.ticket);
+        if Arc::ptr_eq(&current, &ticket) {
+            *current = Arc::new(fresh);
         }
-        drop(present);
+        drop(current);
         Ok((connection, greeting))
     }
 
-    /// What is kept for the next call is of the HSM at `endpoint` from now on.
-    fn stay_with(&self, endpoint: &Arc<Endpoint>) {
-        let before = hold(&self.present).replace(Arc::clone(endpoint));
+    /// Makes `endpoint` the current HSM, and closes idle connections to any other.
+    fn set_current(&self, endpoint: &Arc<Endpoint>) {
+        let before = lock(&self.current).replace(Arc::clone(endpoint));
         if before.is_some_and(|before| before != *endpoint) {
-            hold(&self.idle).clear();
+            lock(&self.idle).clear();
         }
     }
 
-    fn keep(&self, connection: Connection) {
-        let is_present = hold(&self.present).as_ref() == Some(&connection.endpoint);
-        let mut idle = hold(&self.idle);
-        if is_present && idle.len() < IDLE_MAX {
+    fn release(&self, connection: Connection) {
+        let is_current = lock(&self.current).as_ref() == Some(&connection.endpoint);
+        let mut idle = lock(&self.idle);
+        if is_current && idle.len() < IDLE_MAX {
             idle.push(connection);
         }
     }
 
-    fn take_ticket(&self, ticket: Secret<Vec<u8>>) {
-        *hold(&self.ticket) = Arc::new(ticket);
+    fn set_ticket(&self, ticket: Secret<Vec<u8>>) {
+        *lock(&self.ticket) = Arc::new(ticket);
     }
 }
 
 #[allow(
     clippy::disallowed_methods,
-    reason = "nobody tells a library without threads when a server is back, or a user no longer locked"
+    reason = "a client without threads must poll for a restarted server or a lifted lockout"
 )]
 fn pause() {
-    std::thread::sleep(PAUSE);
+    std::thread::sleep(RETRY_DELAY);
 }
 
-fn hold<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn question<'a, C: Command<'a>>(command: &C) -> Secret<Vec<u8>> {
-    let mut question = Vec::with_capacity(512);
-    append_request(&mut question, 0, 0, C::NUMBER, |out| command.write(out));
-    question.into()
+fn encode_request<'a, C: Command<'a>>(command: &C) -> Secret<Vec<u8>> {
+    let mut request = Vec::with_capacity(512);
+    append_request(&mut request, 0, 0, C::NUMBER, |out| command.write(out));
+    request.into()
 }
 
-fn read<R: for<'b> Field<'b>>(answer: &[u8]) -> Result<R, ClientError> {
-    let broken = |_| ClientError::Unreachable;
-    let frame: ReplyFrame<'_> = decode(answer).map_err(broken)?;
+fn decode_reply<R: for<'b> Field<'b>>(reply: &[u8]) -> Result<R, ClientError> {
+    let malformed = |_| ClientError::Unreachable;
+    let frame: ReplyFrame<'_> = decode(reply).map_err(malformed)?;
     if frame.status == SUCCESS {
-        return decode(frame.body).map_err(broken);
+        return decode(frame.body).map_err(malformed);
     }
-    let refusal = decode(&frame.status.to_be_bytes());
+    let code = decode(&frame.status.to_be_bytes());
     Err(ClientError::Refused(
-        refusal.unwrap_or(ErrorCode::GeneralError),
+        code.unwrap_or(ErrorCode::GeneralError),
     ))
 }

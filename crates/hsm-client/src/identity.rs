@@ -1,4 +1,4 @@
-//! The certificate by which a program shows that it may connect to a cluster (`cluster mtls`).
+//! The client certificate for mutual TLS (`cluster mtls`).
 
 use std::fmt;
 use std::path::Path;
@@ -17,27 +17,29 @@ use crate::files;
 pub struct Identity(Arc<CertifiedKey>);
 
 impl Identity {
-    /// That of two PEM files.
+    /// Reads a certificate and its private key from two PEM files.
     ///
     /// # Errors
-    /// A file that cannot be used.
+    /// [`FileFault`] if a file cannot be used or the key does not match the certificate.
     pub fn read(certificate: &Path, key: &Path) -> Result<Self, FileFault> {
         let certificates = files::certificates(certificate)?;
         let private = any_supported_type(&files::private_key(key)?);
-        let private = private.map_err(|_| FileFault::new(key, "the private key is of no use"))?;
-        let shown = certificates.first().map(|first| Certificate::read(first));
-        let is_pair = shown.is_some_and(|shown| {
+        let private = private
+            .map_err(|_| FileFault::new(key, "the type of the private key is not supported"))?;
+        let leaf = certificates.first().map(|first| Certificate::read(first));
+        let is_pair = leaf.is_some_and(|leaf| {
             let public = private.public_key();
-            shown.is_ok_and(|shown| public.is_some_and(|key| key.as_ref() == shown.key()))
+            leaf.is_ok_and(|leaf| public.is_some_and(|key| key.as_ref() == leaf.key()))
         });
         if !is_pair {
-            let reason = "the private key is not that of the certificate";
+            let reason = "the private key does not match the certificate";
             return Err(FileFault::new(key, reason));
         }
         Ok(Self(Arc::new(CertifiedKey::new(certificates, private))))
     }
 
-    /// What shows it to an HSM that asks. The library's own way does not take certificates of version 1.
+    /// Returns a resolver that presents the certificate. The default one in rustls rejects X.509
+    /// version 1.
     pub(crate) fn resolver(&self) -> Arc<dyn ResolvesClientCert> {
         Arc::new(SingleCertAndKey::from(Arc::clone(&self.0)))
     }

@@ -1,5 +1,5 @@
-//! Talks with an HSM on behalf of an application. It starts no threads, so that libraries may use it that must not; and it
-//! sends no password before the other side has proven that it is the right HSM.
+//! A client for the HSM's application protocol. It starts no threads, so that a PKCS#11 library can
+//! use it, and it sends no password before the HSM is authenticated.
 
 mod certificate;
 mod channel;

@@ -16,7 +16,7 @@ use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use self::harness::{Bench, Template};
+use self::harness::{Harness, Template};
 
 const COMMANDS_MAX: usize = 8;
 /// What stands for the handle of a key, with a digit after it.
@@ -27,7 +27,7 @@ const P256: &[u8] = &[6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
 
 /// An HSM that has a user, and one key of each kind.
 struct Known {
-    bench: Bench,
+    harness: Harness,
     keys: Vec<u64>,
     /// Held by an input: the disk is one for all.
     turn: Mutex<()>,
@@ -36,14 +36,14 @@ struct Known {
 static KNOWN: LazyLock<Known> = LazyLock::new(|| {
     let is_known = |number: &u8| SENT.contains(number) || SLOW.contains(number);
     assert!(api::TABLE.iter().all(|(number, _)| is_known(number)));
-    let bench = Bench::with_users();
-    let hsm = bench.application("alice");
+    let harness = Harness::with_users();
+    let hsm = harness.application("alice");
     let mut keys = vec![make_what_stays(&hsm)];
     let lasting = || Template::new().flag(cka::TOKEN, true);
     let open = lasting()
         .flag(cka::EXTRACTABLE, true)
         .flag(cka::SENSITIVE, false);
-    keys.push(harness::make_aes(&hsm, open).handle);
+    keys.push(harness::generate_aes(&hsm, open).handle);
     let curve = lasting().bytes(cka::EC_PARAMS, P256);
     let set = || lasting().number(cka::PARAMETER_SET, 1);
     let rsa = lasting().number(cka::MODULUS_BITS, 2048);
@@ -63,7 +63,7 @@ static KNOWN: LazyLock<Known> = LazyLock::new(|| {
         keys.extend([pair.private.handle, pair.public.handle]);
     }
     Known {
-        bench,
+        harness,
         keys,
         turn: Mutex::default(),
     }
@@ -139,9 +139,9 @@ pub(crate) fn run(data: &[u8]) {
     let known = &*KNOWN;
     let _turn = known.turn.lock().unwrap_or_else(PoisonError::into_inner);
     // Who logs in is counted before the password is compared, which takes a disk.
-    known.bench.is_writable.store(true, Ordering::Relaxed);
-    let hsm = known.bench.application("alice");
-    known.bench.is_writable.store(false, Ordering::Relaxed);
+    known.harness.is_writable.store(true, Ordering::Relaxed);
+    let hsm = known.harness.application("alice");
+    known.harness.is_writable.store(false, Ordering::Relaxed);
     let mut rest = data;
     for _ in 0..COMMANDS_MAX {
         let Some(([number, high, low], after)) = rest.split_first_chunk::<3>() else {
@@ -169,8 +169,8 @@ fn check<'a, C: Command<'a>>(hsm: &Hsm, body: &'a [u8]) {
     };
     match hsm.call(&command) {
         Ok(reply) => {
-            let told = encode(&reply);
-            let is_told = told.windows(STAYS.len()).any(|part| part == STAYS);
+            let stderr = encode(&reply);
+            let is_told = stderr.windows(STAYS.len()).any(|part| part == STAYS);
             assert!(!is_told, "a key left that must stay");
         }
         Err(ClientError::Refused(_)) => {}

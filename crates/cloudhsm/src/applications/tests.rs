@@ -21,7 +21,7 @@ fn a_stale_update_neither_overwrites_nor_revives_a_session_object() {
     let second = application.object(1).unwrap();
     assert!(second.flag(cka::SENSITIVE));
 
-    application.drop_object(1);
+    application.destroy_object(1);
     assert!(!application.replace_object(&second, object_with(cka::SIGN)));
     assert!(application.object(1).is_none());
 }
@@ -47,7 +47,7 @@ fn joining_reads_the_records_without_holding_the_applications_lock() {
         application: [0; 16],
         user: 7,
         generation: 1,
-        made: 0,
+        issued: 0,
     };
     let mut was_unlocked = false;
     let find = |_| {

@@ -1,4 +1,4 @@
-//! Every act, tried by everybody, on keys that allow it and on such that do not.
+//! Every action, by every kind of caller, on keys that allow it and keys that do not.
 
 use std::cell::RefCell;
 
@@ -10,44 +10,44 @@ const OWNER: u32 = 7;
 
 const SHARER: u32 = 8;
 
-const ACTS: [Act; 17] = [
-    Act::See,
-    Act::Reveal,
-    Act::Encrypt,
-    Act::Decrypt,
-    Act::Sign,
-    Act::Verify,
-    Act::Wrap,
-    Act::BeWrapped,
-    Act::Unwrap,
-    Act::Derive,
-    Act::Encapsulate,
-    Act::Decapsulate,
-    Act::Copy,
-    Act::Change,
-    Act::Share,
-    Act::Replicate,
-    Act::Destroy,
+const ACTIONS: [Action; 17] = [
+    Action::Read,
+    Action::Reveal,
+    Action::Encrypt,
+    Action::Decrypt,
+    Action::Sign,
+    Action::Verify,
+    Action::Wrap,
+    Action::BeWrapped,
+    Action::Unwrap,
+    Action::Derive,
+    Action::Encapsulate,
+    Action::Decapsulate,
+    Action::Copy,
+    Action::Modify,
+    Action::Share,
+    Action::Replicate,
+    Action::Destroy,
 ];
 
-/// Somebody, and what was asked to be approved.
-struct Somebody {
+/// A caller that records the approvals demanded of it.
+struct TestRequester {
     caller: Caller,
-    asked: RefCell<Vec<(Service, u8)>>,
+    demanded: RefCell<Vec<(Service, u8)>>,
     is_approved: bool,
 }
 
-impl Somebody {
+impl TestRequester {
     fn new(caller: Caller) -> Self {
         Self {
             caller,
-            asked: RefCell::default(),
+            demanded: RefCell::default(),
             is_approved: false,
         }
     }
 }
 
-impl Asker for Somebody {
+impl Requester for TestRequester {
     fn use_reauthentication(&self, _: u64) -> Result<(), ErrorCode> {
         Err(ErrorCode::UserNotLoggedIn)
     }
@@ -57,7 +57,7 @@ impl Asker for Somebody {
     }
 
     fn use_approval(&self, service: Service, _: u64, needed: u8) -> Result<(), ErrorCode> {
-        self.asked.borrow_mut().push((service, needed));
+        self.demanded.borrow_mut().push((service, needed));
         match self.is_approved {
             true => Ok(()),
             false => Err(ErrorCode::QuorumRequired),
@@ -71,7 +71,7 @@ fn key(class: u64, change: impl FnOnce(&mut AttributeSet)) -> Object {
     set.set_number(cka::KEY_TYPE, key_type::AES);
     set.set_flag(cka::PRIVATE, class != class::PUBLIC_KEY);
     for rule in RULES {
-        if let Some(needed) = rule.needs {
+        if let Some(needed) = rule.attribute {
             set.set_flag(needed, true);
         }
     }
@@ -83,155 +83,181 @@ fn user(id: u32, role: Role) -> Caller {
     Caller::User { id, role }
 }
 
-fn refused(caller: Caller, act: Act, object: &Object) -> Option<ErrorCode> {
-    decide(&Somebody::new(caller), act, Some(object)).err()
+fn denied(caller: Caller, action: Action, object: &Object) -> Option<ErrorCode> {
+    authorize(&TestRequester::new(caller), action, Some(object)).err()
 }
 
 #[test]
-fn there_is_one_rule_for_each_act() {
-    for act in ACTS {
-        let rules = RULES.iter().filter(|rule| rule.act == act);
-        assert_eq!(rules.count(), 1, "{act:?}");
+fn there_is_one_rule_for_each_action() {
+    for action in ACTIONS {
+        let rules = RULES.iter().filter(|rule| rule.action == action);
+        assert_eq!(rules.count(), 1, "{action:?}");
     }
-    assert_eq!(RULES.len(), ACTS.len());
+    assert_eq!(RULES.len(), ACTIONS.len());
 }
 
 #[test]
-fn private_keys_are_their_owners_alone() {
+fn only_the_owner_can_access_a_private_object() {
     let object = key(class::SECRET_KEY, |_| {});
     let owner = user(OWNER, Role::CryptoUser);
     for rule in RULES {
-        assert_eq!(refused(owner, rule.act, &object), None, "{:?}", rule.act);
-        for stranger in [
-            Caller::Nobody,
+        assert_eq!(
+            denied(owner, rule.action, &object),
+            None,
+            "{:?}",
+            rule.action
+        );
+        for other in [
+            Caller::Anonymous,
             user(OWNER + 1, Role::CryptoUser),
             user(OWNER, Role::Admin),
         ] {
-            let answer = refused(stranger, rule.act, &object);
-            assert_eq!(answer, Some(rule.unknown), "{stranger:?} {:?}", rule.act);
+            let error = denied(other, rule.action, &object);
+            assert_eq!(error, Some(rule.not_found), "{other:?} {:?}", rule.action);
         }
-        let nothing = decide(&Somebody::new(owner), rule.act, None).err();
-        assert_eq!(nothing, Some(rule.unknown), "{:?}", rule.act);
+        let missing = authorize(&TestRequester::new(owner), rule.action, None).err();
+        assert_eq!(missing, Some(rule.not_found), "{:?}", rule.action);
     }
 }
 
 #[test]
-fn an_application_ends_what_its_sessions_made_when_it_has_logged_out() {
+fn session_objects_can_be_destroyed_after_logout() {
     let mut object = key(class::PUBLIC_KEY, |_| {});
-    for (handle, answer) in [
+    for (handle, error) in [
         (1, Some(ErrorCode::UserNotLoggedIn)),
         (crate::objects::handle([1; 8], false), None),
     ] {
         object.handle = handle;
-        assert_eq!(refused(Caller::Nobody, Act::Destroy, &object), answer);
+        assert_eq!(denied(Caller::Anonymous, Action::Destroy, &object), error);
     }
-    let changed = refused(Caller::Nobody, Act::Change, &object);
+    let changed = denied(Caller::Anonymous, Action::Modify, &object);
     assert_eq!(changed, Some(ErrorCode::UserNotLoggedIn));
 }
 
 #[test]
-fn a_key_does_what_its_attributes_allow() {
+fn each_action_requires_its_attribute() {
     let owner = user(OWNER, Role::CryptoUser);
-    // Not taken from the table, which may be wrong.
-    for (act, needed, forbidden) in [
-        (Act::Reveal, cka::EXTRACTABLE, AttributeSensitive),
-        (Act::Encrypt, cka::ENCRYPT, KeyFunctionNotPermitted),
-        (Act::Decrypt, cka::DECRYPT, KeyFunctionNotPermitted),
-        (Act::Sign, cka::SIGN, KeyFunctionNotPermitted),
-        (Act::Verify, cka::VERIFY, KeyFunctionNotPermitted),
-        (Act::Wrap, cka::WRAP, KeyFunctionNotPermitted),
-        (Act::BeWrapped, cka::EXTRACTABLE, KeyUnextractable),
-        (Act::Unwrap, cka::UNWRAP, KeyFunctionNotPermitted),
-        (Act::Derive, cka::DERIVE, KeyFunctionNotPermitted),
-        (Act::Encapsulate, cka::ENCAPSULATE, KeyFunctionNotPermitted),
-        (Act::Decapsulate, cka::DECAPSULATE, KeyFunctionNotPermitted),
-        (Act::Copy, cka::COPYABLE, ActionProhibited),
-        (Act::Change, cka::MODIFIABLE, ActionProhibited),
-        (Act::Destroy, cka::DESTROYABLE, ActionProhibited),
+    // Written independently of the table under test.
+    for (action, needed, forbidden) in [
+        (Action::Reveal, cka::EXTRACTABLE, AttributeSensitive),
+        (Action::Encrypt, cka::ENCRYPT, KeyFunctionNotPermitted),
+        (Action::Decrypt, cka::DECRYPT, KeyFunctionNotPermitted),
+        (Action::Sign, cka::SIGN, KeyFunctionNotPermitted),
+        (Action::Verify, cka::VERIFY, KeyFunctionNotPermitted),
+        (Action::Wrap, cka::WRAP, KeyFunctionNotPermitted),
+        (Action::BeWrapped, cka::EXTRACTABLE, KeyUnextractable),
+        (Action::Unwrap, cka::UNWRAP, KeyFunctionNotPermitted),
+        (Action::Derive, cka::DERIVE, KeyFunctionNotPermitted),
+        (
+            Action::Encapsulate,
+            cka::ENCAPSULATE,
+            KeyFunctionNotPermitted,
+        ),
+        (
+            Action::Decapsulate,
+            cka::DECAPSULATE,
+            KeyFunctionNotPermitted,
+        ),
+        (Action::Copy, cka::COPYABLE, ActionProhibited),
+        (Action::Modify, cka::MODIFIABLE, ActionProhibited),
+        (Action::Destroy, cka::DESTROYABLE, ActionProhibited),
     ] {
         let object = key(class::SECRET_KEY, |set| set.set_flag(needed, false));
-        assert_eq!(refused(owner, act, &object), Some(forbidden), "{act:?}");
+        assert_eq!(
+            denied(owner, action, &object),
+            Some(forbidden),
+            "{action:?}"
+        );
     }
     let sensitive = key(class::SECRET_KEY, |set| set.set_flag(cka::SENSITIVE, true));
-    let answer = refused(owner, Act::Reveal, &sensitive);
-    assert_eq!(answer, Some(ErrorCode::AttributeSensitive));
+    let error = denied(owner, Action::Reveal, &sensitive);
+    assert_eq!(error, Some(ErrorCode::AttributeSensitive));
 }
 
 #[test]
-fn public_keys_are_seen_by_all_and_change_for_their_owner() {
+fn public_keys_are_readable_by_all_and_modifiable_by_the_owner() {
     let object = key(class::PUBLIC_KEY, |_| {});
     let other = user(OWNER + 1, Role::CryptoUser);
-    for act in ACTS {
-        let is_open = matches!(act, Act::See | Act::Wrap | Act::Encapsulate);
-        assert_eq!(refused(other, act, &object).is_none(), is_open, "{act:?}");
-        let answer = refused(Caller::Nobody, act, &object);
+    for action in ACTIONS {
+        let is_open = matches!(action, Action::Read | Action::Wrap | Action::Encapsulate);
+        assert_eq!(
+            denied(other, action, &object).is_none(),
+            is_open,
+            "{action:?}"
+        );
+        let error = denied(Caller::Anonymous, action, &object);
         let expected = (!is_open).then_some(ErrorCode::UserNotLoggedIn);
-        assert_eq!(answer, expected, "{act:?}");
+        assert_eq!(error, expected, "{action:?}");
     }
 }
 
 #[test]
-fn who_shares_a_key_uses_it_and_nothing_else() {
+fn a_sharer_can_use_a_key_but_not_manage_it() {
     let object = key(class::SECRET_KEY, |set| {
         set.set(cka::SHARED_WITH, u64::from(SHARER).to_be_bytes());
     });
     let sharer = user(SHARER, Role::CryptoUser);
-    for act in ACTS {
-        let expected = match act {
-            Act::Reveal => Some(AttributeSensitive),
-            Act::BeWrapped => Some(KeyUnextractable),
-            Act::Copy | Act::Change | Act::Share | Act::Replicate | Act::Destroy => {
+    for action in ACTIONS {
+        let expected = match action {
+            Action::Reveal => Some(AttributeSensitive),
+            Action::BeWrapped => Some(KeyUnextractable),
+            Action::Copy | Action::Modify | Action::Share | Action::Replicate | Action::Destroy => {
                 Some(ActionProhibited)
             }
             _ => None,
         };
-        assert_eq!(refused(sharer, act, &object), expected, "{act:?}");
-        let admin = refused(user(SHARER, Role::Admin), act, &object);
-        assert!(admin.is_some(), "{act:?}");
+        assert_eq!(denied(sharer, action, &object), expected, "{action:?}");
+        let admin = denied(user(SHARER, Role::Admin), action, &object);
+        assert!(admin.is_some(), "{action:?}");
     }
 }
 
 #[test]
-fn a_key_can_ask_for_approvals() {
+fn a_key_quorum_requires_approvals() {
     let object = key(class::PRIVATE_KEY, |set| {
         set.set_number(cka::USE_QUORUM, 2);
         set.set_number(cka::MANAGE_QUORUM, 3);
     });
     let owner = user(OWNER, Role::CryptoUser);
-    for act in ACTS {
-        // Not taken from the table, which may be wrong.
-        let expected = match act {
-            Act::See | Act::Verify | Act::Encapsulate | Act::Destroy => None,
-            Act::Encrypt | Act::Decrypt | Act::Sign | Act::Derive | Act::Decapsulate => {
-                Some((Service::KeyUsage, 2))
-            }
+    for action in ACTIONS {
+        // Written independently of the table under test.
+        let expected = match action {
+            Action::Read | Action::Verify | Action::Encapsulate | Action::Destroy => None,
+            Action::Encrypt
+            | Action::Decrypt
+            | Action::Sign
+            | Action::Derive
+            | Action::Decapsulate => Some((Service::KeyUsage, 2)),
             _ => Some((Service::KeyManagement, 3)),
         };
-        let mut asker = Somebody::new(owner);
-        let answer = decide(&asker, act, Some(&object)).err();
+        let mut requester = TestRequester::new(owner);
+        let error = authorize(&requester, action, Some(&object)).err();
         assert_eq!(
-            answer,
+            error,
             expected.map(|_| ErrorCode::QuorumRequired),
-            "{act:?}"
+            "{action:?}"
         );
-        let asked = asker.asked.borrow().first().copied();
-        assert_eq!(asked, expected, "{act:?}");
-        asker.is_approved = true;
-        assert!(decide(&asker, act, Some(&object)).is_ok(), "{act:?}");
+        let demanded = requester.demanded.borrow().first().copied();
+        assert_eq!(demanded, expected, "{action:?}");
+        requester.is_approved = true;
+        assert!(
+            authorize(&requester, action, Some(&object)).is_ok(),
+            "{action:?}"
+        );
     }
 }
 
 #[test]
-fn certificates_are_no_keys() {
+fn key_actions_fail_on_certificates() {
     let object = key(class::CERTIFICATE, |_| {});
     let owner = user(OWNER, Role::CryptoUser);
-    assert_eq!(refused(owner, Act::Change, &object), None);
-    let answer = refused(owner, Act::Sign, &object);
-    assert_eq!(answer, Some(ErrorCode::KeyHandleInvalid));
+    assert_eq!(denied(owner, Action::Modify, &object), None);
+    let error = denied(owner, Action::Sign, &object);
+    assert_eq!(error, Some(ErrorCode::KeyHandleInvalid));
 }
 
 #[test]
-fn wrapping_keys_can_be_told_what_they_wrap() {
+fn wrapping_enforces_trust_and_the_wrap_template() {
     let wrapping = |trusted, template: Option<AttributeSet>| {
         key(class::SECRET_KEY, |set| {
             set.set_flag(cka::TRUSTED, trusted);
@@ -240,23 +266,29 @@ fn wrapping_keys_can_be_told_what_they_wrap() {
             }
         })
     };
-    let careful = key(class::SECRET_KEY, |set| {
+    let needs_trusted = key(class::SECRET_KEY, |set| {
         set.set_flag(cka::WRAP_WITH_TRUSTED, true);
     });
     let mut aes_only = AttributeSet::default();
     aes_only.set_number(cka::KEY_TYPE, key_type::AES);
     let mut rsa_only = AttributeSet::default();
     rsa_only.set_number(cka::KEY_TYPE, key_type::RSA);
-    let refused = Err(ErrorCode::KeyNotWrappable);
-    assert_eq!(check_wrapping(&wrapping(false, None), &careful), refused);
-    assert_eq!(check_wrapping(&wrapping(true, None), &careful), Ok(()));
-    let by_template = |template| check_wrapping(&wrapping(true, Some(template)), &careful);
+    let denied = Err(ErrorCode::KeyNotWrappable);
+    assert_eq!(
+        check_wrapping(&wrapping(false, None), &needs_trusted),
+        denied
+    );
+    assert_eq!(
+        check_wrapping(&wrapping(true, None), &needs_trusted),
+        Ok(())
+    );
+    let by_template = |template| check_wrapping(&wrapping(true, Some(template)), &needs_trusted);
     assert_eq!(by_template(aes_only), Ok(()));
-    assert_eq!(by_template(rsa_only), refused);
+    assert_eq!(by_template(rsa_only), denied);
 }
 
 #[test]
-fn a_key_can_name_its_mechanisms() {
+fn allowed_mechanisms_are_enforced() {
     let object = key(class::SECRET_KEY, |set| {
         set.set(cka::ALLOWED_MECHANISMS, 0x1087_u64.to_be_bytes());
     });

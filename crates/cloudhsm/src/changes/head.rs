@@ -7,17 +7,17 @@ use crate::records::Root;
 
 const HEAD_FORMAT: u8 = 1;
 
-/// How far the records are.
+/// The state of the records after a transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Head {
     pub(super) sequence: u64,
     pub(super) root: Root,
-    /// How many events there were.
+    /// The number of audit events so far.
     pub(super) events: u64,
 }
 
 impl Head {
-    /// What is stored: format ‖ sequence ‖ root ‖ events ‖ HMAC-SHA-256.
+    /// Encodes the head as format ‖ sequence ‖ root ‖ events ‖ HMAC-SHA-256.
     pub(super) fn encode(&self, key: &HmacSha256) -> Vec<u8> {
         let mut out = vec![HEAD_FORMAT];
         self.sequence.write(&mut out);
@@ -28,10 +28,10 @@ impl Head {
         out
     }
 
-    /// The head that was stored, if it is the one of these records.
+    /// Decodes a stored head and checks it against the `root` of the records.
     ///
     /// # Errors
-    /// [`Malformed`] when it is not genuine, or another root.
+    /// [`Malformed`] if the head is not authentic or has another root.
     pub(crate) fn read(bytes: &[u8], key: &HmacSha256, root: Root) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
         let format: u8 = reader.field()?;
@@ -42,8 +42,8 @@ impl Head {
             root,
             events: reader.field()?,
         };
-        let is_genuine = head.encode(key) == bytes;
-        if format == HEAD_FORMAT && stored == root.bytes() && is_genuine {
+        let is_authentic = head.encode(key) == bytes;
+        if format == HEAD_FORMAT && stored == root.bytes() && is_authentic {
             Ok(head)
         } else {
             Err(Malformed)

@@ -18,26 +18,26 @@ fn object(handle: usize) -> Record {
 }
 
 #[test]
-fn of_two_concurrent_objects_only_one_takes_the_last_place() {
+fn concurrent_creations_cannot_exceed_the_object_limit() {
     let mut records = Records::default();
     (1..OBJECTS_MAX).for_each(|handle| records.put(object(handle), [1; IDENTITY_LENGTH]));
     let records = RwLock::new(records);
-    let cluster = Cluster::of([0; 16], &Secret::zeroed()).unwrap();
-    let changes = Changes::after(Head::default());
+    let keys = ClusterKeys::derive([0; 16], &Secret::zeroed()).unwrap();
+    let changes = CommitQueue::new(Head::default());
     let (report, outcomes) = std::sync::mpsc::channel();
     for handle in [OBJECTS_MAX, OBJECTS_MAX + 1] {
         let report = report.clone();
-        changes.ask(Change {
+        changes.submit(Change {
             edits: vec![Edit::create(object(handle))],
             reads: ReadSet::default(),
             event: None,
             done: Box::new(move |outcome| report.send(outcome).unwrap()),
         });
     }
-    while let Ok(Some(taken)) = changes.take(&records, &cluster, &SystemClock, &SystemRandom) {
+    while let Ok(Some(taken)) = changes.take(&records, &keys, &SystemClock, &SystemRandom) {
         changes.confirm(taken.sequence, &records).unwrap();
     }
     let outcomes: Vec<_> = outcomes.try_iter().collect();
-    assert_eq!(outcomes, [Ok(()), Err(Undone::Overtaken)]);
+    assert_eq!(outcomes, [Ok(()), Err(CommitError::Conflict)]);
     assert_eq!(records.read().unwrap().object_count(), OBJECTS_MAX);
 }

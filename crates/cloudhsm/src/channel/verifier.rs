@@ -13,34 +13,34 @@ use strongroom_crypto::certificate::Certificate;
 
 use crate::records::Records;
 
-use crate::trust_anchors::Anchors;
+use crate::trust_anchors::TrustAnchors;
 
-/// Looks at certificates of programs while they connect, by the anchors that there are at that moment.
-pub(crate) struct Doorkeeper {
+/// Verifies client certificates against the trust anchors that are current during the handshake.
+pub(crate) struct ClientVerifier {
     pub(crate) records: Arc<RwLock<Records>>,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Doorkeeper {
-    fn ask<T>(&self, question: impl FnOnce(&Anchors) -> T) -> T {
+impl ClientVerifier {
+    fn with_anchors<T>(&self, query: impl FnOnce(&TrustAnchors) -> T) -> T {
         let records = self.records.read().unwrap_or_else(PoisonError::into_inner);
-        question(records.anchors())
+        query(records.anchors())
     }
 }
 
-impl fmt::Debug for Doorkeeper {
+impl fmt::Debug for ClientVerifier {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("Doorkeeper")
+        out.write_str("ClientVerifier")
     }
 }
 
-impl ClientCertVerifier for Doorkeeper {
+impl ClientCertVerifier for ClientVerifier {
     fn offer_client_auth(&self) -> bool {
-        self.ask(|anchors| !anchors.is_empty())
+        self.with_anchors(|anchors| !anchors.is_empty())
     }
 
     fn client_auth_mandatory(&self) -> bool {
-        self.ask(|anchors| anchors.is_required())
+        self.with_anchors(|anchors| anchors.is_required())
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
@@ -55,7 +55,7 @@ impl ClientCertVerifier for Doorkeeper {
     ) -> Result<ClientCertVerified, Error> {
         let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         let now = UnixMillis(seconds.saturating_mul(1000));
-        match self.ask(|anchors| anchors.know(end_entity, now)) {
+        match self.with_anchors(|anchors| anchors.trusts(end_entity, now)) {
             true => Ok(ClientCertVerified::assertion()),
             false => Err(CertificateError::UnknownIssuer.into()),
         }

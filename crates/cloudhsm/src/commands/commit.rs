@@ -7,33 +7,34 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::wire::{Field, decode};
 
-use super::Visit;
-use crate::changes::{Change, Edit, Happened, Undone};
+use super::RequestContext;
+use crate::changes::{AuditEvent, Change, CommitError, Edit};
 use crate::hsm::Hsm;
-use crate::jobs::{Ask, Job, Pace};
+use crate::jobs::{Job, PendingReply, Worker};
 use crate::objects::Object;
 use crate::read_set::ReadSet;
 use crate::records::{OBJECTS_MAX, Record};
 
-/// The most retries of a command. Each one means that a conflicting command succeeded, so this
-/// allows for a conflict with every other connection.
+/// The maximum number of retries of a command. Each one means that a conflicting command succeeded,
+/// so this allows for a conflict with every other connection.
 const RETRIES_MAX: u16 = 1024;
 
-impl Visit<'_> {
-    /// The object of a handle, whether the caller may see it or not: its own session object, or one that lasts.
+impl RequestContext<'_> {
+    /// Looks up a token object or one of the application's session objects, without authorization.
     pub(super) fn object(&self, handle: u64) -> Option<Arc<Object>> {
         self.application.object(handle).or_else(|| {
-            let object = self.open.records().object(handle).cloned()?;
+            let object = self.state.records().object(handle).cloned()?;
             self.objects_read.borrow_mut().push(Arc::clone(&object));
             Some(object)
         })
     }
 
     fn read_set(&self, edits: &[Edit]) -> ReadSet {
-        let records = self.open.records();
-        // Ordinary work with keys depends on no other user, and is not repeated when one changes.
+        let records = self.state.records();
+        // Ordinary key operations depend on no other user, so changes to users do not conflict with
+        // them.
         let depends_on_access = self.is_admin()
-            || !self.spent.is_empty()
+            || !self.consumed.is_empty()
             || edits.iter().any(Edit::writes_quorum_key)
             || edits.iter().any(|edit| edit.affects_access(&records));
         ReadSet {
@@ -46,61 +47,61 @@ impl Visit<'_> {
 
 impl Hsm {
     /// Commits `edits` and then sends `reply`. After a conflict the command runs again.
-    pub(super) fn store<R>(
+    pub(super) fn commit<R>(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        mut ask: Ask,
+        context: &RequestContext<'_>,
+        mut pending: PendingReply,
         edits: Vec<Edit>,
-        event: Happened,
+        event: AuditEvent,
         reply: R,
     ) where
         R: for<'a> Field<'a> + Send + 'static,
     {
-        let (hsm, application) = (Arc::clone(self), Arc::clone(visit.application));
-        let (epoch, spent) = (visit.epoch, visit.spent.clone());
-        let done = move |outcome: Result<(), Undone>| {
-            let Err(undone) = outcome else {
-                return ask.guest.answer(ask.id, Ok(reply));
+        let (hsm, application) = (Arc::clone(self), Arc::clone(context.application));
+        let (epoch, consumed) = (context.epoch, context.consumed.clone());
+        let done = move |outcome: Result<(), CommitError>| {
+            let Err(error) = outcome else {
+                return pending.connection.reply(pending.id, Ok(reply));
             };
-            application.refund(epoch, &spent);
-            for handle in ask.provisional.drain(..) {
-                application.drop_object(handle);
+            application.refund(epoch, &consumed);
+            for handle in pending.provisional.drain(..) {
+                application.destroy_object(handle);
             }
-            match undone {
-                Undone::Overtaken => hsm.retry(ask),
-                Undone::NotStored => ask.guest.refuse(ask.id, undone.into()),
+            match error {
+                CommitError::Conflict => hsm.retry(pending),
+                CommitError::NotStored => pending.connection.reply_error(pending.id, error.into()),
             }
         };
-        visit.open.changes.ask(Change {
-            reads: visit.read_set(&edits),
+        context.state.changes.submit(Change {
+            reads: context.read_set(&edits),
             edits,
             event: Some(event),
             done: Box::new(done),
         });
     }
 
-    /// Queues a command to run again. Running it here could stall the commits of all others.
-    fn retry(&self, mut ask: Ask) {
-        let (guest, id) = (Arc::clone(&ask.guest), ask.id);
-        if ask.tries >= RETRIES_MAX {
-            return guest.refuse(id, ErrorCode::TokenResourceExceeded);
+    /// Queues a command to run again. Running it on this thread could stall all other commits.
+    fn retry(&self, mut pending: PendingReply) {
+        let (connection, id) = (Arc::clone(&pending.connection), pending.id);
+        if pending.retries >= RETRIES_MAX {
+            return connection.reply_error(id, ErrorCode::TokenResourceExceeded);
         }
-        ask.tries += 1;
-        let pace = match decode::<RequestFrame<'_>>(ask.frame.expose()) {
-            Ok(request) if ask.verifier.is_none() => Pace::of(&request),
-            _ => Pace::Now,
+        pending.retries += 1;
+        let worker = match decode::<RequestFrame<'_>>(pending.frame.expose()) {
+            Ok(request) if pending.verifier.is_none() => Worker::for_request(&request),
+            _ => Worker::Inline,
         };
-        if let Err(refusal) = self.enqueue(pace, Job::Retry(ask)) {
-            guest.refuse(id, refusal);
+        if let Err(error) = self.enqueue(worker, Job::Retry(pending)) {
+            connection.reply_error(id, error);
         }
     }
 
-    /// Keeps an object that was worked out from `base`, and answers when it lasts as long as it should.
-    pub(super) fn keep_changed<R>(
+    /// Replaces `base` with `changed`. For a token object, the reply waits for the commit.
+    pub(super) fn commit_modified<R>(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
-        event: Happened,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        event: AuditEvent,
         base: &Arc<Object>,
         changed: Object,
         reply: R,
@@ -108,26 +109,26 @@ impl Hsm {
     where
         R: for<'a> Field<'a> + Send + 'static,
     {
-        self.room.check(visit.caller)?;
-        if base.is_of_session() {
-            match visit.application.replace_object(base, changed) {
-                true => ask.guest.answer(ask.id, Ok(reply)),
-                false => self.retry(ask),
+        self.budget.check(context.caller)?;
+        if base.is_session_object() {
+            match context.application.replace_object(base, changed) {
+                true => pending.connection.reply(pending.id, Ok(reply)),
+                false => self.retry(pending),
             }
             return Ok(());
         }
-        let records = visit.open.records();
+        let records = context.state.records();
         let edits = vec![Edit::replace(&records, base, Some(changed))];
         drop(records);
-        self.store(visit, ask, edits, event, reply);
+        self.commit(context, pending, edits, event, reply);
         Ok(())
     }
 
-    /// Keeps new objects, and answers when they last as long as they should.
-    pub(super) fn keep<R>(
+    /// Adds new objects. If one is a token object, the reply waits for the commit.
+    pub(super) fn commit_new<R>(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        mut ask: Ask,
+        context: &RequestContext<'_>,
+        mut pending: PendingReply,
         operation: &'static str,
         objects: Vec<Object>,
         reply: R,
@@ -135,28 +136,28 @@ impl Hsm {
     where
         R: for<'a> Field<'a> + Send + 'static,
     {
-        self.room.check(visit.caller)?;
-        let (of_session, lasting): (Vec<_>, Vec<_>) = objects
+        self.budget.check(context.caller)?;
+        let (session_objects, token_objects): (Vec<_>, Vec<_>) = objects
             .into_iter()
             .map(Arc::new)
-            .partition(|object| object.is_of_session());
-        if !lasting.is_empty() {
-            self.room.check_for_object()?;
-            if visit.open.records().object_count() + lasting.len() > OBJECTS_MAX {
+            .partition(|object| object.is_session_object());
+        if !token_objects.is_empty() {
+            self.budget.check_for_object()?;
+            if context.state.records().object_count() + token_objects.len() > OBJECTS_MAX {
                 return Err(ErrorCode::DeviceMemory);
             }
         }
-        let application = visit.application;
-        application.during(visit.epoch, || application.add_objects(&of_session))?;
-        let Some(first) = lasting.first().map(|object| object.handle) else {
-            ask.guest.answer(ask.id, Ok(reply));
+        let application = context.application;
+        application.during(context.epoch, || application.add_objects(&session_objects))?;
+        let Some(first) = token_objects.first().map(|object| object.handle) else {
+            pending.connection.reply(pending.id, Ok(reply));
             return Ok(());
         };
-        ask.provisional = of_session.iter().map(|object| object.handle).collect();
+        pending.provisional = session_objects.iter().map(|object| object.handle).collect();
         let create = |object| Edit::create(Record::Object(object));
-        let edits = lasting.into_iter().map(create).collect();
-        let event = visit.happened(operation, first);
-        self.store(visit, ask, edits, event, reply);
+        let edits = token_objects.into_iter().map(create).collect();
+        let event = context.audit_event(operation, first);
+        self.commit(context, pending, edits, event, reply);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Keys at work. Nothing is left behind but the operations of several parts, which end with the application.
+//! Cryptographic operations with existing keys, and random number generation.
 
 use std::sync::Arc;
 
@@ -8,39 +8,41 @@ use strongroom_hsm_api::attribute::class;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
 
-use super::Visit;
-use crate::authorization::{Act, check_mechanism, check_wrapping, decide};
+use super::RequestContext;
+use crate::authorization::{Action, authorize, check_mechanism, check_wrapping};
 use crate::disclosure::{Oracle, check_call, check_integrity};
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::material::Material;
-use crate::mechanisms::multipart::Running;
+use crate::mechanisms::multipart::Multipart;
 use crate::mechanisms::wrapping::{self, Wrapping};
 use crate::mechanisms::{self, encryption, signature};
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     /// Authorizes an encryption, decryption, signature or verification, and opens the key.
     fn key_for(
         &self,
-        act: Act,
+        action: Action,
         key: u64,
         mechanism: &Mechanism,
         parameter: &Parameter<'_>,
         data: &[u8],
     ) -> Result<Arc<Material>, ErrorCode> {
         let object = self.object(key);
-        let allowed = decide(self, act, object.as_deref())?;
-        check_mechanism(allowed.object(), mechanism.number)?;
-        mechanism.check_key_type(allowed.object().key_type())?;
+        let authorized = authorize(self, action, object.as_deref())?;
+        check_mechanism(authorized.object(), mechanism.number)?;
+        mechanism.check_key_type(authorized.object().key_type())?;
         check_call(
             self.caller,
-            allowed.object(),
-            act,
+            authorized.object(),
+            action,
             mechanism,
             parameter,
             data,
         )?;
-        self.open.vault.open(&self.open.cluster.tokens, &allowed)
+        self.state
+            .vault
+            .open(&self.state.keys.material, &authorized)
     }
 }
 
@@ -54,7 +56,7 @@ fn check_length(data: &[u8]) -> Result<(), ErrorCode> {
 impl Hsm {
     pub(super) fn generate_random(
         &self,
-        _: &Visit<'_>,
+        _: &RequestContext<'_>,
         command: &api::GenerateRandom,
     ) -> Result<api::Data, ErrorCode> {
         let length = usize::from(command.length);
@@ -68,113 +70,126 @@ impl Hsm {
 
     pub(super) fn encrypt(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::Encrypt<'_>,
     ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::ENCRYPT)?;
         let (parameter, data) = (&command.parameter, command.data);
-        let key = visit.key_for(Act::Encrypt, command.key, mechanism, parameter, data)?;
+        let key = context.key_for(Action::Encrypt, command.key, mechanism, parameter, data)?;
         let data = encryption::encrypt(mechanism, parameter, &key, data, &*self.random)?;
         Ok(api::Data { data })
     }
 
     pub(super) fn decrypt(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::Decrypt<'_>,
     ) -> Result<api::Data, ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::DECRYPT)?;
         let (parameter, data) = (&command.parameter, command.data);
-        let key = visit.key_for(Act::Decrypt, command.key, mechanism, parameter, data)?;
+        let key = context.key_for(Action::Decrypt, command.key, mechanism, parameter, data)?;
         let data = encryption::decrypt(mechanism, parameter, &key, data)?;
         Ok(api::Data { data })
     }
 
     pub(super) fn sign(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::Sign<'_>,
     ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::SIGN)?;
         let (parameter, data) = (&command.parameter, command.data);
-        let key = visit.key_for(Act::Sign, command.key, mechanism, parameter, data)?;
+        let key = context.key_for(Action::Sign, command.key, mechanism, parameter, data)?;
         let data = signature::sign(mechanism, parameter, &key, data)?;
         Ok(api::Data { data })
     }
 
     pub(super) fn verify(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::Verify<'_>,
     ) -> Result<(), ErrorCode> {
         check_length(command.data)?;
         let mechanism = mechanisms::find(command.mechanism, uses::VERIFY)?;
         let (parameter, data) = (&command.parameter, command.data);
-        let key = visit.key_for(Act::Verify, command.key, mechanism, parameter, data)?;
+        let key = context.key_for(Action::Verify, command.key, mechanism, parameter, data)?;
         signature::verify(mechanism, parameter, &key, data, command.signature)
     }
 
-    /// The audit log tells of each key that leaves, before it does.
+    /// Wraps a key. The reply waits until the audit event is durable.
     pub(super) fn wrap_key(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::WrapKey<'_>,
     ) -> Result<(), ErrorCode> {
         let mechanism = mechanisms::find(command.mechanism, uses::WRAP)?;
-        let (wrapping, payload) = (visit.object(command.wrapping), visit.object(command.key));
-        let wraps = decide(visit, Act::Wrap, wrapping.as_deref())?;
-        let wrapped = decide(visit, Act::BeWrapped, payload.as_deref())?;
+        let (wrapping, payload) = (
+            context.object(command.wrapping),
+            context.object(command.key),
+        );
+        let wraps = authorize(context, Action::Wrap, wrapping.as_deref())?;
+        let wrapped = authorize(context, Action::BeWrapped, payload.as_deref())?;
         check_mechanism(wraps.object(), command.mechanism)?;
         check_wrapping(wraps.object(), wrapped.object())?;
-        check_integrity(visit.caller, wraps.object(), mechanism, &command.parameter)?;
+        check_integrity(
+            context.caller,
+            wraps.object(),
+            mechanism,
+            &command.parameter,
+        )?;
         if wraps.object().class() == class::SECRET_KEY {
             check_call(
-                visit.caller,
+                context.caller,
                 wraps.object(),
-                Act::Wrap,
+                Action::Wrap,
                 mechanism,
                 &command.parameter,
                 &[],
             )?;
         }
-        let (vault, tokens) = (&visit.open.vault, &visit.open.cluster.tokens);
-        let key = vault.open(tokens, &wrapped)?;
+        let (vault, sealing_key) = (&context.state.vault, &context.state.keys.material);
+        let key = vault.open(sealing_key, &wrapped)?;
         let (parameter, random) = (&command.parameter, &*self.random);
         let data = if wraps.object().class() == class::PUBLIC_KEY {
             let wrapping = Wrapping::Public(wraps.object());
             wrapping::wrap(mechanism, parameter, &wrapping, &key, random)?
         } else {
-            let material = vault.open(tokens, &wraps)?;
+            let material = vault.open(sealing_key, &wraps)?;
             let wrapping = Wrapping::Secret(&material);
             wrapping::wrap(mechanism, parameter, &wrapping, &key, random)?
         };
-        let event = visit.happened("CN_WRAP_KEY", command.key);
-        self.store(visit, ask, Vec::new(), event, api::Data { data });
+        let event = context.audit_event("CN_WRAP_KEY", command.key);
+        self.commit(context, pending, Vec::new(), event, api::Data { data });
         Ok(())
     }
 
-    pub(super) fn begin(
+    pub(super) fn init_operation(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::InitOperation<'_>,
     ) -> Result<api::OperationStarted, ErrorCode> {
-        let (act, used_for) = match command.purpose {
-            Purpose::Encrypt => (Act::Encrypt, uses::ENCRYPT),
-            Purpose::Decrypt => (Act::Decrypt, uses::DECRYPT),
-            Purpose::Sign => (Act::Sign, uses::SIGN),
-            Purpose::Verify => (Act::Verify, uses::VERIFY),
+        let (action, required_use) = match command.purpose {
+            Purpose::Encrypt => (Action::Encrypt, uses::ENCRYPT),
+            Purpose::Decrypt => (Action::Decrypt, uses::DECRYPT),
+            Purpose::Sign => (Action::Sign, uses::SIGN),
+            Purpose::Verify => (Action::Verify, uses::VERIFY),
         };
-        let mechanism = mechanisms::find(command.mechanism, used_for)?;
+        let mechanism = mechanisms::find(command.mechanism, required_use)?;
         let parameter = &command.parameter;
-        let key = visit.key_for(act, command.key, mechanism, parameter, &[])?;
-        self.room.check_for_operation()?;
-        let running = Running::begin(command.purpose, mechanism, parameter, &key, &*self.random)?;
-        let oracle = Oracle::of(act, mechanism, parameter, &[]);
-        let operation =
-            visit.begin_operation(running, act, oracle, command.mechanism, command.key)?;
+        let key = context.key_for(action, command.key, mechanism, parameter, &[])?;
+        self.budget.check_for_operation()?;
+        let multipart = Multipart::new(command.purpose, mechanism, parameter, &key, &*self.random)?;
+        let oracle = Oracle::classify(action, mechanism, parameter, &[]);
+        let operation = context.register_operation(
+            multipart,
+            action,
+            oracle,
+            command.mechanism,
+            command.key,
+        )?;
         Ok(api::OperationStarted { operation })
     }
 }

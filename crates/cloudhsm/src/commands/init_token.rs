@@ -1,4 +1,5 @@
-//! A token is initialized anew (PKCS#11 3.1 §5.5.7), as programs do before their tests. Only an HSM for development lets them.
+//! Token initialization (PKCS#11 3.1 §5.5.7), which test suites use to reset a token. Only a
+//! development HSM supports it.
 
 use std::sync::Arc;
 
@@ -6,22 +7,22 @@ use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 
-use super::Visit;
+use super::RequestContext;
 use super::users::require_admin;
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::records::{Record, user_record};
 
 const INIT_TOKEN: &str = "CN_INIT_TOKEN";
-/// The longest name of a token, in bytes.
+/// The maximum length of a token label, in bytes.
 const LABEL_LENGTH_MAX: usize = 32;
-/// What one change ends at most.
-const ENDED_MAX: usize = 2;
+/// The maximum number of records that one command deletes.
+const DELETIONS_MAX: usize = 2;
 
-fn require_development(visit: &Visit<'_>) -> Result<(), ErrorCode> {
-    require_admin(visit)?;
-    match visit.open.is_for_development {
+fn require_development(context: &RequestContext<'_>) -> Result<(), ErrorCode> {
+    require_admin(context)?;
+    match context.state.is_for_development {
         true => Ok(()),
         false => Err(ErrorCode::FunctionNotSupported),
     }
@@ -30,47 +31,59 @@ fn require_development(visit: &Visit<'_>) -> Result<(), ErrorCode> {
 impl Hsm {
     pub(super) fn clear_token(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         _: &api::ClearToken,
     ) -> Result<(), ErrorCode> {
-        require_development(visit)?;
-        let records = visit.open.records();
+        require_development(context)?;
+        let records = context.state.records();
         let objects = records.matching(Attributes::empty(), 0);
         let objects = objects.filter(|object| object.flag(cka::DESTROYABLE));
         let users = records.users_after(0).into_iter();
         let users = users.filter(|user| {
-            user.role == Role::CryptoUser && !records.is_needed_user(user_record(user.place))
+            user.role == Role::CryptoUser && !records.is_needed_user(user_record(user.index))
         });
         let ids = objects.map(|object| object.handle);
-        let ids = ids.chain(users.map(|user| user_record(user.place)));
+        let ids = ids.chain(users.map(|user| user_record(user.index)));
         let edits: Vec<_> = ids
-            .take(ENDED_MAX)
-            .map(|id| Edit::end(&records, id))
+            .take(DELETIONS_MAX)
+            .map(|id| Edit::delete(&records, id))
             .collect();
         drop(records);
         let reply = api::Cleared {
             has_more: !edits.is_empty(),
         };
-        self.store(visit, ask, edits, visit.happened(INIT_TOKEN, 0), reply);
+        self.commit(
+            context,
+            pending,
+            edits,
+            context.audit_event(INIT_TOKEN, 0),
+            reply,
+        );
         Ok(())
     }
 
-    pub(super) fn name_token(
+    pub(super) fn set_token_label(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetTokenLabel<'_>,
     ) -> Result<(), ErrorCode> {
-        require_development(visit)?;
+        require_development(context)?;
         let label = std::str::from_utf8(command.label).map_err(|_| ErrorCode::ArgumentsBad)?;
         if label.len() > LABEL_LENGTH_MAX {
             return Err(ErrorCode::ArgumentsBad);
         }
-        let records = visit.open.records();
+        let records = context.state.records();
         let edits = vec![Edit::put(&records, Record::Label(label.into()))];
         drop(records);
-        self.store(visit, ask, edits, visit.happened(INIT_TOKEN, 0), ());
+        self.commit(
+            context,
+            pending,
+            edits,
+            context.audit_event(INIT_TOKEN, 0),
+            (),
+        );
         Ok(())
     }
 }

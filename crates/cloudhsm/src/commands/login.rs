@@ -1,6 +1,6 @@
-//! Passwords that somebody shows, to log in or to set another. That somebody tries is stored before the password is looked at,
-//! so that no attempt can be had for free; and a user's attempts wait for each other, so that several programs with the right
-//! password do not lock it.
+//! Password verification for logins and password changes. An attempt is committed before the
+//! password is checked, so no guess goes uncounted. Each user's attempts run one at a time, so
+//! concurrent logins with the right password do not lock the user out.
 
 use std::sync::Arc;
 
@@ -8,82 +8,82 @@ use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::error::ErrorCode;
 
 use crate::applications::{Application, Login, check_login};
-use crate::attempts::{Attempt, Goal, LOGIN};
-use crate::changes::{Change, Edit, Happened, Undone};
-use crate::connection::Guest;
-use crate::hsm::{Hsm, Open};
+use crate::attempts::{Attempt, AttemptPurpose, LOGIN};
+use crate::changes::{AuditEvent, Change, CommitError, Edit};
+use crate::connection::Connection;
+use crate::hsm::{ClusterState, Hsm};
 use crate::read_set::ReadSet;
 use crate::records::Record;
 use crate::users::{Password, User, Verifier};
 
-/// Logins of unknown users are refused while this many changes wait. Anyone can send them, and their
-/// audit events must not crowd out the changes of users.
+/// Logins of unknown users are rejected while this many changes are queued. Anyone can send them,
+/// and their audit events must not crowd out the changes of users.
 const BACKLOG_MAX: usize = 256;
 pub(crate) const ZEROIZE: &str = "CN_ZEROIZE";
 
 impl Hsm {
-    /// Begins to log in; the answer comes later.
+    /// Starts a login. The reply is sent after the attempt has been committed and verified.
     ///
     /// # Errors
-    /// What can be said at once.
+    /// Only the errors that need no commit, such as a malformed password or an existing login.
     pub(crate) fn log_in(
         self: &Arc<Self>,
-        open: &Open,
-        guest: &Arc<Guest>,
+        state: &ClusterState,
+        connection: &Arc<Connection>,
         id: u64,
         command: &api::Login<'_>,
     ) -> Result<(), ErrorCode> {
         let name = crate::users::name(command.name).map_err(|_| ErrorCode::PinIncorrect)?;
-        let application = Arc::clone(guest.application()?);
-        let present = application.login();
-        check_login(present.as_ref(), command.role, &name)?;
-        let password = Password::offered(command.password)?;
+        let application = Arc::clone(connection.application()?);
+        let current = application.login();
+        check_login(current.as_ref(), command.role, &name)?;
+        let password = Password::for_verification(command.password)?;
         let user = {
-            let records = open.records();
+            let records = state.records();
             records.user_named(command.role, &name).map(|user| user.id)
         };
         let Some(user) = user else {
-            if open.changes.backlog() >= BACKLOG_MAX {
+            if state.changes.backlog() >= BACKLOG_MAX {
                 return Err(ErrorCode::TokenResourceExceeded);
             }
-            let guest = Arc::clone(guest);
-            let event = happened(LOGIN, name, ErrorCode::PinIncorrect.number());
-            let reply = move |_| guest.refuse(id, ErrorCode::PinIncorrect);
-            open.changes.ask(Change::audit(event, reply));
+            let connection = Arc::clone(connection);
+            let event = audit_event(LOGIN, name, ErrorCode::PinIncorrect.number());
+            let reply = move |_| connection.reply_error(id, ErrorCode::PinIncorrect);
+            state.changes.submit(Change::audit(event, reply));
             return Ok(());
         };
         let attempt = Attempt {
-            guest: Arc::clone(guest),
+            connection: Arc::clone(connection),
             id,
             application,
             user,
             password,
-            goal: Goal::LogIn,
+            purpose: AttemptPurpose::LogIn,
         };
-        self.attempt(open, attempt)
+        self.start_attempt(state, attempt)
     }
 
-    /// Begins an attempt, once the user's earlier ones ended.
+    /// Starts an attempt, or queues it behind the user's earlier ones.
     ///
     /// # Errors
-    /// [`ErrorCode::TokenResourceExceeded`] when too many wait.
-    pub(crate) fn attempt(
+    /// [`ErrorCode::TokenResourceExceeded`] if too many are queued.
+    pub(crate) fn start_attempt(
         self: &Arc<Self>,
-        open: &Open,
+        state: &ClusterState,
         attempt: Attempt,
     ) -> Result<(), ErrorCode> {
-        if let Some(attempt) = open.attempts.begin(attempt)? {
-            self.count(attempt);
+        if let Some(attempt) = state.attempts.begin(attempt)? {
+            self.count_attempt(attempt);
         }
         Ok(())
     }
 
-    /// Stores that there is an attempt, then has the password compared.
-    fn count(self: &Arc<Self>, attempt: Attempt) {
-        let Some(open) = self.open.get() else {
+    /// Commits the incremented attempt counter, and then queues the verification.
+    fn count_attempt(self: &Arc<Self>, attempt: Attempt) {
+        let Some(state) = self.state.get() else {
             return;
         };
-        let records = open.records();
+        let records = state.records();
         let user = records.user(attempt.user);
         let counted = match user {
             Some(user) if user.is_locked() => Err(ErrorCode::PinLocked),
@@ -96,241 +96,254 @@ impl Hsm {
             counted.map(|user| (Edit::put(&records, Record::User(Arc::clone(&user))), user));
         drop(records);
         match counted {
-            Err(refusal) => self.end_attempt(open, attempt, refusal),
+            Err(error) => self.end_attempt(state, attempt, error),
             Ok((edit, user)) => {
                 let hsm = Arc::clone(self);
-                let then = move |stored| match stored {
+                let on_commit = move |stored| match stored {
                     Ok(()) => hsm.enqueue_attempt(attempt, user),
-                    Err(Undone::Overtaken) => hsm.count(attempt),
-                    Err(Undone::NotStored) => hsm.give_up(attempt, ErrorCode::DeviceError),
+                    Err(CommitError::Conflict) => hsm.count_attempt(attempt),
+                    Err(CommitError::NotStored) => {
+                        hsm.fail_attempt(attempt, ErrorCode::DeviceError)
+                    }
                 };
-                open.changes.ask(Change {
+                state.changes.submit(Change {
                     edits: vec![edit],
                     reads: ReadSet::default(),
                     event: None,
-                    done: Box::new(then),
+                    done: Box::new(on_commit),
                 });
             }
         }
     }
 
-    /// Compares a password, which takes some milliseconds. `counted` is the user as stored by the
-    /// commit that counted this attempt.
-    pub(crate) fn compare_password(self: &Arc<Self>, attempt: Attempt, counted: Arc<User>) {
-        let Some(open) = self.open.get() else {
+    /// Verifies a password, which takes several milliseconds. `counted` is the user as stored by
+    /// the commit that counted this attempt.
+    pub(crate) fn verify_attempt(self: &Arc<Self>, attempt: Attempt, counted: Arc<User>) {
+        let Some(state) = self.state.get() else {
             return;
         };
-        let is_right = counted.has(&attempt.password, &mut **self.memory());
-        match is_right {
-            Ok(true) => self.accept(open, attempt, &counted),
-            Ok(false) if counted.is_locked() => self.lock_out(open, attempt, counted),
-            Ok(false) => self.end_attempt(open, attempt, ErrorCode::PinIncorrect),
-            Err(refusal) => self.end_attempt(open, attempt, refusal),
+        let is_correct = counted.verify_password(&attempt.password, &mut **self.memory());
+        match is_correct {
+            Ok(true) => self.accept_password(state, attempt, &counted),
+            Ok(false) if counted.is_locked() => self.lock_out(state, attempt, counted),
+            Ok(false) => self.end_attempt(state, attempt, ErrorCode::PinIncorrect),
+            Err(error) => self.end_attempt(state, attempt, error),
         }
     }
 
-    /// Goes on with a password that was right. A new one takes some milliseconds.
-    fn accept(self: &Arc<Self>, open: &Open, attempt: Attempt, user: &User) {
-        let chosen = match &attempt.goal {
-            Goal::LogIn | Goal::UseKey(..) => Ok(None),
-            Goal::ChangePassword(chosen) => {
-                Verifier::new(chosen, &mut **self.memory(), &*self.random).map(Some)
+    /// Continues after a correct password, and hashes the new one if there is any.
+    fn accept_password(self: &Arc<Self>, state: &ClusterState, attempt: Attempt, user: &User) {
+        let new_verifier = match &attempt.purpose {
+            AttemptPurpose::LogIn | AttemptPurpose::UseKey(..) => Ok(None),
+            AttemptPurpose::ChangePassword(password) => {
+                Verifier::new(password, &mut **self.memory(), &*self.random).map(Some)
             }
         };
-        match chosen {
-            Ok(chosen) => self.forgive(attempt, user.generation(), chosen),
-            Err(refusal) => self.end_attempt(open, attempt, refusal),
+        match new_verifier {
+            Ok(new_verifier) => self.reset_attempts(attempt, user.generation(), new_verifier),
+            Err(error) => self.end_attempt(state, attempt, error),
         }
     }
 
-    /// Stores that the password of this generation was right, or the new one, then gives the application what it wants.
-    fn forgive(self: &Arc<Self>, attempt: Attempt, generation: u32, chosen: Option<Verifier>) {
-        let Some(open) = self.open.get() else {
+    /// Commits a counter reset or the new password, and then completes the attempt.
+    fn reset_attempts(
+        self: &Arc<Self>,
+        attempt: Attempt,
+        generation: u32,
+        new_verifier: Option<Verifier>,
+    ) {
+        let Some(state) = self.state.get() else {
             return;
         };
-        let records = open.records();
-        // Another password, or another user, since it was compared.
-        let present = records
+        let records = state.records();
+        // The password may have changed, or the user been deleted, since the verification.
+        let current = records
             .user(attempt.user)
-            .filter(|present| present.generation() == generation);
-        let Some(present) = present else {
+            .filter(|current| current.generation() == generation);
+        let Some(current) = current else {
             drop(records);
-            return self.end_attempt(open, attempt, ErrorCode::PinIncorrect);
+            return self.end_attempt(state, attempt, ErrorCode::PinIncorrect);
         };
-        let forgiven = match &chosen {
-            None => present.with_attempts(0),
-            Some(verifier) => present.with_password(verifier.clone()),
+        let updated = match &new_verifier {
+            None => current.with_attempts(0),
+            Some(verifier) => current.with_password(verifier.clone()),
         };
-        let edit = Edit::put(&records, Record::User(Arc::new(forgiven)));
-        let login = Login::of(present);
-        let must_sign = matches!(attempt.goal, Goal::LogIn) && present.must_sign();
-        let name = present.name.clone();
+        let edit = Edit::put(&records, Record::User(Arc::new(updated)));
+        let login = Login::new(current);
+        let requires_mfa =
+            matches!(attempt.purpose, AttemptPurpose::LogIn) && current.requires_mfa();
+        let name = current.name.clone();
         drop(records);
-        let outcome = match must_sign {
+        let outcome = match requires_mfa {
             true => ErrorCode::MfaRequired.number(),
             false => 0,
         };
         let hsm = Arc::clone(self);
-        let event = happened(attempt.goal.operation(), name, outcome);
-        let then = move |stored| match stored {
-            Ok(()) => hsm.admit(attempt, login, must_sign),
-            // Another HSM counted an attempt. This one is not counted again: it would overtake the other's in turn.
-            Err(Undone::Overtaken) => hsm.forgive(attempt, generation, chosen),
-            Err(Undone::NotStored) => hsm.give_up(attempt, ErrorCode::DeviceError),
+        let event = audit_event(attempt.purpose.operation(), name, outcome);
+        let on_commit = move |stored| match stored {
+            Ok(()) => hsm.complete_attempt(attempt, login, requires_mfa),
+            // Another HSM counted an attempt. Counting this one again would conflict with that one
+            // in turn.
+            Err(CommitError::Conflict) => hsm.reset_attempts(attempt, generation, new_verifier),
+            Err(CommitError::NotStored) => hsm.fail_attempt(attempt, ErrorCode::DeviceError),
         };
-        open.changes.ask(Change {
+        state.changes.submit(Change {
             edits: vec![edit],
             reads: ReadSet::default(),
             event: Some(event),
-            done: Box::new(then),
+            done: Box::new(on_commit),
         });
     }
 
-    fn admit(self: &Arc<Self>, attempt: Attempt, login: Login, must_sign: bool) {
+    fn complete_attempt(self: &Arc<Self>, attempt: Attempt, login: Login, requires_mfa: bool) {
         let Attempt {
-            guest,
+            connection,
             id,
             application,
             ..
         } = &attempt;
-        match attempt.goal {
-            Goal::ChangePassword(_) => guest.answer(*id, Ok(())),
-            Goal::UseKey(key, epoch) => {
+        match attempt.purpose {
+            AttemptPurpose::ChangePassword(_) => connection.reply(*id, Ok(())),
+            AttemptPurpose::UseKey(key, epoch) => {
                 let now = self.clock.monotonic();
-                guest.answer(*id, application.reauthenticate(epoch, key, now));
+                connection.reply(*id, application.reauthenticate(epoch, key, now));
             }
-            Goal::LogIn => {
+            AttemptPurpose::LogIn => {
                 let mut challenge = Vec::new();
-                let logged_in = match must_sign {
+                let logged_in = match requires_mfa {
                     true => {
-                        challenge = self.have_signed(application, login).to_vec();
+                        challenge = self.issue_challenge(application, login).to_vec();
                         Ok(())
                     }
                     false => application.log_in(login),
                 };
-                let state = logged_in.and_then(|()| self.describe(application));
-                guest.answer(
+                let status = logged_in.and_then(|()| self.login_status(application));
+                connection.reply(
                     *id,
-                    state.map(|state| api::LoginStatus { challenge, ..state }),
+                    status.map(|status| api::LoginStatus {
+                        challenge,
+                        ..status
+                    }),
                 );
             }
         }
-        self.go_on_after(attempt.user);
+        self.start_next_attempt(attempt.user);
     }
 
-    /// What the user must sign before it is logged in.
-    fn have_signed(&self, application: &Application, login: Login) -> [u8; 32] {
+    /// Issues the challenge that the user must sign to complete the login.
+    fn issue_challenge(&self, application: &Application, login: Login) -> [u8; 32] {
         let mut digest = [0; 32];
         self.random.fill(&mut digest);
-        application.await_signature(login, digest, self.clock.monotonic());
+        application.await_mfa(login, digest, self.clock.monotonic());
         digest
     }
 
-    /// Ends a login whose password was right.
+    /// Completes a login with its MFA signature. A wrong signature is audited, and the reply is
+    /// [`ErrorCode::SignatureInvalid`].
     ///
     /// # Errors
-    /// [`ErrorCode::OperationNotInitialized`] when none waits for a signature, [`ErrorCode::SignatureInvalid`] when this is not it.
-    pub(crate) fn prove_factor(
+    /// [`ErrorCode::OperationNotInitialized`] if no login awaits a signature.
+    pub(crate) fn verify_mfa(
         self: &Arc<Self>,
-        open: &Open,
-        guest: &Arc<Guest>,
+        state: &ClusterState,
+        connection: &Arc<Connection>,
         id: u64,
         command: &api::VerifyMfa<'_>,
     ) -> Result<(), ErrorCode> {
-        let application = Arc::clone(guest.application()?);
-        let waiting = application.take_awaited(self.clock.monotonic());
+        let application = Arc::clone(connection.application()?);
+        let waiting = application.take_pending_mfa(self.clock.monotonic());
         let (login, digest) = waiting.ok_or(ErrorCode::OperationNotInitialized)?;
         let verified = {
-            let records = open.records();
+            let records = state.records();
             let user = records
                 .user(login.id)
                 .filter(|user| user.generation() == login.generation);
-            let factor = user.and_then(|user| user.factor.as_ref());
-            factor.map_or(Err(ErrorCode::SignatureInvalid), |factor| {
-                factor.verify(&digest, command.signature)
+            let mfa_key = user.and_then(|user| user.mfa_key.as_ref());
+            mfa_key.map_or(Err(ErrorCode::SignatureInvalid), |mfa_key| {
+                mfa_key.verify(&digest, command.signature)
             })
         };
         let number = verified.err().map_or(0, ErrorCode::number);
-        let event = happened(LOGIN, login.name.to_string(), number);
-        let (hsm, guest) = (Arc::clone(self), Arc::clone(guest));
-        // Nobody is logged in before the audit log says so.
-        let then = move |stored: Result<(), Undone>| {
+        let event = audit_event(LOGIN, login.name.to_string(), number);
+        let (hsm, connection) = (Arc::clone(self), Arc::clone(connection));
+        // The login takes effect only after its audit event is durable.
+        let on_commit = move |stored: Result<(), CommitError>| {
             let outcome = stored.map_err(ErrorCode::from).and(verified);
             let outcome = outcome.and_then(|()| application.log_in(login));
-            guest.answer(id, outcome.and_then(|()| hsm.describe(&application)));
+            connection.reply(id, outcome.and_then(|()| hsm.login_status(&application)));
         };
-        open.changes.ask(Change::audit(event, then));
+        state.changes.submit(Change::audit(event, on_commit));
         Ok(())
     }
 
-    /// What an application is told of itself.
-    fn describe(&self, application: &Application) -> Result<api::LoginStatus, ErrorCode> {
-        let open = self.open.get().ok_or(ErrorCode::GeneralError)?;
-        let (tickets, now) = (&open.cluster.tickets, self.clock.now());
+    fn login_status(&self, application: &Application) -> Result<api::LoginStatus, ErrorCode> {
+        let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
+        let (tickets, now) = (&state.keys.tickets, self.clock.now());
         Ok(application.describe(tickets, &*self.random, now))
     }
 
-    /// Records that an attempt failed, then says so.
-    fn end_attempt(self: &Arc<Self>, open: &Open, attempt: Attempt, refusal: ErrorCode) {
-        let name = open
+    /// Audits a failed attempt, and then replies.
+    fn end_attempt(self: &Arc<Self>, state: &ClusterState, attempt: Attempt, error: ErrorCode) {
+        let name = state
             .records()
             .user(attempt.user)
             .map(|user| user.name.clone());
-        let event = happened(
-            attempt.goal.operation(),
+        let event = audit_event(
+            attempt.purpose.operation(),
             name.unwrap_or_default(),
-            refusal.number(),
+            error.number(),
         );
         let hsm = Arc::clone(self);
-        let reply = move |_| hsm.give_up(attempt, refusal);
-        open.changes.ask(Change::audit(event, reply));
+        let reply = move |_| hsm.fail_attempt(attempt, error);
+        state.changes.submit(Change::audit(event, reply));
     }
 
     /// Fails the attempt that was counted as the user's last. No other attempt zeroizes an HSM,
     /// even if the user is locked by the time that it fails.
-    fn lock_out(self: &Arc<Self>, open: &Open, attempt: Attempt, counted: Arc<User>) {
-        let refusal = ErrorCode::PinIncorrect;
-        let event = happened(
-            attempt.goal.operation(),
+    fn lock_out(self: &Arc<Self>, state: &ClusterState, attempt: Attempt, counted: Arc<User>) {
+        let error = ErrorCode::PinIncorrect;
+        let event = audit_event(
+            attempt.purpose.operation(),
             counted.name.clone(),
-            refusal.number(),
+            error.number(),
         );
         let hsm = Arc::clone(self);
-        let then = move |_| match hsm.open.get() {
-            Some(open) if must_zeroize(open, &counted) => {
-                let reply = move || attempt.guest.refuse(attempt.id, refusal);
-                open.changes
-                    .zeroize(happened(ZEROIZE, String::new(), 0), reply);
+        let on_commit = move |_| match hsm.state.get() {
+            Some(state) if must_zeroize(state, &counted) => {
+                let reply = move || attempt.connection.reply_error(attempt.id, error);
+                state
+                    .changes
+                    .zeroize(audit_event(ZEROIZE, String::new(), 0), reply);
             }
-            _ => hsm.give_up(attempt, refusal),
+            _ => hsm.fail_attempt(attempt, error),
         };
-        open.changes.ask(Change::audit(event, then));
+        state.changes.submit(Change::audit(event, on_commit));
     }
 
-    fn give_up(self: &Arc<Self>, attempt: Attempt, refusal: ErrorCode) {
-        attempt.guest.refuse(attempt.id, refusal);
-        self.go_on_after(attempt.user);
+    fn fail_attempt(self: &Arc<Self>, attempt: Attempt, error: ErrorCode) {
+        attempt.connection.reply_error(attempt.id, error);
+        self.start_next_attempt(attempt.user);
     }
 
-    fn go_on_after(self: &Arc<Self>, user: u32) {
-        let next = self.serving().and_then(|open| open.attempts.next(user));
+    fn start_next_attempt(self: &Arc<Self>, user: u32) {
+        let next = self.serving().and_then(|state| state.attempts.next(user));
         if let Some(next) = next {
-            self.count(next);
+            self.count_attempt(next);
         }
     }
 }
 
 /// Whether the policy demands zeroization, and the lock that `counted` set still stands. Any later
 /// successful login or new password replaces that record.
-fn must_zeroize(open: &Open, counted: &Arc<User>) -> bool {
-    let records = open.records();
+fn must_zeroize(state: &ClusterState, counted: &Arc<User>) -> bool {
+    let records = state.records();
     let current = records.user(counted.id);
     current.is_some_and(|current| Arc::ptr_eq(current, counted))
-        && records.policies().wipes_for(counted.role)
+        && records.policies().zeroizes_for(counted.role)
 }
 
-fn happened(operation: &'static str, user: String, outcome: u16) -> Happened {
-    Happened {
+fn audit_event(operation: &'static str, user: String, outcome: u16) -> AuditEvent {
+    AuditEvent {
         operation,
         outcome,
         user,

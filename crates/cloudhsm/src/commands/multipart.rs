@@ -4,18 +4,18 @@
 use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::error::ErrorCode;
 
-use super::Visit;
-use crate::authorization::{Act, Asker, Caller, check_mechanism, decide};
+use super::RequestContext;
+use crate::authorization::{Action, Caller, Requester, authorize, check_mechanism};
 use crate::disclosure::Oracle;
 use crate::hsm::Hsm;
-use crate::mechanisms::multipart::Running;
+use crate::mechanisms::multipart::Multipart;
 use crate::operations::Operation;
 
 /// The caller of a later part. Approvals and context-specific logins cover a whole operation, and
 /// were consumed when it began.
-struct Continuing(Caller);
+struct OperationOwner(Caller);
 
-impl Asker for Continuing {
+impl Requester for OperationOwner {
     fn caller(&self) -> Caller {
         self.0
     }
@@ -29,19 +29,19 @@ impl Asker for Continuing {
     }
 }
 
-impl Visit<'_> {
-    /// Registers an operation that was authorized as `act` on `key`, and returns its id.
-    pub(super) fn begin_operation(
+impl RequestContext<'_> {
+    /// Registers an operation that was authorized as `action` on `key`, and returns its id.
+    pub(super) fn register_operation(
         &self,
-        running: Running,
-        act: Act,
+        multipart: Multipart,
+        action: Action,
         oracle: Oracle,
         mechanism: u32,
         key: u64,
     ) -> Result<u32, ErrorCode> {
         let operation = Operation {
-            running,
-            act,
+            multipart,
+            action,
             oracle,
             mechanism,
             key,
@@ -52,46 +52,50 @@ impl Visit<'_> {
 
     fn authorize_part(&self, operation: &Operation) -> Result<(), ErrorCode> {
         let key = self.object(operation.key);
-        let allowed = decide(&Continuing(self.caller), operation.act, key.as_deref())?;
-        check_mechanism(allowed.object(), operation.mechanism)?;
-        operation.oracle.check(self.caller, allowed.object())
+        let authorized = authorize(
+            &OperationOwner(self.caller),
+            operation.action,
+            key.as_deref(),
+        )?;
+        check_mechanism(authorized.object(), operation.mechanism)?;
+        operation.oracle.check(self.caller, authorized.object())
     }
 }
 
 impl Hsm {
-    pub(super) fn update(
+    pub(super) fn update_operation(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::UpdateOperation<'_>,
     ) -> Result<api::Data, ErrorCode> {
-        let operations = &visit.application.operations;
+        let operations = &context.application.operations;
         let data = operations.update(command.operation, |operation| {
-            visit.authorize_part(operation)?;
+            context.authorize_part(operation)?;
             if command.data.len() > api::DATA_LENGTH_MAX {
                 return Err(ErrorCode::DataLengthRange);
             }
-            operation.running.go_on(&self.room, command.data)
+            operation.multipart.update(&self.budget, command.data)
         })?;
         Ok(api::Data { data })
     }
 
-    pub(super) fn finish(
+    pub(super) fn finish_operation(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::FinishOperation<'_>,
     ) -> Result<api::Data, ErrorCode> {
-        let operation = visit.application.operations.remove(command.operation)?;
-        visit.authorize_part(&operation)?;
-        let data = operation.running.finish(command.signature)?;
+        let operation = context.application.operations.remove(command.operation)?;
+        context.authorize_part(&operation)?;
+        let data = operation.multipart.finish(command.signature)?;
         Ok(api::Data { data })
     }
 
-    pub(super) fn cancel(
+    pub(super) fn cancel_operation(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::CancelOperation,
     ) -> Result<(), ErrorCode> {
-        let operations = &visit.application.operations;
+        let operations = &context.application.operations;
         operations.remove(command.operation).map(drop)
     }
 }

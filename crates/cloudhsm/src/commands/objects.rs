@@ -1,4 +1,4 @@
-//! Objects are made of what applications have, found, copied, changed and ended.
+//! Commands that create, find, copy, modify and destroy objects.
 
 use std::sync::Arc;
 
@@ -8,21 +8,21 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
-use super::{Visit, sharing};
-use crate::authorization::{Act, decide, sees};
+use super::{RequestContext, sharing};
+use crate::authorization::{Action, authorize, is_visible};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::material::{self, Material};
-use crate::objects::attributes::is_hidden;
-use crate::objects::template::{self, Origin, Sort};
+use crate::objects::attributes::has_key_material;
+use crate::objects::template::{self, ObjectType, Origin};
 use crate::objects::{Object, handle};
 use crate::vault::Vault;
 
-/// The most bytes of attributes in an answer. One object more may still be in it.
+/// The limit on attribute bytes in a reply. The last object may exceed it.
 const FOUND_BYTES_MAX: usize = 24 << 10;
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     /// Returns the owner of a new object. Commands call this before they parse or generate a key.
     pub(super) fn owner_of(&self, set: &AttributeSet) -> Result<u32, ErrorCode> {
         if self.is_admin() {
@@ -30,7 +30,7 @@ impl Visit<'_> {
         }
         let needs_user = set.flag(cka::TOKEN)
             || set.flag(cka::PRIVATE)
-            || set.number(cka::CLASS).is_some_and(is_hidden);
+            || set.number(cka::CLASS).is_some_and(has_key_material);
         match self.user_id() {
             Err(_) if !needs_user => Ok(0),
             owner => owner,
@@ -41,18 +41,20 @@ impl Visit<'_> {
 impl Hsm {
     pub(super) fn find_objects(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::FindObjects<'_>,
     ) -> Result<api::Objects, ErrorCode> {
         let (template, after) = (command.template, command.after);
-        let of_session = visit.application.objects_after(after);
-        let of_session = of_session.iter().filter(|object| object.matches(template));
-        let records = visit.open.records();
-        let lasting = records.matching(template, after);
-        // Handles of session objects are the greater ones.
-        let mut all = lasting
-            .chain(of_session)
-            .filter(|object| sees(visit.caller, object))
+        let session_objects = context.application.objects_after(after);
+        let session_objects = session_objects
+            .iter()
+            .filter(|object| object.matches(template));
+        let records = context.state.records();
+        let token_objects = records.matching(template, after);
+        // Session objects have higher handles than token objects, so the result is sorted.
+        let mut all = token_objects
+            .chain(session_objects)
+            .filter(|object| is_visible(context.caller, object))
             .peekable();
         let (mut objects, mut bytes) = (Vec::new(), 0);
         while bytes < FOUND_BYTES_MAX && objects.len() < LIST_MAX {
@@ -72,25 +74,25 @@ impl Hsm {
 
     pub(super) fn get_object(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::GetObject,
     ) -> Result<api::Object, ErrorCode> {
-        let object = visit.object(command.object);
-        let allowed = decide(visit, Act::See, object.as_deref())?;
-        Ok(allowed.object().snapshot())
+        let object = context.object(command.object);
+        let authorized = authorize(context, Action::Read, object.as_deref())?;
+        Ok(authorized.object().snapshot())
     }
 
     pub(super) fn reveal_key(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::RevealKey,
     ) -> Result<api::Revealed, ErrorCode> {
-        let object = visit.object(command.key);
-        let allowed = decide(visit, Act::Reveal, object.as_deref())?;
-        let key = visit
-            .open
+        let object = context.object(command.key);
+        let authorized = authorize(context, Action::Reveal, object.as_deref())?;
+        let key = context
+            .state
             .vault
-            .open(&visit.open.cluster.tokens, &allowed)?;
+            .open(&context.state.keys.material, &authorized)?;
         Ok(api::Revealed {
             attributes: Secret::new(key.reveal()?.encode()),
         })
@@ -98,21 +100,21 @@ impl Hsm {
 
     pub(super) fn create_object(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::CreateObject<'_>,
     ) -> Result<(), ErrorCode> {
         let template = command.template;
-        let sort = Sort::of(template)?;
-        let mut set = template::complete(template, sort, Origin::Created)?;
-        visit.owner_of(&set)?;
-        let material = match sort.class {
+        let object_type = ObjectType::from_template(template)?;
+        let mut set = template::complete(template, object_type, Origin::Created)?;
+        context.owner_of(&set)?;
+        let material = match object_type.class {
             class::PUBLIC_KEY => {
-                material::complete_public(sort, &mut set)?;
+                material::complete_public(object_type, &mut set)?;
                 None
             }
             class::PRIVATE_KEY | class::SECRET_KEY => {
-                let material = Material::of_template(sort, template)?;
+                let material = Material::from_template(object_type, template)?;
                 material.describe(&mut set)?;
                 Some(material)
             }
@@ -122,98 +124,111 @@ impl Hsm {
             }
             _ => None,
         };
-        let made = self.make(visit, &set, material.as_ref())?;
-        let snapshot = made.snapshot();
-        self.keep(visit, ask, "CN_CREATE_OBJECT", vec![made], snapshot)
+        let created = self.new_object(context, &set, material.as_ref())?;
+        let snapshot = created.snapshot();
+        self.commit_new(
+            context,
+            pending,
+            "CN_CREATE_OBJECT",
+            vec![created],
+            snapshot,
+        )
     }
 
     pub(super) fn copy_object(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::CopyObject<'_>,
     ) -> Result<(), ErrorCode> {
-        let object = visit.object(command.object);
-        let allowed = decide(visit, Act::Copy, object.as_deref())?;
-        let set = template::copied(allowed.object(), command.template)?;
-        let key = match allowed.object().token.is_empty() {
+        let object = context.object(command.object);
+        let authorized = authorize(context, Action::Copy, object.as_deref())?;
+        let set = template::copied(authorized.object(), command.template)?;
+        let key = match authorized.object().sealed_key.is_empty() {
             true => None,
             false => Some(
-                visit
-                    .open
+                context
+                    .state
                     .vault
-                    .open(&visit.open.cluster.tokens, &allowed)?,
+                    .open(&context.state.keys.material, &authorized)?,
             ),
         };
-        let made = self.make(visit, &set, key.as_deref())?;
-        let snapshot = made.snapshot();
-        self.keep(visit, ask, "CN_CREATE_OBJECT", vec![made], snapshot)
+        let created = self.new_object(context, &set, key.as_deref())?;
+        let snapshot = created.snapshot();
+        self.commit_new(
+            context,
+            pending,
+            "CN_CREATE_OBJECT",
+            vec![created],
+            snapshot,
+        )
     }
 
     pub(super) fn set_attributes(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetAttributes<'_>,
     ) -> Result<(), ErrorCode> {
-        let object = visit.object(command.object);
+        let object = context.object(command.object);
         let object = object.ok_or(ErrorCode::ObjectHandleInvalid)?;
         // Sharing needs the same owner and approvals as a change, but not CKA_MODIFIABLE.
-        let act = match template::only_names_mechanisms(&object, command.template) {
-            true => Act::Share,
-            false => Act::Change,
+        let action = match template::only_names_mechanisms(&object, command.template) {
+            true => Action::Share,
+            false => Action::Modify,
         };
-        decide(visit, act, Some(&object))?;
+        authorize(context, action, Some(&object))?;
         let set = template::changed(&object, command.template)?;
         let changed = object.with(&set)?;
         let snapshot = changed.snapshot();
-        let event = visit.happened("CN_MODIFY_OBJECT", object.handle);
-        self.keep_changed(visit, ask, event, &object, changed, snapshot)
+        let event = context.audit_event("CN_MODIFY_OBJECT", object.handle);
+        self.commit_modified(context, pending, event, &object, changed, snapshot)
     }
 
     pub(super) fn destroy_object(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::DestroyObject,
     ) -> Result<(), ErrorCode> {
-        let object = visit.object(command.object);
+        let object = context.object(command.object);
         let object = object.ok_or(ErrorCode::ObjectHandleInvalid)?;
-        decide(visit, Act::Destroy, Some(&object))?;
-        if object.is_of_session() {
-            visit.application.drop_object(object.handle);
-            ask.guest.answer(ask.id, Ok(()));
+        authorize(context, Action::Destroy, Some(&object))?;
+        if object.is_session_object() {
+            context.application.destroy_object(object.handle);
+            pending.connection.reply(pending.id, Ok(()));
             return Ok(());
         }
-        let edits = vec![Edit::replace(&visit.open.records(), &object, None)];
-        let event = visit.happened("CN_DESTROY_OBJECT", object.handle);
-        self.store(visit, ask, edits, event, ());
+        let edits = vec![Edit::replace(&context.state.records(), &object, None)];
+        let event = context.audit_event("CN_DESTROY_OBJECT", object.handle);
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 
-    /// An object of these attributes and this key, which nobody has yet.
-    pub(super) fn make(
+    /// Builds an object with a new handle and seals its key material. The caller must commit it.
+    pub(super) fn new_object(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         set: &AttributeSet,
         material: Option<&Material>,
     ) -> Result<Object, ErrorCode> {
         let is_token = set.flag(cka::TOKEN);
-        let owner = visit.owner_of(set)?;
-        let mut drawn = [0; 8];
-        self.random.fill(&mut drawn);
-        let handle = handle(drawn, is_token);
+        let owner = context.owner_of(set)?;
+        let mut random_bytes = [0; 8];
+        self.random.fill(&mut random_bytes);
+        let handle = handle(random_bytes, is_token);
         let mut set = set.clone();
-        sharing::settle(&mut set, owner, &visit.open.records())?;
-        let token = material.map_or_else(Vec::new, |material| {
-            let key = &visit.open.cluster.tokens;
+        sharing::resolve_sharers(&mut set, owner, &context.state.records())?;
+        let sealed_key = material.map_or_else(Vec::new, |material| {
+            let key = &context.state.keys.material;
             Vault::seal(key, &*self.random, handle, material)
         });
-        Object::new(handle, owner, &set, token)
+        Object::new(handle, owner, &set, sealed_key)
     }
 }
 
-/// PKCS#11 3.1 §4.6.3: the only kind of certificate there is here, and what it cannot do without.
+/// Checks that a certificate is X.509, the only supported type, and has a value or URL (PKCS#11 3.1
+/// §4.6.3).
 fn check_certificate(set: &AttributeSet) -> Result<(), ErrorCode> {
     /// `CKC_X_509`.
     const X_509: u64 = 0;

@@ -1,4 +1,4 @@
-//! What needs the approval of others, and how they give it.
+//! Quorum (M of N) commands: tokens, approvals, policies and the keys that users sign with.
 
 use std::sync::Arc;
 
@@ -6,17 +6,17 @@ use strongroom_hsm_api::application::{self as api, QUORUM_MAX, Role, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
-use super::Visit;
-use super::users::{about_user, require_admin};
-use crate::authorization::{Act, Asker, Caller, decide};
+use super::RequestContext;
+use super::users::{require_admin, user_event};
+use crate::authorization::{Action, Caller, Requester, authorize};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::objects::Object;
 use crate::policies::Policies;
 use crate::quorum::{Subject, Token};
 use crate::records::{Record, Records};
-use crate::users::{Factor, User, name};
+use crate::users::{MfaKey, User, name};
 
 /// Whether `user` may approve commands on `key`, or on the cluster if there is no key.
 fn may_approve(user: &User, key: Option<&Object>) -> bool {
@@ -26,25 +26,25 @@ fn may_approve(user: &User, key: Option<&Object>) -> bool {
     }
 }
 
-impl Asker for Visit<'_> {
+impl Requester for RequestContext<'_> {
     fn caller(&self) -> Caller {
         self.caller
     }
 
     fn use_approval(&self, service: Service, key: u64, needed: u8) -> Result<(), ErrorCode> {
-        if self.spent.has(service, key) {
+        if self.consumed.has(service, key) {
             return Ok(());
         }
         let object = self.object(key);
         let still_approves = |user| {
-            let records = self.open.records();
+            let records = self.state.records();
             let user = records.user(user);
-            user.is_some_and(|user| user.factor.is_some() && may_approve(user, object.as_deref()))
+            user.is_some_and(|user| user.mfa_key.is_some() && may_approve(user, object.as_deref()))
         };
-        let about = (service, key);
+        let subject = (service, key);
         let tokens = &self.application.tokens;
-        self.spent
-            .push(tokens.take(about, needed, self.now, still_approves)?);
+        self.consumed
+            .push(tokens.take(subject, needed, self.now, still_approves)?);
         Ok(())
     }
 
@@ -53,13 +53,13 @@ impl Asker for Visit<'_> {
     }
 }
 
-impl Visit<'_> {
-    /// Uses up the approval of other admins, if the cluster demands it for this.
+impl RequestContext<'_> {
+    /// Consumes an approved token if the cluster has a quorum for `service`.
     ///
     /// # Errors
-    /// As of [`Asker::use_approval`].
+    /// The same as [`Requester::use_approval`].
     pub(super) fn require_approval(&self, service: Service) -> Result<(), ErrorCode> {
-        let needed = self.open.records().policies().needed(service);
+        let needed = self.state.records().policies().needed(service);
         self.require_quorum(service, needed)
     }
 
@@ -68,7 +68,7 @@ impl Visit<'_> {
     /// # Errors
     /// [`ErrorCode::QuorumRequired`] or [`ErrorCode::QuorumNotMet`] without enough approvals.
     pub(super) fn require_approval_of_credentials(&self, role: Role) -> Result<(), ErrorCode> {
-        let needed = self.open.records().policies().needed_for_credentials(role);
+        let needed = self.state.records().policies().needed_for_credentials(role);
         self.require_quorum(Service::User, needed)
     }
 
@@ -79,7 +79,7 @@ impl Visit<'_> {
         }
     }
 
-    /// Who signed a token, if all of them may.
+    /// Verifies every approval of `token`, and returns the ids of the approvers.
     fn verify(
         &self,
         token: &Token,
@@ -89,15 +89,15 @@ impl Visit<'_> {
             0 => None,
             key => Some(self.object(key).ok_or(ErrorCode::ApprovalInvalid)?),
         };
-        let records = self.open.records();
+        let records = self.state.records();
         let verify = |approval: &api::Approval<'_>| {
             let name = name(approval.name).ok()?;
             let user = records.user_named(approval.role, &name)?;
-            let factor = user
-                .factor
+            let mfa_key = user
+                .mfa_key
                 .as_ref()
                 .filter(|_| may_approve(user, object.as_deref()))?;
-            let verified = factor.verify(&token.digest, approval.signature);
+            let verified = mfa_key.verify(&token.digest, approval.signature);
             verified.is_ok().then_some(user.id)
         };
         let approvers = approvals.iter().map(verify).collect::<Option<_>>();
@@ -108,48 +108,48 @@ impl Visit<'_> {
 impl Hsm {
     pub(super) fn new_challenge(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         _: &api::NewChallenge,
     ) -> Result<api::Challenge, ErrorCode> {
-        visit.user_id()?;
+        context.user_id()?;
         let mut digest = [0; 32];
         self.random.fill(&mut digest);
-        let seconds = visit.open.records().policies().seconds;
-        let tokens = &visit.application.tokens;
-        tokens.challenge(digest, visit.now, seconds)?;
+        let lifetimes = context.state.records().policies().lifetimes;
+        let tokens = &context.application.tokens;
+        tokens.challenge(digest, context.now, lifetimes)?;
         Ok(api::Challenge { digest })
     }
 
     pub(super) fn new_token(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::NewToken,
     ) -> Result<api::Token, ErrorCode> {
         let api::NewToken { service, key } = *command;
-        visit.user_id()?;
+        context.user_id()?;
         match service {
             Service::KeyUsage | Service::KeyManagement => {
-                let object = visit.object(key);
-                let allowed = decide(visit, Act::See, object.as_deref())?;
-                if allowed.object().quorum(service) == 0 {
+                let object = context.object(key);
+                let authorized = authorize(context, Action::Read, object.as_deref())?;
+                if authorized.object().quorum(service) == 0 {
                     return Err(ErrorCode::ActionProhibited);
                 }
             }
             Service::User | Service::Quorum | Service::Cluster => {
-                require_admin(visit)?;
+                require_admin(context)?;
             }
             Service::Registration => {}
         }
-        let about_cluster = !matches!(service, Service::KeyUsage | Service::KeyManagement);
-        if about_cluster && key != 0 {
+        let is_cluster_service = !matches!(service, Service::KeyUsage | Service::KeyManagement);
+        if is_cluster_service && key != 0 {
             return Err(ErrorCode::ArgumentsBad);
         }
-        let user = visit.user.as_str();
+        let user = context.user.as_str();
         let subject = Subject { service, key, user };
-        let times = (visit.now, self.clock.now());
-        let seconds = visit.open.records().policies().seconds;
-        let tokens = &visit.application.tokens;
-        let data = tokens.make(&subject, &*self.random, times, seconds)?;
+        let times = (context.now, self.clock.now());
+        let lifetimes = context.state.records().policies().lifetimes;
+        let tokens = &context.application.tokens;
+        let data = tokens.generate(&subject, &*self.random, times, lifetimes)?;
         Ok(api::Token {
             data: data.to_vec(),
         })
@@ -157,32 +157,32 @@ impl Hsm {
 
     pub(super) fn approve_token(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::ApproveToken<'_>,
     ) -> Result<(), ErrorCode> {
-        visit.user_id()?;
+        context.user_id()?;
         let approvals = &command.approvals.0;
         if approvals.is_empty() || approvals.len() > QUORUM_MAX.into() {
             return Err(ErrorCode::ApprovalInvalid);
         }
-        let verify = |token: &Token| visit.verify(token, approvals);
-        let seconds = visit.open.records().policies().seconds;
-        let tokens = &visit.application.tokens;
-        tokens.approve(command.data, visit.now, seconds, verify)
+        let verify = |token: &Token| context.verify(token, approvals);
+        let lifetimes = context.state.records().policies().lifetimes;
+        let tokens = &context.application.tokens;
+        tokens.approve(command.data, context.now, lifetimes, verify)
     }
 
     pub(super) fn delete_tokens(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::DeleteTokens,
     ) -> Result<(), ErrorCode> {
-        visit.user_id()?;
+        context.user_id()?;
         if !command.all {
-            visit.application.tokens.clear();
+            context.application.tokens.clear();
             return Ok(());
         }
-        require_admin(visit)?;
-        for application in visit.open.applications.all() {
+        require_admin(context)?;
+        for application in context.state.applications.all() {
             application.tokens.clear();
         }
         Ok(())
@@ -190,33 +190,33 @@ impl Hsm {
 
     pub(super) fn list_tokens(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         _: &api::ListTokens,
     ) -> Result<api::Tokens, ErrorCode> {
-        let caller = visit.user_id()?;
+        let caller = context.user_id()?;
         let mut all = Vec::new();
-        for application in visit.open.applications.all() {
+        for application in context.state.applications.all() {
             let Some(login) = application.login() else {
                 continue;
             };
-            if login.id != caller && !visit.is_admin() {
+            if login.id != caller && !context.is_admin() {
                 continue;
             }
             let tokens = application.tokens.all();
             let tokens = tokens.iter();
             let waiting = tokens.filter(|token| token.service != Service::Registration);
-            let shown = waiting.filter_map(|token| {
-                let seconds = token.seconds_left(visit.now)?;
+            let listed = waiting.filter_map(|token| {
+                let seconds = token.seconds_left(context.now)?;
                 Some(api::PendingToken {
                     user: login.name.to_string(),
                     service: token.service,
                     key: token.key,
-                    needed: visit.needed(token).max(token.demanded),
+                    needed: context.needed(token).max(token.required),
                     approvals: u8::try_from(token.approvers.len()).unwrap_or(u8::MAX),
                     seconds,
                 })
             });
-            all.extend(shown);
+            all.extend(listed);
         }
         all.truncate(LIST_MAX);
         Ok(api::Tokens { tokens: List(all) })
@@ -224,32 +224,32 @@ impl Hsm {
 
     pub(super) fn get_policies(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         _: &api::GetPolicies,
     ) -> Result<api::Policies, ErrorCode> {
-        Ok(visit.open.records().policies().show())
+        Ok(context.state.records().policies().to_api())
     }
 
     pub(super) fn set_quorum_value(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetQuorumValue,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
+        require_admin(context)?;
         let needed = match command.value {
             0 | 1 => 0,
             value if value <= QUORUM_MAX => value,
             _ => return Err(ErrorCode::ArgumentsBad),
         };
-        self.change_policies(visit, ask, |records| {
-            // Nobody could ever change it again.
+        self.change_policies(context, pending, |records| {
+            // A quorum that cannot be reached could never be changed again.
             if usize::from(needed) > records.approvers() {
                 return Err(ErrorCode::TooFewApprovers);
             }
             let changed = records.policies().with(command.service, needed);
             let changed = changed.ok_or(ErrorCode::ArgumentsBad)?;
-            // Else fewer people could lower the number than it asks for.
+            // Otherwise fewer admins than the `user` quorum could lower it.
             if changed.needed(Service::User) > changed.needed(Service::Quorum) {
                 return Err(ErrorCode::ActionProhibited);
             }
@@ -259,100 +259,100 @@ impl Hsm {
 
     pub(super) fn set_lockout_policy(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetLockoutPolicy,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        self.change_policies(visit, ask, |records| {
+        require_admin(context)?;
+        self.change_policies(context, pending, |records| {
             Ok(records.policies().with_lockout(command.policy))
         })
     }
 
     pub(super) fn set_token_seconds(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetTokenSeconds,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        self.change_policies(visit, ask, |records| {
+        require_admin(context)?;
+        self.change_policies(context, pending, |records| {
             let policies = records.policies();
-            policies.with_seconds(command.generated, command.approved)
+            policies.with_lifetimes(command.generated, command.approved)
         })
     }
 
     fn change_policies(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         change: impl FnOnce(&Records) -> Result<Policies, ErrorCode>,
     ) -> Result<(), ErrorCode> {
-        let records = visit.open.records();
+        let records = context.state.records();
         let current = records.policies();
         let changed = change(&records);
         let needed = current.needed_to_adopt(changed.as_ref().unwrap_or(&current));
         let edit = changed.map(|changed| Edit::put(&records, Record::Policies(changed)));
         drop(records);
-        visit.require_quorum(Service::Quorum, needed)?;
+        context.require_quorum(Service::Quorum, needed)?;
         let edits = vec![edit?];
-        let event = visit.happened("CN_SET_M_VALUE", 0);
-        self.store(visit, ask, edits, event, ());
+        let event = context.audit_event("CN_SET_M_VALUE", 0);
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 
-    pub(super) fn set_factor(
+    pub(super) fn set_mfa_key(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetMfaKey<'_>,
     ) -> Result<(), ErrorCode> {
-        let caller = visit.user_id()?;
+        let caller = context.user_id()?;
         let name = name(command.name)?;
         let found = {
-            let records = visit.open.records();
+            let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
         if found.as_ref().is_none_or(|user| user.id != caller) {
-            require_admin(visit)?;
+            require_admin(context)?;
             match command.public {
-                [] => visit.require_approval(Service::User)?,
-                _ => visit.require_approval_of_credentials(command.role)?,
+                [] => context.require_approval(Service::User)?,
+                _ => context.require_approval_of_credentials(command.role)?,
             }
         }
         let user = found.ok_or(ErrorCode::ArgumentsBad)?;
-        let factor = match command.public {
+        let mfa_key = match command.public {
             [] => None,
             public => {
-                if let Some(token) = visit.application.tokens.take_registration(visit.now) {
-                    visit.spent.push(token);
+                if let Some(token) = context.application.tokens.take_registration(context.now) {
+                    context.consumed.push(token);
                 }
-                let digest = visit
-                    .spent
+                let digest = context
+                    .consumed
                     .registration()
                     .ok_or(ErrorCode::ApprovalInvalid)?;
                 let (is_for_login, signature) = (command.is_for_login, command.signature);
-                Some(Factor::proven(public, is_for_login, &digest, signature)?)
+                Some(MfaKey::register(public, is_for_login, &digest, signature)?)
             }
         };
-        let records = visit.open.records();
+        let records = context.state.records();
         let user = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
-        if factor.is_none() {
+        if mfa_key.is_none() {
             records.check_approvers_without(user)?;
         }
-        let changed = Arc::new(user.with_factor(factor));
+        let changed = Arc::new(user.with_mfa_key(mfa_key));
         let edits = vec![Edit::put(&records, Record::User(changed))];
         drop(records);
-        let event = about_user(visit, "CN_REGISTER_PUB_KEY", &name);
-        self.store(visit, ask, edits, event, ());
+        let event = user_event(context, "CN_REGISTER_PUB_KEY", &name);
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 }
 
-impl Visit<'_> {
+impl RequestContext<'_> {
     fn needed(&self, token: &Token) -> u8 {
         match token.key {
-            0 => self.open.records().policies().needed(token.service),
+            0 => self.state.records().policies().needed(token.service),
             key => self
                 .object(key)
                 .map_or(0, |object| object.quorum(token.service)),

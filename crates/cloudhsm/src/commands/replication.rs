@@ -1,5 +1,5 @@
-//! Keys and users go from one cluster to another that comes from the same backup. Both have one root key: what the one seals, the
-//! other opens, and nobody between them does.
+//! Replication of keys and users between clusters that were cloned from one backup. Such clusters
+//! share a root key, so replicas stay sealed in transit.
 
 use std::sync::Arc;
 
@@ -10,119 +10,119 @@ use strongroom_hsm_api::attribute::AttributeSet;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Malformed, Reader};
 
-use super::Visit;
+use super::RequestContext;
 use super::sharing::set_sharers;
-use super::users::{about_user, require_admin, show};
-use crate::authorization::{Act, decide};
+use super::users::{describe_user, require_admin, user_event};
+use crate::authorization::{Action, authorize};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::objects::{Object, is_key, locks};
 use crate::records::{Record, Records, USERS_MAX};
 use crate::users::{User, name};
 
 const KEY: &[u8] = b"replica of a key";
 const USER: &[u8] = b"replica of a user";
-/// As AWS CloudHSM's log names them.
-const GIVE: &str = "CN_EXTRACT_MASKED_OBJECT_USER";
-const TAKE: &str = "CN_INSERT_MASKED_OBJECT_USER";
+/// The opcodes in the audit log of AWS CloudHSM.
+const EXPORT: &str = "CN_EXTRACT_MASKED_OBJECT_USER";
+const IMPORT: &str = "CN_INSERT_MASKED_OBJECT_USER";
 
 impl Hsm {
-    pub(super) fn give_key(
+    pub(super) fn export_key_replica(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::ExportKeyReplica,
     ) -> Result<(), ErrorCode> {
-        let object = visit.object(command.key);
+        let object = context.object(command.key);
         let object = object.filter(|object| is_key(object.class()));
         let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
-        if !visit.is_admin() {
-            decide(visit, Act::Replicate, Some(&object))?;
+        if !context.is_admin() {
+            authorize(context, Action::Replicate, Some(&object))?;
         } else if object.quorum(Service::KeyManagement) == 0 {
-            // Who may give its owner another password could use the key, too.
-            visit.require_approval(Service::User)?;
+            // The quorum that can reset the owner's password can already use the key.
+            context.require_approval(Service::User)?;
         } else {
             return Err(ErrorCode::ActionProhibited);
         }
-        if object.is_of_session() {
+        if object.is_session_object() {
             return Err(ErrorCode::ActionProhibited);
         }
-        let sharers = visit.open.records().existing_sharers(object.sharers());
+        let sharers = context.state.records().existing_sharers(object.sharers());
         let mut set = AttributeSet::from_attributes(object.attributes());
         set_sharers(&mut set, &sharers);
         let object = object.with(&set)?;
         let handle = object.handle;
         let content = [handle.to_be_bytes().as_slice(), &object.encode()].concat();
-        let replica = self.seal_replica(visit, KEY, &content);
-        self.store(
-            visit,
-            ask,
+        let replica = self.seal_replica(context, KEY, &content);
+        self.commit(
+            context,
+            pending,
             Vec::new(),
-            visit.happened(GIVE, handle),
+            context.audit_event(EXPORT, handle),
             replica,
         );
         Ok(())
     }
 
-    pub(super) fn take_key(
+    pub(super) fn import_key_replica(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::ImportKeyReplica<'_>,
     ) -> Result<(), ErrorCode> {
-        let caller = visit.user_id()?;
-        let content = self.open_replica(visit, KEY, command.sealed)?;
+        let caller = context.user_id()?;
+        let content = self.open_replica(context, KEY, command.sealed)?;
         let (handle, object) = content.split_first_chunk().ok_or(ErrorCode::DataInvalid)?;
         let object = Object::decode(u64::from_be_bytes(*handle), object);
         let object = object.map_err(|Malformed| ErrorCode::DataInvalid)?;
-        if !visit.is_admin() && object.owner != caller {
+        if !context.is_admin() && object.owner != caller {
             return Err(ErrorCode::KeyHandleInvalid);
         }
-        check_users(&object, &visit.open.records())?;
+        check_users(&object, &context.state.records())?;
         let mut set = AttributeSet::from_attributes(object.attributes());
-        if !visit.is_admin() {
+        if !context.is_admin() {
             locks::drop_trust(&mut set);
         }
         let object = object.with(&set)?;
         let snapshot = object.snapshot();
-        self.keep(visit, ask, TAKE, vec![object], snapshot)
+        self.commit_new(context, pending, IMPORT, vec![object], snapshot)
     }
 
-    pub(super) fn give_user(
+    pub(super) fn export_user_replica(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::ExportUserReplica<'_>,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
+        require_admin(context)?;
         let name = name(command.name)?;
-        let records = visit.open.records();
+        let records = context.state.records();
         let user = records.user_named(command.role, &name);
         let content = user.ok_or(ErrorCode::ArgumentsBad)?.encode();
         drop(records);
-        let replica = self.seal_replica(visit, USER, &content);
-        self.store(
-            visit,
-            ask,
+        let replica = self.seal_replica(context, USER, &content);
+        self.commit(
+            context,
+            pending,
             Vec::new(),
-            about_user(visit, GIVE, &name),
+            user_event(context, EXPORT, &name),
             replica,
         );
         Ok(())
     }
 
-    pub(super) fn take_user(
+    pub(super) fn import_user_replica(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::ImportUserReplica<'_>,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        let content = self.open_replica(visit, USER, command.sealed)?;
+        require_admin(context)?;
+        let content = self.open_replica(context, USER, command.sealed)?;
         let user = User::decode(&content).map_err(|Malformed| ErrorCode::DataInvalid)?;
-        visit.require_approval_of_credentials(user.role)?;
-        let records = visit.open.records();
+        context.require_approval_of_credentials(user.role)?;
+        let records = context.state.records();
         let is_known = records.user_named(user.role, &user.name).is_some();
         if is_known || records.user(user.id).is_some() {
             return Err(ErrorCode::ActionProhibited);
@@ -130,37 +130,46 @@ impl Hsm {
         if records.user_count() >= USERS_MAX {
             return Err(ErrorCode::DeviceMemory);
         }
-        let (_, place) = records.next_user(&*self.random);
+        let (_, index) = records.next_user(&*self.random);
         drop(records);
-        // Its number stays: by that it owns keys that follow.
-        let user = user.at(place);
-        let (event, reply) = (about_user(visit, TAKE, &user.name), show(&user));
+        // The user keeps its id, which replicated keys name as their owner.
+        let user = user.with_index(index);
+        let (event, reply) = (
+            user_event(context, IMPORT, &user.name),
+            describe_user(&user),
+        );
         let edits = vec![Edit::create(Record::User(Arc::new(user)))];
-        self.store(visit, ask, edits, event, reply);
+        self.commit(context, pending, edits, event, reply);
         Ok(())
     }
 
-    fn seal_replica(&self, visit: &Visit<'_>, kind: &[u8], content: &[u8]) -> api::Replica {
-        let made = self.clock.now().0.to_be_bytes();
-        let content = [made.as_slice(), content].concat();
-        let key = &visit.open.cluster.replicas;
+    fn seal_replica(
+        &self,
+        context: &RequestContext<'_>,
+        kind: &[u8],
+        content: &[u8],
+    ) -> api::Replica {
+        let created = self.clock.now().0.to_be_bytes();
+        let content = [created.as_slice(), content].concat();
+        let key = &context.state.keys.replicas;
         api::Replica {
             sealed: key.seal(&*self.random, kind, &content),
         }
     }
 
-    /// What another cluster sealed a short time ago: older keys may have had other attributes, and older users other passwords.
+    /// Opens a replica. It must be recent, because an old one could restore a key's former
+    /// attributes or a user's former password.
     fn open_replica(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         kind: &[u8],
         sealed: &[u8],
     ) -> Result<Vec<u8>, ErrorCode> {
-        let opened = visit.open.cluster.replicas.open(kind, sealed);
+        let opened = context.state.keys.replicas.open(kind, sealed);
         let opened = opened.map_err(|Unauthentic| ErrorCode::DataInvalid)?;
         let mut reader = Reader::new(opened.expose());
-        let made = reader.field().map_err(|Malformed| ErrorCode::DataInvalid)?;
-        let age = self.clock.now().since(UnixMillis(made));
+        let created = reader.field().map_err(|Malformed| ErrorCode::DataInvalid)?;
+        let age = self.clock.now().since(UnixMillis(created));
         if age.as_secs() > TOKEN_SECONDS.into() {
             return Err(ErrorCode::DataInvalid);
         }
@@ -169,16 +178,17 @@ impl Hsm {
     }
 }
 
-/// Whoever uses the key elsewhere must be here, and be the same user: a name alone could be anybody's.
+/// Checks that the key is new here, and that its owner and sharers exist. They are matched by id,
+/// because the same name could belong to a different user.
 fn check_users(object: &Object, records: &Records) -> Result<(), ErrorCode> {
-    let is_here = |user: u32| {
+    let exists = |user: u32| {
         let user = records.user(user);
         user.is_some_and(|user| user.role == Role::CryptoUser)
     };
     if records.object(object.handle).is_some() {
         return Err(ErrorCode::ActionProhibited);
     }
-    match is_here(object.owner) && object.sharers().all(is_here) {
+    match exists(object.owner) && object.sharers().all(exists) {
         true => Ok(()),
         false => Err(ErrorCode::ArgumentsBad),
     }

@@ -1,4 +1,4 @@
-//! Who uses a key besides its owner, who must approve that, and which keys admins trust.
+//! Key sharing, per-key quorums and trusted keys.
 
 use std::sync::Arc;
 
@@ -7,85 +7,95 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{LIST_MAX, List};
 
-use super::Visit;
+use super::RequestContext;
 use super::users::require_admin;
-use crate::authorization::{Act, decide};
-use crate::changes::Happened;
+use crate::authorization::{Action, authorize};
+use crate::changes::AuditEvent;
 use crate::disclosure;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::objects::is_key;
 use crate::records::Records;
 use crate::users::name;
 
-/// The most users that a key is shared with.
+/// The maximum number of users that a key is shared with.
 const SHARERS_MAX: usize = 64;
 const SHARE: &str = "CN_SHARE_OBJECT";
 
 impl Hsm {
     pub(super) fn share_key(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::ShareKey<'_>,
     ) -> Result<(), ErrorCode> {
-        self.change_sharers(visit, ask, (command.key, command.name), |sharers, user| {
-            if !sharers.contains(&user) {
-                sharers.push(user);
-            }
-        })
+        self.change_sharers(
+            context,
+            pending,
+            (command.key, command.name),
+            |sharers, user| {
+                if !sharers.contains(&user) {
+                    sharers.push(user);
+                }
+            },
+        )
     }
 
     pub(super) fn unshare_key(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::UnshareKey<'_>,
     ) -> Result<(), ErrorCode> {
-        self.change_sharers(visit, ask, (command.key, command.name), |sharers, user| {
-            sharers.retain(|sharer| *sharer != user);
-        })
+        self.change_sharers(
+            context,
+            pending,
+            (command.key, command.name),
+            |sharers, user| {
+                sharers.retain(|sharer| *sharer != user);
+            },
+        )
     }
 
     fn change_sharers(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
-        (key, with): (u64, &[u8]),
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        (key, user_name): (u64, &[u8]),
         change: impl FnOnce(&mut Vec<u32>, u32),
     ) -> Result<(), ErrorCode> {
-        let object = visit.object(key).ok_or(ErrorCode::KeyHandleInvalid)?;
-        decide(visit, Act::Share, Some(&object))?;
-        if object.is_of_session() || object.class() == class::PUBLIC_KEY {
+        let object = context.object(key).ok_or(ErrorCode::KeyHandleInvalid)?;
+        authorize(context, Action::Share, Some(&object))?;
+        if object.is_session_object() || object.class() == class::PUBLIC_KEY {
             return Err(ErrorCode::ActionProhibited);
         }
-        let with = name(with)?;
-        let user = crypto_user(&visit.open.records(), &with, object.owner)?;
-        let mut sharers = visit.open.records().existing_sharers(object.sharers());
+        let user_name = name(user_name)?;
+        let user = crypto_user(&context.state.records(), &user_name, object.owner)?;
+        let mut sharers = context.state.records().existing_sharers(object.sharers());
         let before = sharers.len();
         change(&mut sharers, user);
         let mut set = AttributeSet::from_attributes(object.attributes());
         set_sharers(&mut set, &sharers);
         match check_quorum(&set) {
-            // A key that is short of users regains them one at a time.
+            // A key with too few users for its quorum may regain them one at a time.
             Err(ErrorCode::TooFewApprovers) if sharers.len() > before => {}
             checked => checked?,
         }
-        let event = Happened {
-            subject: with,
-            ..visit.happened(SHARE, object.handle)
+        let event = AuditEvent {
+            subject: user_name,
+            ..context.audit_event(SHARE, object.handle)
         };
-        self.keep_changed(visit, ask, event, &object, object.with(&set)?, ())
+        self.commit_modified(context, pending, event, &object, object.with(&set)?, ())
     }
 
     pub(super) fn set_trusted(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetTrusted,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        let object = visit.open.records().object(command.key).cloned();
+        require_admin(context)?;
+        let object = context.state.records().object(command.key).cloned();
         let object = object.filter(|object| is_key(object.class()));
         let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
         let mut set = AttributeSet::from_attributes(object.attributes());
@@ -93,17 +103,17 @@ impl Hsm {
             return Err(ErrorCode::AttributeTypeInvalid);
         }
         set.set_flag(cka::TRUSTED, command.is_trusted);
-        let event = visit.happened("CN_MODIFY_OBJECT", object.handle);
-        self.keep_changed(visit, ask, event, &object, object.with(&set)?, ())
+        let event = context.audit_event("CN_MODIFY_OBJECT", object.handle);
+        self.commit_modified(context, pending, event, &object, object.with(&set)?, ())
     }
 
     pub(super) fn exposes_wrapped_keys(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::ExposesWrappedKeys,
     ) -> Result<bool, ErrorCode> {
-        require_admin(visit)?;
-        let key = visit
+        require_admin(context)?;
+        let key = context
             .object(command.key)
             .ok_or(ErrorCode::KeyHandleInvalid)?;
         Ok(disclosure::exposes_wrapped_keys(&key))
@@ -111,14 +121,14 @@ impl Hsm {
 
     pub(super) fn get_access(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::GetAccess,
     ) -> Result<api::Access, ErrorCode> {
-        let object = visit.object(command.key);
-        let allowed = decide(visit, Act::See, object.as_deref())?;
-        let object = allowed.object();
-        let records = visit.open.records();
-        // A user who was deleted is nobody.
+        let object = context.object(command.key);
+        let authorized = authorize(context, Action::Read, object.as_deref())?;
+        let object = authorized.object();
+        let records = context.state.records();
+        // Deleted users are omitted.
         let name_of = |user| records.user(user).map(|user| user.name.clone());
         Ok(api::Access {
             owner: name_of(object.owner).unwrap_or_default(),
@@ -130,11 +140,11 @@ impl Hsm {
 
     pub(super) fn list_keys(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::ListKeys,
     ) -> Result<api::Keys, ErrorCode> {
-        require_admin(visit)?;
-        let records = visit.open.records();
+        require_admin(context)?;
+        let records = context.state.records();
         let mut keys = records
             .matching(cka::Attributes::empty(), command.after)
             .filter(|object| is_key(object.class()))
@@ -151,11 +161,12 @@ impl Hsm {
     }
 }
 
-/// Makes of the names in a template the numbers of users, and refuses a quorum that could never be had.
+/// Resolves the user names in `SHARE_WITH` to ids, and checks that the key's quorum is reachable.
 ///
 /// # Errors
-/// [`ErrorCode::AttributeValueInvalid`] for unknown names and impossible numbers.
-pub(super) fn settle(
+/// [`ErrorCode::AttributeValueInvalid`] for an unknown name or an invalid quorum, and
+/// [`ErrorCode::TemplateInconsistent`] for a shared session object.
+pub(super) fn resolve_sharers(
     set: &mut AttributeSet,
     owner: u32,
     records: &Records,
@@ -163,8 +174,8 @@ pub(super) fn settle(
     if let Some(names) = set.take(cka::SHARE_WITH) {
         let mut sharers = Vec::new();
         let names = names.split(|byte| *byte == b',');
-        for with in names.filter(|name| !name.is_empty()) {
-            let user = name(with).and_then(|name| crypto_user(records, &name, owner));
+        for user_name in names.filter(|name| !name.is_empty()) {
+            let user = name(user_name).and_then(|name| crypto_user(records, &name, owner));
             sharers.push(user.map_err(|_| ErrorCode::AttributeValueInvalid)?);
         }
         if !set.flag(cka::TOKEN) {
@@ -175,7 +186,7 @@ pub(super) fn settle(
     check_quorum(set).map_err(|_| ErrorCode::AttributeValueInvalid)
 }
 
-/// Another crypto user than the owner.
+/// Returns the id of the crypto user `name`, who must not be the owner.
 fn crypto_user(records: &Records, name: &str, owner: u32) -> Result<u32, ErrorCode> {
     let user = records.user_named(Role::CryptoUser, name);
     let user = user.map(|user| user.id).filter(|user| *user != owner);
@@ -192,7 +203,7 @@ pub(super) fn set_sharers(set: &mut AttributeSet, sharers: &[u32]) {
     }
 }
 
-/// Both numbers are there or none, and the owner and those whom it is shared with are enough for them.
+/// Checks that both quorum values are set or neither, and that the key has enough users for them.
 fn check_quorum(set: &AttributeSet) -> Result<(), ErrorCode> {
     let sharers = set.get(cka::SHARED_WITH).unwrap_or_default();
     let sharers = sharers.len() / size_of::<u64>();
@@ -201,9 +212,9 @@ fn check_quorum(set: &AttributeSet) -> Result<(), ErrorCode> {
     }
     let number = |attribute| set.number(attribute).unwrap_or(0);
     let (manage, use_) = (number(cka::MANAGE_QUORUM), number(cka::USE_QUORUM));
-    let people = u64::try_from(sharers).unwrap_or(u64::MAX).saturating_add(1);
-    let can_be_had = 2..=people.min(QUORUM_MAX.into());
-    if (manage, use_) == (0, 0) || can_be_had.contains(&manage) && can_be_had.contains(&use_) {
+    let users = u64::try_from(sharers).unwrap_or(u64::MAX).saturating_add(1);
+    let reachable = 2..=users.min(QUORUM_MAX.into());
+    if (manage, use_) == (0, 0) || reachable.contains(&manage) && reachable.contains(&use_) {
         Ok(())
     } else {
         Err(ErrorCode::TooFewApprovers)

@@ -1,4 +1,4 @@
-//! Admins say whose programs may connect.
+//! Commands that manage trust anchors and mTLS enforcement.
 
 use std::sync::Arc;
 
@@ -6,33 +6,33 @@ use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::Field;
 
-use super::Visit;
+use super::RequestContext;
 use super::users::{FIRST_ADMIN, require_admin};
 use crate::changes::Edit;
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::records::Record;
-use crate::trust_anchors::Anchors;
+use crate::trust_anchors::TrustAnchors;
 
-/// AWS documents the family of these names, not each.
-const CHANGE: &str = "CN_CERT_AUTH_STORE_CERT";
+/// AWS documents only the common prefix of these opcodes.
+const STORE_CERTIFICATE: &str = "CN_CERT_AUTH_STORE_CERT";
 
 impl Hsm {
-    pub(super) fn list_anchors(
+    pub(super) fn list_trust_anchors(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         _: &api::ListTrustAnchors,
     ) -> Result<api::TrustAnchors, ErrorCode> {
-        Ok(visit.open.records().anchors().show())
+        Ok(context.state.records().anchors().to_api())
     }
 
-    pub(super) fn add_anchor(
+    pub(super) fn add_trust_anchor(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::AddTrustAnchor<'_>,
     ) -> Result<(), ErrorCode> {
-        self.change_anchors(visit, ask, |anchors| {
+        self.change_trust_anchors(context, pending, |anchors| {
             let (changed, number) = anchors.with(command.certificate)?;
             let certificate = command.certificate.to_vec();
             Ok((
@@ -45,61 +45,67 @@ impl Hsm {
         })
     }
 
-    pub(super) fn remove_anchor(
+    pub(super) fn remove_trust_anchor(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::RemoveTrustAnchor,
     ) -> Result<(), ErrorCode> {
-        let certificate = ask.guest.certificate();
-        self.change_anchors(visit, ask, |anchors| {
+        let certificate = pending.connection.certificate();
+        self.change_trust_anchors(context, pending, |anchors| {
             let remaining = anchors.without(command.number)?;
-            // The admin's own connection is the proof that anybody can still connect.
-            if !remaining.admit(certificate.as_deref(), self.clock.now()) {
+            // The admin's own connection proves that some client can still connect.
+            if !remaining.admits(certificate.as_deref(), self.clock.now()) {
                 return Err(ErrorCode::ActionProhibited);
             }
             Ok((remaining, ()))
         })
     }
 
-    pub(super) fn require_certificates(
+    pub(super) fn set_mtls_enforcement(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::SetMtlsEnforcement,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        let anchors = Arc::clone(visit.open.records().anchors());
+        require_admin(context)?;
+        let anchors = Arc::clone(context.state.records().anchors());
         let is_repair = anchors.needs_repair() && !command.is_required;
         // Without a certificate from a current anchor, the admin could not undo the change.
-        let is_trusted = ask
-            .guest
+        let is_trusted = pending
+            .connection
             .certificate()
-            .is_some_and(|shown| anchors.know(&shown, self.clock.now()));
-        if visit.user != FIRST_ADMIN || !(is_trusted || is_repair) {
+            .is_some_and(|certificate| anchors.trusts(&certificate, self.clock.now()));
+        if context.user != FIRST_ADMIN || !(is_trusted || is_repair) {
             return Err(ErrorCode::ActionProhibited);
         }
-        self.change_anchors(visit, ask, |anchors| {
-            Ok((anchors.required(command.is_required), ()))
+        self.change_trust_anchors(context, pending, |anchors| {
+            Ok((anchors.with_enforcement(command.is_required), ()))
         })
     }
 
-    fn change_anchors<R>(
+    fn change_trust_anchors<R>(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
-        change: impl FnOnce(&Anchors) -> Result<(Anchors, R), ErrorCode>,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        change: impl FnOnce(&TrustAnchors) -> Result<(TrustAnchors, R), ErrorCode>,
     ) -> Result<(), ErrorCode>
     where
         R: for<'a> Field<'a> + Send + 'static,
     {
-        require_admin(visit)?;
-        visit.require_approval(Service::Cluster)?;
-        let records = visit.open.records();
+        require_admin(context)?;
+        context.require_approval(Service::Cluster)?;
+        let records = context.state.records();
         let (changed, reply) = change(records.anchors())?;
-        let edits = vec![Edit::put(&records, Record::Anchors(Arc::new(changed)))];
+        let edits = vec![Edit::put(&records, Record::TrustAnchors(Arc::new(changed)))];
         drop(records);
-        self.store(visit, ask, edits, visit.happened(CHANGE, 0), reply);
+        self.commit(
+            context,
+            pending,
+            edits,
+            context.audit_event(STORE_CERTIFICATE, 0),
+            reply,
+        );
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Users are made, listed and deleted, and get their passwords.
+//! Commands that create, list and delete users, and change their passwords.
 
 use std::sync::Arc;
 
@@ -6,34 +6,34 @@ use strongroom_hsm_api::application::{self as api, Role, Service};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 
-use super::Visit;
+use super::RequestContext;
 use super::login::ZEROIZE;
-use crate::attempts::{Attempt, CHANGE_PASSWORD, Goal};
+use crate::attempts::{Attempt, AttemptPurpose, CHANGE_PASSWORD};
 use crate::authorization::Caller;
-use crate::changes::{Edit, Happened};
+use crate::changes::{AuditEvent, Edit};
 use crate::hsm::Hsm;
-use crate::jobs::Ask;
+use crate::jobs::PendingReply;
 use crate::records::{Record, USERS_MAX, user_record};
 use crate::users::{Password, User, Verifier, name};
 
-/// The user whose password anyone may set first.
+/// The name of the admin that activation creates.
 pub(super) const FIRST_ADMIN: &str = "admin";
-/// The most users in an answer.
+/// The maximum number of users in a reply.
 const LISTED_MAX: usize = 200;
 
 impl Hsm {
     pub(super) fn activate(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::Activate<'_>,
     ) -> Result<(), ErrorCode> {
-        if visit.open.records().has_admin() {
+        if context.state.records().has_admin() {
             return Err(ErrorCode::UserAlreadyLoggedIn);
         }
         self.add_user(
-            visit,
-            ask,
+            context,
+            pending,
             Role::Admin,
             FIRST_ADMIN.to_owned(),
             command.password,
@@ -42,15 +42,15 @@ impl Hsm {
 
     pub(super) fn create_user(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::CreateUser<'_>,
     ) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        visit.require_approval_of_credentials(command.role)?;
+        require_admin(context)?;
+        context.require_approval_of_credentials(command.role)?;
         self.add_user(
-            visit,
-            ask,
+            context,
+            pending,
             command.role,
             name(command.name)?,
             command.password,
@@ -59,56 +59,56 @@ impl Hsm {
 
     fn add_user(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        mut ask: Ask,
+        context: &RequestContext<'_>,
+        mut pending: PendingReply,
         role: Role,
         name: String,
         password: &[u8],
     ) -> Result<(), ErrorCode> {
-        let verifier = self.hash_new_password(visit, &mut ask, password)?;
-        let records = visit.open.records();
-        let made = User::new(records.next_user(&*self.random), role, name, verifier);
+        let verifier = self.hash_new_password(context, &mut pending, password)?;
+        let records = context.state.records();
+        let user = User::new(records.next_user(&*self.random), role, name, verifier);
         if records.user_count() >= USERS_MAX {
             return Err(ErrorCode::DeviceMemory);
         }
-        if records.user_named(role, &made.name).is_some() {
+        if records.user_named(role, &user.name).is_some() {
             return Err(ErrorCode::ActionProhibited);
         }
-        let event = about_user(visit, "CN_CREATE_USER", &made.name);
-        let edits = vec![Edit::create(Record::User(Arc::new(made)))];
+        let event = user_event(context, "CN_CREATE_USER", &user.name);
+        let edits = vec![Edit::create(Record::User(Arc::new(user)))];
         drop(records);
-        self.store(visit, ask, edits, event, ());
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 
     /// Hashes a new password, once for all runs of a command.
     fn hash_new_password(
         &self,
-        visit: &Visit<'_>,
-        ask: &mut Ask,
+        context: &RequestContext<'_>,
+        pending: &mut PendingReply,
         password: &[u8],
     ) -> Result<Verifier, ErrorCode> {
-        if let Some(verifier) = &ask.verifier {
+        if let Some(verifier) = &pending.verifier {
             return Ok(verifier.clone());
         }
-        let password = Password::chosen(password, visit.open.is_for_development)?;
+        let password = Password::for_storage(password, context.state.is_for_development)?;
         let verifier = Verifier::new(&password, &mut **self.memory(), &*self.random)?;
-        Ok(ask.verifier.insert(verifier).clone())
+        Ok(pending.verifier.insert(verifier).clone())
     }
 
     pub(super) fn delete_user(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: Ask,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
         command: &api::DeleteUser<'_>,
     ) -> Result<(), ErrorCode> {
-        let caller = require_admin(visit)?;
+        let caller = require_admin(context)?;
         let name = name(command.name)?;
-        visit.require_approval(Service::User)?;
-        let records = visit.open.records();
+        context.require_approval(Service::User)?;
+        let records = context.state.records();
         let user = records.user_named(command.role, &name);
         let user = user.ok_or(ErrorCode::ArgumentsBad)?;
-        // Who deleted itself could leave a cluster without any admin.
+        // An admin who deleted itself could leave the cluster without one.
         if user.id == caller || records.owns_objects(user.id) {
             return Err(ErrorCode::ActionProhibited);
         }
@@ -116,80 +116,81 @@ impl Hsm {
         if records.completes_key_quorum(user.id) {
             return Err(ErrorCode::TooFewApprovers);
         }
-        let event = about_user(visit, "CN_DELETE_USER", &name);
-        let edits = vec![Edit::end(&records, user_record(user.place))];
+        let event = user_event(context, "CN_DELETE_USER", &name);
+        let edits = vec![Edit::delete(&records, user_record(user.index))];
         drop(records);
-        self.store(visit, ask, edits, event, ());
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 
     pub(super) fn change_password(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        mut ask: Ask,
+        context: &RequestContext<'_>,
+        mut pending: PendingReply,
         command: &api::ChangePassword<'_>,
     ) -> Result<(), ErrorCode> {
         let name = name(command.name)?;
         let user = {
-            let records = visit.open.records();
+            let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
-        let is_own = |user: &User| visit.user_id() == Ok(user.id);
+        let is_own = |user: &User| context.user_id() == Ok(user.id);
         match &user {
             Some(user) if is_own(user) => {
-                let chosen = Password::chosen(command.password, visit.open.is_for_development)?;
-                return self.attempt(
-                    visit.open,
+                let new_password =
+                    Password::for_storage(command.password, context.state.is_for_development)?;
+                return self.start_attempt(
+                    context.state,
                     Attempt {
-                        guest: Arc::clone(&ask.guest),
-                        id: ask.id,
-                        application: Arc::clone(visit.application),
+                        connection: Arc::clone(&pending.connection),
+                        id: pending.id,
+                        application: Arc::clone(context.application),
                         user: user.id,
-                        password: Password::offered(command.current)?,
-                        goal: Goal::ChangePassword(chosen),
+                        password: Password::for_verification(command.current)?,
+                        purpose: AttemptPurpose::ChangePassword(new_password),
                     },
                 );
             }
             _ => {
-                require_admin(visit)?;
-                visit.require_approval_of_credentials(command.role)?;
+                require_admin(context)?;
+                context.require_approval_of_credentials(command.role)?;
             }
         }
         let user = user.ok_or(ErrorCode::ArgumentsBad)?;
-        let verifier = self.hash_new_password(visit, &mut ask, command.password)?;
-        let records = visit.open.records();
-        let present = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
-        let event = about_user(visit, CHANGE_PASSWORD, &name);
-        let changed = Arc::new(present.with_password(verifier));
+        let verifier = self.hash_new_password(context, &mut pending, command.password)?;
+        let records = context.state.records();
+        let current = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
+        let event = user_event(context, CHANGE_PASSWORD, &name);
+        let changed = Arc::new(current.with_password(verifier));
         let edits = vec![Edit::put(&records, Record::User(changed))];
         drop(records);
-        self.store(visit, ask, edits, event, ());
+        self.commit(context, pending, edits, event, ());
         Ok(())
     }
 
     pub(super) fn reauthenticate(
         self: &Arc<Self>,
-        visit: &Visit<'_>,
-        ask: &Ask,
+        context: &RequestContext<'_>,
+        pending: &PendingReply,
         command: &api::Reauthenticate<'_>,
     ) -> Result<(), ErrorCode> {
         let attempt = Attempt {
-            guest: Arc::clone(&ask.guest),
-            id: ask.id,
-            application: Arc::clone(visit.application),
-            user: visit.user_id()?,
-            password: Password::offered(command.password)?,
-            goal: Goal::UseKey(command.key, visit.epoch),
+            connection: Arc::clone(&pending.connection),
+            id: pending.id,
+            application: Arc::clone(context.application),
+            user: context.user_id()?,
+            password: Password::for_verification(command.password)?,
+            purpose: AttemptPurpose::UseKey(command.key, context.epoch),
         };
-        self.attempt(visit.open, attempt)
+        self.start_attempt(context.state, attempt)
     }
 
     pub(super) fn get_token_state(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::GetTokenState<'_>,
     ) -> Result<api::TokenState, ErrorCode> {
-        let records = visit.open.records();
+        let records = context.state.records();
         let attempts = |role, user: &[u8]| {
             let user = name(user)
                 .ok()
@@ -197,82 +198,93 @@ impl Hsm {
             user.map_or(0, |user| user.attempts)
         };
         Ok(api::TokenState {
-            label: records.label().unwrap_or(&visit.open.label).to_owned(),
+            label: records.label().unwrap_or(&context.state.label).to_owned(),
             is_activated: records.has_admin(),
-            role: List(match visit.caller {
+            role: List(match context.caller {
                 Caller::User { role, .. } => vec![role],
-                Caller::Nobody => Vec::new(),
+                Caller::Anonymous => Vec::new(),
             }),
-            name: visit.user.clone(),
+            name: context.user.clone(),
             user_attempts: attempts(Role::CryptoUser, command.user),
             admin_attempts: attempts(Role::Admin, command.admin),
         })
     }
 
-    pub(super) fn zeroize(&self, visit: &Visit<'_>, ask: &Ask) -> Result<(), ErrorCode> {
-        require_admin(visit)?;
-        visit.require_approval(Service::Cluster)?;
-        let (guest, id) = (Arc::clone(&ask.guest), ask.id);
-        let reply = move || guest.answer(id, Ok(()));
-        visit
-            .open
+    pub(super) fn zeroize(
+        &self,
+        context: &RequestContext<'_>,
+        pending: &PendingReply,
+    ) -> Result<(), ErrorCode> {
+        require_admin(context)?;
+        context.require_approval(Service::Cluster)?;
+        let (connection, id) = (Arc::clone(&pending.connection), pending.id);
+        let reply = move || connection.reply(id, Ok(()));
+        context
+            .state
             .changes
-            .zeroize(visit.happened(ZEROIZE, 0), reply);
+            .zeroize(context.audit_event(ZEROIZE, 0), reply);
         Ok(())
     }
 
     pub(super) fn list_users(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         command: &api::ListUsers,
     ) -> Result<api::Users, ErrorCode> {
-        let records = visit.open.records();
+        let records = context.state.records();
         let after = records.users_after(command.after);
         let has_more = after.len() > LISTED_MAX;
-        let users = after.into_iter().take(LISTED_MAX).map(|user| show(user));
+        let users = after
+            .into_iter()
+            .take(LISTED_MAX)
+            .map(|user| describe_user(user));
         let users = List(users.collect());
         Ok(api::Users { users, has_more })
     }
 
     pub(super) fn log_out(
         &self,
-        visit: &Visit<'_>,
+        context: &RequestContext<'_>,
         _: &api::Logout,
     ) -> Result<api::LoginStatus, ErrorCode> {
         // The client cannot know whether a password change or a restart has ended its login.
-        visit.application.log_out(visit.epoch);
-        let (tickets, now) = (&visit.open.cluster.tickets, self.clock.now());
-        Ok(visit.application.describe(tickets, &*self.random, now))
+        context.application.log_out(context.epoch);
+        let (tickets, now) = (&context.state.keys.tickets, self.clock.now());
+        Ok(context.application.describe(tickets, &*self.random, now))
     }
 }
 
-/// What everybody may know of a user.
-pub(super) fn show(user: &User) -> api::User {
+/// Returns the public information about a user.
+pub(super) fn describe_user(user: &User) -> api::User {
     api::User {
-        id: user.place,
+        id: user.index,
         role: user.role,
         name: user.name.clone(),
         is_locked: user.is_locked(),
-        has_mfa: user.must_sign(),
-        can_approve: user.factor.is_some(),
+        has_mfa: user.requires_mfa(),
+        can_approve: user.mfa_key.is_some(),
     }
 }
 
-/// The number of the admin who asks.
-pub(super) fn require_admin(visit: &Visit<'_>) -> Result<u32, ErrorCode> {
-    match visit.caller {
+/// Checks that the caller is an admin, and returns its id.
+pub(super) fn require_admin(context: &RequestContext<'_>) -> Result<u32, ErrorCode> {
+    match context.caller {
         Caller::User {
             id,
             role: Role::Admin,
         } => Ok(id),
         Caller::User { .. } => Err(ErrorCode::UserTypeInvalid),
-        Caller::Nobody => Err(ErrorCode::UserNotLoggedIn),
+        Caller::Anonymous => Err(ErrorCode::UserNotLoggedIn),
     }
 }
 
-pub(super) fn about_user(visit: &Visit<'_>, operation: &'static str, subject: &str) -> Happened {
-    Happened {
+pub(super) fn user_event(
+    context: &RequestContext<'_>,
+    operation: &'static str,
+    subject: &str,
+) -> AuditEvent {
+    AuditEvent {
         subject: subject.to_owned(),
-        ..visit.happened(operation, 0)
+        ..context.audit_event(operation, 0)
     }
 }

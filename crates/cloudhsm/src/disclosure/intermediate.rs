@@ -1,5 +1,5 @@
-//! Mechanisms of two steps whose first step is available alone. Its result is hidden like any new
-//! key, and must also be kept from performing the second step without the template.
+//! Guards for two-step mechanisms whose first step is also available alone. Its result is protected
+//! like any new key, and must also be unable to perform the second step without the template.
 
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
 use strongroom_hsm_api::error::ErrorCode;

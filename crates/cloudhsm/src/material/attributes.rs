@@ -10,7 +10,7 @@ use strongroom_crypto::{der, ec, rsa};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, key_type};
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::objects::template::Sort;
+use crate::objects::template::ObjectType;
 
 use super::parameters::{
     CURVE25519, CURVE25519_OF_OPENSC, EDWARDS448, EDWARDS25519, check_edwards, check_montgomery,
@@ -24,7 +24,7 @@ impl Material {
     pub(crate) fn describe(&self, set: &mut AttributeSet) -> Result<(), ErrorCode> {
         if let Self::Secret(bytes) = self {
             let length = u64::try_from(bytes.expose().len()).unwrap_or(0);
-            agree(set, cka::VALUE_LEN, length.to_be_bytes().to_vec())?;
+            set_derived(set, cka::VALUE_LEN, length.to_be_bytes().to_vec())?;
             return self.describe_check_value(set, bytes.expose());
         }
         let spki = self.public_spki();
@@ -53,7 +53,7 @@ impl Material {
         set_public_key_info(set, spki)
     }
 
-    /// Sets the attributes of the public key that belongs to this private one.
+    /// Sets the attributes of the corresponding public key.
     pub(crate) fn describe_public(&self, set: &mut AttributeSet) -> Result<(), ErrorCode> {
         self.describe(set)?;
         let spki = self.public_spki();
@@ -85,10 +85,11 @@ impl Material {
         }
     }
 
-    /// §4.10.2: the first three bytes of an encrypted block of zeros, or of the SHA-1 of other secrets. Who gives an empty one
-    /// wants none.
+    /// Sets `CKA_CHECK_VALUE` (PKCS#11 3.1 §4.10.2): the first three bytes of an encrypted zero
+    /// block for AES, and of the key's SHA-1 otherwise. An empty value in the template suppresses
+    /// it.
     fn describe_check_value(&self, set: &mut AttributeSet, bytes: &[u8]) -> Result<(), ErrorCode> {
-        let whole = match set.number(cka::KEY_TYPE) {
+        let block = match set.number(cka::KEY_TYPE) {
             Some(key_type::AES) => Cipher::new(Mode::Ecb, Direction::Encrypt, bytes, &[])
                 .and_then(|mut cipher| cipher.update(&[0; 16]))
                 .map_err(|_| ErrorCode::GeneralError)?
@@ -99,14 +100,14 @@ impl Material {
         if set.get(cka::CHECK_VALUE).is_some_and(<[u8]>::is_empty) {
             return Ok(());
         }
-        agree(set, cka::CHECK_VALUE, whole.into_iter().take(3).collect())
+        set_derived(set, cka::CHECK_VALUE, block.into_iter().take(3).collect())
     }
 
-    /// The attributes that are key material, for an owner who may see them.
+    /// Returns the attributes that contain key material.
     pub(crate) fn reveal(&self) -> Result<AttributeSet, ErrorCode> {
         let mut set = AttributeSet::default();
-        let pkcs8 = self.to_wrap();
-        let broken = |KeyRejected| ErrorCode::GeneralError;
+        let pkcs8 = self.wrapping_plaintext();
+        let internal = |KeyRejected| ErrorCode::GeneralError;
         match self {
             Self::Secret(bytes) => set.set(cka::VALUE, bytes.expose().as_slice()),
             Self::Rsa(_) => rsa::show_numbers(pkcs8?.expose(), |numbers| {
@@ -117,9 +118,9 @@ impl Material {
                 set.set(cka::EXPONENT_2, numbers.exponent_2);
                 set.set(cka::COEFFICIENT, numbers.coefficient);
             })
-            .map_err(broken)?,
+            .map_err(internal)?,
             Self::Ec(_) => {
-                let number = ec::number_of(pkcs8?.expose()).map_err(broken)?;
+                let number = ec::number_of(pkcs8?.expose()).map_err(internal)?;
                 set.set(cka::VALUE, number.expose().as_slice());
             }
             Self::Ed25519(pair) => set.set(cka::VALUE, *pair.to_seed().expose()),
@@ -132,18 +133,21 @@ impl Material {
     }
 }
 
-/// Checks a public key of a template, and sets the attributes that follow from others.
+/// Validates the public key in a template, and sets the attributes that follow from it.
 ///
 /// # Errors
-/// As of [`Material::of_template`].
-pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), ErrorCode> {
+/// The same as [`Material::from_template`].
+pub(crate) fn complete_public(
+    object_type: ObjectType,
+    set: &mut AttributeSet,
+) -> Result<(), ErrorCode> {
     let get = |number| set.get(number).ok_or(ErrorCode::TemplateIncomplete);
-    let spki = match sort.key_type {
+    let spki = match object_type.key_type {
         key_type::RSA => {
             let key = rsa::PublicKey::from_numbers(get(cka::MODULUS)?, get(cka::PUBLIC_EXPONENT)?)
                 .map_err(|_| ErrorCode::AttributeValueInvalid)?;
             let bits = u64::try_from(key.bits()).unwrap_or(0);
-            agree(set, cka::MODULUS_BITS, bits.to_be_bytes().to_vec())?;
+            set_derived(set, cka::MODULUS_BITS, bits.to_be_bytes().to_vec())?;
             key.to_spki()
         }
         key_type::EC => {
@@ -172,7 +176,7 @@ pub(crate) fn complete_public(sort: Sort, set: &mut AttributeSet) -> Result<(), 
             let parameter = set
                 .number(cka::PARAMETER_SET)
                 .ok_or(ErrorCode::TemplateIncomplete)?;
-            let (key, is_dsa) = (get(cka::VALUE)?, sort.key_type == key_type::ML_DSA);
+            let (key, is_dsa) = (get(cka::VALUE)?, object_type.key_type == key_type::ML_DSA);
             match (ml_dsa_level(parameter), ml_kem_size(parameter)) {
                 (Some(level), _) if is_dsa => strongroom_crypto::signature::ml_dsa_spki(level, key),
                 (_, Some(size)) if !is_dsa && key.len() == size.public_bytes() => {
@@ -203,7 +207,7 @@ fn set_public_key_info(set: &mut AttributeSet, spki: Vec<u8>) -> Result<(), Erro
     Ok(())
 }
 
-/// SEC 1 §2.3.3: the x-coordinate after the parity of y.
+/// Whether `compressed` encodes `point` as the parity of y followed by x (SEC 1 §2.3.3).
 fn compresses_to(point: &[u8], compressed: &[u8]) -> bool {
     match (point, compressed) {
         ([4, rest @ .., last], [form, x @ ..]) => {
@@ -213,9 +217,10 @@ fn compresses_to(point: &[u8], compressed: &[u8]) -> bool {
     }
 }
 
-/// Sets what follows from the material; who said something else was wrong.
-fn agree(set: &mut AttributeSet, number: u32, value: Vec<u8>) -> Result<(), ErrorCode> {
-    if set.get(number).is_some_and(|said| said != value) {
+/// Sets an attribute that follows from the key material. A different value in the template is an
+/// error.
+fn set_derived(set: &mut AttributeSet, number: u32, value: Vec<u8>) -> Result<(), ErrorCode> {
+    if set.get(number).is_some_and(|given| given != value) {
         return Err(ErrorCode::TemplateInconsistent);
     }
     set.set(number, value);

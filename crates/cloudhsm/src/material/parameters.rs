@@ -8,7 +8,7 @@ use strongroom_crypto::x25519;
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 
-/// How Ed25519 is named: as a text, and as an OBJECT IDENTIFIER (RFC 8410 §3).
+/// The names of Ed25519: a PrintableString and an OBJECT IDENTIFIER (RFC 8410 §3).
 pub(super) const EDWARDS25519: [&[u8]; 2] = [b"\x13\x0cedwards25519", &[6, 3, 0x2b, 0x65, 0x70]];
 /// The names of X25519, in the same two forms.
 pub(super) const CURVE25519: [&[u8]; 2] = [b"\x13\x0acurve25519", x25519::OID];
@@ -17,18 +17,18 @@ pub(super) const CURVE25519_OF_OPENSC: &[u8] = b"\x13\x0bcurve25519";
 /// The names of Ed448.
 pub(crate) const EDWARDS448: [&[u8]; 2] = [b"\x13\x0aedwards448", ed448::OID];
 
-/// The curve that `CKA_EC_PARAMS` names.
+/// Returns the curve that `CKA_EC_PARAMS` names.
 ///
 /// # Errors
-/// [`ErrorCode::CurveNotSupported`] for others, and for those that are spelled out.
+/// [`ErrorCode::CurveNotSupported`] for an unknown curve or explicit parameters.
 pub(crate) fn curve(parameters: &[u8]) -> Result<Curve, ErrorCode> {
     Curve::of_parameters(parameters).ok_or(ErrorCode::CurveNotSupported)
 }
 
-/// Refuses other Edwards curves than that of Ed25519.
+/// Checks that `CKA_EC_PARAMS` names Ed25519.
 ///
 /// # Errors
-/// As of [`curve`].
+/// [`ErrorCode::CurveNotSupported`] for other curves.
 pub(crate) fn check_edwards(parameters: &[u8]) -> Result<(), ErrorCode> {
     if EDWARDS25519.contains(&parameters) {
         Ok(())
@@ -71,7 +71,7 @@ pub(super) fn parameter_set(template: Attributes<'_>) -> Result<u64, ErrorCode> 
         .ok_or(ErrorCode::TemplateIncomplete)
 }
 
-/// `CKP_ML_DSA_44`, `_65` and `_87`.
+/// Decodes `CKP_ML_DSA_44`, `CKP_ML_DSA_65` or `CKP_ML_DSA_87`.
 pub(crate) fn ml_dsa_level(number: u64) -> Option<MlDsaLevel> {
     MlDsaLevel::ALL
         .into_iter()
@@ -86,7 +86,7 @@ pub(super) fn ml_dsa_number(level: MlDsaLevel) -> u8 {
     }
 }
 
-/// `CKP_ML_KEM_512`, `_768` and `_1024`.
+/// Decodes `CKP_ML_KEM_512`, `CKP_ML_KEM_768` or `CKP_ML_KEM_1024`.
 pub(crate) fn ml_kem_size(number: u64) -> Option<MlKemSize> {
     MlKemSize::ALL
         .into_iter()

@@ -1,4 +1,4 @@
-//! Keys made of others: by Diffie-Hellman and by key derivation functions.
+//! Key derivation by Diffie-Hellman, by KDFs and by encryption.
 
 use strongroom_base::Secret;
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
@@ -15,13 +15,16 @@ use crate::material::{self, Material, SECRET_BYTES_MAX};
 /// The shortest derived key whose value is hidden. A short key can be found by exhaustive search,
 /// and is a part of every longer key from the same input.
 pub(crate) const HIDDEN_KEY_BYTES_MIN: usize = 16;
-/// The longest input of a KDF in counter mode, in bytes.
+/// The maximum PRF input of the counter mode KDF, in bytes.
 const INPUT_BYTES_MAX: usize = 4096;
 
-/// The bytes of the key that `base` gives, as long as `template` wants it. `salt` is the key that the parameters name.
+/// Derives a secret from `base`, with the length that `template` requests. `salt` is the HKDF salt
+/// key, if the parameter names one.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it.
+/// [`ErrorCode::MechanismParamInvalid`] for invalid parameters, [`ErrorCode::KeyTypeInconsistent`]
+/// for an unsuitable base key, and [`ErrorCode::TemplateIncomplete`] or [`ErrorCode::KeySizeRange`]
+/// for a missing or impossible length.
 pub(crate) fn derive(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -30,7 +33,7 @@ pub(crate) fn derive(
     key_type: u64,
     template: Attributes<'_>,
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
-    let wanted = length(key_type, template)?;
+    let requested = length(key_type, template)?;
     match (mechanism.family, parameter) {
         (
             Family::Ecdh,
@@ -41,30 +44,33 @@ pub(crate) fn derive(
             },
         ) => {
             let secret = agree(base, public)?;
-            match (kdf, wanted) {
+            match (kdf, requested) {
                 (None, _) if !shared.is_empty() => Err(ErrorCode::MechanismParamInvalid),
                 (None, None) => Ok(secret),
                 (None, Some(..HIDDEN_KEY_BYTES_MIN)) => Err(ErrorCode::KeySizeRange),
-                (None, Some(wanted)) => last(&secret, wanted),
+                (None, Some(requested)) => keep_last(&secret, requested),
                 (Some(_), None) => Err(ErrorCode::TemplateIncomplete),
-                (Some(chosen), Some(wanted)) => {
-                    Ok(kdf::x963(hash(*chosen), secret.expose(), shared, wanted))
-                }
+                (Some(algorithm), Some(requested)) => Ok(kdf::x963(
+                    hash(*algorithm),
+                    secret.expose(),
+                    shared,
+                    requested,
+                )),
             }
         }
         (Family::Hkdf, parameter @ Parameter::Hkdf { .. }) => {
-            hkdf(parameter, base.secret()?, salt, wanted)
+            hkdf(parameter, base.secret()?, salt, requested)
         }
         (
             Family::CounterKdf,
             Parameter::CounterKdf {
-                hash: chosen,
+                hash: algorithm,
                 input,
             },
         ) => {
-            let prf = chosen.map_or(Prf::Cmac, |chosen| Prf::Hmac(hash(chosen)));
-            let wanted = wanted.ok_or(ErrorCode::TemplateIncomplete)?;
-            counter_mode(prf, base.secret()?, &input.0, wanted)
+            let prf = algorithm.map_or(Prf::Cmac, |algorithm| Prf::Hmac(hash(algorithm)));
+            let requested = requested.ok_or(ErrorCode::TemplateIncomplete)?;
+            counter_mode(prf, base.secret()?, &input.0, requested)
         }
         (Family::AesDerive, Parameter::EncryptData { iv, data }) => {
             let mode = match mechanism.number {
@@ -74,7 +80,7 @@ pub(crate) fn derive(
             let encrypted = Cipher::new(mode, Direction::Encrypt, base.secret()?, iv)
                 .and_then(|mut cipher| cipher.update(data))
                 .map_err(|WrongLength| ErrorCode::MechanismParamInvalid)?;
-            first(encrypted, template).map_err(|_| ErrorCode::MechanismParamInvalid)
+            keep_first(encrypted, template).map_err(|_| ErrorCode::MechanismParamInvalid)
         }
         (Family::Ecdh | Family::Hkdf | Family::CounterKdf | Family::AesDerive, _) => {
             Err(ErrorCode::MechanismParamInvalid)
@@ -97,7 +103,7 @@ fn agree(base: &Material, public: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
     secret.ok_or(ErrorCode::MechanismParamInvalid)
 }
 
-/// How long the key shall be; nothing when that is for the mechanism to say.
+/// Returns the requested key length, or `None` if the mechanism determines it.
 fn length(key_type: u64, template: Attributes<'_>) -> Result<Option<usize>, ErrorCode> {
     match template.number(cka::VALUE_LEN) {
         Some(length) => usize::try_from(length)
@@ -110,31 +116,31 @@ fn length(key_type: u64, template: Attributes<'_>) -> Result<Option<usize>, Erro
     }
 }
 
-/// §6.3.17: bytes are taken off the beginning of a secret that is too long.
-fn last(secret: &Secret<Vec<u8>>, wanted: usize) -> Result<Secret<Vec<u8>>, ErrorCode> {
+/// Truncates an ECDH secret by removing its leading bytes (PKCS#11 3.1 §6.3.17).
+fn keep_last(secret: &Secret<Vec<u8>>, requested: usize) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let secret = secret.expose();
-    let start = secret.len().checked_sub(wanted);
+    let start = secret.len().checked_sub(requested);
     let kept = start.and_then(|start| secret.get(start..));
     kept.map(|kept| kept.to_vec().into())
         .ok_or(ErrorCode::KeySizeRange)
 }
 
-/// As many of the first bytes of a secret as `template` wants, or all.
+/// Truncates a secret to the `CKA_VALUE_LEN` of `template`, if it has one.
 ///
 /// # Errors
-/// [`ErrorCode::KeySizeRange`] when it wants more than there are.
-pub(crate) fn first(
+/// [`ErrorCode::KeySizeRange`] if that length is zero or exceeds the secret.
+pub(crate) fn keep_first(
     mut secret: Secret<Vec<u8>>,
     template: Attributes<'_>,
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
-    let Some(wanted) = template.number(cka::VALUE_LEN) else {
+    let Some(requested) = template.number(cka::VALUE_LEN) else {
         return Ok(secret);
     };
-    let wanted = usize::try_from(wanted).map_err(|_| ErrorCode::KeySizeRange)?;
-    if !(1..=secret.expose().len()).contains(&wanted) {
+    let requested = usize::try_from(requested).map_err(|_| ErrorCode::KeySizeRange)?;
+    if !(1..=secret.expose().len()).contains(&requested) {
         return Err(ErrorCode::KeySizeRange);
     }
-    secret.expose_mut().truncate(wanted);
+    secret.expose_mut().truncate(requested);
     Ok(secret)
 }
 
@@ -142,12 +148,12 @@ fn hkdf(
     parameter: &Parameter<'_>,
     secret: &[u8],
     salt_key: Option<&Material>,
-    wanted: Option<usize>,
+    requested: Option<usize>,
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let Parameter::Hkdf {
         extracts,
         expands,
-        hash: chosen,
+        hash: algorithm,
         salt,
         info,
         ..
@@ -155,43 +161,45 @@ fn hkdf(
     else {
         return Err(ErrorCode::MechanismParamInvalid);
     };
-    let (chosen, refused) = (hash(*chosen), |Unsuitable| ErrorCode::MechanismParamInvalid);
+    let (algorithm, invalid) = (hash(*algorithm), |Unsuitable| {
+        ErrorCode::MechanismParamInvalid
+    });
     let salt = match salt_key {
         Some(key) => key.secret()?,
         None => salt,
     };
     let extracted = match extracts {
-        true => Some(kdf::extract(chosen, salt, secret).map_err(refused)?),
+        true => Some(kdf::extract(algorithm, salt, secret).map_err(invalid)?),
         false => None,
     };
     match (extracted, expands) {
         (None, false) => Err(ErrorCode::MechanismParamInvalid),
-        (Some(key), false) => match wanted {
-            Some(wanted) if wanted != key.expose().len() => Err(ErrorCode::KeySizeRange),
+        (Some(key), false) => match requested {
+            Some(requested) if requested != key.expose().len() => Err(ErrorCode::KeySizeRange),
             _ => Ok(key),
         },
         (extracted, true) => {
             let key = extracted.as_ref().map_or(secret, |key| key.expose());
-            let wanted = wanted.unwrap_or(chosen.bytes());
-            kdf::expand(chosen, key, info, wanted).map_err(refused)
+            let requested = requested.unwrap_or(algorithm.bytes());
+            kdf::expand(algorithm, key, info, requested).map_err(invalid)
         }
     }
 }
 
-/// SP 800-108r1 §4.1, with the input put together as the application says.
+/// The KDF of SP 800-108r1 §4.1, with the input layout that the application specifies.
 fn counter_mode(
     prf: Prf,
     key: &[u8],
     input: &[KdfInput<'_>],
-    wanted: usize,
+    requested: usize,
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let has_counter = |part: &KdfInput<'_>| matches!(part, KdfInput::Counter { .. });
-    // Without it, all blocks were the same.
+    // Without a counter all blocks would be equal.
     if input.iter().filter(|part| has_counter(part)).count() != 1 {
         return Err(ErrorCode::MechanismParamInvalid);
     }
-    let bits = u64::try_from(wanted * 8).map_err(|_| ErrorCode::KeySizeRange)?;
-    let mut out = Secret::from(Vec::with_capacity(wanted + 64));
+    let bits = u64::try_from(requested * 8).map_err(|_| ErrorCode::KeySizeRange)?;
+    let mut out = Secret::from(Vec::with_capacity(requested + 64));
     for counter in 1_u64.. {
         let mut block = Vec::new();
         for part in input {
@@ -211,18 +219,18 @@ fn counter_mode(
         if block.len() > INPUT_BYTES_MAX {
             return Err(ErrorCode::MechanismParamInvalid);
         }
-        let made = prf.apply(key, &[&block]);
-        let made = made.map_err(|Unsuitable| ErrorCode::KeySizeRange)?;
-        out.expose_mut().extend_from_slice(made.expose());
-        if out.expose().len() >= wanted {
+        let output = prf.apply(key, &[&block]);
+        let output = output.map_err(|Unsuitable| ErrorCode::KeySizeRange)?;
+        out.expose_mut().extend_from_slice(output.expose());
+        if out.expose().len() >= requested {
             break;
         }
     }
-    out.expose_mut().truncate(wanted);
+    out.expose_mut().truncate(requested);
     Ok(out)
 }
 
-/// Appends the last `bits` of a number, which must hold it.
+/// Appends `number` as an integer of `bits` bits. Fails if it does not fit.
 fn append(
     number: u64,
     bits: u8,

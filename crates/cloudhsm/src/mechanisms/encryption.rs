@@ -1,4 +1,4 @@
-//! Encryption and decryption of data that fit into a message. Whoever pads data does it outside: padding needs no key.
+//! Single-part encryption and decryption. Padding needs no key, so the client applies it.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::cipher::{Cipher, Direction, Mode, WrongLength};
@@ -9,10 +9,11 @@ use strongroom_hsm_api::mechanism::{Family, GCM_IV_BYTES, Mechanism, Oaep, Param
 use super::hash;
 use crate::material::Material;
 
-/// Encrypts with a secret key. With a public one, applications do it.
+/// Encrypts with a secret key. Clients perform public key encryption themselves.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it.
+/// [`ErrorCode::DataLengthRange`] if the mechanism does not accept this length, and the errors of
+/// [`init_cipher`].
 pub(crate) fn encrypt(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -31,7 +32,7 @@ pub(crate) fn encrypt(
         }
         _ => {
             let (mut cipher, tag_bytes) =
-                begin(mechanism, parameter, key, Direction::Encrypt, data)?;
+                init_cipher(mechanism, parameter, key, Direction::Encrypt, data)?;
             let mut out = cipher.update(data).map_err(wrong_length)?;
             if tag_bytes > 0 {
                 let tag = cipher.tag().map_err(|_| ErrorCode::GeneralError)?;
@@ -74,10 +75,11 @@ fn prefix_bytes(parameter: &Parameter<'_>) -> usize {
     }
 }
 
-/// Decrypts.
+/// Decrypts with a secret key or an RSA private key.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it.
+/// [`ErrorCode::EncryptedDataInvalid`] or [`ErrorCode::EncryptedDataLengthRange`] for an invalid
+/// ciphertext, and the errors of [`init_cipher`] and [`rsa_padding`].
 pub(crate) fn decrypt(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -101,7 +103,7 @@ pub(crate) fn decrypt(
             let (iv, data) = parts.ok_or(ErrorCode::EncryptedDataLengthRange)?;
             let parameter = &with_iv(parameter, iv);
             let (mut cipher, tag_bytes) =
-                begin(mechanism, parameter, key, Direction::Decrypt, data)?;
+                init_cipher(mechanism, parameter, key, Direction::Decrypt, data)?;
             let end = data.len().checked_sub(tag_bytes);
             let parts = end.and_then(|end| data.split_at_checked(end));
             let (ciphertext, tag) = parts.ok_or(ErrorCode::EncryptedDataLengthRange)?;
@@ -117,11 +119,13 @@ pub(crate) fn decrypt(
     }
 }
 
-/// Begins a message of AES, and tells the length of its tag: none but in GCM. `data` is what is known of it.
+/// Initializes an AES cipher. Also returns the tag length, which is 0 except for GCM. `data` is the
+/// part of the message that is already known.
 ///
 /// # Errors
-/// [`ErrorCode::MechanismParamInvalid`] for parameters of other mechanisms, and those of impossible lengths.
-pub(crate) fn begin(
+/// [`ErrorCode::MechanismParamInvalid`] if the parameter is out of range or belongs to another
+/// mechanism, and [`ErrorCode::KeyTypeInconsistent`] if the mechanism is not an AES mode.
+pub(crate) fn init_cipher(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     key: &[u8],
@@ -163,27 +167,29 @@ pub(crate) fn begin(
     }
 }
 
-/// How many bytes one message may have. SP 800-38A appendix B.1: a counter that starts again would encrypt two blocks alike.
+/// Returns the maximum message length. A counter that wrapped around would reuse its key stream (SP
+/// 800-38A appendix B.1).
 ///
 /// # Errors
-/// [`ErrorCode::MechanismParamInvalid`] for a counter of no possible length.
+/// [`ErrorCode::MechanismParamInvalid`] for an invalid counter width.
 pub(super) fn bytes_max(parameter: &Parameter<'_>) -> Result<u128, ErrorCode> {
     match parameter {
         Parameter::Counter { bits: 128, .. } => Ok(u128::MAX),
         Parameter::Counter { bits, block } if (1..128).contains(bits) => {
-            let room = 1_u128 << bits;
-            let start = u128::from_be_bytes(*block) & (room - 1);
-            Ok((room - start).saturating_mul(cipher::BLOCK_BYTES as u128))
+            let period = 1_u128 << bits;
+            let start = u128::from_be_bytes(*block) & (period - 1);
+            Ok((period - start).saturating_mul(cipher::BLOCK_BYTES as u128))
         }
         Parameter::Counter { .. } => Err(ErrorCode::MechanismParamInvalid),
         _ => Ok(u128::MAX),
     }
 }
 
-/// The padding of an RSA mechanism that encrypts.
+/// Returns the padding of an RSA encryption mechanism.
 ///
 /// # Errors
-/// [`ErrorCode::MechanismParamInvalid`] for parameters of other mechanisms.
+/// [`ErrorCode::MechanismParamInvalid`] if the parameter belongs to another mechanism, and
+/// [`ErrorCode::KeyTypeInconsistent`] if the mechanism is not RSA encryption.
 pub(crate) fn rsa_padding<'p>(
     mechanism: &Mechanism,
     parameter: &Parameter<'p>,
@@ -199,7 +205,7 @@ pub(crate) fn rsa_padding<'p>(
     }
 }
 
-/// OAEP in the terms of the crypto crate.
+/// Converts OAEP parameters to the type of the crypto crate.
 pub(crate) fn oaep<'p>(parameters: &Oaep<'p>) -> rsa::Encryption<'p> {
     rsa::Encryption::Oaep {
         hash: hash(parameters.hash),

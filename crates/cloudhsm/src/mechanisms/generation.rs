@@ -1,4 +1,4 @@
-//! New keys. What a template wants of them is read here; their attributes are completed in `objects::template`.
+//! Generation of key material. `objects::template` completes the attributes.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::ed448::Ed448KeyPair;
@@ -13,10 +13,10 @@ use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism};
 
 use crate::material::{self, Material, SECRET_BYTES_MAX};
 
-/// The public exponent of every RSA key that is made here.
+/// The public exponent of every generated RSA key.
 const EXPONENT: u64 = 65_537;
 
-/// The type of the keys that a mechanism makes.
+/// Returns the type of key that a mechanism generates.
 pub(crate) fn type_of(mechanism: &Mechanism, template: Attributes<'_>) -> Option<u64> {
     match mechanism.family {
         Family::RsaKeyPair => Some(key_type::RSA),
@@ -27,20 +27,21 @@ pub(crate) fn type_of(mechanism: &Mechanism, template: Attributes<'_>) -> Option
         Family::MlKemKeyPair => Some(key_type::ML_KEM),
         Family::AesKey => Some(key_type::AES),
         Family::GenericSecret if mechanism.number == ckm::HKDF_KEY_GEN => Some(key_type::HKDF),
-        // Keys of HMAC alone are made so, too.
+        // The generic mechanism also generates the HMAC key types.
         Family::GenericSecret => {
-            let wanted = template.number(cka::KEY_TYPE);
-            let wanted = wanted.filter(|wanted| key_type::is_plain_secret(*wanted));
-            Some(wanted.unwrap_or(key_type::GENERIC_SECRET))
+            let requested = template.number(cka::KEY_TYPE);
+            let requested = requested.filter(|requested| key_type::is_plain_secret(*requested));
+            Some(requested.unwrap_or(key_type::GENERIC_SECRET))
         }
         _ => None,
     }
 }
 
-/// A new secret key.
+/// Generates a secret key.
 ///
 /// # Errors
-/// [`ErrorCode::TemplateIncomplete`] without a length, [`ErrorCode::AttributeValueInvalid`] for an impossible one.
+/// [`ErrorCode::TemplateIncomplete`] without a length, and [`ErrorCode::AttributeValueInvalid`] for
+/// an invalid one.
 pub(crate) fn secret(
     key_type: u64,
     template: Attributes<'_>,
@@ -55,10 +56,10 @@ pub(crate) fn secret(
     }
     let mut bytes = Secret::from(vec![0; length]);
     random.fill(bytes.expose_mut());
-    Material::of_secret(key_type, bytes)
+    Material::from_secret(key_type, bytes)
 }
 
-/// The length of the RSA modulus that a template wants, if it is one that spares are made of.
+/// Returns the requested RSA key size, if keys of that size are pregenerated.
 pub(crate) fn rsa_size(template: Attributes<'_>) -> Option<RsaKeySize> {
     match template.number(cka::MODULUS_BITS)? {
         2048 => Some(RsaKeySize::Rsa2048),
@@ -68,10 +69,13 @@ pub(crate) fn rsa_size(template: Attributes<'_>) -> Option<RsaKeySize> {
     }
 }
 
-/// A new key pair, for the template of its public key. Takes long for RSA without a spare.
+/// Generates a key pair from the template of its public key. RSA is slow unless a pregenerated key
+/// is available.
 ///
 /// # Errors
-/// [`ErrorCode::TemplateIncomplete`] and others, as the standard has them.
+/// [`ErrorCode::TemplateIncomplete`] without a size, curve or parameter set, and
+/// [`ErrorCode::AttributeValueInvalid`], [`ErrorCode::CurveNotSupported`] or
+/// [`ErrorCode::ParameterSetNotSupported`] for an unsupported one.
 pub(crate) fn pair(
     mechanism: &Mechanism,
     template: Attributes<'_>,

@@ -10,7 +10,7 @@ use strongroom_hsm_api::wire::{self, Malformed};
 
 use super::signature;
 use crate::material::Material;
-use crate::memory::Room;
+use crate::memory::MemoryBudget;
 
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
@@ -36,13 +36,13 @@ impl LongMessage {
         }
     }
 
-    pub(super) fn append(&mut self, room: &Room, data: &[u8]) -> Result<(), ErrorCode> {
+    pub(super) fn append(&mut self, budget: &MemoryBudget, data: &[u8]) -> Result<(), ErrorCode> {
         let length = self.message.expose().len() + data.len();
         if length > MESSAGE_BYTES_MAX {
             return Err(ErrorCode::DataLengthRange);
         }
         if length > self.message.expose().capacity() {
-            let mut grown = room.allocate(length.next_power_of_two())?;
+            let mut grown = budget.allocate(length.next_power_of_two())?;
             grown.extend_from_slice(self.message.expose());
             self.message = grown.into();
         }

@@ -1,4 +1,4 @@
-//! Operations of several parts, for data longer than a message. Their state is in here, and nobody else can go on with them.
+//! Multi-part operations, for data that exceeds one command. Their state never leaves the HSM.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
 use super::long_message::LongMessage;
 use super::{encryption, signature};
 use crate::material::Material;
-use crate::memory::Room;
+use crate::memory::MemoryBudget;
 
-/// An operation under way.
-pub(crate) struct Running {
+/// The cryptographic state of a multi-part operation.
+pub(crate) struct Multipart {
     purpose: Purpose,
     state: State,
     /// The generated IV, until it has been returned in front of the first output.
@@ -27,19 +27,19 @@ enum State {
     Cipher {
         cipher: Cipher,
         tag_bytes: usize,
-        /// How many bytes may still come.
-        left: u128,
+        /// The number of bytes that the message may still grow by.
+        remaining: u128,
     },
     Mac(Mac),
     Message(LongMessage),
 }
 
-impl Running {
-    /// Begins an operation.
+impl Multipart {
+    /// Initializes an operation.
     ///
     /// # Errors
-    /// [`ErrorCode`], as the standard has it.
-    pub(crate) fn begin(
+    /// The errors of [`encryption::init_cipher`] and [`signature::init_mac`].
+    pub(crate) fn new(
         purpose: Purpose,
         mechanism: &Mechanism,
         parameter: &Parameter<'_>,
@@ -53,11 +53,12 @@ impl Running {
         let parameter = &encryption::with_iv(parameter, &iv);
         let cipher = |direction| -> Result<State, ErrorCode> {
             let key = material.secret()?;
-            let (cipher, tag_bytes) = encryption::begin(mechanism, parameter, key, direction, &[])?;
+            let (cipher, tag_bytes) =
+                encryption::init_cipher(mechanism, parameter, key, direction, &[])?;
             Ok(State::Cipher {
                 cipher,
                 tag_bytes,
-                left: encryption::bytes_max(parameter)?,
+                remaining: encryption::bytes_max(parameter)?,
             })
         };
         let state = match purpose {
@@ -67,28 +68,34 @@ impl Running {
                 State::Message(LongMessage::new(mechanism, parameter, material))
             }
             Purpose::Sign | Purpose::Verify => {
-                State::Mac(signature::begin_mac(mechanism, parameter, material)?)
+                State::Mac(signature::init_mac(mechanism, parameter, material)?)
             }
         };
         Ok(Self { purpose, state, iv })
     }
 
-    /// Takes the next data: whole blocks, where the mode has blocks.
+    /// Processes the next part. Block modes require whole blocks.
     ///
     /// # Errors
-    /// [`ErrorCode::DataLengthRange`] for other lengths, and past what one message may have.
-    pub(crate) fn go_on(&mut self, room: &Room, data: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
+    /// [`ErrorCode::DataLengthRange`] for a partial block, or if the message becomes too long.
+    pub(crate) fn update(
+        &mut self,
+        budget: &MemoryBudget,
+        data: &[u8],
+    ) -> Result<Secret<Vec<u8>>, ErrorCode> {
         match &mut self.state {
-            State::Cipher { cipher, left, .. } => {
-                let rest = left.checked_sub(data.len() as u128);
-                *left = rest.ok_or(ErrorCode::DataLengthRange)?;
+            State::Cipher {
+                cipher, remaining, ..
+            } => {
+                let rest = remaining.checked_sub(data.len() as u128);
+                *remaining = rest.ok_or(ErrorCode::DataLengthRange)?;
                 let data = cipher.update(data);
                 let mut data = data.map_err(|WrongLength| ErrorCode::DataLengthRange)?;
                 data.expose_mut().splice(..0, self.iv.drain(..));
                 Ok(data)
             }
             State::Message(message) => {
-                message.append(room, data)?;
+                message.append(budget, data)?;
                 Ok(Vec::new().into())
             }
             State::Mac(mac) => {
@@ -98,19 +105,20 @@ impl Running {
         }
     }
 
-    /// Ends: gives the MAC or tag, or compares it.
+    /// Finishes the operation. Returns the signature, MAC or tag, or verifies `signature`.
     ///
     /// # Errors
-    /// [`ErrorCode::SignatureInvalid`] or [`ErrorCode::EncryptedDataInvalid`] when it is another.
+    /// [`ErrorCode::SignatureInvalid`] or [`ErrorCode::EncryptedDataInvalid`] if verification
+    /// fails.
     pub(crate) fn finish(self, signature: &[u8]) -> Result<Secret<Vec<u8>>, ErrorCode> {
-        let nothing = Vec::new().into();
+        let empty = Vec::new().into();
         match (self.state, self.purpose) {
             (State::Message(message), _) => message.sign(),
             (State::Mac(mac), Purpose::Verify) => {
-                signature::end_mac(mac, signature).map(|()| nothing)
+                signature::verify_mac(mac, signature).map(|()| empty)
             }
             (State::Mac(mac), _) => Ok(mac.finish().into()),
-            (State::Cipher { tag_bytes: 0, .. }, _) => Ok(nothing),
+            (State::Cipher { tag_bytes: 0, .. }, _) => Ok(empty),
             (
                 State::Cipher {
                     cipher, tag_bytes, ..
@@ -122,7 +130,7 @@ impl Running {
                 }
                 let verified = cipher.verify(signature);
                 verified
-                    .map(|()| nothing)
+                    .map(|()| empty)
                     .map_err(|Unauthentic| ErrorCode::EncryptedDataInvalid)
             }
             (

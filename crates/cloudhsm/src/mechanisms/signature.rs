@@ -1,5 +1,5 @@
-//! Signatures and MACs of data that fit into a message. Mechanisms of RSA and ECDSA with a hash get the digest. It verifies
-//! MACs alone: who has a public key needs no HSM.
+//! Single-part signatures and MACs. RSA and ECDSA mechanisms that name a hash receive the digest.
+//! The HSM verifies only MACs, because clients can verify signatures with the public key.
 
 use strongroom_base::Secret;
 use strongroom_crypto::eddsa::Variant;
@@ -12,10 +12,12 @@ use strongroom_hsm_api::mechanism::{Family, Mechanism, Parameter};
 use super::hash;
 use crate::material::Material;
 
-/// A signature or MAC.
+/// Computes a signature or MAC.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it.
+/// [`ErrorCode::KeyTypeInconsistent`] or [`ErrorCode::MechanismParamInvalid`] if the key or
+/// parameter does not suit the mechanism, and [`ErrorCode::DataLengthRange`] or
+/// [`ErrorCode::DataInvalid`] if the data does not.
 pub(crate) fn sign(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -27,7 +29,7 @@ pub(crate) fn sign(
         (Material::Rsa(key), _) => {
             let padding = rsa_padding(mechanism, parameter)?;
             let signed = key.sign(padding, data);
-            signed.map_err(|refusal| match refusal {
+            signed.map_err(|error| match error {
                 rsa::Refusal::Length => ErrorCode::DataLengthRange,
                 rsa::Refusal::Value => ErrorCode::DataInvalid,
             })?
@@ -36,7 +38,7 @@ pub(crate) fn sign(
             require_none(parameter)?;
             check_digest(mechanism, data)?;
             let signed = ec::sign_fixed(pair, data);
-            signed.map_err(|refusal: NotSigned| match refusal {
+            signed.map_err(|error: NotSigned| match error {
                 NotSigned::Input => ErrorCode::DataLengthRange,
                 NotSigned::Key => ErrorCode::FunctionFailed,
             })?
@@ -56,7 +58,8 @@ pub(crate) fn sign(
                 is_prehashed: false,
                 context,
             } => sign_with(pair, context, Content::Message(data))?,
-            // FIPS 204 §6.2: the data are μ, which whoever has the public key makes of a message.
+            // FIPS 204 §6.2: the data is μ, which the client computes from the message and the
+            // public key.
             Parameter::Signature {
                 is_prehashed: true,
                 context: [],
@@ -65,11 +68,11 @@ pub(crate) fn sign(
         },
         (Material::MlDsa(pair), Family::HashMlDsa) => {
             let prehash = mechanism.prehash(parameter);
-            let (chosen, context) = prehash.ok_or(ErrorCode::MechanismParamInvalid)?;
-            sign_with(pair, context, Content::Digest(hash(chosen), data))?
+            let (algorithm, context) = prehash.ok_or(ErrorCode::MechanismParamInvalid)?;
+            sign_with(pair, context, Content::Digest(hash(algorithm), data))?
         }
         (Material::Secret(_), Family::Hmac | Family::AesCmac) => {
-            let mut mac = begin_mac(mechanism, parameter, material)?;
+            let mut mac = init_mac(mechanism, parameter, material)?;
             mac.update(data);
             mac.finish()
         }
@@ -104,7 +107,7 @@ fn sign_with(
 /// Verifies a MAC.
 ///
 /// # Errors
-/// [`ErrorCode::SignatureInvalid`], [`ErrorCode::SignatureLengthRange`], and others as the standard has them.
+/// [`ErrorCode::SignatureInvalid`] if it does not match, and the errors of [`init_mac`].
 pub(crate) fn verify(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -112,25 +115,26 @@ pub(crate) fn verify(
     data: &[u8],
     tag: &[u8],
 ) -> Result<(), ErrorCode> {
-    let mut mac = begin_mac(mechanism, parameter, material)?;
+    let mut mac = init_mac(mechanism, parameter, material)?;
     mac.update(data);
-    end_mac(mac, tag)
+    verify_mac(mac, tag)
 }
 
-/// Compares what was begun with a MAC.
+/// Finishes `mac` and compares it with `tag`.
 ///
 /// # Errors
-/// As of [`verify`].
-pub(crate) fn end_mac(mac: Mac, tag: &[u8]) -> Result<(), ErrorCode> {
+/// [`ErrorCode::SignatureInvalid`] if they differ.
+pub(crate) fn verify_mac(mac: Mac, tag: &[u8]) -> Result<(), ErrorCode> {
     mac.verify(tag)
         .map_err(|Unauthentic| ErrorCode::SignatureInvalid)
 }
 
-/// Begins a MAC.
+/// Initializes a MAC.
 ///
 /// # Errors
-/// [`ErrorCode::KeyTypeInconsistent`], [`ErrorCode::KeySizeRange`], [`ErrorCode::MechanismParamInvalid`].
-pub(crate) fn begin_mac(
+/// [`ErrorCode::KeyTypeInconsistent`] or [`ErrorCode::KeySizeRange`] for an unsuitable key, and
+/// [`ErrorCode::MechanismParamInvalid`] for any parameter.
+pub(crate) fn init_mac(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     material: &Material,
@@ -138,7 +142,7 @@ pub(crate) fn begin_mac(
     require_none(parameter)?;
     let key = material.secret()?;
     let mac = match (mechanism.family, mechanism.hash) {
-        (Family::Hmac, Some(chosen)) => Mac::hmac(hash(chosen), key),
+        (Family::Hmac, Some(algorithm)) => Mac::hmac(hash(algorithm), key),
         (Family::AesCmac, _) => Mac::cmac(key),
         _ => return Err(ErrorCode::KeyTypeInconsistent),
     };
@@ -155,12 +159,12 @@ fn rsa_padding(
         (
             Family::RsaPss,
             Parameter::Pss {
-                hash: chosen,
+                hash: algorithm,
                 mask,
                 salt,
             },
         ) => Ok(rsa::Signature::Pss {
-            hash: hash(*chosen),
+            hash: hash(*algorithm),
             mask: hash(*mask),
             salt: *salt,
         }),
@@ -174,7 +178,8 @@ fn rsa_padding(
 fn check_digest(mechanism: &Mechanism, data: &[u8]) -> Result<(), ErrorCode> {
     let is_digest = match mechanism.hash {
         Some(hash) => data.len() == hash.bytes(),
-        // §6.3.12: as much as the longest hash gives, though only as many bits count as the order has.
+        // PKCS#11 3.1 §6.3.12: accept up to the longest digest. It is truncated to the size of the
+        // order.
         None => (1..=64).contains(&data.len()),
     };
     if is_digest {

@@ -1,4 +1,5 @@
-//! Keys that leave under another key, and come in so. Secret keys go as they are, private ones as a PrivateKeyInfo.
+//! Key wrapping and unwrapping. A secret key is wrapped as its raw value, and a private key as a
+//! PrivateKeyInfo.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::cipher::{self, WrongLength};
@@ -11,14 +12,14 @@ use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 use super::encryption;
 use crate::material::Material;
 use crate::objects::Object;
-use crate::objects::template::Sort;
+use crate::objects::template::ObjectType;
 
-/// RFC 3394 §2: what AES key wrap counts in.
+/// The block size of AES key wrap (RFC 3394 §2).
 const KEY_WRAP_BLOCK_BYTES: usize = 8;
 
-/// What wraps a key.
+/// A wrapping key.
 pub(crate) enum Wrapping<'w> {
-    /// A public key, by its attributes.
+    /// A public key, whose components are in its attributes.
     Public(&'w Object),
     /// A secret key.
     Secret(&'w Material),
@@ -27,7 +28,9 @@ pub(crate) enum Wrapping<'w> {
 /// Wraps `key`.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it.
+/// [`ErrorCode::KeyNotWrappable`] or [`ErrorCode::KeySizeRange`] if the mechanism cannot wrap
+/// `key`, and [`ErrorCode::WrappingKeyTypeInconsistent`] or [`ErrorCode::MechanismParamInvalid`] if
+/// the wrapping key or parameter does not suit it.
 pub(crate) fn wrap(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
@@ -35,10 +38,10 @@ pub(crate) fn wrap(
     key: &Material,
     random: &dyn Random,
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
-    let bytes = key.to_wrap()?;
+    let bytes = key.wrapping_plaintext()?;
     match wrapping {
         Wrapping::Public(object) => {
-            wrap_publicly(mechanism, parameter, object, key, bytes.expose(), random)
+            wrap_with_public_key(mechanism, parameter, object, key, bytes.expose(), random)
         }
         Wrapping::Secret(material) if mechanism.family == Family::AesCbcPad => encryption::encrypt(
             mechanism,
@@ -63,7 +66,7 @@ pub(crate) fn wrap(
             encryption::encrypt(mechanism, parameter, material, bytes.expose(), random)
         }
     }
-    .map_err(|refusal| match refusal {
+    .map_err(|error| match error {
         ErrorCode::DataLengthRange => ErrorCode::KeySizeRange,
         ErrorCode::KeyTypeInconsistent => ErrorCode::WrappingKeyTypeInconsistent,
         other => other,
@@ -86,7 +89,7 @@ fn is_zero_padding(mechanism: &Mechanism, rest: &[u8]) -> bool {
     rest.len() < block_bytes(mechanism) && rest.iter().fold(0, |all, byte| all | byte) == 0
 }
 
-fn wrap_publicly(
+fn wrap_with_public_key(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     wrapping: &Object,
@@ -100,16 +103,16 @@ fn wrap_publicly(
     let number = |number| wrapping.attributes().get(number).unwrap_or_default();
     let public = rsa::PublicKey::from_numbers(number(cka::MODULUS), number(cka::PUBLIC_EXPONENT))
         .map_err(|_| ErrorCode::GeneralError)?;
-    let refused = |refusal| match refusal {
+    let map_error = |error| match error {
         rsa::Refusal::Length => ErrorCode::KeySizeRange,
         rsa::Refusal::Value => ErrorCode::FunctionFailed,
     };
     let (Family::RsaAesWrap, Parameter::RsaAes { key_bits, oaep }) = (mechanism.family, parameter)
     else {
-        // §6.1.7 and §6.1.8: only secret keys are short enough.
+        // PKCS#11 3.1 §6.1.7 and §6.1.8: only secret keys are short enough.
         key.secret().map_err(|_| ErrorCode::KeyNotWrappable)?;
         let padding = encryption::rsa_padding(mechanism, parameter)?;
-        return Ok(public.encrypt(padding, bytes).map_err(refused)?.into());
+        return Ok(public.encrypt(padding, bytes).map_err(map_error)?.into());
     };
     let length = match key_bits {
         128 | 192 | 256 => usize::from(key_bits / 8),
@@ -119,23 +122,24 @@ fn wrap_publicly(
     random.fill(kek.expose_mut());
     let mut wrapped = public
         .encrypt(encryption::oaep(oaep), kek.expose())
-        .map_err(refused)?;
+        .map_err(map_error)?;
     let rest = cipher::wrap_padded(kek.expose(), bytes);
     wrapped.extend(rest.map_err(|WrongLength| ErrorCode::KeySizeRange)?);
     Ok(wrapped.into())
 }
 
-/// The key that was wrapped. Every wrong one gets the same answer.
-/// Zero padding is removed after a private key, and after `length` bytes of a secret key.
+/// Unwraps a key. Zero padding is removed after a private key, and after `length` bytes of a secret
+/// key.
 ///
 /// # Errors
-/// [`ErrorCode::WrappedKeyInvalid`], and those about mechanism and key.
+/// [`ErrorCode::WrappedKeyInvalid`] for every invalid plaintext, so that failures cannot be told
+/// apart. Other errors concern the mechanism, the unwrapping key or the ciphertext's length.
 pub(crate) fn unwrap(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
     unwrapping: &Material,
     wrapped: &[u8],
-    sort: Sort,
+    object_type: ObjectType,
     length: Option<usize>,
 ) -> Result<Material, ErrorCode> {
     let invalid = |Unauthentic| ErrorCode::WrappedKeyInvalid;
@@ -159,7 +163,7 @@ pub(crate) fn unwrap(
         }
         _ => decrypt(mechanism, parameter, unwrapping, wrapped)?,
     };
-    let key = match sort.class {
+    let key = match object_type.class {
         class::SECRET_KEY => {
             if matches!(mechanism.family, Family::AesKeyWrap | Family::AesCbc)
                 && let Some(length) = length
@@ -168,12 +172,12 @@ pub(crate) fn unwrap(
             {
                 bytes.expose_mut().truncate(length);
             }
-            Material::of_secret(sort.key_type, bytes).ok()
+            Material::from_secret(object_type.key_type, bytes).ok()
         }
         class::PRIVATE_KEY => der::first_to_der(bytes.expose())
             .ok()
             .filter(|(_, rest)| is_zero_padding(mechanism, rest))
-            .and_then(|(pkcs8, _)| Material::of_pkcs8(sort.key_type, pkcs8.expose()).ok()),
+            .and_then(|(pkcs8, _)| Material::from_pkcs8(object_type.key_type, pkcs8.expose()).ok()),
         _ => return Err(ErrorCode::TemplateInconsistent),
     };
     key.ok_or(ErrorCode::WrappedKeyInvalid)
@@ -186,7 +190,7 @@ fn decrypt(
     wrapped: &[u8],
 ) -> Result<Secret<Vec<u8>>, ErrorCode> {
     let decrypted = encryption::decrypt(mechanism, parameter, unwrapping, wrapped);
-    decrypted.map_err(|refusal| match refusal {
+    decrypted.map_err(|error| match error {
         ErrorCode::EncryptedDataInvalid => ErrorCode::WrappedKeyInvalid,
         ErrorCode::EncryptedDataLengthRange => ErrorCode::WrappedKeyLengthRange,
         ErrorCode::KeyTypeInconsistent => ErrorCode::UnwrappingKeyTypeInconsistent,

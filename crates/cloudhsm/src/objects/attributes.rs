@@ -1,575 +1,596 @@
-//! The table of attributes (PKCS#11 3.1 §4): which objects have them, when they are given, and how they may change.
+//! The attribute table (PKCS#11 3.1 §4): the objects that have each attribute, when it may be set,
+//! and how it may change.
 
 use strongroom_hsm_api::attribute::{self as cka, class, key_type};
 
-/// Classes of objects, as a set.
+/// Object classes, as bits of a set.
 const DATA: u8 = 1;
 const CERTIFICATE: u8 = 2;
 const PUBLIC: u8 = 4;
 const PRIVATE: u8 = 8;
 const SECRET: u8 = 16;
 const KEYS: u8 = PUBLIC | PRIVATE | SECRET;
-const HIDDEN: u8 = PRIVATE | SECRET;
+const PRIVATE_OR_SECRET: u8 = PRIVATE | SECRET;
 const ALL: u8 = DATA | CERTIFICATE | KEYS;
 
-/// When a template may have an attribute.
+/// When the template of a new object may contain an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Given {
-    /// Whenever an object is made.
+pub(crate) enum Settable {
+    /// For any new object.
     Always,
-    /// When an object is made of what the application has: it says what the object is.
-    Created,
-    /// When the HSM makes the key: it says which.
-    Made,
+    /// Only when the application supplies the object's value.
+    OnCreate,
+    /// When the HSM produces the key, to select its size.
+    OnGenerate,
     /// Never: the HSM sets it.
     Never,
 }
 
-/// How an attribute of an object may change.
+/// How an attribute of an existing object may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
-    /// Not at all.
+pub(crate) enum Modifiable {
     Never,
-    /// In any way.
-    Freely,
-    /// From false to true.
-    On,
-    /// From true to false.
-    Off,
-    /// From missing to any value.
+    Always,
+    /// Only from false to true.
+    ToTrue,
+    /// Only from true to false.
+    ToFalse,
+    /// Only from unset to any value.
     Once,
 }
 
-/// What an attribute is when nobody says.
+/// The value of an attribute that the template omits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Default {
-    /// Missing.
+pub(crate) enum Initial {
     Missing,
-    /// Nothing, of no length.
     Empty,
-    /// False, or zero.
-    Off,
-    /// True.
-    On,
-    /// True of private keys, and of secret keys that last.
-    OnOfPrivateAndTokens,
-    /// True of session objects.
-    OnOfSessions,
-    /// True of private and secret keys.
-    OnOfHidden,
-    /// True if keys of this type can be used so.
-    IfUsable,
+    /// False, or zero for a number.
+    False,
+    True,
+    /// True for private keys and for token objects.
+    TrueIfPrivateOrToken,
+    /// True for session objects.
+    TrueIfSession,
+    /// True for private and secret keys.
+    TrueIfKeyMaterial,
+    /// True if a mechanism supports this usage for the key type.
+    TrueIfUsable,
 }
 
-/// A row of the table.
+/// The rules for one attribute.
 pub(crate) struct Row {
     pub(crate) number: u32,
     classes: u8,
-    pub(crate) given: Given,
-    pub(crate) change: Change,
-    pub(crate) default: Default,
+    pub(crate) settable: Settable,
+    pub(crate) modifiable: Modifiable,
+    pub(crate) default: Initial,
 }
 
-const fn row(number: u32, classes: u8, given: Given, change: Change, default: Default) -> Row {
+const fn row(
+    number: u32,
+    classes: u8,
+    settable: Settable,
+    modifiable: Modifiable,
+    default: Initial,
+) -> Row {
     Row {
         number,
         classes,
-        given,
-        change,
+        settable,
+        modifiable,
         default,
     }
 }
 
-/// Every attribute that an object may have. Key material is not among those that are kept: [`is_secret`].
+/// Every attribute that an object may have. Those that are [key material](is_secret) are sealed,
+/// not stored as attributes.
 pub(crate) const TABLE: &[Row] = &[
     row(
         cka::CLASS,
         ALL,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
-    row(cka::TOKEN, ALL, Given::Always, Change::Never, Default::Off),
+    row(
+        cka::TOKEN,
+        ALL,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::False,
+    ),
     row(
         cka::PRIVATE,
         ALL,
-        Given::Always,
-        Change::Never,
-        Default::OnOfHidden,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::TrueIfKeyMaterial,
     ),
     row(
         cka::LABEL,
         ALL,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::UNIQUE_ID,
         ALL,
-        Given::Never,
-        Change::Never,
-        Default::Missing,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::MODIFIABLE,
         ALL,
-        Given::Always,
-        Change::Off,
-        Default::On,
+        Settable::Always,
+        Modifiable::ToFalse,
+        Initial::True,
     ),
-    row(cka::COPYABLE, ALL, Given::Always, Change::Off, Default::On),
+    row(
+        cka::COPYABLE,
+        ALL,
+        Settable::Always,
+        Modifiable::ToFalse,
+        Initial::True,
+    ),
     row(
         cka::DESTROYABLE,
         ALL,
-        Given::Always,
-        Change::Off,
-        Default::On,
+        Settable::Always,
+        Modifiable::ToFalse,
+        Initial::True,
     ),
     row(
         cka::APPLICATION,
         DATA,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::OBJECT_ID,
         DATA,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::CERTIFICATE_TYPE,
         CERTIFICATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::CERTIFICATE_CATEGORY,
         CERTIFICATE,
-        Given::Always,
-        Change::Freely,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::False,
     ),
     row(
         cka::JAVA_MIDP_SECURITY_DOMAIN,
         CERTIFICATE,
-        Given::Always,
-        Change::Freely,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::False,
     ),
     row(
         cka::ISSUER,
         CERTIFICATE,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::SERIAL_NUMBER,
         CERTIFICATE,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::URL,
         CERTIFICATE,
-        Given::Always,
-        Change::Never,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Empty,
     ),
     row(
         cka::HASH_OF_SUBJECT_PUBLIC_KEY,
         CERTIFICATE,
-        Given::Always,
-        Change::Never,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Empty,
     ),
     row(
         cka::HASH_OF_ISSUER_PUBLIC_KEY,
         CERTIFICATE,
-        Given::Always,
-        Change::Never,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Empty,
     ),
     row(
         cka::NAME_HASH_ALGORITHM,
         CERTIFICATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::CHECK_VALUE,
         CERTIFICATE | SECRET,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::TRUSTED,
         CERTIFICATE | PUBLIC | SECRET,
-        Given::Always,
-        Change::Never,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::False,
     ),
     row(
         cka::START_DATE,
         CERTIFICATE | KEYS,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::END_DATE,
         CERTIFICATE | KEYS,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::SUBJECT,
         CERTIFICATE | PUBLIC | PRIVATE,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::ID,
         CERTIFICATE | KEYS,
-        Given::Always,
-        Change::Freely,
-        Default::Empty,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::Empty,
     ),
     row(
         cka::PUBLIC_KEY_INFO,
         CERTIFICATE | PUBLIC | PRIVATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::KEY_TYPE,
         KEYS,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
-    row(cka::LOCAL, KEYS, Given::Never, Change::Never, Default::Off),
+    row(
+        cka::LOCAL,
+        KEYS,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::False,
+    ),
     row(
         cka::KEY_GEN_MECHANISM,
         KEYS,
-        Given::Never,
-        Change::Never,
-        Default::Missing,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::ALLOWED_MECHANISMS,
         KEYS,
-        Given::Always,
-        Change::Once,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Once,
+        Initial::Missing,
     ),
     row(
         cka::DERIVE,
         KEYS,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::ENCRYPT,
         PUBLIC | SECRET,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::DECRYPT,
-        HIDDEN,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::SIGN,
-        HIDDEN,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::SIGN_RECOVER,
         PRIVATE,
-        Given::Always,
-        Change::Freely,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::False,
     ),
     row(
         cka::VERIFY,
         PUBLIC | SECRET,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::VERIFY_RECOVER,
         PUBLIC,
-        Given::Always,
-        Change::Freely,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::False,
     ),
     row(
         cka::WRAP,
         PUBLIC | SECRET,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::UNWRAP,
-        HIDDEN,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::ENCAPSULATE,
         PUBLIC,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::DECAPSULATE,
         PRIVATE,
-        Given::Always,
-        Change::Freely,
-        Default::IfUsable,
+        Settable::Always,
+        Modifiable::Always,
+        Initial::TrueIfUsable,
     ),
     row(
         cka::SENSITIVE,
-        HIDDEN,
-        Given::Always,
-        Change::On,
-        Default::OnOfPrivateAndTokens,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::ToTrue,
+        Initial::TrueIfPrivateOrToken,
     ),
     row(
         cka::ALWAYS_SENSITIVE,
-        HIDDEN,
-        Given::Never,
-        Change::Never,
-        Default::Off,
+        PRIVATE_OR_SECRET,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::False,
     ),
     row(
         cka::EXTRACTABLE,
-        HIDDEN,
-        Given::Always,
-        Change::Off,
-        Default::OnOfSessions,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::ToFalse,
+        Initial::TrueIfSession,
     ),
     row(
         cka::NEVER_EXTRACTABLE,
-        HIDDEN,
-        Given::Never,
-        Change::Never,
-        Default::Off,
+        PRIVATE_OR_SECRET,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::False,
     ),
     row(
         cka::WRAP_WITH_TRUSTED,
-        HIDDEN,
-        Given::Always,
-        Change::On,
-        Default::Off,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::ToTrue,
+        Initial::False,
     ),
     row(
         cka::ALWAYS_AUTHENTICATE,
         PRIVATE,
-        Given::Always,
-        Change::Never,
-        Default::Off,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::False,
     ),
     row(
         cka::WRAP_TEMPLATE,
         PUBLIC | SECRET,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::UNWRAP_TEMPLATE,
-        HIDDEN,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::DERIVE_TEMPLATE,
-        HIDDEN,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::SHARE_WITH,
-        HIDDEN,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::SHARED_WITH,
-        HIDDEN,
-        Given::Never,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::LOCKED_ATTRIBUTES,
-        HIDDEN,
-        Given::Never,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::FORMER_WRAPPING_KEY,
-        HIDDEN,
-        Given::Never,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Never,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::MANAGE_QUORUM,
-        HIDDEN,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::USE_QUORUM,
-        HIDDEN,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        PRIVATE_OR_SECRET,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::MODULUS,
         PUBLIC | PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::MODULUS_BITS,
         PUBLIC,
-        Given::Made,
-        Change::Never,
-        Default::Missing,
+        Settable::OnGenerate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::PUBLIC_EXPONENT,
         PUBLIC | PRIVATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::EC_PARAMS,
         PUBLIC | PRIVATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::EC_POINT,
         PUBLIC | PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::PARAMETER_SET,
         PUBLIC | PRIVATE,
-        Given::Always,
-        Change::Never,
-        Default::Missing,
+        Settable::Always,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::VALUE_LEN,
         SECRET,
-        Given::Made,
-        Change::Never,
-        Default::Missing,
+        Settable::OnGenerate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::VALUE,
         ALL,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::SEED,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::PRIVATE_EXPONENT,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::PRIME_1,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::PRIME_2,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::EXPONENT_1,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::EXPONENT_2,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
     row(
         cka::COEFFICIENT,
         PRIVATE,
-        Given::Created,
-        Change::Never,
-        Default::Missing,
+        Settable::OnCreate,
+        Modifiable::Never,
+        Initial::Missing,
     ),
 ];
 
-/// The row of an attribute.
+/// Returns the rules for an attribute.
 pub(crate) fn find(number: u32) -> Option<&'static Row> {
     TABLE.iter().find(|row| row.number == number)
 }
 
 impl Row {
-    /// Whether objects of this class, and of this type if they are keys, have it.
+    /// Whether objects of this class and key type have the attribute.
     pub(crate) fn belongs_to(&self, class: u64, type_of_key: u64) -> bool {
         let class = match class {
             class::DATA => DATA,
@@ -608,38 +629,39 @@ impl Row {
         types.contains(&type_of_key)
     }
 
-    /// What it is when nobody says.
+    /// Returns the attribute's default value, if it has one.
     pub(crate) fn default_of(
         &self,
         class: u64,
         type_of_key: u64,
         is_token: bool,
     ) -> Option<Vec<u8>> {
-        let is_hidden = is_hidden(class);
+        let has_key_material = has_key_material(class);
         let flag = |value: bool| Some(vec![u8::from(value)]);
         match self.default {
-            Default::Missing => None,
-            Default::Empty => Some(Vec::new()),
-            Default::Off if cka::kind(self.number) == Some(cka::Kind::Number) => Some(vec![0; 8]),
-            Default::Off => flag(false),
-            Default::On => flag(true),
-            Default::OnOfSessions => flag(!is_token),
-            Default::OnOfPrivateAndTokens => flag(is_token || class == class::PRIVATE_KEY),
-            Default::OnOfHidden => flag(is_hidden),
-            Default::IfUsable => flag(can_be_used(self.number, type_of_key)),
+            Initial::Missing => None,
+            Initial::Empty => Some(Vec::new()),
+            Initial::False if cka::kind(self.number) == Some(cka::Kind::Number) => Some(vec![0; 8]),
+            Initial::False => flag(false),
+            Initial::True => flag(true),
+            Initial::TrueIfSession => flag(!is_token),
+            Initial::TrueIfPrivateOrToken => flag(is_token || class == class::PRIVATE_KEY),
+            Initial::TrueIfKeyMaterial => flag(has_key_material),
+            Initial::TrueIfUsable => flag(can_be_used(self.number, type_of_key)),
         }
     }
 }
 
 /// Whether objects of this class hold key material.
-pub(crate) fn is_hidden(class: u64) -> bool {
+pub(crate) fn has_key_material(class: u64) -> bool {
     matches!(class, class::PRIVATE_KEY | class::SECRET_KEY)
 }
 
-/// Whether an attribute is key material: it is kept sealed, and shown only if the key's other attributes allow it.
+/// Whether an attribute is key material, which is stored sealed and is readable only if the key's
+/// other attributes allow it.
 pub(crate) fn is_secret(number: u32, class: u64) -> bool {
     match number {
-        cka::VALUE => is_hidden(class),
+        cka::VALUE => has_key_material(class),
         cka::SEED
         | cka::PRIVATE_EXPONENT
         | cka::PRIME_1
@@ -651,7 +673,7 @@ pub(crate) fn is_secret(number: u32, class: u64) -> bool {
     }
 }
 
-/// Whether there is a mechanism for keys of this type that the attribute permits.
+/// Whether any mechanism supports the usage attribute `number` for this key type.
 fn can_be_used(number: u32, type_of_key: u64) -> bool {
     match number {
         cka::SIGN | cka::VERIFY => !matches!(

@@ -1,4 +1,5 @@
-//! Finds objects by what they look like: by label, id, class or type; the rest is compared. Knows no rights.
+//! An index of objects by label, id, class and key type. Callers compare the remaining attributes
+//! and apply authorization.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -8,10 +9,10 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 
 use super::Object;
 
-/// Attributes by which objects are looked for. The same for all would find nothing faster.
+/// The attributes that applications commonly search by.
 const INDEXED: [u32; 4] = [cka::LABEL, cka::ID, cka::CLASS, cka::KEY_TYPE];
 
-/// Handles by hashes of attributes with their values. Two values of the same hash share a list, which costs comparisons.
+/// Maps the hash of an attribute and its value to handles. A collision only adds candidates.
 #[derive(Default)]
 pub(crate) struct Index {
     all: BTreeSet<u64>,
@@ -38,7 +39,7 @@ impl Index {
         }
     }
 
-    /// The handles above `after` of objects that may match, in order.
+    /// Returns the handles above `after` of the objects that may match, in order.
     pub(crate) fn candidates(
         &self,
         template: Attributes<'_>,

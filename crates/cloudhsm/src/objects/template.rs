@@ -1,38 +1,40 @@
-//! From a template to the attributes of a new object, or of a changed one (PKCS#11 3.1 §4.1). It never looks at key material.
+//! Computes the attributes of a new or modified object from a template (PKCS#11 3.1 §4.1). This
+//! module never reads key material.
 
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_hsm_api::error::ErrorCode;
 
-use super::attributes::{Change, Given, TABLE, find, is_hidden, is_secret};
+use super::attributes::{Modifiable, Settable, TABLE, find, has_key_material, is_secret};
 use super::{Object, is_key, locks};
 
-/// How an object comes to be.
+/// The source of a new object.
 #[derive(Clone, Copy)]
 pub(crate) enum Origin<'o> {
-    /// Of what the application has.
+    /// Supplied by the application.
     Created,
-    /// By this mechanism.
+    /// Generated with this mechanism.
     Generated(u32),
-    /// Of a wrapped key.
+    /// Unwrapped, encapsulated or decapsulated.
     Unwrapped,
-    /// Of another key.
+    /// Derived from this key.
     Derived(&'o Object),
 }
 
-/// What kind of object it shall be.
+/// The class and key type of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sort {
+pub(crate) struct ObjectType {
     pub(crate) class: u64,
-    /// [`cka::UNAVAILABLE`] of what is no key.
+    /// [`cka::UNAVAILABLE`] if the object is not a key.
     pub(crate) key_type: u64,
 }
 
-impl Sort {
-    /// What a template says alone.
+impl ObjectType {
+    /// Reads the class and key type from a template.
     ///
     /// # Errors
-    /// [`ErrorCode::TemplateIncomplete`] when it does not, [`ErrorCode::AttributeValueInvalid`] for classes that there are not.
-    pub(crate) fn of(template: Attributes<'_>) -> Result<Self, ErrorCode> {
+    /// [`ErrorCode::TemplateIncomplete`] if one is missing, and
+    /// [`ErrorCode::AttributeValueInvalid`] for an unsupported class.
+    pub(crate) fn from_template(template: Attributes<'_>) -> Result<Self, ErrorCode> {
         let class = template
             .number(cka::CLASS)
             .ok_or(ErrorCode::TemplateIncomplete)?;
@@ -46,40 +48,45 @@ impl Sort {
         Ok(Self { class, key_type })
     }
 
-    /// What a mechanism makes, unless the template says something else.
+    /// Returns the class and key type that a mechanism produces.
     ///
     /// # Errors
-    /// [`ErrorCode::TemplateInconsistent`] when it does.
-    pub(crate) fn made(
+    /// [`ErrorCode::TemplateInconsistent`] if the template specifies others.
+    pub(crate) fn for_mechanism(
         template: Attributes<'_>,
         class: u64,
         key_type: u64,
     ) -> Result<Self, ErrorCode> {
-        let says_other = |number, value| template.number(number).is_some_and(|said| said != value);
-        if says_other(cka::CLASS, class) || says_other(cka::KEY_TYPE, key_type) {
+        let differs = |number, value| template.number(number).is_some_and(|other| other != value);
+        if differs(cka::CLASS, class) || differs(cka::KEY_TYPE, key_type) {
             return Err(ErrorCode::TemplateInconsistent);
         }
         Ok(Self { class, key_type })
     }
 }
 
-/// The attributes of a new object of this sort, without key material and without what follows from that.
+/// Returns the attributes of a new object, except key material and the attributes that follow from
+/// it.
 ///
 /// # Errors
-/// [`ErrorCode`], as the standard has it for each fault of a template.
+/// [`ErrorCode::AttributeTypeInvalid`] for an unknown attribute, [`ErrorCode::AttributeReadOnly`]
+/// for one that the caller may not set, and [`ErrorCode::TemplateInconsistent`] for one that does
+/// not apply.
 pub(crate) fn complete(
     template: Attributes<'_>,
-    sort: Sort,
+    object_type: ObjectType,
     origin: Origin<'_>,
 ) -> Result<AttributeSet, ErrorCode> {
-    check(template, sort, origin)?;
+    check(template, object_type, origin)?;
     let is_token = template.flag(cka::TOKEN) == Some(true);
     let mut set = AttributeSet::default();
     for row in TABLE {
-        if is_secret(row.number, sort.class) || !row.belongs_to(sort.class, sort.key_type) {
+        if is_secret(row.number, object_type.class)
+            || !row.belongs_to(object_type.class, object_type.key_type)
+        {
             continue;
         }
-        let default = || row.default_of(sort.class, sort.key_type, is_token);
+        let default = || row.default_of(object_type.class, object_type.key_type, is_token);
         let given = template
             .get(row.number)
             .filter(|value| !is_unset(row.number, value));
@@ -87,15 +94,15 @@ pub(crate) fn complete(
             set.set(row.number, value);
         }
     }
-    set.set_number(cka::CLASS, sort.class);
-    if is_key(sort.class) {
-        set.set_number(cka::KEY_TYPE, sort.key_type);
-        remember_origin(&mut set, sort.class, origin);
+    set.set_number(cka::CLASS, object_type.class);
+    if is_key(object_type.class) {
+        set.set_number(cka::KEY_TYPE, object_type.key_type);
+        record_origin(&mut set, object_type.class, origin);
     }
     if set.flag(cka::ALWAYS_AUTHENTICATE) && !set.flag(cka::PRIVATE) {
         return Err(ErrorCode::TemplateInconsistent);
     }
-    if sort.key_type == key_type::RSA {
+    if object_type.key_type == key_type::RSA {
         default_recovery(&mut set, template);
     }
     if locks::is_protective(template.template(cka::DERIVE_TEMPLATE)) {
@@ -117,7 +124,7 @@ pub(crate) fn merge(first: Attributes<'_>, second: Attributes<'_>) -> Result<Vec
     Ok(set.encode())
 }
 
-/// An empty list of mechanisms is how a key without that restriction reads.
+/// Whether `value` is an empty mechanism list, which is how an unrestricted key reads.
 fn is_unset(number: u32, value: &[u8]) -> bool {
     number == cka::ALLOWED_MECHANISMS && value.is_empty()
 }
@@ -134,19 +141,23 @@ fn default_recovery(set: &mut AttributeSet, template: Attributes<'_>) {
     }
 }
 
-fn check(template: Attributes<'_>, sort: Sort, origin: Origin<'_>) -> Result<(), ErrorCode> {
+fn check(
+    template: Attributes<'_>,
+    object_type: ObjectType,
+    origin: Origin<'_>,
+) -> Result<(), ErrorCode> {
     for (number, value) in template.iter() {
         let row = find(number).ok_or(ErrorCode::AttributeTypeInvalid)?;
-        if !row.belongs_to(sort.class, sort.key_type) {
+        if !row.belongs_to(object_type.class, object_type.key_type) {
             return Err(ErrorCode::TemplateInconsistent);
         }
         let is_created = matches!(origin, Origin::Created);
-        match row.given {
-            Given::Never => return Err(ErrorCode::AttributeReadOnly),
-            Given::Created if !is_created => return Err(ErrorCode::TemplateInconsistent),
-            Given::Always | Given::Created | Given::Made => {}
+        match row.settable {
+            Settable::Never => return Err(ErrorCode::AttributeReadOnly),
+            Settable::OnCreate if !is_created => return Err(ErrorCode::TemplateInconsistent),
+            Settable::Always | Settable::OnCreate | Settable::OnGenerate => {}
         }
-        // §4.8: only a security officer trusts a key.
+        // PKCS#11 3.1 §4.8: only the security officer may mark a key as trusted.
         if number == cka::TRUSTED && value == [1] {
             return Err(ErrorCode::AttributeReadOnly);
         }
@@ -154,14 +165,14 @@ fn check(template: Attributes<'_>, sort: Sort, origin: Origin<'_>) -> Result<(),
     Ok(())
 }
 
-fn remember_origin(set: &mut AttributeSet, class: u64, origin: Origin<'_>) {
+fn record_origin(set: &mut AttributeSet, class: u64, origin: Origin<'_>) {
     let mechanism = match origin {
         Origin::Generated(mechanism) => u64::from(mechanism),
         Origin::Created | Origin::Unwrapped | Origin::Derived(_) => cka::UNAVAILABLE,
     };
     set.set_number(cka::KEY_GEN_MECHANISM, mechanism);
     set.set_flag(cka::LOCAL, matches!(origin, Origin::Generated(_)));
-    if !is_hidden(class) {
+    if !has_key_material(class) {
         return;
     }
     let (always_sensitive, never_extractable) = match origin {
@@ -178,10 +189,11 @@ fn remember_origin(set: &mut AttributeSet, class: u64, origin: Origin<'_>) {
     set.set_flag(cka::NEVER_EXTRACTABLE, never_extractable && !is_extractable);
 }
 
-/// The attributes of `object` with those of `template`.
+/// Returns the attributes of `object` after applying `template`.
 ///
 /// # Errors
-/// [`ErrorCode::AttributeReadOnly`] where one may not change so, and others as the standard has them.
+/// [`ErrorCode::AttributeReadOnly`] if a change is not allowed, and
+/// [`ErrorCode::AttributeTypeInvalid`] if the object has no such attribute.
 pub(crate) fn changed(
     object: &Object,
     template: Attributes<'_>,
@@ -205,24 +217,24 @@ pub(crate) fn only_names_mechanisms(key: &Object, template: Attributes<'_>) -> b
         && !key.is_locked(cka::ALLOWED_MECHANISMS)
 }
 
-/// The attributes of a copy of `object` with those of `template` (§5.7.2).
+/// Returns the attributes of a copy of `object` after applying `template` (PKCS#11 3.1 §5.7.2).
 ///
 /// # Errors
-/// As of [`changed`].
+/// [`ErrorCode::ActionProhibited`] without `CKA_COPYABLE`, and the errors of [`changed`].
 pub(crate) fn copied(object: &Object, template: Attributes<'_>) -> Result<AttributeSet, ErrorCode> {
     if !object.flag(cka::COPYABLE) {
         return Err(ErrorCode::ActionProhibited);
     }
     let mut set = AttributeSet::from_attributes(object.attributes());
     locks::drop_trust(&mut set);
-    with_changes(object, set, template, may_move)
+    with_changes(object, set, template, may_change_in_copy)
 }
 
 fn with_changes(
     object: &Object,
     mut set: AttributeSet,
     template: Attributes<'_>,
-    may_move: fn(u32, &[u8], &AttributeSet) -> bool,
+    may_change_in_copy: fn(u32, &[u8], &AttributeSet) -> bool,
 ) -> Result<AttributeSet, ErrorCode> {
     for (number, value) in template.iter() {
         let row = find(number).ok_or(ErrorCode::AttributeTypeInvalid)?;
@@ -232,27 +244,29 @@ fn with_changes(
         if is_secret(number, object.class()) {
             return Err(ErrorCode::AttributeReadOnly);
         }
-        let present = set.get(number);
-        if present == Some(value) || present.is_none() && is_unset(number, value) {
+        let current = set.get(number);
+        if current == Some(value) || current.is_none() && is_unset(number, value) {
             continue;
         }
-        let may = match row.change {
-            Change::Never => may_move(number, value, &set),
-            Change::Freely if locks::USAGES.contains(&number) => {
+        let is_allowed = match row.modifiable {
+            Modifiable::Never => may_change_in_copy(number, value, &set),
+            Modifiable::Always if locks::USAGES.contains(&number) => {
                 value == [0] || may_relax(object, number)
             }
-            Change::Freely => true,
-            Change::On => value == [1],
-            Change::Off => value == [0],
-            Change::Once => {
-                present.is_none()
+            Modifiable::Always => true,
+            Modifiable::ToTrue => value == [1],
+            Modifiable::ToFalse => value == [0],
+            Modifiable::Once => {
+                current.is_none()
                     && (may_relax(object, number) || only_names_mechanisms(object, template))
             }
         };
-        if !may {
+        if !is_allowed {
             return Err(ErrorCode::AttributeReadOnly);
         }
-        if matches!((number, value), (cka::WRAP | cka::UNWRAP, [0])) && is_hidden(object.class()) {
+        if matches!((number, value), (cka::WRAP | cka::UNWRAP, [0]))
+            && has_key_material(object.class())
+        {
             set.set_flag(cka::FORMER_WRAPPING_KEY, true);
         }
         set.set(number, value);
@@ -265,11 +279,11 @@ fn with_changes(
 
 /// Whether the owner may widen the use of a key, in place or in a copy.
 fn may_relax(key: &Object, number: u32) -> bool {
-    !key.is_locked(number) && (key.flag(cka::MODIFIABLE) || !is_hidden(key.class()))
+    !key.is_locked(number) && (key.flag(cka::MODIFIABLE) || !has_key_material(key.class()))
 }
 
-/// Whether a copy may be elsewhere: anywhere, but what is private stays so.
-fn may_move(number: u32, value: &[u8], set: &AttributeSet) -> bool {
+/// Whether a copy may change this attribute: `CKA_TOKEN` freely, and `CKA_PRIVATE` only to true.
+fn may_change_in_copy(number: u32, value: &[u8], set: &AttributeSet) -> bool {
     match number {
         cka::TOKEN => true,
         cka::PRIVATE => value == [1] || !set.flag(cka::PRIVATE),

@@ -1,11 +1,11 @@
-//! What is stored does not change its form, and nothing that was tampered with is taken for a record.
+//! The stored format of records, and the detection of tampering.
 
 use strongroom_base::{Secret, hex};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 
 use super::*;
 
-/// Salts that are the same each time.
+/// Makes salts deterministic.
 struct Fixed;
 
 impl Random for Fixed {
@@ -23,9 +23,9 @@ fn certificate(handle: u64) -> Record {
 }
 
 #[test]
-fn the_bytes_of_objects_do_not_change() {
+fn the_object_encoding_is_stable() {
     let Record::Object(object) = certificate(9) else {
-        unreachable!("made above");
+        unreachable!("created above");
     };
     let expected = concat!(
         "01",
@@ -42,7 +42,7 @@ fn the_bytes_of_objects_do_not_change() {
 }
 
 #[test]
-fn records_open_under_their_own_name_alone() {
+fn records_open_only_under_their_own_id() {
     let key = SealingKey::new(&Secret::new([1; 32]));
     let record = certificate(9);
     let sealed = record.seal(&key, &Fixed);
@@ -66,7 +66,7 @@ fn records_open_under_their_own_name_alone() {
 }
 
 #[test]
-fn the_root_is_that_of_all_records_whatever_their_order() {
+fn the_root_is_independent_of_record_order() {
     let key = HmacSha256::new(b"key");
     let (one, two): (Identity, Identity) = ([1; 25], [2; 25]);
     let both = Root::default().with(&key, 1, &one).with(&key, 2, &two);
@@ -83,7 +83,7 @@ fn the_root_is_that_of_all_records_whatever_their_order() {
 }
 
 #[test]
-fn objects_are_found_by_what_they_look_like() {
+fn objects_are_found_by_attribute() {
     let mut records = Records::default();
     for handle in 1..=5 {
         records.put(certificate(handle), [0; 25]);

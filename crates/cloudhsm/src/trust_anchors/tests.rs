@@ -5,23 +5,24 @@ use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, UnixMillis};
 use strongroom_hsm_api::error::ErrorCode;
 
-use super::Anchors;
+use super::TrustAnchors;
 
 const YEAR: i64 = 365 * 24 * 60 * 60 * 1000;
 
-/// Runs `openssl` in a folder; its last words are the subject, which may have spaces.
+/// Runs `openssl` in `folder`. Arguments are separated by spaces.
 fn openssl(folder: &Path, arguments: &str) {
     let run = Command::new("openssl")
         .args(arguments.split(' '))
         .current_dir(folder)
         .output()
         .unwrap();
-    let told = String::from_utf8_lossy(&run.stderr);
-    assert!(run.status.success(), "{arguments}: {told}");
+    let stderr = String::from_utf8_lossy(&run.stderr);
+    assert!(run.status.success(), "{arguments}: {stderr}");
 }
 
-/// A certificate in DER that an authority of this folder signed, as AWS's guide does it, with the extensions that `more` names.
-fn signed(folder: &Path, authority: &str, more: &str) -> Vec<u8> {
+/// Returns a DER client certificate issued by `authority`, following AWS's guide. `more` holds
+/// further arguments for `openssl x509`.
+fn issue(folder: &Path, authority: &str, more: &str) -> Vec<u8> {
     openssl(
         folder,
         &format!(
@@ -45,7 +46,7 @@ fn authority(folder: &Path, name: &str, key: &str) -> Vec<u8> {
 }
 
 #[test]
-fn programs_are_known_by_whom_an_anchor_vouches_for() {
+fn only_certificates_issued_by_an_anchor_are_trusted() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let curve = "-algorithm EC -pkeyopt ec_paramgen_curve:P-384";
@@ -61,7 +62,7 @@ fn programs_are_known_by_whom_an_anchor_vouches_for() {
         folder,
         "req -new -key client.key -subj /CN=client -out client.csr",
     );
-    let (anchors, number) = Anchors::default().with(&ours).unwrap();
+    let (anchors, number) = TrustAnchors::default().with(&ours).unwrap();
     assert_eq!(number, 1);
     let (anchors, number) = anchors.with(&second).unwrap();
     assert_eq!(number, 2);
@@ -74,41 +75,44 @@ fn programs_are_known_by_whom_an_anchor_vouches_for() {
         usage("client.ext", "clientAuth"),
         usage("server.ext", "serverAuth"),
     );
-    for (authority, more, is_known) in [
+    for (authority, more, is_trusted) in [
         ("ours", "", true),
         ("second", "", true),
         ("ours", client.as_str(), true),
         ("ours", server.as_str(), false),
         ("others", "", false),
     ] {
-        let certificate = signed(folder, authority, more);
-        // Not before: it is good from this second on.
+        let certificate = issue(folder, authority, more);
+        // Read the clock after issuing, because the certificate is valid from that second.
         let now = SystemClock.now();
         assert_eq!(
-            anchors.know(&certificate, now),
-            is_known,
+            anchors.trusts(&certificate, now),
+            is_trusted,
             "{authority}{more}"
         );
         for years in [-1, 1] {
             let another_time = UnixMillis(now.0 + years * YEAR);
-            assert!(!anchors.know(&certificate, another_time), "{years}");
+            assert!(!anchors.trusts(&certificate, another_time), "{years}");
         }
     }
-    let certificate = signed(folder, "second", "");
+    let certificate = issue(folder, "second", "");
     let without = anchors.without(2).unwrap();
-    assert!(!without.know(&certificate, SystemClock.now()));
+    assert!(!without.trusts(&certificate, SystemClock.now()));
 }
 
 #[test]
-fn anchors_are_few_and_of_usual_keys() {
+fn anchors_are_limited_in_number_and_key_type() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let curve = |name: &str| format!("-algorithm EC -pkeyopt ec_paramgen_curve:{name}");
     let certificates = ["a", "b", "c"].map(|name| authority(folder, name, &curve("P-256")));
-    let unusual = authority(folder, "unusual", &curve("secp256k1"));
-    let refused = |anchors: &Anchors, certificate: &[u8]| anchors.with(certificate).err();
-    let none = Anchors::default();
-    assert_eq!(refused(&none, &unusual), Some(ErrorCode::PublicKeyInvalid));
+    let unsupported = authority(folder, "unusual", &curve("secp256k1"));
+    let refused = |anchors: &TrustAnchors, certificate: &[u8]| anchors.with(certificate).err();
+    let none = TrustAnchors::default();
+    assert_eq!(
+        refused(&none, &unsupported),
+        Some(ErrorCode::PublicKeyInvalid)
+    );
     assert_eq!(refused(&none, b"none"), Some(ErrorCode::PublicKeyInvalid));
     let (one, _) = none.with(&certificates[0]).unwrap();
     assert_eq!(
@@ -121,10 +125,10 @@ fn anchors_are_few_and_of_usual_keys() {
         Some(ErrorCode::DeviceMemory)
     );
     assert_eq!(two.without(7).err(), Some(ErrorCode::ArgumentsBad));
-    let left = two.required(true).without(1).unwrap();
+    let left = two.with_enforcement(true).without(1).unwrap();
     assert_eq!(left.without(2).err(), Some(ErrorCode::ActionProhibited));
-    // The number that is free is given again, and a record says all of it.
-    let stored = Anchors::decode(&left.encode()).unwrap();
+    // A freed number is reused, and encoding preserves all state.
+    let stored = TrustAnchors::decode(&left.encode()).unwrap();
     assert_eq!(stored.with(&certificates[0]).unwrap().1, 1);
     assert!(stored.is_required);
 }

@@ -1,45 +1,46 @@
-//! The key that a user signs with: to approve things, and perhaps to log in. The HSM has its public half.
+//! The RSA public key with which a user approves quorum tokens and, optionally, logs in.
 
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa::{PublicKey, Signature, public_numbers};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 
-/// The only size there is.
+/// The only supported key size.
 const BITS: usize = 2048;
 
-/// A user's key for signatures.
+/// A user's registered public key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Factor {
+pub(crate) struct MfaKey {
     /// A DER SubjectPublicKeyInfo.
     public: Vec<u8>,
-    /// Whether the user must sign when it logs in.
+    /// Whether logging in requires a signature.
     pub(crate) is_for_login: bool,
 }
 
-impl Factor {
-    /// The key in `public`, whose owner signed `digest`.
+impl MfaKey {
+    /// Imports `public` after verifying proof of possession: a signature over `digest`.
     ///
     /// # Errors
-    /// [`ErrorCode::PublicKeyInvalid`] when it is no RSA key of 2,048 bits, and those of [`Factor::verify`].
-    pub(crate) fn proven(
+    /// [`ErrorCode::PublicKeyInvalid`] if it is not a 2,048-bit RSA key, and the errors of
+    /// [`Self::verify`].
+    pub(crate) fn register(
         public: &[u8],
         is_for_login: bool,
         digest: &[u8; 32],
         signature: &[u8],
     ) -> Result<Self, ErrorCode> {
-        let factor = Self {
+        let mfa_key = Self {
             public: read(public)?.to_spki(),
             is_for_login,
         };
-        factor.verify(digest, signature)?;
-        Ok(factor)
+        mfa_key.verify(digest, signature)?;
+        Ok(mfa_key)
     }
 
-    /// Whether `signature` was made over `digest` with this key.
+    /// Verifies a PKCS #1 v1.5 signature over a SHA-256 digest.
     ///
     /// # Errors
-    /// [`ErrorCode::SignatureInvalid`] when not.
+    /// [`ErrorCode::SignatureInvalid`] if it does not match.
     pub(crate) fn verify(&self, digest: &[u8; 32], signature: &[u8]) -> Result<(), ErrorCode> {
         let padding = Signature::Pkcs1(Some(Hash::Sha256));
         let verified = read(&self.public)?.verify(padding, digest, signature);
@@ -56,7 +57,7 @@ fn read(spki: &[u8]) -> Result<PublicKey, ErrorCode> {
     }
 }
 
-impl Field<'_> for Factor {
+impl Field<'_> for MfaKey {
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(Self {
             public: reader.field()?,

@@ -8,14 +8,14 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme};
-use strongroom_cloudhsm::{Guest, Hsm, Outlet};
+use strongroom_cloudhsm::{Connection, Hsm, Transport};
 use strongroom_hsm::serve::connections::Standing;
 use strongroom_hsm_api::application::{Command, Greet, Greeting, VERSION};
 use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::{ReplyFrame, append_request};
 use strongroom_hsm_api::wire::decode;
 
-/// The body of a reply, or the refusal.
+/// The body of a reply, or its error code.
 pub(crate) type Reply = Result<Vec<u8>, ErrorCode>;
 /// A client certificate and its private key.
 pub(crate) type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
@@ -30,7 +30,7 @@ pub(crate) struct Client {
     pub(crate) hsm: Arc<Hsm>,
     pub(crate) ticket: Vec<u8>,
     pub(crate) is_closed: Cell<bool>,
-    guest: Arc<Guest>,
+    connection: Arc<Connection>,
     inbox: Arc<Inbox>,
     tls: RefCell<ClientConnection>,
 }
@@ -55,13 +55,13 @@ impl Client {
             hsm: Arc::clone(hsm),
             ticket: Vec::new(),
             is_closed: Cell::new(false),
-            guest: Arc::new(hsm.welcome(Arc::<Inbox>::clone(&inbox)).unwrap()),
+            connection: Arc::new(hsm.accept(Arc::<Inbox>::clone(&inbox)).unwrap()),
             inbox,
             tls: RefCell::new(tls.unwrap()),
         }
     }
 
-    /// Completes the handshake and greets.
+    /// Completes the handshake and sends Greet.
     pub(crate) fn greet(mut self, ticket: &[u8]) -> Self {
         self.send(&[]);
         assert_eq!(self.receive(), None);
@@ -81,7 +81,7 @@ impl Client {
             tls.write_tls(&mut message).unwrap();
         }
         self.is_closed
-            .set(self.is_closed.get() || !self.hsm.hear(&self.guest, &message));
+            .set(self.is_closed.get() || !self.hsm.receive(&self.connection, &message));
     }
 
     /// The reply that has arrived, if any. Fails if there are several.
@@ -105,20 +105,20 @@ impl Client {
     }
 
     pub(crate) fn standing(&self) -> Standing {
-        self.hsm.standing(&self.guest)
+        self.hsm.standing(&self.connection)
     }
 }
 
 impl Drop for Client {
     fn drop(&mut self) {
-        self.hsm.part(&self.guest);
+        self.hsm.close(&self.connection);
     }
 }
 
 #[derive(Default)]
 struct Inbox(Mutex<Vec<u8>>);
 
-impl Outlet for Inbox {
+impl Transport for Inbox {
     fn send(&self, message: &[u8]) -> bool {
         self.0.lock().unwrap().extend_from_slice(message);
         true

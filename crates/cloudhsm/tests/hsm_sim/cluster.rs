@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use strongroom_cloudhsm::{Hsm, Room};
+use strongroom_cloudhsm::{Hsm, MemoryBudget};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::core::Setup;
 use strongroom_hsm::serve::Answers;
@@ -15,7 +15,7 @@ use strongroom_hsm_api::wire::{List, decode};
 
 use crate::client::{Client, Reply, frame};
 use crate::env::{ManualClock, Seeded};
-use crate::harness::{HEAP, Memory, SECRET, applying, setup};
+use crate::harness::{HEAP, Memory, SECRET, setup, to_apply};
 
 pub(crate) const HSMS: usize = 3;
 /// A request without a reply after this many steps hangs.
@@ -32,7 +32,7 @@ pub(crate) struct Disk {
     pub(crate) zeroized: Vec<usize>,
 }
 
-/// A fault that hits one commit.
+/// A fault that affects one commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     DiskFull,
@@ -44,9 +44,9 @@ pub(crate) struct Cluster {
     pub(crate) random: Arc<Seeded>,
     pub(crate) clock: Arc<ManualClock>,
     pub(crate) disk: Disk,
-    /// Hits the next commit.
+    /// Injected into the next commit.
     pub(crate) fault: Option<Fault>,
-    /// The HSMs that run.
+    /// The running HSMs.
     hsms: BTreeMap<usize, Arc<Hsm>>,
     /// Transactions that the service has taken and not settled.
     offered: BTreeMap<usize, api::Changes>,
@@ -73,7 +73,7 @@ impl Cluster {
             clock: Arc::<ManualClock>::clone(&self.clock),
             ..setup(Box::new(Memory))
         };
-        let (hsm, disk) = (Hsm::new(setup, Room::of(&HEAP)), &mut self.disk);
+        let (hsm, disk) = (Hsm::new(setup, MemoryBudget::new(&HEAP)), &mut self.disk);
         let status = control(&hsm, &api::GetStatus {});
         control(&hsm, &api::LoadSeal { seal: &disk.domain });
         let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &SECRET).unwrap();
@@ -204,7 +204,7 @@ impl Cluster {
             .zeroized
             .extend(changes.is_zeroized.then_some(index));
         for (_, other) in self.hsms.iter().filter(|(other, _)| **other != index) {
-            control(other, &applying(changes));
+            control(other, &to_apply(changes));
         }
     }
 }

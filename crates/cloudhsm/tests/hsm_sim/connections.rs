@@ -36,13 +36,13 @@ fn stalled_connections_time_out_and_idle_logins_do_not() {
 fn slow_commands_without_a_login_are_refused_before_any_work() {
     let cluster = Cluster::with_users(1);
     let client = cluster.connect();
-    // The key has no components, so any look at it would give another error.
+    // The key has no components, so parsing it would give another error.
     let key = Template::new()
         .number(cka::CLASS, class::PRIVATE_KEY)
         .number(cka::KEY_TYPE, key_type::RSA)
         .encode();
     let template = Attributes::from_encoded(&key);
-    for (request, refusal) in [
+    for (request, error) in [
         (
             frame(&api::CreateObject { template }),
             ErrorCode::UserNotLoggedIn,
@@ -55,7 +55,7 @@ fn slow_commands_without_a_login_are_refused_before_any_work() {
         ),
     ] {
         client.send(&request);
-        assert_eq!(client.receive(), Some(Err(refusal)));
+        assert_eq!(client.receive(), Some(Err(error)));
     }
 }
 

@@ -13,7 +13,7 @@ use strongroom_hsm_api::wire::{List, decode};
 
 use crate::client::{Client, Identity, frame};
 use crate::cluster::{Cluster, Disk, HSMS};
-use crate::harness::{PASSWORD, Template, make_seal};
+use crate::harness::{PASSWORD, Template, create_seal};
 
 pub(crate) const USERS: [&str; 5] = ["admin", "admin2", "alice", "bob", "carol"];
 pub(crate) const WRONG: &[u8] = b"wrong password";
@@ -42,7 +42,7 @@ static DISK: LazyLock<Disk> = LazyLock::new(|| {
 impl Cluster {
     pub(crate) fn unactivated(seed: u64) -> Self {
         let disk = Disk {
-            domain: make_seal(),
+            domain: create_seal(),
             ..Disk::default()
         };
         Self::start(seed, disk)
@@ -94,7 +94,7 @@ impl Cluster {
     /// Returns the request that registers the signing key for `name`.
     pub(crate) fn register_key(&mut self, client: &Client, name: &str) -> Vec<u8> {
         let digest = self.call(client, &api::NewChallenge {}).unwrap().digest;
-        set_factor(name, &SIGNING_KEY.public_spki(), &sign(&digest))
+        set_mfa_key(name, &SIGNING_KEY.public_spki(), &sign(&digest))
     }
 
     pub(crate) fn approve(&mut self, client: &Client, service: Service, key: u64, by: &[&str]) {
@@ -181,7 +181,7 @@ pub(crate) fn reset_password(name: &str) -> Vec<u8> {
     })
 }
 
-pub(crate) fn set_factor(name: &str, public: &[u8], signature: &[u8]) -> Vec<u8> {
+pub(crate) fn set_mfa_key(name: &str, public: &[u8], signature: &[u8]) -> Vec<u8> {
     frame(&api::SetMfaKey {
         role: role(name),
         name: name.as_bytes(),

@@ -59,19 +59,19 @@ fn an_operation_ends_with_its_key_permission_or_login() {
                 ErrorCode::OperationNotInitialized,
             ),
         ];
-        for (key, (revoker, revocation, refusal)) in keys.into_iter().zip(cases) {
+        for (key, (revoker, revocation, error)) in keys.into_iter().zip(cases) {
             let [updated, operation] =
                 [(); 2].map(|()| cluster.call(&bob, &begin(key)).unwrap().operation);
             cluster.request(&bob, &update(updated)).unwrap();
             cluster.request(revoker, &revocation).unwrap();
-            for expected in [refusal, ErrorCode::OperationNotInitialized] {
+            for expected in [error, ErrorCode::OperationNotInitialized] {
                 assert_eq!(cluster.request(&bob, &update(updated)), Err(expected));
             }
             let finish = api::FinishOperation {
                 operation,
                 signature: &[],
             };
-            assert_eq!(cluster.call(&bob, &finish).err(), Some(refusal));
+            assert_eq!(cluster.call(&bob, &finish).err(), Some(error));
         }
     });
 }

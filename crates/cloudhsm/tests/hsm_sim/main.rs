@@ -5,7 +5,7 @@
     clippy::indexing_slicing,
     clippy::panic,
     clippy::print_stdout,
-    reason = "helpers of tests fail as tests do"
+    reason = "test helpers may panic like tests"
 )]
 
 #[allow(dead_code, reason = "the simulator needs no sockets or threads")]

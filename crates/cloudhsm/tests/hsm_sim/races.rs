@@ -8,7 +8,7 @@ use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Fault, HSMS};
 use crate::env::for_each_seed;
 use crate::fixture::{
-    WRONG, create_user, delete_user, generate_key, login, quorum_key, reset_password, set_factor,
+    WRONG, create_user, delete_user, generate_key, login, quorum_key, reset_password, set_mfa_key,
     set_quorum, token_key, zeroize_on_lockout,
 };
 use crate::harness::PASSWORD;
@@ -66,7 +66,7 @@ fn no_key_is_created_while_its_approver_is_deleted() {
 
 #[test]
 fn a_quorum_never_exceeds_its_approvers() {
-    for removal in [delete_user("admin2"), set_factor("admin2", &[], &[])] {
+    for removal in [delete_user("admin2"), set_mfa_key("admin2", &[], &[])] {
         check_exclusive(&[
             ("admin", set_quorum(Service::Quorum, 2)),
             ("admin", removal),

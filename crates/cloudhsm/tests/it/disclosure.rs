@@ -8,7 +8,7 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
-use crate::harness::{Bench, PASSWORD, Template, make_aes, refusal};
+use crate::harness::{Harness, PASSWORD, Template, error_code, generate_aes};
 
 fn shared() -> Template {
     Template::new()
@@ -19,10 +19,10 @@ fn shared() -> Template {
 
 #[test]
 fn no_mechanism_gives_the_key_stream_to_a_user_who_cannot_decrypt() {
-    let bench = Bench::with_users();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
-    let key = make_aes(&alice, shared().flag(cka::DECRYPT, false)).handle;
-    let payload = make_aes(&bob, Template::new()).handle;
+    let harness = Harness::with_users();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
+    let key = generate_aes(&alice, shared().flag(cka::DECRYPT, false)).handle;
+    let payload = generate_aes(&bob, Template::new()).handle;
     let generated = Parameter::GcmPrefixed {
         associated: &[],
         tag_bits: 128,
@@ -79,9 +79,9 @@ fn no_mechanism_gives_the_key_stream_to_a_user_who_cannot_decrypt() {
 
 #[test]
 fn an_active_operation_loses_the_block_cipher_with_the_right_to_decrypt() {
-    let bench = Bench::with_users();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
-    let key = make_aes(&alice, shared()).handle;
+    let harness = Harness::with_users();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
+    let key = generate_aes(&alice, shared()).handle;
     let begun = bob.call(&InitOperation {
         purpose: Purpose::Encrypt,
         mechanism: ckm::AES_ECB,
@@ -100,27 +100,27 @@ fn an_active_operation_loses_the_block_cipher_with_the_right_to_decrypt() {
             template: Attributes::from_encoded(&template),
         })
         .unwrap();
-    assert_eq!(refusal(bob.call(&next)), ErrorCode::MechanismInvalid);
+    assert_eq!(error_code(bob.call(&next)), ErrorCode::MechanismInvalid);
 }
 
 #[test]
 fn a_key_is_used_only_with_mechanisms_of_its_type() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new()).handle;
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new()).handle;
     let signed = alice.call(&Sign {
         mechanism: ckm::SHA256_HMAC,
         parameter: Parameter::None,
         key,
         data: b"data",
     });
-    assert_eq!(refusal(signed), ErrorCode::KeyTypeInconsistent);
+    assert_eq!(error_code(signed), ErrorCode::KeyTypeInconsistent);
 }
 
 #[test]
 fn always_authenticate_needs_the_password_for_each_signature() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     let public = Template::new()
         .bytes(cka::EC_PARAMS, b"\x13\x0cedwards25519")
         .encode();
@@ -140,7 +140,7 @@ fn always_authenticate_needs_the_password_for_each_signature() {
         key,
         data: b"data",
     };
-    assert_eq!(refusal(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
+    assert_eq!(error_code(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
     alice
         .call(&Reauthenticate {
             key,
@@ -148,15 +148,15 @@ fn always_authenticate_needs_the_password_for_each_signature() {
         })
         .unwrap();
     assert!(alice.call(&sign).is_ok());
-    assert_eq!(refusal(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
+    assert_eq!(error_code(alice.call(&sign)), ErrorCode::UserNotLoggedIn);
 }
 
 #[test]
 fn a_replica_does_not_restore_trust_that_an_admin_withdrew() {
-    let bench = Bench::with_users();
-    let (alice, admin) = (bench.application("alice"), bench.stranger());
+    let harness = Harness::with_users();
+    let (alice, admin) = (harness.application("alice"), harness.client());
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
-    let key = make_aes(&alice, shared()).handle;
+    let key = generate_aes(&alice, shared()).handle;
     let trust = |is_trusted| admin.call(&SetTrusted { key, is_trusted }).unwrap();
     trust(true);
     let sealed = &alice.call(&ExportKeyReplica { key }).unwrap().sealed;

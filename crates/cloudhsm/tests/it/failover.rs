@@ -1,4 +1,4 @@
-//! An application of a cluster with several HSMs, which are several ways to one here: each can be closed.
+//! Client failover between the HSMs of a cluster, simulated by several proxies to one HSM.
 
 use std::net::TcpListener;
 use std::os::fd::OwnedFd;
@@ -14,14 +14,14 @@ use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{ClientError, Endpoint, Hsm};
 
-use crate::harness::{Bench, PASSWORD, Template, make_aes};
+use crate::harness::{Harness, PASSWORD, Template, generate_aes};
 
-/// A way to an HSM.
-struct Way {
-    place: Endpoint,
+/// A proxy to an HSM, which a test can close.
+struct Proxy {
+    endpoint: Endpoint,
     listener: Arc<OwnedFd>,
     /// Both ends of every connection.
-    ends: Arc<Mutex<Vec<Arc<OwnedFd>>>>,
+    sockets: Arc<Mutex<Vec<Arc<OwnedFd>>>>,
 }
 
 fn socket() -> OwnedFd {
@@ -36,53 +36,53 @@ fn listener_at(path: &Path) -> OwnedFd {
     listener
 }
 
-impl Way {
-    fn beside(bench: &Bench, name: &str) -> Self {
-        let path = bench.socket().with_file_name(name);
-        Self::to(bench, Endpoint::Socket(path.clone()), listener_at(&path))
+impl Proxy {
+    fn unix(harness: &Harness, name: &str) -> Self {
+        let path = harness.socket().with_file_name(name);
+        Self::start(harness, Endpoint::Socket(path.clone()), listener_at(&path))
     }
 
-    fn from_elsewhere(bench: &Bench) -> Self {
+    fn tcp(harness: &Harness) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let place = Endpoint::Address {
+        let endpoint = Endpoint::Address {
             address,
             cluster: None,
         };
-        Self::to(bench, place, listener.into())
+        Self::start(harness, endpoint, listener.into())
     }
 
-    fn to(bench: &Bench, place: Endpoint, listener: OwnedFd) -> Self {
-        let (listener, ends) = (Arc::new(listener), Arc::default());
-        let way = Self {
-            place,
+    fn start(harness: &Harness, endpoint: Endpoint, listener: OwnedFd) -> Self {
+        let (listener, sockets) = (Arc::new(listener), Arc::default());
+        let proxy = Self {
+            endpoint,
             listener: Arc::clone(&listener),
-            ends: Arc::clone(&ends),
+            sockets: Arc::clone(&sockets),
         };
-        let hsm = bench.socket();
-        std::thread::spawn(move || lead(&listener, &ends, &hsm));
-        way
+        let hsm = harness.socket();
+        std::thread::spawn(move || forward(&listener, &sockets, &hsm));
+        proxy
     }
 
     fn is_used(&self) -> bool {
-        !self.ends.lock().unwrap().is_empty()
+        !self.sockets.lock().unwrap().is_empty()
     }
 
     fn close(&self) {
         shutdown(&self.listener, Shutdown::Both).unwrap();
-        for end in self.ends.lock().unwrap().iter() {
-            // It may have ended by itself.
+        for end in self.sockets.lock().unwrap().iter() {
+            // The peer may have closed it already.
             let _closed = shutdown(end, Shutdown::Both);
         }
     }
 }
 
-fn lead(listener: &OwnedFd, ends: &Mutex<Vec<Arc<OwnedFd>>>, hsm: &PathBuf) {
+fn forward(listener: &OwnedFd, sockets: &Mutex<Vec<Arc<OwnedFd>>>, hsm: &PathBuf) {
     while let Ok(application) = accept(listener) {
         let hsm_end = socket();
         connect(&hsm_end, &SocketAddrUnix::new(hsm).unwrap()).unwrap();
         let pair = [application, hsm_end].map(Arc::new);
-        ends.lock().unwrap().extend(pair.iter().cloned());
+        sockets.lock().unwrap().extend(pair.iter().cloned());
         let [application, hsm_end] = pair;
         let back = (Arc::clone(&hsm_end), Arc::clone(&application));
         std::thread::spawn(move || copy(&application, &hsm_end));
@@ -114,31 +114,31 @@ fn encrypt(hsm: &Hsm, key: u64, data: &[u8]) -> Result<usize, ClientError> {
     hsm.call(&command).map(|done| done.data.expose().len())
 }
 
-fn log_in(bench: &Bench, ways: &[&Way]) -> Hsm {
-    let places = ways.iter().map(|way| way.place.clone());
-    let application = bench.stranger_at(places.collect());
+fn log_in(harness: &Harness, proxies: &[&Proxy]) -> Hsm {
+    let endpoints = proxies.iter().map(|proxy| proxy.endpoint.clone());
+    let application = harness.client_at(endpoints.collect());
     let logged_in = application.log_in(Role::CryptoUser, "alice", PASSWORD);
     logged_in.unwrap();
     application
 }
 
 #[test]
-fn an_application_goes_on_at_the_next_hsm_without_the_password() {
-    let bench = Bench::with_users();
-    let ways = ["a.sock", "b.sock"].map(|name| Way::beside(&bench, name));
-    let alice = log_in(&bench, &ways.each_ref());
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
-    let [used, other] = match ways[0].is_used() {
-        true => [&ways[0], &ways[1]],
-        false => [&ways[1], &ways[0]],
+fn failover_keeps_the_login() {
+    let harness = Harness::with_users();
+    let proxies = ["a.sock", "b.sock"].map(|name| Proxy::unix(&harness, name));
+    let alice = log_in(&harness, &proxies.each_ref());
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    let [used, other] = match proxies[0].is_used() {
+        true => [&proxies[0], &proxies[1]],
+        false => [&proxies[1], &proxies[0]],
     };
     assert!(!other.is_used());
     used.close();
     assert_eq!(encrypt(&alice, key, &[0; 16]), Ok(16));
     assert!(other.is_used());
-    // A socket without a server would be waited for: that may come back.
-    std::fs::remove_file(bench.socket().with_file_name("a.sock")).unwrap();
-    std::fs::remove_file(bench.socket().with_file_name("b.sock")).unwrap();
+    // Remove the sockets, because the client would wait for their server to restart.
+    std::fs::remove_file(harness.socket().with_file_name("a.sock")).unwrap();
+    std::fs::remove_file(harness.socket().with_file_name("b.sock")).unwrap();
     other.close();
     assert_eq!(
         encrypt(&alice, key, &[0; 16]),
@@ -147,19 +147,19 @@ fn an_application_goes_on_at_the_next_hsm_without_the_password() {
 }
 
 #[test]
-fn an_hsm_whose_server_was_killed_is_waited_for() {
-    let bench = Bench::with_users();
-    let way = Way::beside(&bench, "a.sock");
-    let alice = log_in(&bench, &[&way]);
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
-    way.close();
-    drop(way);
+fn the_client_waits_for_a_killed_server_to_restart() {
+    let harness = Harness::with_users();
+    let proxy = Proxy::unix(&harness, "a.sock");
+    let alice = log_in(&harness, &[&proxy]);
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    proxy.close();
+    drop(proxy);
     std::thread::scope(|scope| {
         let encrypted = scope.spawn(|| encrypt(&alice, key, &[0; 16]));
-        let again = Way::beside(&bench, "new");
+        let again = Proxy::unix(&harness, "new");
         std::fs::rename(
-            bench.socket().with_file_name("new"),
-            bench.socket().with_file_name("a.sock"),
+            harness.socket().with_file_name("new"),
+            harness.socket().with_file_name("a.sock"),
         )
         .unwrap();
         assert_eq!(encrypted.join().unwrap(), Ok(16));
@@ -168,14 +168,14 @@ fn an_hsm_whose_server_was_killed_is_waited_for() {
 }
 
 #[test]
-fn an_hsm_that_does_not_answer_is_passed_over() {
-    let bench = Bench::with_users();
-    let silent = bench.socket().with_file_name("silent.sock");
+fn an_unresponsive_hsm_is_skipped() {
+    let harness = Harness::with_users();
+    let silent = harness.socket().with_file_name("silent.sock");
     let _listener = listener_at(&silent);
-    let application = bench.stranger_at(vec![
+    let application = harness.client_at(vec![
         Endpoint::Socket(silent),
-        Endpoint::Socket(bench.socket().with_file_name("nothing.sock")),
-        Endpoint::Socket(bench.socket()),
+        Endpoint::Socket(harness.socket().with_file_name("nothing.sock")),
+        Endpoint::Socket(harness.socket()),
     ]);
     let logged_in = application.log_in(Role::CryptoUser, "alice", PASSWORD);
     assert_eq!(logged_in, Ok(()));
@@ -183,18 +183,18 @@ fn an_hsm_that_does_not_answer_is_passed_over() {
 
 #[test]
 fn a_tcp_connection_that_was_closed_while_idle_is_replaced() {
-    let bench = Bench::with_users();
-    let way = Way::from_elsewhere(&bench);
-    let alice = log_in(&bench, &[&way]);
-    shutdown(&way.ends.lock().unwrap()[0], Shutdown::Both).unwrap();
+    let harness = Harness::with_users();
+    let proxy = Proxy::tcp(&harness);
+    let alice = log_in(&harness, &[&proxy]);
+    shutdown(&proxy.sockets.lock().unwrap()[0], Shutdown::Both).unwrap();
     assert_eq!(alice.log_out(), Ok(()));
 }
 
 #[test]
-fn an_hsm_of_another_machine_is_the_same() {
-    let bench = Bench::with_users();
-    let alice = log_in(&bench, &[&Way::from_elsewhere(&bench)]);
-    let key = make_aes(&alice, Template::new()).handle;
+fn large_commands_work_over_tcp() {
+    let harness = Harness::with_users();
+    let alice = log_in(&harness, &[&Proxy::tcp(&harness)]);
+    let key = generate_aes(&alice, Template::new()).handle;
     for length in [16, 32_000, 59_984] {
         assert_eq!(encrypt(&alice, key, &vec![7; length]), Ok(length));
     }

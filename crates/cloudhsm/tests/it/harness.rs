@@ -1,4 +1,5 @@
-//! An HSM without its process: the threads of its role run in the test. The service keeps records in memory, and may refuse to.
+//! Runs an HSM's threads inside the test process, with a service that keeps records in memory and
+//! can fail to store them.
 
 use std::collections::BTreeMap;
 use std::os::fd::{AsFd, OwnedFd};
@@ -34,10 +35,10 @@ use strongroom_hsm_client::{ClientError, Cluster, Endpoint, Hsm, Identity, Trust
 pub(crate) const SECRET: [u8; 32] = [9; 32];
 pub(crate) const PASSWORD: &[u8] = b"correct horse";
 
-/// It has no arena: there is as much memory as the machine has.
+/// A heap without an arena, so memory is unlimited.
 pub(crate) static HEAP: Heap = Heap::new();
 
-/// Memory of the test for Argon2id.
+/// Working memory for Argon2id.
 pub(crate) struct Memory;
 
 impl WorkingMemory for Memory {
@@ -63,7 +64,7 @@ pub(crate) fn setup(working_memory: Box<dyn WorkingMemory>) -> Setup {
     }
 }
 
-/// What a service keeps of a cluster.
+/// The state that the service stores for a cluster.
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
     domain: Vec<u8>,
@@ -72,44 +73,44 @@ pub(crate) struct Disk {
     pub(crate) head: Vec<u8>,
     pub(crate) events: Vec<(String, u16)>,
     sequence: u64,
-    /// How long it takes to store something.
+    /// The duration of each commit.
     pub(crate) latency: Duration,
 }
 
-/// The service's sockets of all HSMs of a cluster.
+/// The control sockets of all HSMs in a cluster.
 type Members = Arc<Mutex<Vec<Arc<OwnedFd>>>>;
 
 /// A running HSM.
-pub(crate) struct Bench {
+pub(crate) struct Harness {
     folder: tempfile::TempDir,
     key: [u8; 32],
     pub(crate) disk: Arc<Mutex<Disk>>,
-    /// Whether the disk takes what it is given.
+    /// Whether commits succeed.
     pub(crate) is_writable: Arc<AtomicBool>,
     members: Members,
-    // Ends the lanes of the service.
-    asking: Arc<OwnedFd>,
+    // Closing this socket ends the HSM's control lanes.
+    control: Arc<OwnedFd>,
 }
 
-/// Starts an HSM for development with what a disk has.
+/// Starts an HSM from the contents of `disk`.
 ///
 /// # Errors
-/// The status of the command that was refused.
-pub(crate) fn start(disk: Disk) -> Result<Bench, u16> {
-    start_beside(Arc::new(Mutex::new(disk)), Members::default())
+/// The status of the control command that failed.
+pub(crate) fn start(disk: Disk) -> Result<Harness, u16> {
+    start_member(Arc::new(Mutex::new(disk)), Members::default())
 }
 
-/// Starts another HSM of a cluster.
-fn start_beside(kept: Arc<Mutex<Disk>>, members: Members) -> Result<Bench, u16> {
-    // Nothing changes while an HSM begins.
-    let mut disk = kept.lock().unwrap();
+/// Starts an HSM as a member of a cluster.
+fn start_member(shared_disk: Arc<Mutex<Disk>>, members: Members) -> Result<Harness, u16> {
+    // Block commits while the HSM loads.
+    let mut disk = shared_disk.lock().unwrap();
     if disk.domain.is_empty() {
-        disk.domain = make_seal();
+        disk.domain = create_seal();
     }
     let folder = tempfile::tempdir().unwrap();
     let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
     let pair = || socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
-    let ((asking, asked), (changing, changed)) = (pair(), pair());
+    let ((control, control_peer), (commits, commits_peer)) = (pair(), pair());
     let listener = socket_with(family, kind, SocketFlags::CLOEXEC, None).unwrap();
     bind(
         &listener,
@@ -117,8 +118,9 @@ fn start_beside(kept: Arc<Mutex<Disk>>, members: Members) -> Result<Bench, u16> 
     )
     .unwrap();
     listen(&listener, 64).unwrap();
-    // As in a process: nobody closes them before it ends.
-    let sockets: &'static [OwnedFd; 3] = Box::leak(Box::new([asked, changed, listener]));
+    // As in a real process, the sockets stay open until exit.
+    let sockets: &'static [OwnedFd; 3] =
+        Box::leak(Box::new([control_peer, commits_peer, listener]));
     let sockets = HsmProcess::prepare(sockets.iter().map(AsFd::as_fd).collect()).unwrap();
     let hsm: &'static HsmProcess = Box::leak(Box::new(HsmProcess::begin(
         sockets,
@@ -131,12 +133,12 @@ fn start_beside(kept: Arc<Mutex<Disk>>, members: Members) -> Result<Bench, u16> 
     std::thread::spawn(|| hsm.run_pooled(|| {}));
     std::thread::spawn(|| hsm.run_slow(|| {}));
 
-    let status = ask(&asking, &api::GetStatus {})?;
-    ask(&asking, &api::LoadSeal { seal: &disk.domain })?;
+    let status = send_control(&control, &api::GetStatus {})?;
+    send_control(&control, &api::LoadSeal { seal: &disk.domain })?;
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &SECRET).unwrap();
-    ask(&asking, &api::Unseal { secret: &secret })?;
-    let opened = ask(
-        &asking,
+    send_control(&control, &api::Unseal { secret: &secret })?;
+    let opened = send_control(
+        &control,
         &api::OpenCluster {
             seal: &disk.cluster,
             label: b"test",
@@ -148,58 +150,59 @@ fn start_beside(kept: Arc<Mutex<Disk>>, members: Members) -> Result<Bench, u16> 
     }
     for (id, value) in &disk.records {
         let records = List(vec![api::StoredRecord { id: *id, value }]);
-        ask(&asking, &api::LoadRecords { records })?;
+        send_control(&control, &api::LoadRecords { records })?;
     }
-    ask(
-        &asking,
+    send_control(
+        &control,
         &api::Serve {
             head: &disk.head,
             certificate: &[],
         },
     )?;
     drop(disk);
-    let asking = Arc::new(asking);
-    members.lock().unwrap().push(Arc::clone(&asking));
+    let control = Arc::new(control);
+    members.lock().unwrap().push(Arc::clone(&control));
     let is_writable = Arc::new(AtomicBool::new(true));
-    let (disk, takes) = (Arc::clone(&kept), Arc::clone(&is_writable));
-    let (own, others) = (Arc::clone(&asking), Arc::clone(&members));
-    std::thread::spawn(move || keep_changes(&changing, &disk, &takes, (&own, &others)));
-    Ok(Bench {
+    let (disk, writable) = (Arc::clone(&shared_disk), Arc::clone(&is_writable));
+    let (own, others) = (Arc::clone(&control), Arc::clone(&members));
+    std::thread::spawn(move || store_changes(&commits, &disk, &writable, (&own, &others)));
+    Ok(Harness {
         folder,
         key: sha256(&[&opened.public]),
-        disk: kept,
+        disk: shared_disk,
         is_writable,
         members,
-        asking,
+        control,
     })
 }
 
-fn keep_changes(
-    changing: &OwnedFd,
+fn store_changes(
+    commits: &OwnedFd,
     disk: &Mutex<Disk>,
-    takes: &AtomicBool,
+    writable: &AtomicBool,
     (own, members): (&Arc<OwnedFd>, &Members),
 ) {
-    while let Ok(changes) = ask(changing, &api::TakeChanges {}) {
+    while let Ok(changes) = send_control(commits, &api::TakeChanges {}) {
         let sequence = changes.sequence;
-        if !takes.load(Ordering::Relaxed) {
-            ask(changing, &api::Abandon { sequence }).unwrap();
+        if !writable.load(Ordering::Relaxed) {
+            send_control(commits, &api::Abandon { sequence }).unwrap();
             continue;
         }
         let mut disk = disk.lock().unwrap();
         if changes.previous != disk.sequence {
-            // Another HSM was faster: this one has its changes, and gives its own again.
+            // Another HSM committed first. This one has applied that transaction and will offer its
+            // own again.
             continue;
         }
         disk.sequence = sequence;
-        #[allow(clippy::disallowed_methods, reason = "a disk takes time")]
+        #[allow(clippy::disallowed_methods, reason = "simulates disk latency")]
         std::thread::sleep(disk.latency);
         for other in members.lock().unwrap().iter() {
             if !Arc::ptr_eq(own, other) {
-                ask(other, &applying(&changes)).unwrap();
+                send_control(other, &to_apply(&changes)).unwrap();
             }
         }
-        let is_last = changes.is_zeroized;
+        let is_zeroization = changes.is_zeroized;
         for record in changes.records.0 {
             disk.records.insert(record.id, record.value);
         }
@@ -210,15 +213,18 @@ fn keep_changes(
         let events = changes.events.0.into_iter();
         disk.events
             .extend(events.map(|event| (event.operation, event.outcome)));
-        ask(changing, &api::Confirm { sequence }).unwrap();
-        if is_last {
-            members.lock().unwrap().retain(|one| !Arc::ptr_eq(own, one));
+        send_control(commits, &api::Confirm { sequence }).unwrap();
+        if is_zeroization {
+            members
+                .lock()
+                .unwrap()
+                .retain(|member| !Arc::ptr_eq(own, member));
             return;
         }
     }
 }
 
-pub(crate) fn applying(changes: &api::Changes) -> api::Apply<'_> {
+pub(crate) fn to_apply(changes: &api::Changes) -> api::Apply<'_> {
     let records = changes.records.0.iter().map(|record| api::StoredRecord {
         id: record.id,
         value: &record.value,
@@ -231,7 +237,7 @@ pub(crate) fn applying(changes: &api::Changes) -> api::Apply<'_> {
     }
 }
 
-fn ask<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> Result<C::Reply, u16> {
+fn send_control<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> Result<C::Reply, u16> {
     let mut message = Vec::new();
     append_request(&mut message, 1, 0, C::NUMBER, |out| command.write(out));
     send(socket, &message, SendFlags::NOSIGNAL).unwrap();
@@ -244,10 +250,10 @@ fn ask<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> Result<C::Reply, u1
     }
 }
 
-/// An `hsm.seal`, as the key process of the KMS makes it.
-pub(crate) fn make_seal() -> Vec<u8> {
+/// Creates an `hsm.seal` with the KMS key process.
+pub(crate) fn create_seal() -> Vec<u8> {
     let core = Core::new(setup(Box::new(NoMemory)));
-    let ask = |command, body: &[u8]| {
+    let send_control = |command, body: &[u8]| {
         let request = RequestFrame {
             id: 1,
             session: 0,
@@ -259,7 +265,7 @@ pub(crate) fn make_seal() -> Vec<u8> {
         decode::<ReplyFrame<'_>>(&out).unwrap().body.to_vec()
     };
     let status: strongroom_hsm_api::status::Status =
-        decode(&ask(kms::GetStatus::NUMBER, &[])).unwrap();
+        decode(&send_control(kms::GetStatus::NUMBER, &[])).unwrap();
     let secret = seal_to(&status.exchange_key, PURPOSE_UNSEAL, &SECRET).unwrap();
     let initialize = kms::Initialize {
         kind: SealKind::KeyFile,
@@ -268,15 +274,16 @@ pub(crate) fn make_seal() -> Vec<u8> {
         secret: &secret,
         recipient: Recipient::generate().public(),
     };
-    let pending = ask(kms::Initialize::NUMBER, &encode(&initialize));
+    let pending = send_control(kms::Initialize::NUMBER, &encode(&initialize));
     decode::<kms::PendingChange>(&pending).unwrap().seal
 }
 
-impl Bench {
-    /// An HSM with the admin `admin` and the crypto users `alice` and `bob`, all with the same password.
+impl Harness {
+    /// Starts an HSM with the admin `admin` and the crypto users `alice` and `bob`, who all have
+    /// the same password.
     pub(crate) fn with_users() -> Self {
-        let bench = start(Disk::default()).unwrap();
-        let admin = bench.stranger();
+        let harness = start(Disk::default()).unwrap();
+        let admin = harness.client();
         let password = PASSWORD;
         admin.call(&application::Activate { password }).unwrap();
         admin.log_in(Role::Admin, "admin", password).unwrap();
@@ -290,36 +297,36 @@ impl Bench {
                 })
                 .unwrap();
         }
-        bench
+        harness
     }
 
-    /// Another HSM of the same cluster.
+    /// Starts another HSM of the same cluster.
     pub(crate) fn another(&self) -> Self {
-        start_beside(Arc::clone(&self.disk), Arc::clone(&self.members)).unwrap()
+        start_member(Arc::clone(&self.disk), Arc::clone(&self.members)).unwrap()
     }
 
-    /// What the HSM answers its service.
-    pub(crate) fn ask<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, u16> {
-        ask(&self.asking, command)
+    /// Sends a control command.
+    pub(crate) fn send_control<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, u16> {
+        send_control(&self.control, command)
     }
 
-    /// An application that is not logged in.
-    pub(crate) fn stranger(&self) -> Hsm {
-        self.stranger_who_expects(self.key)
+    /// Returns a client that is not logged in.
+    pub(crate) fn client(&self) -> Hsm {
+        self.client_pinning(self.key)
     }
 
-    /// One that knows another HSM.
-    pub(crate) fn stranger_who_expects(&self, key: [u8; 32]) -> Hsm {
+    /// Returns a client that pins `key`.
+    pub(crate) fn client_pinning(&self, key: [u8; 32]) -> Hsm {
         connect_to(vec![Endpoint::Socket(self.socket())], key)
     }
 
-    /// One that looks for the HSM at these endpoints.
-    pub(crate) fn stranger_at(&self, endpoints: Vec<Endpoint>) -> Hsm {
+    /// Returns a client that connects to `endpoints`.
+    pub(crate) fn client_at(&self, endpoints: Vec<Endpoint>) -> Hsm {
         connect_to(endpoints, self.key)
     }
 
-    /// One that shows a certificate where it is asked.
-    pub(crate) fn stranger_with(&self, identity: Identity) -> Hsm {
+    /// Returns a client with a certificate.
+    pub(crate) fn client_with(&self, identity: Identity) -> Hsm {
         let endpoints = vec![Endpoint::Socket(self.socket())];
         Hsm::new(&Cluster {
             identity: Some(identity),
@@ -328,13 +335,13 @@ impl Bench {
         .unwrap()
     }
 
-    /// Where the HSM listens.
+    /// Returns the path of the HSM's socket.
     pub(crate) fn socket(&self) -> PathBuf {
         self.folder.path().join("hsm.sock")
     }
 
-    /// Whether the HSM ends a connection that begins with `bytes`.
-    pub(crate) fn is_cut_off_after(&self, bytes: &[u8]) -> bool {
+    /// Whether the HSM closes a connection that starts with `bytes`.
+    pub(crate) fn disconnects_after(&self, bytes: &[u8]) -> bool {
         let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
         let socket = socket_with(family, kind, SocketFlags::CLOEXEC, None).unwrap();
         let address = SocketAddrUnix::new(self.folder.path().join("hsm.sock")).unwrap();
@@ -351,9 +358,9 @@ impl Bench {
         }
     }
 
-    /// An application of a crypto user.
+    /// Returns a client that is logged in as a crypto user.
     pub(crate) fn application(&self, user: &str) -> Hsm {
-        let application = self.stranger();
+        let application = self.client();
         let logged_in = application.log_in(Role::CryptoUser, user, PASSWORD);
         logged_in.unwrap();
         application
@@ -375,7 +382,7 @@ fn cluster(endpoints: Vec<Endpoint>, key: [u8; 32]) -> Cluster {
     }
 }
 
-/// A template, of flags, numbers and bytes.
+/// A builder for templates.
 pub(crate) struct Template(AttributeSet);
 
 impl Template {
@@ -403,8 +410,8 @@ impl Template {
     }
 }
 
-/// A new AES key that lasts.
-pub(crate) fn make_aes(hsm: &Hsm, template: Template) -> application::Object {
+/// Generates an AES-256 key.
+pub(crate) fn generate_aes(hsm: &Hsm, template: Template) -> application::Object {
     let template = template.number(cka::VALUE_LEN, 32).encode();
     hsm.call(&application::GenerateKey {
         mechanism: strongroom_hsm_api::mechanism::AES_KEY_GEN,
@@ -414,14 +421,14 @@ pub(crate) fn make_aes(hsm: &Hsm, template: Template) -> application::Object {
     .unwrap()
 }
 
-pub(crate) fn refused<T>(refusal: ErrorCode) -> Result<T, ClientError> {
-    Err(ClientError::Refused(refusal))
+pub(crate) fn fails_with<T>(error: ErrorCode) -> Result<T, ClientError> {
+    Err(ClientError::Refused(error))
 }
 
-/// The error of a call, or a failure of the test.
-pub(crate) fn refusal<T>(outcome: Result<T, ClientError>) -> ErrorCode {
+/// Returns the HSM's error code, and panics on any other outcome.
+pub(crate) fn error_code<T>(outcome: Result<T, ClientError>) -> ErrorCode {
     match outcome.err() {
-        Some(ClientError::Refused(refusal)) => refusal,
-        other => unreachable!("not refused, but {other:?}"),
+        Some(ClientError::Refused(error)) => error,
+        other => unreachable!("expected an HSM error, got {other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! Keys of every type, made by the HSM and used by it.
+//! Generation and use of every key type.
 
 use strongroom_crypto::signature::Curve;
 use strongroom_hsm_api::application::{
@@ -10,9 +10,9 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Hash, Oaep, Parameter};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, Template, make_aes, refusal, refused};
+use crate::harness::{Harness, Template, error_code, fails_with, generate_aes};
 
-fn make_pair(hsm: &Hsm, mechanism: u32, public: Template) -> KeyPair {
+fn generate_pair(hsm: &Hsm, mechanism: u32, public: Template) -> KeyPair {
     let private = Template::new().flag(cka::EXTRACTABLE, true);
     hsm.call(&GenerateKeyPair {
         mechanism,
@@ -35,13 +35,13 @@ fn sign(hsm: &Hsm, mechanism: u32, parameter: Parameter<'_>, key: u64, data: &[u
 
 fn ec_pair(hsm: &Hsm, curve: Curve) -> KeyPair {
     let template = Template::new().bytes(cka::EC_PARAMS, curve.parameters());
-    make_pair(hsm, ckm::EC_KEY_PAIR_GEN, template)
+    generate_pair(hsm, ckm::EC_KEY_PAIR_GEN, template)
 }
 
 #[test]
 fn pairs_of_every_type_sign() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     for curve in Curve::ALL {
         let pair = ec_pair(&alice, curve);
         let signature = sign(
@@ -59,7 +59,7 @@ fn pairs_of_every_type_sign() {
         assert_eq!(verified, Ok(()));
     }
     let edwards = Template::new().bytes(cka::EC_PARAMS, b"\x13\x0cedwards25519");
-    let pair = make_pair(&alice, ckm::EC_EDWARDS_KEY_PAIR_GEN, edwards);
+    let pair = generate_pair(&alice, ckm::EC_EDWARDS_KEY_PAIR_GEN, edwards);
     let signature = sign(
         &alice,
         ckm::EDDSA,
@@ -70,7 +70,7 @@ fn pairs_of_every_type_sign() {
     assert_eq!(signature.len(), 64);
     for (set, length) in [(1, 2420), (2, 3309), (3, 4627)] {
         let template = Template::new().number(cka::PARAMETER_SET, set);
-        let pair = make_pair(&alice, ckm::ML_DSA_KEY_PAIR_GEN, template);
+        let pair = generate_pair(&alice, ckm::ML_DSA_KEY_PAIR_GEN, template);
         let signature = sign(
             &alice,
             ckm::ML_DSA,
@@ -81,7 +81,7 @@ fn pairs_of_every_type_sign() {
         assert_eq!(signature.len(), length);
     }
     let rsa = Template::new().number(cka::MODULUS_BITS, 2048);
-    let pair = make_pair(&alice, ckm::RSA_PKCS_KEY_PAIR_GEN, rsa);
+    let pair = generate_pair(&alice, ckm::RSA_PKCS_KEY_PAIR_GEN, rsa);
     let pss = Parameter::Pss {
         hash: Hash::Sha256,
         mask: Hash::Sha256,
@@ -100,10 +100,10 @@ fn pairs_of_every_type_sign() {
 }
 
 #[test]
-fn mechanisms_go_with_their_keys_alone() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new()).handle;
+fn mechanisms_reject_unsuitable_keys() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new()).handle;
     let pair = ec_pair(&alice, Curve::P256).private.handle;
     let sign = |mechanism, key, length| {
         let (parameter, data) = (Parameter::None, vec![1; length]);
@@ -113,7 +113,7 @@ fn mechanisms_go_with_their_keys_alone() {
             key,
             data: &data,
         };
-        refusal(alice.call(&command))
+        error_code(alice.call(&command))
     };
     assert_eq!(sign(ckm::ECDSA, key, 32), ErrorCode::KeyTypeInconsistent);
     assert_eq!(
@@ -126,22 +126,22 @@ fn mechanisms_go_with_their_keys_alone() {
         sign(ckm::ECDSA_SHA256, pair, 20),
         ErrorCode::DataLengthRange
     );
-    let limited = make_aes(&alice, Template::new().flag(cka::ENCRYPT, false)).handle;
+    let limited = generate_aes(&alice, Template::new().flag(cka::ENCRYPT, false)).handle;
     let encrypt = Encrypt {
         mechanism: ckm::AES_ECB,
         parameter: Parameter::None,
         key: limited,
         data: &[0; 16],
     };
-    let answer = refusal(alice.call(&encrypt));
-    assert_eq!(answer, ErrorCode::KeyFunctionNotPermitted);
+    let outcome = error_code(alice.call(&encrypt));
+    assert_eq!(outcome, ErrorCode::KeyFunctionNotPermitted);
 }
 
 #[test]
-fn aes_decrypts_what_it_encrypted_in_one_part_and_in_many() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+fn aes_round_trips_in_single_and_multi_part_operations() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     let gcm = || Parameter::Gcm {
         iv: &[1; 12],
         associated: b"header",
@@ -199,18 +199,18 @@ fn aes_decrypts_what_it_encrypted_in_one_part_and_in_many() {
         assert_eq!(&parts, encrypted.expose());
         if tag > 0 {
             parts[0] ^= 1;
-            assert_eq!(refusal(decrypt(&parts)), ErrorCode::EncryptedDataInvalid);
+            assert_eq!(error_code(decrypt(&parts)), ErrorCode::EncryptedDataInvalid);
         }
     }
 }
 
 #[test]
-fn a_counter_never_starts_again() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+fn a_counter_never_wraps_around() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     let (mechanism, purpose) = (ckm::AES_CTR, Purpose::Encrypt);
-    // Of four bits, and at 14: room for two blocks.
+    // A 4-bit counter that starts at 14 allows two blocks.
     let mut block = [0; 16];
     block[15] = 14;
     let parameter = || Parameter::Counter { bits: 4, block };
@@ -223,7 +223,7 @@ fn a_counter_never_starts_again() {
         })
     };
     assert!(encrypt(&[0; 32]).is_ok());
-    assert_eq!(refusal(encrypt(&[0; 33])), ErrorCode::DataLengthRange);
+    assert_eq!(error_code(encrypt(&[0; 33])), ErrorCode::DataLengthRange);
     let begin = InitOperation {
         purpose,
         mechanism,
@@ -231,17 +231,17 @@ fn a_counter_never_starts_again() {
         key,
     };
     let operation = alice.call(&begin).unwrap().operation;
-    let go_on = |data: &[u8]| alice.call(&UpdateOperation { operation, data });
-    assert!(go_on(&[0; 16]).is_ok());
-    assert!(go_on(&[0; 16]).is_ok());
-    assert_eq!(refusal(go_on(&[0; 1])), ErrorCode::DataLengthRange);
+    let update = |data: &[u8]| alice.call(&UpdateOperation { operation, data });
+    assert!(update(&[0; 16]).is_ok());
+    assert!(update(&[0; 16]).is_ok());
+    assert_eq!(error_code(update(&[0; 1])), ErrorCode::DataLengthRange);
 }
 
 #[test]
-fn macs_verify_in_one_part_and_in_many() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new()).handle;
+fn macs_verify_in_single_and_multi_part_operations() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new()).handle;
     let (mechanism, data) = (ckm::AES_CMAC, b"hello");
     let mac = sign(&alice, mechanism, Parameter::None, key, data);
     let verify = |signature: &[u8]| {
@@ -254,7 +254,7 @@ fn macs_verify_in_one_part_and_in_many() {
         })
     };
     assert_eq!(verify(&mac), Ok(()));
-    assert_eq!(verify(&[0; 16]), refused(ErrorCode::SignatureInvalid));
+    assert_eq!(verify(&[0; 16]), fails_with(ErrorCode::SignatureInvalid));
     let begin = InitOperation {
         purpose: Purpose::Verify,
         mechanism,
@@ -270,21 +270,21 @@ fn macs_verify_in_one_part_and_in_many() {
         signature: &mac,
     };
     assert!(alice.call(&finish).is_ok());
-    let again = refusal(alice.call(&finish));
+    let again = error_code(alice.call(&finish));
     assert_eq!(again, ErrorCode::OperationNotInitialized);
 }
 
-/// What a wrapped key is when it came back.
+/// Unwraps a key of the given class and type, and returns its handle.
 fn unwrap(
     hsm: &Hsm,
     (mechanism, parameter): (u32, Parameter<'_>),
     unwrapping: u64,
     wrapped: &[u8],
-    sort: (u64, u64),
+    object_type: (u64, u64),
 ) -> Result<u64, ClientError> {
     let template = Template::new()
-        .number(cka::CLASS, sort.0)
-        .number(cka::KEY_TYPE, sort.1)
+        .number(cka::CLASS, object_type.0)
+        .number(cka::KEY_TYPE, object_type.1)
         .flag(cka::SENSITIVE, false);
     let unwrapped = hsm.call(&UnwrapKey {
         mechanism,
@@ -297,14 +297,14 @@ fn unwrap(
 }
 
 #[test]
-fn keys_leave_wrapped_and_come_back() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let kek = make_aes(&alice, Template::new()).handle;
+fn wrapping_round_trips_and_needs_an_extractable_key() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let kek = generate_aes(&alice, Template::new()).handle;
     let rsa = Template::new().number(cka::MODULUS_BITS, 2048);
-    let rsa = make_pair(&alice, ckm::RSA_PKCS_KEY_PAIR_GEN, rsa);
+    let rsa = generate_pair(&alice, ckm::RSA_PKCS_KEY_PAIR_GEN, rsa);
     let rsa = (rsa.public.handle, rsa.private.handle);
-    let secret = make_aes(&alice, Template::new()).handle;
+    let secret = generate_aes(&alice, Template::new()).handle;
     let private = ec_pair(&alice, Curve::P256).private.handle;
     let oaep = Oaep {
         hash: Hash::Sha256,
@@ -317,7 +317,7 @@ fn keys_leave_wrapped_and_come_back() {
     };
     let aes = (class::SECRET_KEY, key_type::AES);
     let ec = (class::PRIVATE_KEY, key_type::EC);
-    for (mechanism, parameter, keys, key, sort) in [
+    for (mechanism, parameter, keys, key, object_type) in [
         (ckm::AES_KEY_WRAP, Parameter::None, (kek, kek), secret, aes),
         (
             ckm::AES_KEY_WRAP_KWP,
@@ -352,38 +352,38 @@ fn keys_leave_wrapped_and_come_back() {
             key,
         };
         let wrapped = alice.call(&wrap).unwrap().data;
-        let how = (mechanism, parameter.clone());
-        let came = unwrap(&alice, how, unwrapping, wrapped.expose(), sort).unwrap();
-        let how = if sort == aes {
+        let method = (mechanism, parameter.clone());
+        let unwrapped = unwrap(&alice, method, unwrapping, wrapped.expose(), object_type).unwrap();
+        let method = if object_type == aes {
             ckm::AES_CMAC
         } else {
             ckm::ECDSA
         };
-        let again = sign(&alice, how, Parameter::None, came, &[1; 32]);
-        if sort == aes {
-            let before = sign(&alice, how, Parameter::None, key, &[1; 32]);
+        let again = sign(&alice, method, Parameter::None, unwrapped, &[1; 32]);
+        if object_type == aes {
+            let before = sign(&alice, method, Parameter::None, key, &[1; 32]);
             assert_eq!(again, before);
         }
         let mut other = wrapped.expose().clone();
         *other.last_mut().unwrap() ^= 1;
-        let how = (mechanism, parameter);
-        let answer = unwrap(&alice, how, unwrapping, &other, sort);
-        assert_eq!(refusal(answer), ErrorCode::WrappedKeyInvalid);
+        let method = (mechanism, parameter);
+        let outcome = unwrap(&alice, method, unwrapping, &other, object_type);
+        assert_eq!(error_code(outcome), ErrorCode::WrappedKeyInvalid);
     }
-    let closed = make_aes(&alice, Template::new().flag(cka::EXTRACTABLE, false)).handle;
+    let unextractable = generate_aes(&alice, Template::new().flag(cka::EXTRACTABLE, false)).handle;
     let wrap = WrapKey {
         mechanism: ckm::AES_KEY_WRAP,
         parameter: Parameter::None,
         wrapping: kek,
-        key: closed,
+        key: unextractable,
     };
-    assert_eq!(refusal(alice.call(&wrap)), ErrorCode::KeyUnextractable);
+    assert_eq!(error_code(alice.call(&wrap)), ErrorCode::KeyUnextractable);
 }
 
 #[test]
-fn two_sides_agree_on_keys() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+fn ecdh_and_ml_kem_agree_on_keys() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     let reveal = |key| {
         let revealed = alice.call(&RevealKey { key }).unwrap().attributes;
         let value = Attributes::from_encoded(revealed.expose()).get(cka::VALUE);
@@ -413,20 +413,23 @@ fn two_sides_agree_on_keys() {
 
     for set in 1..=3 {
         let template = Template::new().number(cka::PARAMETER_SET, set);
-        let pair = make_pair(&alice, ckm::ML_KEM_KEY_PAIR_GEN, template);
+        let pair = generate_pair(&alice, ckm::ML_KEM_KEY_PAIR_GEN, template);
         let template = Attributes::empty();
-        let made = alice.call(&EncapsulateKey {
+        let encapsulated = alice.call(&EncapsulateKey {
             mechanism: ckm::ML_KEM,
             public: pair.public.handle,
             template,
         });
-        let made = made.unwrap();
+        let encapsulated = encapsulated.unwrap();
         let restored = alice.call(&DecapsulateKey {
             mechanism: ckm::ML_KEM,
             private: pair.private.handle,
-            ciphertext: &made.ciphertext,
+            ciphertext: &encapsulated.ciphertext,
             template,
         });
-        assert_eq!(reveal(restored.unwrap().handle), reveal(made.key.handle));
+        assert_eq!(
+            reveal(restored.unwrap().handle),
+            reveal(encapsulated.key.handle)
+        );
     }
 }

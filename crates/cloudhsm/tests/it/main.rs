@@ -1,8 +1,8 @@
-//! An HSM as applications meet it: through its sockets, with a service that can fail.
+//! Tests of an HSM through its sockets, with a service that can fail.
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,
-    reason = "helpers of tests fail as tests do"
+    reason = "test helpers may panic like tests"
 )]
 
 mod harness;

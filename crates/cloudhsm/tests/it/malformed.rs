@@ -1,4 +1,4 @@
-//! Applications that do not speak as they should.
+//! Clients that violate the protocol.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -9,9 +9,9 @@ use strongroom_hsm_api::table::Command;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, Template, make_aes};
+use crate::harness::{Harness, Template, generate_aes};
 
-/// A command with whatever body, and whatever reply.
+/// A command with an arbitrary body and reply.
 struct Raw<const NUMBER: u8>(Vec<u8>);
 
 struct Anything;
@@ -40,8 +40,8 @@ impl<'a, const NUMBER: u8> Command<'a> for Raw<NUMBER> {
     type Reply = Anything;
 }
 
-/// Sends `body` cut at every length, and with every byte changed in two ways.
-fn mangle<const NUMBER: u8>(hsm: &Hsm, body: &[u8]) {
+/// Sends `body` truncated to every length, and with every byte changed in two ways.
+fn mutate<const NUMBER: u8>(hsm: &Hsm, body: &[u8]) {
     let send = |body: Vec<u8>| {
         let outcome = hsm.call(&Raw::<NUMBER>(body));
         assert!(
@@ -67,11 +67,11 @@ fn malformed_commands_cause_no_panic() {
         PANICKED.store(true, Ordering::Relaxed);
         before(panic);
     }));
-    let bench = Bench::with_users();
-    let hsm = bench.application("alice");
+    let harness = Harness::with_users();
+    let hsm = harness.application("alice");
     let aes = || {
         let template = Template::new().flag(cka::TOKEN, false);
-        make_aes(&hsm, template.flag(cka::EXTRACTABLE, true)).handle
+        generate_aes(&hsm, template.flag(cka::EXTRACTABLE, true)).handle
     };
     let (key, other) = (aes(), aes());
     let template = Template::new()
@@ -81,10 +81,10 @@ fn malformed_commands_cause_no_panic() {
         .encode();
     let template = Attributes::from_encoded(&template);
     let parameter = Parameter::None;
-    mangle::<{ api::CreateObject::NUMBER }>(&hsm, &encode(&api::CreateObject { template }));
-    mangle::<{ api::FindObjects::NUMBER }>(&hsm, &encode(&api::FindObjects { template, after: 0 }));
+    mutate::<{ api::CreateObject::NUMBER }>(&hsm, &encode(&api::CreateObject { template }));
+    mutate::<{ api::FindObjects::NUMBER }>(&hsm, &encode(&api::FindObjects { template, after: 0 }));
     let copied = Attributes::from_encoded(&[]);
-    mangle::<{ api::CopyObject::NUMBER }>(
+    mutate::<{ api::CopyObject::NUMBER }>(
         &hsm,
         &encode(&api::CopyObject {
             object: key,
@@ -92,7 +92,7 @@ fn malformed_commands_cause_no_panic() {
         }),
     );
     let data = &[1; 16];
-    mangle::<{ api::Encrypt::NUMBER }>(
+    mutate::<{ api::Encrypt::NUMBER }>(
         &hsm,
         &encode(&api::Encrypt {
             mechanism: ckm::AES_CBC_PAD,
@@ -109,7 +109,7 @@ fn malformed_commands_cause_no_panic() {
             key: other,
         })
         .unwrap();
-    mangle::<{ api::UnwrapKey::NUMBER }>(
+    mutate::<{ api::UnwrapKey::NUMBER }>(
         &hsm,
         &encode(&api::UnwrapKey {
             mechanism: ckm::AES_KEY_WRAP_KWP,
@@ -124,14 +124,14 @@ fn malformed_commands_cause_no_panic() {
 }
 
 #[test]
-fn who_speaks_no_tls_is_cut_off() {
-    let bench = Bench::with_users();
+fn invalid_tls_closes_the_connection() {
+    let harness = Harness::with_users();
     for garbage in [[0_u8; 64], [0xff; 64], [22; 64]] {
-        assert!(bench.is_cut_off_after(&garbage));
+        assert!(harness.disconnects_after(&garbage));
     }
-    // A beginning of a TLS record, and more of it than anybody needs to begin.
+    // A TLS record header, followed by more bytes than a handshake may use.
     let mut endless = vec![0; 24_000];
     endless[..5].copy_from_slice(&[22, 3, 1, 0x40, 0]);
-    assert!(bench.is_cut_off_after(&endless));
-    assert!(bench.stranger().greet().is_ok());
+    assert!(harness.disconnects_after(&endless));
+    assert!(harness.client().greet().is_ok());
 }

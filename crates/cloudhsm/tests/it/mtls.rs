@@ -1,4 +1,4 @@
-//! Programs that show a certificate, and those that have none.
+//! Clients with and without a certificate.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +9,7 @@ use strongroom_hsm_api::application::{
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm, Identity};
 
-use crate::harness::{Bench, PASSWORD, refused};
+use crate::harness::{Harness, PASSWORD, fails_with};
 
 fn openssl(folder: &Path, arguments: &str) {
     let run = Command::new("openssl")
@@ -17,12 +17,12 @@ fn openssl(folder: &Path, arguments: &str) {
         .current_dir(folder)
         .output()
         .unwrap();
-    let told = String::from_utf8_lossy(&run.stderr);
-    assert!(run.status.success(), "{arguments}: {told}");
+    let stderr = String::from_utf8_lossy(&run.stderr);
+    assert!(run.status.success(), "{arguments}: {stderr}");
 }
 
-/// An authority in DER, and somebody with a certificate that it signed.
-fn authority(folder: &Path, name: &str) -> (Vec<u8>, Identity) {
+/// Returns a new DER CA certificate, and a client identity that it issued.
+fn create_ca(folder: &Path, name: &str) -> (Vec<u8>, Identity) {
     for step in [
         "genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out NAME.key",
         "req -new -x509 -days 9 -key NAME.key -subj /CN=NAME -out NAME.crt",
@@ -43,66 +43,72 @@ fn log_in(hsm: &Hsm) -> Result<(), ClientError> {
 }
 
 #[test]
-fn without_a_certificate_nobody_connects_where_one_is_required() {
+fn enforcement_rejects_clients_without_a_valid_certificate() {
     let folder = tempfile::tempdir().unwrap();
-    let (ours, known) = authority(folder.path(), "ours");
-    let (_, unknown) = authority(folder.path(), "others");
-    let bench = Bench::with_users();
-    let plain = bench.stranger();
+    let (ours, known) = create_ca(folder.path(), "ours");
+    let (_, unknown) = create_ca(folder.path(), "others");
+    let harness = Harness::with_users();
+    let plain = harness.client();
     log_in(&plain).unwrap();
     let certificate = ours.as_slice();
-    let alice = bench.application("alice");
+    let alice = harness.application("alice");
     assert_eq!(
         alice.call(&AddTrustAnchor { certificate }).map(drop),
-        refused(ErrorCode::UserTypeInvalid)
+        fails_with(ErrorCode::UserTypeInvalid)
     );
     assert_eq!(
         plain.call(&AddTrustAnchor { certificate }).unwrap().number,
         1
     );
 
-    // Who has none could not change it back, and would be locked out.
+    // An admin without a certificate would be locked out, unable to undo the change.
     let require = |hsm: &Hsm, is_required| hsm.call(&SetMtlsEnforcement { is_required });
-    assert_eq!(require(&plain, true), refused(ErrorCode::ActionProhibited));
-    let proven = bench.stranger_with(known.clone());
-    log_in(&proven).unwrap();
-    assert_eq!(require(&proven, true), Ok(()));
+    assert_eq!(
+        require(&plain, true),
+        fails_with(ErrorCode::ActionProhibited)
+    );
+    let certified = harness.client_with(known.clone());
+    log_in(&certified).unwrap();
+    assert_eq!(require(&certified, true), Ok(()));
     assert_eq!(
         plain.call(&ListTrustAnchors {}).err(),
         Some(ClientError::Unreachable)
     );
-    let listed = proven.call(&ListTrustAnchors {}).unwrap();
+    let listed = certified.call(&ListTrustAnchors {}).unwrap();
     assert!(listed.is_required && listed.anchors.0[0].certificate == ours);
 
-    assert_eq!(log_in(&bench.stranger()), Err(ClientError::Unreachable));
+    assert_eq!(log_in(&harness.client()), Err(ClientError::Unreachable));
     assert_eq!(
-        log_in(&bench.stranger_with(unknown.clone())),
+        log_in(&harness.client_with(unknown.clone())),
         Err(ClientError::Unreachable)
     );
-    assert_eq!(log_in(&bench.stranger_with(known.clone())), Ok(()));
+    assert_eq!(log_in(&harness.client_with(known.clone())), Ok(()));
 
     let number = 1;
     assert_eq!(
-        proven.call(&RemoveTrustAnchor { number }),
-        refused(ErrorCode::ActionProhibited)
+        certified.call(&RemoveTrustAnchor { number }),
+        fails_with(ErrorCode::ActionProhibited)
     );
-    assert_eq!(require(&proven, false), Ok(()));
-    assert_eq!(proven.call(&RemoveTrustAnchor { number }), Ok(()));
+    assert_eq!(require(&certified, false), Ok(()));
+    assert_eq!(certified.call(&RemoveTrustAnchor { number }), Ok(()));
     // The connection's certificate is from an anchor that no longer exists.
-    assert_eq!(require(&proven, true), refused(ErrorCode::ActionProhibited));
-    // Nobody asks for certificates any more: one that says nothing does no harm.
-    assert_eq!(log_in(&bench.stranger_with(unknown)), Ok(()));
+    assert_eq!(
+        require(&certified, true),
+        fails_with(ErrorCode::ActionProhibited)
+    );
+    // Without anchors the HSM requests no certificate, so an unknown one is harmless.
+    assert_eq!(log_in(&harness.client_with(unknown)), Ok(()));
 }
 
 #[test]
-fn a_key_of_another_certificate_is_no_identity() {
+fn a_mismatched_private_key_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
-    authority(folder.path(), "ours");
+    create_ca(folder.path(), "ours");
     let wrong = Identity::read(&path("client.crt"), &path("ours.key"));
-    let told = wrong.unwrap_err().to_string();
+    let message = wrong.unwrap_err().to_string();
     assert!(
-        told.ends_with("the private key is not that of the certificate"),
-        "{told}"
+        message.ends_with("the private key does not match the certificate"),
+        "{message}"
     );
 }

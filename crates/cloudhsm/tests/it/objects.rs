@@ -1,4 +1,4 @@
-//! Objects of several users: who sees them, how they change, and when they end.
+//! The visibility, modification and lifetime of objects, with several users.
 
 use strongroom_hsm_api::application::{
     CopyObject, CreateObject, DestroyObject, Encrypt, FindObjects, GetObject, Object, RevealKey,
@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::Hsm;
 
-use crate::harness::{Bench, Template, make_aes, refusal};
+use crate::harness::{Harness, Template, error_code, generate_aes};
 
 fn find(hsm: &Hsm, template: &Template) -> Vec<u64> {
     let template = template.encode();
@@ -39,10 +39,10 @@ fn secret(value: &[u8]) -> Template {
 }
 
 #[test]
-fn users_see_their_own_keys_and_what_is_public() {
-    let bench = Bench::with_users();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true));
+fn users_see_their_own_keys_and_public_objects() {
+    let harness = Harness::with_users();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true));
     let data = Template::new()
         .number(cka::CLASS, class::DATA)
         .flag(cka::TOKEN, true)
@@ -53,7 +53,7 @@ fn users_see_their_own_keys_and_what_is_public() {
     both.sort_unstable();
     assert_eq!(find(&alice, &all), both);
     assert_eq!(find(&bob, &all), [public.handle]);
-    assert_eq!(find(&bench.stranger(), &all), [public.handle]);
+    assert_eq!(find(&harness.client(), &all), [public.handle]);
 
     let object = key.handle;
     let encrypt = Encrypt {
@@ -62,24 +62,27 @@ fn users_see_their_own_keys_and_what_is_public() {
         key: object,
         data: &[0; 16],
     };
-    assert_eq!(refusal(bob.call(&encrypt)), ErrorCode::KeyHandleInvalid);
-    let seen = refusal(bob.call(&GetObject { object }));
+    assert_eq!(error_code(bob.call(&encrypt)), ErrorCode::KeyHandleInvalid);
+    let seen = error_code(bob.call(&GetObject { object }));
     assert_eq!(seen, ErrorCode::ObjectHandleInvalid);
-    let ended = refusal(bob.call(&DestroyObject { object }));
-    assert_eq!(ended, ErrorCode::ObjectHandleInvalid);
+    let destroyed = error_code(bob.call(&DestroyObject { object }));
+    assert_eq!(destroyed, ErrorCode::ObjectHandleInvalid);
     assert!(alice.call(&encrypt).is_ok());
     assert_eq!(alice.call(&DestroyObject { object }), Ok(()));
-    assert_eq!(refusal(alice.call(&encrypt)), ErrorCode::KeyHandleInvalid);
+    assert_eq!(
+        error_code(alice.call(&encrypt)),
+        ErrorCode::KeyHandleInvalid
+    );
 }
 
 #[test]
 fn session_objects_end_with_their_application() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new().bytes(cka::LABEL, b"here"));
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new().bytes(cka::LABEL, b"here"));
     let labelled = Template::new().bytes(cka::LABEL, b"here");
     assert_eq!(find(&alice, &labelled), [key.handle]);
-    let other = bench.application("alice");
+    let other = harness.application("alice");
     assert!(find(&other, &labelled).is_empty(), "another program");
     alice.log_out().unwrap();
     alice
@@ -90,14 +93,17 @@ fn session_objects_end_with_their_application() {
         )
         .unwrap();
     assert!(find(&alice, &labelled).is_empty());
-    assert!(bench.disk.lock().unwrap().records.len() == 3, "users alone");
+    assert!(
+        harness.disk.lock().unwrap().records.len() == 3,
+        "only user records"
+    );
 }
 
 #[test]
-fn attributes_change_in_their_direction_alone() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(
+fn attributes_change_only_in_the_allowed_direction() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(
         &alice,
         Template::new()
             .flag(cka::TOKEN, true)
@@ -146,14 +152,14 @@ fn attributes_change_in_their_direction_alone() {
             ErrorCode::AttributeTypeInvalid,
         ),
     ] {
-        assert_eq!(refusal(set(template)), expected);
+        assert_eq!(error_code(set(template)), expected);
     }
 }
 
 #[test]
-fn templates_get_the_answer_that_the_standard_has() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+fn invalid_templates_return_the_standard_errors() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     for (template, expected) in [
         (Template::new(), ErrorCode::TemplateIncomplete),
         (
@@ -186,42 +192,46 @@ fn templates_get_the_answer_that_the_standard_has() {
             ErrorCode::AttributeTypeInvalid,
         ),
     ] {
-        assert_eq!(refusal(create(&alice, &template)), expected);
+        assert_eq!(error_code(create(&alice, &template)), expected);
     }
-    let stranger = bench.stranger();
-    let answer = refusal(create(&stranger, &secret(&[0; 16])));
-    assert_eq!(answer, ErrorCode::UserNotLoggedIn);
+    let anonymous = harness.client();
+    let outcome = error_code(create(&anonymous, &secret(&[0; 16])));
+    assert_eq!(outcome, ErrorCode::UserNotLoggedIn);
 }
 
 #[test]
-fn key_material_is_shown_only_where_attributes_allow_it() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+fn key_material_is_readable_only_if_attributes_allow_it() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     let open = create(&alice, &secret(&[7; 16])).unwrap();
     let attributes = Attributes::from_encoded(&open.attributes);
-    assert_eq!(attributes.get(cka::VALUE), None, "never among others");
-    // `openssl enc -aes-128-ecb` of a block of zeros.
+    assert_eq!(
+        attributes.get(cka::VALUE),
+        None,
+        "the value is not among the attributes"
+    );
+    // The check value has three bytes.
     assert_eq!(attributes.get(cka::CHECK_VALUE).map(<[u8]>::len), Some(3));
     let reveal = |key| alice.call(&RevealKey { key });
     let revealed = reveal(open.handle).unwrap();
     let value = Attributes::from_encoded(revealed.attributes.expose()).get(cka::VALUE);
     assert_eq!(value, Some(&[7; 16][..]));
-    for closed in [
+    for protected in [
         secret(&[7; 16]).flag(cka::SENSITIVE, true),
         secret(&[7; 16]).flag(cka::EXTRACTABLE, false),
         secret(&[7; 16]).flag(cka::TOKEN, true),
     ] {
-        let key = create(&alice, &closed).unwrap().handle;
-        assert_eq!(refusal(reveal(key)), ErrorCode::AttributeSensitive);
+        let key = create(&alice, &protected).unwrap().handle;
+        assert_eq!(error_code(reveal(key)), ErrorCode::AttributeSensitive);
     }
     let found = find(&alice, &Template::new().bytes(cka::VALUE, &[7; 16]));
-    assert!(found.is_empty(), "nobody guesses by looking");
+    assert!(found.is_empty(), "a search never matches key material");
 }
 
 #[test]
-fn copies_keep_their_key_and_may_last() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+fn copies_keep_their_key_and_can_be_token_objects() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     let original = create(&alice, &secret(&[7; 16])).unwrap().handle;
     let copy = |template: Template| {
         alice.call(&CopyObject {
@@ -229,7 +239,7 @@ fn copies_keep_their_key_and_may_last() {
             template: Attributes::from_encoded(&template.encode()),
         })
     };
-    let lasting = copy(Template::new().flag(cka::TOKEN, true)).unwrap().handle;
+    let token_copy = copy(Template::new().flag(cka::TOKEN, true)).unwrap().handle;
     let encrypt = |key| {
         let (mechanism, parameter) = (ckm::AES_ECB, Parameter::None);
         let data = &[0; 16];
@@ -240,8 +250,8 @@ fn copies_keep_their_key_and_may_last() {
             data,
         })
     };
-    let (one, two) = (encrypt(original).unwrap(), encrypt(lasting).unwrap());
+    let (one, two) = (encrypt(original).unwrap(), encrypt(token_copy).unwrap());
     assert!(one.data.matches(two.data.expose()));
     let seen = copy(Template::new().flag(cka::PRIVATE, false));
-    assert_eq!(refusal(seen), ErrorCode::AttributeReadOnly);
+    assert_eq!(error_code(seen), ErrorCode::AttributeReadOnly);
 }

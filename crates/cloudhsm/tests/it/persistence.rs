@@ -1,4 +1,4 @@
-//! What lasts, and what does not take effect before it does.
+//! Durability: changes survive a restart, and take effect only once they are stored.
 
 use std::sync::atomic::Ordering;
 
@@ -9,7 +9,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::Hsm;
 
-use crate::harness::{Bench, Template, make_aes, refusal, start};
+use crate::harness::{Harness, Template, error_code, generate_aes, start};
 
 fn encrypt(hsm: &Hsm, key: u64) -> Vec<u8> {
     let command = Encrypt {
@@ -29,44 +29,44 @@ fn count(hsm: &Hsm) -> usize {
 
 #[test]
 fn keys_are_the_same_after_a_restart() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     let before = encrypt(&alice, key);
-    let disk = bench.disk.lock().unwrap().clone();
+    let disk = harness.disk.lock().unwrap().clone();
     let again = start(disk).unwrap();
     assert_eq!(encrypt(&again.application("alice"), key), before);
 }
 
 #[test]
-fn nothing_happened_that_could_not_be_stored() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let object = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
-    bench.is_writable.store(false, Ordering::Relaxed);
-    let ended = alice.call(&DestroyObject { object });
-    assert_eq!(refusal(ended), ErrorCode::DeviceError);
+fn a_failed_commit_has_no_effect() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let object = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    harness.is_writable.store(false, Ordering::Relaxed);
+    let destroyed = alice.call(&DestroyObject { object });
+    assert_eq!(error_code(destroyed), ErrorCode::DeviceError);
     assert_eq!(count(&alice), 1);
-    bench.is_writable.store(true, Ordering::Relaxed);
+    harness.is_writable.store(true, Ordering::Relaxed);
     assert_eq!(alice.call(&DestroyObject { object }), Ok(()));
     assert_eq!(count(&alice), 0);
 }
 
 #[test]
-fn records_that_were_put_back_or_left_out_are_noticed() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let first = bench.disk.lock().unwrap().clone();
-    make_aes(&alice, Template::new().flag(cka::TOKEN, true));
-    let second = bench.disk.lock().unwrap().clone();
+fn rolled_back_or_missing_records_are_detected() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let first = harness.disk.lock().unwrap().clone();
+    generate_aes(&alice, Template::new().flag(cka::TOKEN, true));
+    let second = harness.disk.lock().unwrap().clone();
     let refused = Some(Code::AnchorRefused.number());
 
-    let mut left_out = second.clone();
-    left_out.records.pop_first();
-    assert_eq!(start(left_out).err(), refused);
-    let mut put_back = second.clone();
-    put_back.records.clone_from(&first.records);
-    assert_eq!(start(put_back).err(), refused);
+    let mut omitted = second.clone();
+    omitted.records.pop_first();
+    assert_eq!(start(omitted).err(), refused);
+    let mut rolled_back = second.clone();
+    rolled_back.records.clone_from(&first.records);
+    assert_eq!(start(rolled_back).err(), refused);
     let mut without_head = second.clone();
     without_head.head.clear();
     assert_eq!(start(without_head).err(), refused);
@@ -79,19 +79,19 @@ fn records_that_were_put_back_or_left_out_are_noticed() {
 }
 
 #[test]
-fn many_changes_at_once_are_all_there() {
-    let bench = Bench::with_users();
+fn concurrent_changes_all_persist() {
+    let harness = Harness::with_users();
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
-                let alice = bench.application("alice");
+                let alice = harness.application("alice");
                 for _ in 0..10 {
-                    make_aes(&alice, Template::new().flag(cka::TOKEN, true));
+                    generate_aes(&alice, Template::new().flag(cka::TOKEN, true));
                 }
             });
         }
     });
-    assert_eq!(count(&bench.application("alice")), 80);
-    let disk = bench.disk.lock().unwrap().clone();
+    assert_eq!(count(&harness.application("alice")), 80);
+    let disk = harness.disk.lock().unwrap().clone();
     assert_eq!(count(&start(disk).unwrap().application("alice")), 80);
 }

@@ -1,4 +1,4 @@
-//! People who sign: to log in, and to approve what others do.
+//! MFA and quorum approvals.
 
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hash::Hash;
@@ -14,9 +14,9 @@ use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::wire::List;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, PASSWORD, Template, refused};
+use crate::harness::{Harness, PASSWORD, Template, fails_with};
 
-/// Somebody with a key for signatures.
+/// A user with a registered signing key.
 struct Signer {
     role: Role,
     name: &'static str,
@@ -24,7 +24,7 @@ struct Signer {
 }
 
 impl Signer {
-    /// Registers a new key for a user who is logged in there.
+    /// Registers a new key for the user who is logged in on `hsm`.
     fn register(hsm: &Hsm, role: Role, name: &'static str, is_for_login: bool) -> Self {
         let key = PrivateKey::generate(2048).unwrap();
         let signer = Self { role, name, key };
@@ -71,8 +71,8 @@ fn token(hsm: &Hsm, service: Service, key: u64) -> Vec<u8> {
     hsm.call(&NewToken { service, key }).unwrap().data
 }
 
-fn admin(bench: &Bench, name: &str) -> Hsm {
-    let hsm = bench.stranger();
+fn admin(harness: &Harness, name: &str) -> Hsm {
+    let hsm = harness.client();
     hsm.log_in(Role::Admin, name, PASSWORD).unwrap();
     hsm
 }
@@ -87,25 +87,31 @@ fn create(hsm: &Hsm, role: Role, name: &[u8]) -> Result<(), ClientError> {
 
 #[test]
 fn two_of_three_admins_approve_each_change_of_users() {
-    let bench = Bench::with_users();
-    let first = admin(&bench, "admin");
+    let harness = Harness::with_users();
+    let first = admin(&harness, "admin");
     let set = |service, value| first.call(&SetQuorumValue { service, value });
-    assert_eq!(set(Service::Quorum, 2), refused(ErrorCode::TooFewApprovers));
+    assert_eq!(
+        set(Service::Quorum, 2),
+        fails_with(ErrorCode::TooFewApprovers)
+    );
     let one = Signer::register(&first, Role::Admin, "admin", false);
     let mut others = Vec::new();
     for name in ["second", "third"] {
         create(&first, Role::Admin, name.as_bytes()).unwrap();
         others.push(Signer::register(
-            &admin(&bench, name),
+            &admin(&harness, name),
             Role::Admin,
             name,
             false,
         ));
     }
-    // Fewer people must not be able to lower the number.
-    assert_eq!(set(Service::User, 2), refused(ErrorCode::ActionProhibited));
+    // Fewer admins than a quorum must not be able to lower it.
+    assert_eq!(
+        set(Service::User, 2),
+        fails_with(ErrorCode::ActionProhibited)
+    );
     assert_eq!(set(Service::Quorum, 2), Ok(()));
-    assert_eq!(set(Service::User, 2), refused(ErrorCode::QuorumRequired));
+    assert_eq!(set(Service::User, 2), fails_with(ErrorCode::QuorumRequired));
     approve(
         &first,
         &token(&first, Service::Quorum, 0),
@@ -115,46 +121,50 @@ fn two_of_three_admins_approve_each_change_of_users() {
     assert_eq!(set(Service::User, 2), Ok(()));
 
     let carol = || create(&first, Role::CryptoUser, b"carol");
-    assert_eq!(carol(), refused(ErrorCode::QuorumRequired));
-    let about_users = token(&first, Service::User, 0);
-    approve(&first, &about_users, &[&others[1]]).unwrap();
-    assert_eq!(carol(), refused(ErrorCode::QuorumNotMet));
-    approve(&first, &about_users, &[&others[0]]).unwrap();
-    // What is refused for another reason costs no approval.
+    assert_eq!(carol(), fails_with(ErrorCode::QuorumRequired));
+    let user_token = token(&first, Service::User, 0);
+    approve(&first, &user_token, &[&others[1]]).unwrap();
+    assert_eq!(carol(), fails_with(ErrorCode::QuorumNotMet));
+    approve(&first, &user_token, &[&others[0]]).unwrap();
+    // A command that fails for another reason consumes no approval.
     assert_eq!(
         create(&first, Role::CryptoUser, b"alice"),
-        refused(ErrorCode::ActionProhibited)
+        fails_with(ErrorCode::ActionProhibited)
     );
     assert_eq!(carol(), Ok(()));
     assert_eq!(
         create(&first, Role::CryptoUser, b"dave"),
-        refused(ErrorCode::QuorumRequired)
+        fails_with(ErrorCode::QuorumRequired)
     );
-    let again = approve(&first, &about_users, &[&one, &others[0]]);
-    assert_eq!(again, refused(ErrorCode::ApprovalInvalid), "used up");
-
-    // Another admin's approvals are no use to this one.
-    let second = admin(&bench, "second");
-    let of_second = token(&second, Service::User, 0);
+    let again = approve(&first, &user_token, &[&one, &others[0]]);
     assert_eq!(
-        approve(&first, &of_second, &[&one, &others[0]]),
-        refused(ErrorCode::ApprovalInvalid)
+        again,
+        fails_with(ErrorCode::ApprovalInvalid),
+        "already consumed"
     );
-    approve(&second, &of_second, &[&one, &others[0]]).unwrap();
+
+    // An application cannot use another's approvals.
+    let second = admin(&harness, "second");
+    let second_token = token(&second, Service::User, 0);
+    assert_eq!(
+        approve(&first, &second_token, &[&one, &others[0]]),
+        fails_with(ErrorCode::ApprovalInvalid)
+    );
+    approve(&second, &second_token, &[&one, &others[0]]).unwrap();
     assert_eq!(
         create(&first, Role::CryptoUser, b"dave"),
-        refused(ErrorCode::QuorumRequired)
+        fails_with(ErrorCode::QuorumRequired)
     );
     let waiting = first.call(&ListTokens {}).unwrap().tokens.0;
-    let shown = waiting.iter().map(|token| (&*token.user, token.approvals));
-    assert_eq!(shown.collect::<Vec<_>>(), [("second", 2)]);
+    let listed = waiting.iter().map(|token| (&*token.user, token.approvals));
+    assert_eq!(listed.collect::<Vec<_>>(), [("second", 2)]);
     first.call(&DeleteTokens { all: true }).unwrap();
     assert_eq!(
         create(&second, Role::CryptoUser, b"dave"),
-        refused(ErrorCode::QuorumRequired)
+        fails_with(ErrorCode::QuorumRequired)
     );
 
-    // Enough must remain who can approve.
+    // Enough approvers must remain.
     approve(
         &first,
         &token(&first, Service::User, 0),
@@ -172,26 +182,26 @@ fn two_of_three_admins_approve_each_change_of_users() {
     let (role, name) = (Role::Admin, b"second".as_slice());
     assert_eq!(
         first.call(&DeleteUser { role, name }),
-        refused(ErrorCode::TooFewApprovers)
+        fails_with(ErrorCode::TooFewApprovers)
     );
 }
 
 #[test]
-fn only_those_who_may_approve_do() {
-    let bench = Bench::with_users();
-    let first = admin(&bench, "admin");
+fn only_eligible_users_can_approve() {
+    let harness = Harness::with_users();
+    let first = admin(&harness, "admin");
     let one = Signer::register(&first, Role::Admin, "admin", false);
     let alice = Signer::register(
-        &bench.application("alice"),
+        &harness.application("alice"),
         Role::CryptoUser,
         "alice",
         false,
     );
-    let about_users = token(&first, Service::User, 0);
+    let user_token = token(&first, Service::User, 0);
     assert_eq!(
-        approve(&first, &about_users, &[&one, &alice]),
-        refused(ErrorCode::ApprovalInvalid),
-        "a crypto user has no say in this"
+        approve(&first, &user_token, &[&one, &alice]),
+        fails_with(ErrorCode::ApprovalInvalid),
+        "a crypto user may not approve this"
     );
     let forger = Signer {
         role: Role::Admin,
@@ -199,20 +209,23 @@ fn only_those_who_may_approve_do() {
         key: PrivateKey::generate(2048).unwrap(),
     };
     assert_eq!(
-        approve(&first, &about_users, &[&forger]),
-        refused(ErrorCode::ApprovalInvalid)
+        approve(&first, &user_token, &[&forger]),
+        fails_with(ErrorCode::ApprovalInvalid)
     );
-    let of_alice = bench.application("alice").call(&NewToken {
+    let alice_token = harness.application("alice").call(&NewToken {
         service: Service::User,
         key: 0,
     });
-    assert_eq!(of_alice.map(drop), refused(ErrorCode::UserTypeInvalid));
+    assert_eq!(
+        alice_token.map(drop),
+        fails_with(ErrorCode::UserTypeInvalid)
+    );
 }
 
 #[test]
-fn a_key_of_two_people_signs_when_both_agree() {
-    let bench = Bench::with_users();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
+fn a_quorum_key_signs_only_with_both_approvals() {
+    let harness = Harness::with_users();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
     let signers = [
         Signer::register(&alice, Role::CryptoUser, "alice", false),
         Signer::register(&bob, Role::CryptoUser, "bob", false),
@@ -240,22 +253,22 @@ fn a_key_of_two_people_signs_when_both_agree() {
         });
         signed.map(|signed| signed.data.expose().len())
     };
-    assert_eq!(sign(&bob), refused(ErrorCode::QuorumRequired));
-    let about_key = token(&bob, Service::KeyUsage, key);
-    approve(&bob, &about_key, &[&signers[0], &signers[1]]).unwrap();
-    assert_eq!(sign(&alice), refused(ErrorCode::QuorumRequired));
+    assert_eq!(sign(&bob), fails_with(ErrorCode::QuorumRequired));
+    let usage_token = token(&bob, Service::KeyUsage, key);
+    approve(&bob, &usage_token, &[&signers[0], &signers[1]]).unwrap();
+    assert_eq!(sign(&alice), fails_with(ErrorCode::QuorumRequired));
     assert_eq!(sign(&bob), Ok(32));
-    assert_eq!(sign(&bob), refused(ErrorCode::QuorumRequired));
+    assert_eq!(sign(&bob), fails_with(ErrorCode::QuorumRequired));
 
-    // A copy is made when both agree, and asks for both again.
+    // Copying needs the management quorum, and the copy inherits both quorums.
     let copy = || {
         let template = Attributes::empty();
         let object = key;
         alice.call(&CopyObject { object, template })
     };
-    assert_eq!(copy().map(drop), refused(ErrorCode::QuorumRequired));
-    let about_copy = token(&alice, Service::KeyManagement, key);
-    approve(&alice, &about_copy, &[&signers[0], &signers[1]]).unwrap();
+    assert_eq!(copy().map(drop), fails_with(ErrorCode::QuorumRequired));
+    let management_token = token(&alice, Service::KeyManagement, key);
+    approve(&alice, &management_token, &[&signers[0], &signers[1]]).unwrap();
     let copied = copy().unwrap().handle;
     let access = alice.call(&GetAccess { key: copied }).unwrap();
     assert_eq!(access.shared_with.0, ["bob"]);
@@ -263,12 +276,17 @@ fn a_key_of_two_people_signs_when_both_agree() {
 }
 
 #[test]
-fn who_must_sign_is_not_logged_in_by_the_password_alone() {
-    let bench = Bench::with_users();
-    let alice = Signer::register(&bench.application("alice"), Role::CryptoUser, "alice", true);
-    let hsm = bench.stranger();
+fn mfa_login_requires_a_signature() {
+    let harness = Harness::with_users();
+    let alice = Signer::register(
+        &harness.application("alice"),
+        Role::CryptoUser,
+        "alice",
+        true,
+    );
+    let hsm = harness.client();
     let by_password = hsm.log_in(Role::CryptoUser, "alice", PASSWORD);
-    assert_eq!(by_password, refused(ErrorCode::MfaRequired));
+    assert_eq!(by_password, fails_with(ErrorCode::MfaRequired));
     let log_in = || {
         let logged_in = hsm.call(&Login {
             role: Role::CryptoUser,
@@ -279,24 +297,24 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
         assert!(logged_in.role.0.is_empty() && logged_in.name.is_empty());
         logged_in.challenge.try_into().unwrap()
     };
-    let prove = |signature: &[u8]| {
-        let proven = hsm.call(&VerifyMfa { signature });
-        proven.map(|state| (state.role.0, state.name))
+    let verify_mfa = |signature: &[u8]| {
+        let verified = hsm.call(&VerifyMfa { signature });
+        verified.map(|state| (state.role.0, state.name))
     };
     let digest: [u8; 32] = log_in();
     assert_eq!(
-        prove(&alice.sign(&[0; 32])),
-        refused(ErrorCode::SignatureInvalid)
+        verify_mfa(&alice.sign(&[0; 32])),
+        fails_with(ErrorCode::SignatureInvalid)
     );
     let signed = alice.sign(&digest);
     assert_eq!(
-        prove(&signed),
-        refused(ErrorCode::OperationNotInitialized),
-        "one try for each challenge"
+        verify_mfa(&signed),
+        fails_with(ErrorCode::OperationNotInitialized),
+        "each challenge allows one attempt"
     );
     let signed = alice.sign(&log_in());
     let expected = (vec![Role::CryptoUser], String::from("alice"));
-    assert_eq!(prove(&signed), Ok(expected));
+    assert_eq!(verify_mfa(&signed), Ok(expected));
     let users = hsm.call(&ListUsers { after: 0 }).unwrap().users.0;
     let with_mfa = users.iter().filter(|user| user.has_mfa);
     assert_eq!(
@@ -304,8 +322,8 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
         ["alice"]
     );
 
-    // Another password changes nothing about that; an admin ends it.
-    let first = admin(&bench, "admin");
+    // A password reset keeps MFA. An admin can remove it.
+    let first = admin(&harness, "admin");
     let (role, name) = (Role::CryptoUser, b"alice".as_slice());
     first
         .call(&ChangePassword {
@@ -315,8 +333,8 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
             password: PASSWORD,
         })
         .unwrap();
-    let by_password = || bench.stranger().log_in(role, "alice", PASSWORD);
-    assert_eq!(by_password(), refused(ErrorCode::MfaRequired));
+    let by_password = || harness.client().log_in(role, "alice", PASSWORD);
+    assert_eq!(by_password(), fails_with(ErrorCode::MfaRequired));
     let without = SetMfaKey {
         role,
         name,
@@ -325,8 +343,8 @@ fn who_must_sign_is_not_logged_in_by_the_password_alone() {
         signature: &[],
     };
     assert_eq!(
-        bench.application("bob").call(&without),
-        refused(ErrorCode::UserTypeInvalid)
+        harness.application("bob").call(&without),
+        fails_with(ErrorCode::UserTypeInvalid)
     );
     assert_eq!(first.call(&without), Ok(()));
     assert_eq!(by_password(), Ok(()));

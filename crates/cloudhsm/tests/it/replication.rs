@@ -1,4 +1,4 @@
-//! Keys and users that go to another cluster of the same backup.
+//! Replication of keys and users between cloned clusters.
 
 use strongroom_hsm_api::application::{
     ChangePassword, CreateUser, ExportKeyReplica, ExportUserReplica, GetAccess, ImportKeyReplica,
@@ -8,67 +8,73 @@ use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, PASSWORD, Template, make_aes, refused, start};
+use crate::harness::{Harness, PASSWORD, Template, fails_with, generate_aes, start};
 
-fn admin(bench: &Bench) -> Hsm {
-    let admin = bench.stranger();
+fn admin(harness: &Harness) -> Hsm {
+    let admin = harness.client();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     admin
 }
 
-fn give(hsm: &Hsm, key: u64) -> Vec<u8> {
+fn export(hsm: &Hsm, key: u64) -> Vec<u8> {
     hsm.call(&ExportKeyReplica { key }).unwrap().sealed
 }
 
-fn take(hsm: &Hsm, sealed: &[u8]) -> Result<u64, ClientError> {
+fn import(hsm: &Hsm, sealed: &[u8]) -> Result<u64, ClientError> {
     hsm.call(&ImportKeyReplica { sealed }).map(|key| key.handle)
 }
 
 #[test]
-fn a_key_is_its_owners_in_the_other_cluster_too() {
-    let bench = Bench::with_users();
-    let clone = start(bench.disk.lock().unwrap().clone()).unwrap();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+fn a_replica_keeps_its_owner_and_sharers() {
+    let harness = Harness::with_users();
+    let clone = start(harness.disk.lock().unwrap().clone()).unwrap();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
     alice.call(&ShareKey { key, name: b"bob" }).unwrap();
     assert_eq!(
         bob.call(&ExportKeyReplica { key }).map(drop),
-        refused(ErrorCode::ActionProhibited)
+        fails_with(ErrorCode::ActionProhibited)
     );
-    let sealed = give(&alice, key);
-    let (there, stranger) = (clone.application("alice"), clone.application("bob"));
+    let sealed = export(&alice, key);
+    let (there, other_user) = (clone.application("alice"), clone.application("bob"));
     assert_eq!(
-        take(&stranger, &sealed),
-        refused(ErrorCode::KeyHandleInvalid)
+        import(&other_user, &sealed),
+        fails_with(ErrorCode::KeyHandleInvalid)
     );
-    assert_eq!(take(&there, &sealed), Ok(key));
-    assert_eq!(take(&there, &sealed), refused(ErrorCode::ActionProhibited));
+    assert_eq!(import(&there, &sealed), Ok(key));
+    assert_eq!(
+        import(&there, &sealed),
+        fails_with(ErrorCode::ActionProhibited)
+    );
     assert_eq!(
         there.call(&GetAccess { key }).unwrap().shared_with.0,
         ["bob"]
     );
 
-    // Neither changed bytes nor what is for another cluster.
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
-    let mut changed = give(&alice, key);
+    // An altered replica is rejected, and so is one from an unrelated cluster.
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    let mut changed = export(&alice, key);
     changed[40] ^= 1;
-    assert_eq!(take(&there, &changed), refused(ErrorCode::DataInvalid));
-    let other = Bench::with_users().application("alice");
+    assert_eq!(import(&there, &changed), fails_with(ErrorCode::DataInvalid));
+    let other = Harness::with_users().application("alice");
     assert_eq!(
-        take(&other, &give(&alice, key)),
-        refused(ErrorCode::DataInvalid)
+        import(&other, &export(&alice, key)),
+        fails_with(ErrorCode::DataInvalid)
     );
-    // Admins move keys that they cannot use.
-    assert_eq!(take(&admin(&clone), &give(&admin(&bench), key)), Ok(key));
-    let events = bench.disk.lock().unwrap().events.clone();
+    // Admins can replicate keys that they cannot use.
+    assert_eq!(
+        import(&admin(&clone), &export(&admin(&harness), key)),
+        Ok(key)
+    );
+    let events = harness.disk.lock().unwrap().events.clone();
     assert!(events.contains(&("CN_EXTRACT_MASKED_OBJECT_USER".into(), 0)));
 }
 
 #[test]
-fn a_user_of_the_same_name_is_somebody_else() {
-    let bench = Bench::with_users();
-    let clone = start(bench.disk.lock().unwrap().clone()).unwrap();
-    let (here, there) = (admin(&bench), admin(&clone));
+fn users_are_matched_by_id_not_by_name() {
+    let harness = Harness::with_users();
+    let clone = start(harness.disk.lock().unwrap().clone()).unwrap();
+    let (here, there) = (admin(&harness), admin(&clone));
     let create = |admin: &Hsm, name| {
         let (role, password) = (Role::CryptoUser, PASSWORD);
         admin
@@ -83,16 +89,16 @@ fn a_user_of_the_same_name_is_somebody_else() {
     create(&here, b"dora");
     create(&there, b"dora");
     let key = |user| {
-        make_aes(
-            &bench.application(user),
+        generate_aes(
+            &harness.application(user),
             Template::new().flag(cka::TOKEN, true),
         )
     };
-    let (of_carol, of_dora) = (key("carol").handle, key("dora").handle);
-    for key in [of_carol, of_dora] {
+    let (carol_key, dora_key) = (key("carol").handle, key("dora").handle);
+    for key in [carol_key, dora_key] {
         assert_eq!(
-            take(&there, &give(&here, key)),
-            refused(ErrorCode::ArgumentsBad)
+            import(&there, &export(&here, key)),
+            fails_with(ErrorCode::ArgumentsBad)
         );
     }
     let user = |name| {
@@ -103,18 +109,18 @@ fn a_user_of_the_same_name_is_somebody_else() {
             .map(|user| user.name)
     };
     assert_eq!(user(b"carol"), Ok("carol".to_owned()));
-    assert_eq!(user(b"dora"), refused(ErrorCode::ActionProhibited));
-    assert_eq!(take(&there, &give(&here, of_carol)), Ok(of_carol));
-    // With the password that she has.
+    assert_eq!(user(b"dora"), fails_with(ErrorCode::ActionProhibited));
+    assert_eq!(import(&there, &export(&here, carol_key)), Ok(carol_key));
+    // The replicated user keeps her password.
     clone.application("carol");
 }
 
 #[test]
-fn a_login_counts_in_another_cluster_only_with_the_same_password() {
-    let bench = Bench::with_users();
-    let clone = start(bench.disk.lock().unwrap().clone()).unwrap();
-    for (bench, password) in [(&bench, b"password of one"), (&clone, b"password of two")] {
-        let changed = admin(bench).call(&ChangePassword {
+fn a_ticket_restores_a_login_in_a_clone_only_with_the_same_password() {
+    let harness = Harness::with_users();
+    let clone = start(harness.disk.lock().unwrap().clone()).unwrap();
+    for (harness, password) in [(&harness, b"password of one"), (&clone, b"password of two")] {
+        let changed = admin(harness).call(&ChangePassword {
             role: Role::CryptoUser,
             name: b"alice",
             current: b"",
@@ -122,15 +128,15 @@ fn a_login_counts_in_another_cluster_only_with_the_same_password() {
         });
         changed.unwrap();
     }
-    let alice = bench.stranger_at(vec![
-        strongroom_hsm_client::Endpoint::Socket(bench.socket()),
+    let alice = harness.client_at(vec![
+        strongroom_hsm_client::Endpoint::Socket(harness.socket()),
         strongroom_hsm_client::Endpoint::Socket(clone.socket()),
     ]);
     alice
         .log_in(Role::CryptoUser, "alice", b"password of one")
         .or_else(|_| alice.log_in(Role::CryptoUser, "alice", b"password of two"))
         .unwrap();
-    // She is logged in at one of them, and nobody at the other, which has the ticket, too.
+    // Both clusters receive the ticket, but it restores the login in only one.
     let logged_in = alice.greet_all();
     let names = logged_in
         .iter()

@@ -1,4 +1,4 @@
-//! Keys that several users have, and what admins see of them.
+//! Shared keys, and the access that admins have to keys.
 
 use strongroom_hsm_api::application::{
     DestroyObject, FindObjects, GetAccess, ListKeys, Role, SetTrusted, ShareKey, UnshareKey,
@@ -9,29 +9,32 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, PASSWORD, Template, make_aes, refused, start};
+use crate::harness::{Harness, PASSWORD, Template, fails_with, generate_aes, start};
 
-fn sees(hsm: &Hsm) -> usize {
+fn count_visible(hsm: &Hsm) -> usize {
     let template = Attributes::empty();
     let found = hsm.call(&FindObjects { template, after: 0 });
     found.unwrap().objects.0.len()
 }
 
 #[test]
-fn a_shared_key_is_used_until_its_owner_ends_that() {
-    let bench = Bench::with_users();
-    let (alice, bob) = (bench.application("alice"), bench.application("bob"));
-    let key = make_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
-    assert_eq!(sees(&bob), 0);
+fn a_shared_key_is_available_until_it_is_unshared() {
+    let harness = Harness::with_users();
+    let (alice, bob) = (harness.application("alice"), harness.application("bob"));
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    assert_eq!(count_visible(&bob), 0);
     let share = |hsm: &Hsm, name| hsm.call(&ShareKey { key, name });
-    assert_eq!(share(&alice, b"nobody"), refused(ErrorCode::ArgumentsBad));
-    assert_eq!(share(&alice, b"alice"), refused(ErrorCode::ArgumentsBad));
-    assert_eq!(share(&bob, b"bob"), refused(ErrorCode::KeyHandleInvalid));
+    assert_eq!(
+        share(&alice, b"nobody"),
+        fails_with(ErrorCode::ArgumentsBad)
+    );
+    assert_eq!(share(&alice, b"alice"), fails_with(ErrorCode::ArgumentsBad));
+    assert_eq!(share(&bob, b"bob"), fails_with(ErrorCode::KeyHandleInvalid));
     assert_eq!(share(&alice, b"bob"), Ok(()));
-    assert_eq!(sees(&bob), 1);
+    assert_eq!(count_visible(&bob), 1);
     assert_eq!(
         bob.call(&DestroyObject { object: key }),
-        refused(ErrorCode::ActionProhibited)
+        fails_with(ErrorCode::ActionProhibited)
     );
     let access = bob.call(&GetAccess { key }).unwrap();
     assert_eq!(
@@ -39,56 +42,56 @@ fn a_shared_key_is_used_until_its_owner_ends_that() {
         ("alice".into(), vec!["bob".into()])
     );
 
-    // It is stored.
-    let again = start(bench.disk.lock().unwrap().clone()).unwrap();
-    assert_eq!(sees(&again.application("bob")), 1);
+    // The sharing survives a restart.
+    let again = start(harness.disk.lock().unwrap().clone()).unwrap();
+    assert_eq!(count_visible(&again.application("bob")), 1);
 
     assert_eq!(alice.call(&UnshareKey { key, name: b"bob" }), Ok(()));
-    assert_eq!(sees(&bob), 0);
+    assert_eq!(count_visible(&bob), 0);
 }
 
 #[test]
 fn admins_trust_keys_that_they_cannot_use() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let lasting = || Template::new().flag(cka::TOKEN, true);
-    let wrapping = make_aes(&alice, lasting()).handle;
-    let careful = lasting()
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let token_key = || Template::new().flag(cka::TOKEN, true);
+    let wrapping = generate_aes(&alice, token_key()).handle;
+    let needs_trusted = token_key()
         .flag(cka::EXTRACTABLE, true)
         .flag(cka::WRAP_WITH_TRUSTED, true);
-    let careful = make_aes(&alice, careful).handle;
+    let needs_trusted = generate_aes(&alice, needs_trusted).handle;
     let wrap = || -> Result<usize, ClientError> {
         let wrapped = alice.call(&WrapKey {
             mechanism: ckm::AES_KEY_WRAP_KWP,
             parameter: Parameter::None,
             wrapping,
-            key: careful,
+            key: needs_trusted,
         });
         Ok(wrapped?.data.expose().len())
     };
-    assert_eq!(wrap(), refused(ErrorCode::KeyNotWrappable));
+    assert_eq!(wrap(), fails_with(ErrorCode::KeyNotWrappable));
     let trust = |hsm: &Hsm| {
         hsm.call(&SetTrusted {
             key: wrapping,
             is_trusted: true,
         })
     };
-    assert_eq!(trust(&alice), refused(ErrorCode::UserTypeInvalid));
-    let admin = bench.stranger();
+    assert_eq!(trust(&alice), fails_with(ErrorCode::UserTypeInvalid));
+    let admin = harness.client();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
-    assert_eq!(sees(&admin), 0);
+    assert_eq!(count_visible(&admin), 0);
     let mut keys = admin.call(&ListKeys { after: 0 }).unwrap().keys.0;
-    keys.retain(|key| key.handle == wrapping || key.handle == careful);
+    keys.retain(|key| key.handle == wrapping || key.handle == needs_trusted);
     assert_eq!(keys.len(), 2);
     assert_eq!(trust(&admin), Ok(()));
     assert_eq!(wrap(), Ok(40));
 }
 
 #[test]
-fn a_quorum_that_nobody_could_reach_is_refused() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
-    let make = |share_with: &[u8], manage, use_| {
+fn an_unreachable_quorum_is_rejected() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let generate = |share_with: &[u8], manage, use_| {
         let template = Template::new()
             .flag(cka::TOKEN, true)
             .number(cka::VALUE_LEN, 32)
@@ -96,21 +99,21 @@ fn a_quorum_that_nobody_could_reach_is_refused() {
             .number(cka::MANAGE_QUORUM, manage)
             .number(cka::USE_QUORUM, use_)
             .encode();
-        let made = alice.call(&strongroom_hsm_api::application::GenerateKey {
+        let generated = alice.call(&strongroom_hsm_api::application::GenerateKey {
             mechanism: ckm::AES_KEY_GEN,
             parameter: Parameter::None,
             template: Attributes::from_encoded(&template),
         });
-        made.map(|key| key.handle)
+        generated.map(|key| key.handle)
     };
-    let invalid = refused(ErrorCode::AttributeValueInvalid);
-    assert_eq!(make(b"", 2, 2), invalid, "alice alone");
-    assert_eq!(make(b"bob", 2, 0), invalid, "both or none");
-    assert_eq!(make(b"bob", 3, 2), invalid, "two people");
-    assert_eq!(make(b"bob,carol", 2, 2), invalid, "there is no carol");
-    let key = make(b"bob", 2, 2).unwrap();
-    // Else nobody could change it any more; but first somebody must approve.
+    let invalid = fails_with(ErrorCode::AttributeValueInvalid);
+    assert_eq!(generate(b"", 2, 2), invalid, "only one user");
+    assert_eq!(generate(b"bob", 2, 0), invalid, "both or none");
+    assert_eq!(generate(b"bob", 3, 2), invalid, "only two users");
+    assert_eq!(generate(b"bob,carol", 2, 2), invalid, "there is no carol");
+    let key = generate(b"bob", 2, 2).unwrap();
+    // Unsharing would make the quorum unreachable, but the missing approval is reported first.
     let unshare = alice.call(&UnshareKey { key, name: b"bob" });
-    assert_eq!(unshare, refused(ErrorCode::QuorumRequired));
-    assert!(make(b"", 0, 0).is_ok());
+    assert_eq!(unshare, fails_with(ErrorCode::QuorumRequired));
+    assert!(generate(b"", 0, 0).is_ok());
 }

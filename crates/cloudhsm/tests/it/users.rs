@@ -1,4 +1,4 @@
-//! Who may log in, and what wrong passwords cost.
+//! Logins, lockout and user management.
 
 use std::sync::atomic::Ordering;
 
@@ -10,50 +10,55 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Bench, Disk, PASSWORD, Template, make_aes, refusal, refused, start};
+use crate::harness::{
+    Disk, Harness, PASSWORD, Template, error_code, fails_with, generate_aes, start,
+};
 
 fn log_in(hsm: &Hsm, name: &str, password: &[u8]) -> Result<(), ClientError> {
     hsm.log_in(Role::CryptoUser, name, password)
 }
 
 #[test]
-fn anyone_activates_a_cluster_but_once() {
-    let bench = start(Disk::default()).unwrap();
-    let hsm = bench.stranger();
+fn activation_needs_no_login_and_succeeds_once() {
+    let harness = start(Disk::default()).unwrap();
+    let hsm = harness.client();
     assert!(!hsm.greet().unwrap().is_activated);
     let activate = |password| hsm.call(&Activate { password });
-    assert_eq!(activate(b"short"), refused(ErrorCode::PinLengthRange));
+    assert_eq!(activate(b"short"), fails_with(ErrorCode::PinLengthRange));
     assert_eq!(activate(PASSWORD), Ok(()));
     assert!(hsm.greet().unwrap().is_activated);
-    assert_eq!(activate(PASSWORD), refused(ErrorCode::UserAlreadyLoggedIn));
+    assert_eq!(
+        activate(PASSWORD),
+        fails_with(ErrorCode::UserAlreadyLoggedIn)
+    );
 }
 
 #[test]
 fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
-    let bench = Bench::with_users();
-    let hsm = bench.stranger();
+    let harness = Harness::with_users();
+    let hsm = harness.client();
     for _ in 0..5 {
         assert_eq!(
             log_in(&hsm, "alice", b"wrong"),
-            refused(ErrorCode::PinIncorrect)
+            fails_with(ErrorCode::PinIncorrect)
         );
     }
     assert_eq!(
         log_in(&hsm, "alice", PASSWORD),
-        refused(ErrorCode::PinLocked)
+        fails_with(ErrorCode::PinLocked)
     );
     assert_eq!(
         log_in(&hsm, "bob", PASSWORD),
         Ok(()),
         "only alice is locked"
     );
-    // The counter is stored: another HSM with the same records knows.
-    let disk = bench.disk.lock().unwrap().clone();
+    // The counter is stored, so the lockout survives a restart.
+    let disk = harness.disk.lock().unwrap().clone();
     let again = start(disk).unwrap();
-    let answer = log_in(&again.stranger(), "alice", PASSWORD);
-    assert_eq!(answer, refused(ErrorCode::PinLocked));
+    let outcome = log_in(&again.client(), "alice", PASSWORD);
+    assert_eq!(outcome, fails_with(ErrorCode::PinLocked));
 
-    let admin = bench.stranger();
+    let admin = harness.client();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     let change = ChangePassword {
         role: Role::CryptoUser,
@@ -62,21 +67,21 @@ fn five_wrong_passwords_lock_a_user_until_an_admin_sets_another() {
         password: b"another one",
     };
     assert_eq!(admin.call(&change), Ok(()));
-    assert_eq!(log_in(&bench.stranger(), "alice", b"another one"), Ok(()));
-    let events = bench.disk.lock().unwrap().events.clone();
+    assert_eq!(log_in(&harness.client(), "alice", b"another one"), Ok(()));
+    let events = harness.disk.lock().unwrap().events.clone();
     let wrong = (String::from("CN_LOGIN"), ErrorCode::PinIncorrect.number());
     assert_eq!(events.iter().filter(|event| **event == wrong).count(), 5);
 }
 
 #[test]
-fn a_right_password_forgives_wrong_ones() {
-    let bench = Bench::with_users();
+fn a_correct_password_resets_the_attempt_counter() {
+    let harness = Harness::with_users();
     for _ in 0..3 {
-        let hsm = bench.stranger();
+        let hsm = harness.client();
         for _ in 0..4 {
             assert_eq!(
                 log_in(&hsm, "alice", b"wrong"),
-                refused(ErrorCode::PinIncorrect)
+                fails_with(ErrorCode::PinIncorrect)
             );
         }
         assert_eq!(
@@ -88,34 +93,34 @@ fn a_right_password_forgives_wrong_ones() {
 }
 
 #[test]
-fn many_programs_log_in_at_once_without_locking_their_user() {
-    let bench = Bench::with_users();
+fn concurrent_logins_do_not_lock_their_user() {
+    let harness = Harness::with_users();
     std::thread::scope(|scope| {
         for _ in 0..12 {
-            scope.spawn(|| assert_eq!(log_in(&bench.stranger(), "alice", PASSWORD), Ok(())));
+            scope.spawn(|| assert_eq!(log_in(&harness.client(), "alice", PASSWORD), Ok(())));
         }
     });
 }
 
 #[test]
-fn users_who_are_made_at_once_are_all_there() {
-    let bench = Bench::with_users();
+fn concurrently_created_users_all_exist() {
+    let harness = Harness::with_users();
     let names: Vec<_> = (0..16).map(|number| format!("user{number:02}")).collect();
     std::thread::scope(|scope| {
         for name in &names {
             scope.spawn(|| {
-                let admin = bench.stranger();
+                let admin = harness.client();
                 admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
-                let made = admin.call(&CreateUser {
+                let created = admin.call(&CreateUser {
                     role: Role::CryptoUser,
                     name: name.as_bytes(),
                     password: PASSWORD,
                 });
-                assert_eq!(made, Ok(()));
+                assert_eq!(created, Ok(()));
             });
         }
     });
-    let users = bench.stranger().call(&ListUsers { after: 0 });
+    let users = harness.client().call(&ListUsers { after: 0 });
     let mut found: Vec<_> = users
         .unwrap()
         .users
@@ -130,21 +135,21 @@ fn users_who_are_made_at_once_are_all_there() {
 
 #[test]
 fn no_password_is_compared_while_attempts_cannot_be_stored() {
-    let bench = Bench::with_users();
-    bench.is_writable.store(false, Ordering::Relaxed);
+    let harness = Harness::with_users();
+    harness.is_writable.store(false, Ordering::Relaxed);
     for password in [PASSWORD, b"wrong"] {
-        let answer = log_in(&bench.stranger(), "alice", password);
-        assert_eq!(answer, refused(ErrorCode::DeviceError));
+        let outcome = log_in(&harness.client(), "alice", password);
+        assert_eq!(outcome, fails_with(ErrorCode::DeviceError));
     }
-    bench.is_writable.store(true, Ordering::Relaxed);
-    assert_eq!(log_in(&bench.stranger(), "alice", PASSWORD), Ok(()));
+    harness.is_writable.store(true, Ordering::Relaxed);
+    assert_eq!(log_in(&harness.client(), "alice", PASSWORD), Ok(()));
 }
 
 #[test]
-fn a_new_password_ends_what_the_old_one_opened() {
-    let bench = Bench::with_users();
-    let (one, two) = (bench.application("alice"), bench.application("alice"));
-    make_aes(&one, Template::new().flag(cka::TOKEN, true));
+fn a_password_change_ends_existing_logins() {
+    let harness = Harness::with_users();
+    let (one, two) = (harness.application("alice"), harness.application("alice"));
+    generate_aes(&one, Template::new().flag(cka::TOKEN, true));
     let count = |hsm: &Hsm| {
         let template = Attributes::empty();
         let found = hsm.call(&FindObjects { template, after: 0 });
@@ -159,16 +164,16 @@ fn a_new_password_ends_what_the_old_one_opened() {
     };
     assert_eq!(
         one.call(&change(b"wrong")),
-        refused(ErrorCode::PinIncorrect)
+        fails_with(ErrorCode::PinIncorrect)
     );
     assert_eq!(one.call(&change(PASSWORD)), Ok(()));
     assert_eq!((count(&one), count(&two)), (0, 0));
 }
 
 #[test]
-fn who_guesses_the_present_password_is_locked_out() {
-    let bench = Bench::with_users();
-    let alice = bench.application("alice");
+fn wrong_current_passwords_cause_a_lockout() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
     let guess = |current| {
         alice.call(&ChangePassword {
             role: Role::CryptoUser,
@@ -178,17 +183,17 @@ fn who_guesses_the_present_password_is_locked_out() {
         })
     };
     for _ in 0..ATTEMPTS_MAX {
-        assert_eq!(guess(b"wrong"), refused(ErrorCode::PinIncorrect));
+        assert_eq!(guess(b"wrong"), fails_with(ErrorCode::PinIncorrect));
     }
-    assert_eq!(guess(PASSWORD), refused(ErrorCode::PinLocked));
+    assert_eq!(guess(PASSWORD), fails_with(ErrorCode::PinLocked));
 }
 
 #[test]
 fn a_new_user_inherits_nothing_from_a_deleted_one() {
-    let bench = Bench::with_users();
-    let admin = bench.stranger();
+    let harness = Harness::with_users();
+    let admin = harness.client();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
-    let bob = bench.application("bob");
+    let bob = harness.application("bob");
     let role = Role::CryptoUser;
     admin.call(&DeleteUser { role, name: b"bob" }).unwrap();
     let (name, password) = (b"carol".as_slice(), PASSWORD);
@@ -199,16 +204,16 @@ fn a_new_user_inherits_nothing_from_a_deleted_one() {
             password,
         })
         .unwrap();
-    let carol = bench.application("carol");
-    let key = make_aes(&carol, Template::new().flag(cka::TOKEN, true)).handle;
+    let carol = harness.application("carol");
+    let key = generate_aes(&carol, Template::new().flag(cka::TOKEN, true)).handle;
     let seen = bob.call(&GetObject { object: key });
-    assert_eq!(refusal(seen), ErrorCode::ObjectHandleInvalid);
+    assert_eq!(error_code(seen), ErrorCode::ObjectHandleInvalid);
 }
 
 #[test]
-fn admins_make_users_and_use_no_keys() {
-    let bench = Bench::with_users();
-    let (alice, admin) = (bench.application("alice"), bench.stranger());
+fn only_admins_manage_users() {
+    let harness = Harness::with_users();
+    let (alice, admin) = (harness.application("alice"), harness.client());
     let create = |name| CreateUser {
         role: Role::CryptoUser,
         name,
@@ -216,56 +221,59 @@ fn admins_make_users_and_use_no_keys() {
     };
     assert_eq!(
         alice.call(&create(b"carol")),
-        refused(ErrorCode::UserTypeInvalid)
+        fails_with(ErrorCode::UserTypeInvalid)
     );
     assert_eq!(
         admin.call(&create(b"carol")),
-        refused(ErrorCode::UserNotLoggedIn)
+        fails_with(ErrorCode::UserNotLoggedIn)
     );
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     assert_eq!(admin.call(&create(b"carol")), Ok(()));
     assert_eq!(
         admin.call(&create(b"CAROL")),
-        refused(ErrorCode::ActionProhibited)
+        fails_with(ErrorCode::ActionProhibited)
     );
     assert_eq!(
         admin.call(&create(b"no name")),
-        refused(ErrorCode::ArgumentsBad)
+        fails_with(ErrorCode::ArgumentsBad)
     );
-    let users = bench
-        .stranger()
+    let users = harness
+        .client()
         .call(&ListUsers { after: 0 })
         .unwrap()
         .users;
     let names: Vec<_> = users.0.iter().map(|user| user.name.as_str()).collect();
     assert_eq!(names, ["admin", "alice", "bob", "carol"]);
 
-    make_aes(&alice, Template::new().flag(cka::TOKEN, true));
+    generate_aes(&alice, Template::new().flag(cka::TOKEN, true));
     let delete = |name| DeleteUser {
         role: Role::CryptoUser,
         name,
     };
     let owner_of_a_key = admin.call(&delete(b"alice"));
-    assert_eq!(owner_of_a_key, refused(ErrorCode::ActionProhibited));
+    assert_eq!(owner_of_a_key, fails_with(ErrorCode::ActionProhibited));
     assert_eq!(admin.call(&delete(b"carol")), Ok(()));
     assert_eq!(
         admin.call(&delete(b"carol")),
-        refused(ErrorCode::ArgumentsBad)
+        fails_with(ErrorCode::ArgumentsBad)
     );
 }
 
 #[test]
-fn no_password_goes_to_another_hsm() {
-    let bench = Bench::with_users();
-    let hsm = bench.stranger_who_expects([1; 32]);
+fn no_password_is_sent_to_an_unauthenticated_hsm() {
+    let harness = Harness::with_users();
+    let hsm = harness.client_pinning([1; 32]);
     assert_eq!(
         log_in(&hsm, "alice", PASSWORD),
         Err(ClientError::Unreachable)
     );
-    let events = bench.disk.lock().unwrap().events.len();
-    assert_eq!(events, 4, "three users were made, and the admin logged in");
+    let events = harness.disk.lock().unwrap().events.len();
     assert_eq!(
-        refusal(log_in(&bench.stranger(), "nobody", PASSWORD)),
+        events, 4,
+        "three users were created, and the admin logged in"
+    );
+    assert_eq!(
+        error_code(log_in(&harness.client(), "nobody", PASSWORD)),
         ErrorCode::PinIncorrect
     );
 }

@@ -1,4 +1,4 @@
-//! What applications and HSMs say to each other.
+//! The encoding of the application protocol.
 
 use proptest::prelude::*;
 use strongroom_hsm_api::application::{self as api, Command, is_retryable};
@@ -9,7 +9,7 @@ use strongroom_hsm_api::mechanism::{self as ckm, Hash, KdfInput, Oaep, Parameter
 use strongroom_hsm_api::wire::{List, Malformed, decode, encode};
 
 #[test]
-fn tables_have_no_number_twice_and_mechanisms_are_in_order() {
+fn command_numbers_are_unique_and_mechanisms_are_sorted() {
     for table in [api::TABLE, control::TABLE] {
         let mut numbers: Vec<u8> = table.iter().map(|(number, _)| *number).collect();
         numbers.dedup();
@@ -21,7 +21,7 @@ fn tables_have_no_number_twice_and_mechanisms_are_in_order() {
 }
 
 #[test]
-fn only_commands_that_leave_nothing_behind_are_repeated() {
+fn mutating_commands_are_not_retryable() {
     assert!(is_retryable(api::Sign::NUMBER));
     for number in [
         api::Login::NUMBER,
@@ -33,20 +33,20 @@ fn only_commands_that_leave_nothing_behind_are_repeated() {
 }
 
 #[test]
-fn refusals_are_the_numbers_of_the_standard() {
+fn error_codes_match_pkcs11() {
     // PKCS#11 3.1, pkcs11t.h.
-    for (refusal, number) in [
+    for (code, number) in [
         (ErrorCode::PinIncorrect, 0xa0),
         (ErrorCode::KeyHandleInvalid, 0x60),
         (ErrorCode::UserNotLoggedIn, 0x101),
         (ErrorCode::MechanismParamInvalid, 0x71),
     ] {
-        assert_eq!(refusal.number(), number);
+        assert_eq!(code.number(), number);
     }
 }
 
 #[test]
-fn attributes_are_ordered_and_of_their_kind() {
+fn attributes_must_be_ordered_and_well_typed() {
     let mut set = AttributeSet::default();
     set.set_flag(cka::TOKEN, true);
     set.set_number(cka::CLASS, 4);
@@ -82,7 +82,7 @@ fn attributes_are_ordered_and_of_their_kind() {
 }
 
 #[test]
-fn parameters_come_back_as_they_were() {
+fn parameters_round_trip() {
     let oaep = Oaep {
         hash: Hash::Sha256,
         mask: Hash::Sha1,
@@ -153,8 +153,8 @@ proptest! {
         if let Ok(attributes) = Attributes::read(&bytes) {
             prop_assert_eq!(AttributeSet::from_attributes(attributes).encode(), bytes.clone());
         }
-        let known = Attributes::from_encoded(&bytes);
-        let _ = (known.iter().count(), known.number(cka::CLASS), known.flag(cka::TOKEN));
+        let unchecked = Attributes::from_encoded(&bytes);
+        let _ = (unchecked.iter().count(), unchecked.number(cka::CLASS), unchecked.flag(cka::TOKEN));
         let _ = decode::<Parameter<'_>>(&bytes);
         let _ = decode::<api::GenerateKeyPair<'_>>(&bytes);
         let _ = decode::<api::Greet<'_>>(&bytes);

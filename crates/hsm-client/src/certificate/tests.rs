@@ -4,7 +4,7 @@ use std::process::Command;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer};
 
-use super::proves;
+use super::certifies;
 
 fn openssl(folder: &Path, arguments: &str) {
     let arguments = arguments.split(' ');
@@ -26,9 +26,9 @@ fn certificate(folder: &Path, name: &str) -> Vec<u8> {
         .to_vec()
 }
 
-/// A request as the HSM makes it, signed as AWS's guide says, by keys and hashes of all kinds.
+/// Signs a request like the HSM's, following AWS's guide, with several CA key types and hashes.
 #[test]
-fn certificates_of_openssl_prove_their_key_alone() {
+fn openssl_certificates_certify_only_their_own_key() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let subject = "-subj /CN=cluster";
@@ -65,21 +65,21 @@ fn certificates_of_openssl_prove_their_key_alone() {
             certificate(folder, "cluster.crt"),
             certificate(folder, "ca.crt"),
         );
-        assert!(proves(&cluster, key.as_ref(), &ca), "{key_pair} {hash}");
-        // Another key, another authority, and one changed byte.
-        assert!(!proves(&cluster, &ca, &ca));
-        assert!(!proves(&cluster, key.as_ref(), &cluster));
-        for endpoint in [20, cluster.len() / 2, cluster.len() - 1] {
+        assert!(certifies(&cluster, key.as_ref(), &ca), "{key_pair} {hash}");
+        // A different key, a different CA and an altered byte all fail.
+        assert!(!certifies(&cluster, &ca, &ca));
+        assert!(!certifies(&cluster, key.as_ref(), &cluster));
+        for offset in [20, cluster.len() / 2, cluster.len() - 1] {
             let mut changed = cluster.clone();
-            changed[endpoint] ^= 1;
-            assert!(!proves(&changed, key.as_ref(), &ca), "byte {endpoint}");
+            changed[offset] ^= 1;
+            assert!(!certifies(&changed, key.as_ref(), &ca), "byte {offset}");
         }
     }
 }
 
 #[test]
-fn nothing_is_no_certificate() {
+fn malformed_certificates_are_rejected() {
     for bytes in [[].as_slice(), &[0x30, 0], &[0x30, 0x80], &[0xff; 40]] {
-        assert!(!proves(bytes, bytes, bytes));
+        assert!(!certifies(bytes, bytes, bytes));
     }
 }

@@ -23,7 +23,7 @@ fn read(text: &str) -> Result<Configuration, ConfigurationError> {
 }
 
 #[test]
-fn sockets_lie_beside_the_file_unless_it_says_where() {
+fn relative_sockets_are_resolved_against_the_file() {
     let key = "07".repeat(32);
     let text = format!(
         "[[cluster]]\nname = \"one\"\nsocket = \"a.sock\"\nkey = \"{key}\"\n\
@@ -51,7 +51,7 @@ fn sockets_lie_beside_the_file_unless_it_says_where() {
 }
 
 #[test]
-fn without_a_key_it_must_be_the_same_user() {
+fn trust_defaults_to_the_same_user() {
     let clusters = read("[[cluster]]\nname = \"a\"\nsocket = \"b\"")
         .unwrap()
         .clusters;
@@ -59,7 +59,7 @@ fn without_a_key_it_must_be_the_same_user() {
 }
 
 #[test]
-fn what_is_wrong_is_said() {
+fn errors_name_their_cause() {
     for (text, expected) in [
         (
             "[[cluster]]\nname = \"a\"\nsocket = \"b\"\nkey = \"07\"",

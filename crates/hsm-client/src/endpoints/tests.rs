@@ -5,14 +5,14 @@ use super::in_order;
 use crate::Endpoint;
 
 #[test]
-fn the_present_hsm_comes_first_and_every_other_once() {
+fn the_current_hsm_comes_first_and_none_repeats() {
     let endpoints = ["a:1", "b:1", "c:1"].map(|address| Endpoint::Address {
         address: address.to_owned(),
         cluster: None,
     });
-    for present in &endpoints {
-        let order = in_order(&endpoints, Some(Arc::new(present.clone())));
-        assert_eq!(*order[0], *present);
+    for current in &endpoints {
+        let order = in_order(&endpoints, Some(Arc::new(current.clone())));
+        assert_eq!(*order[0], *current);
         let mut all: Vec<_> = order
             .iter()
             .map(|endpoint| format!("{endpoint:?}"))
@@ -24,7 +24,7 @@ fn the_present_hsm_comes_first_and_every_other_once() {
 }
 
 #[test]
-fn a_folder_has_the_sockets_that_are_in_it_now() {
+fn a_folder_expands_to_its_current_sockets() {
     let folder = tempfile::tempdir().unwrap();
     let endpoints = [Endpoint::Socket(folder.path().to_owned())];
     assert!(in_order(&endpoints, None).is_empty());

@@ -1,4 +1,4 @@
-//! Keys that were stored without locks keep a way to open their wrapped keys.
+//! Keys that were stored without locks can still unwrap the keys wrapped under them.
 
 use strongroom_hsm_api::attribute::{class, key_type};
 use strongroom_hsm_api::mechanism::AES_CBC_PAD;
