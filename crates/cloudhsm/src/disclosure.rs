@@ -162,9 +162,8 @@ pub(crate) fn check_integrity(
                 Ok(())
             }
             // Naming GCM is not consent to short tags from every user of the key.
-            _ if names_mechanisms(key)
-                && (can_decrypt(caller, key)
-                    || is_owner(caller, key) && !key.is_locked(cka::ALLOWED_MECHANISMS)) =>
+            _ if names_mechanisms(key) && can_decrypt(caller, key)
+                || chose_mechanisms(caller, key) =>
             {
                 Ok(())
             }
@@ -196,6 +195,12 @@ fn can_decrypt(caller: Caller, key: &Object) -> bool {
     let can_enable = key.flag(cka::MODIFIABLE) && !key.is_locked(cka::DECRYPT);
     let can_export = key.flag(cka::EXTRACTABLE) && !key.flag(cka::WRAP_WITH_TRUSTED);
     is_owner(caller, key) && (can_enable || can_export)
+}
+
+/// Whether `caller` owns `key` and was free to name its mechanisms. The list cannot be changed, so
+/// a guard that still refused one of them would make existing data unreadable.
+fn chose_mechanisms(caller: Caller, key: &Object) -> bool {
+    names_mechanisms(key) && is_owner(caller, key) && !key.is_locked(cka::ALLOWED_MECHANISMS)
 }
 
 fn is_owner(caller: Caller, key: &Object) -> bool {

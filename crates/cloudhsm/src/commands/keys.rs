@@ -131,7 +131,7 @@ impl Hsm {
             length,
         )?;
         key.describe(&mut set)?;
-        intermediate::restrict_unwrapped(&mut set, &source.object, mechanism)?;
+        intermediate::restrict_unwrapped(context.caller, &mut set, &source.object, mechanism)?;
         let created = self.new_object(context, &set, Some(&key))?;
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_UNWRAP_KEY", vec![created], snapshot)

@@ -5,7 +5,8 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 
-use crate::authorization::check_mechanism;
+use super::chose_mechanisms;
+use crate::authorization::{Caller, check_mechanism};
 use crate::objects::template::merge;
 use crate::objects::{Object, locks};
 
@@ -53,6 +54,7 @@ pub(crate) fn restrict_extracted(
 /// Restricts a key unwrapped with RSA-OAEP if it could be the first half of a key wrapped with RSA
 /// and AES, whose second half it would decrypt.
 pub(crate) fn restrict_unwrapped(
+    caller: Caller,
     set: &mut AttributeSet,
     unwrapping: &Object,
     mechanism: &Mechanism,
@@ -62,6 +64,7 @@ pub(crate) fn restrict_unwrapped(
         && matches!(set.number(cka::VALUE_LEN), Some(16 | 24 | 32))
         && locks::is_protective(imposed)
         && !unwrapping.flag(cka::DECRYPT)
+        && !chose_mechanisms(caller, unwrapping)
         && check_mechanism(unwrapping, ckm::RSA_AES_KEY_WRAP).is_ok()
     {
         inherit(set, cka::UNWRAP_TEMPLATE, imposed)?;
@@ -76,3 +79,6 @@ fn inherit(set: &mut AttributeSet, number: u32, imposed: Attributes<'_>) -> Resu
     set.set(number, merge(imposed, own)?);
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;
