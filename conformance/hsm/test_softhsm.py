@@ -17,6 +17,7 @@ head -c 32 /dev/urandom > message
 old --keypairgen --key-type RSA:2048 --id a1 --extractable --allowed-mechanisms SHA256-RSA-PKCS
 old --keypairgen --key-type EC:secp384r1 --id a2 --extractable
 old --keygen --key-type AES:32 --id a3 --extractable --sensitive
+old --keygen --key-type generic:100 --id a5 --extractable --sensitive
 old --write-object message --type data --label note
 openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=old -outform DER -out certificate
 old --write-object certificate --type cert --id a4
@@ -27,6 +28,7 @@ for token in old new; do
   $token --encrypt --id a3 -m AES-ECB -i message -o $token.aes
 done
 cmp old.rsa new.rsa
+new --list-objects --type secrkey
 cmp old.aes new.aes
 new --read-object --type data --label note | cmp - message
 new --read-object --type cert --id a4 | cmp - certificate
@@ -47,7 +49,8 @@ def test_the_recipe_copies_a_token(token: Hsm, tmp_path: pathlib.Path) -> None:
     shutil.copy(ROOT / "recipes/softhsm/migrate.py", tmp_path)
     variables = {name: value for name, value in token.environment().items() if name.startswith("STRONGROOM_")}
     printed = Shell(tmp_path).run(PREPARE, *blocks("recipes/softhsm/README.md"), COMPARE, **variables)
-    assert "copied 7 of 7 objects" in printed
+    assert "copied 8 of 8 objects" in printed
+    assert "Generic secret length 100" in printed
     assert "Signature is valid" in printed
     assert "CKR_MECHANISM_INVALID" in printed
 

@@ -57,6 +57,8 @@ def copy(
 ) -> None:
     template = read(source, handle, COMMON)
     if dict(template)[p11.CKA_CLASS] in (p11.CKO_SECRET_KEY, p11.CKO_PRIVATE_KEY):
+        # SoftHSM pads a secret key with zeros, which its length removes. It may report 0 for an unknown length.
+        template += [(number, length) for number, length in read(source, handle, "VALUE_LEN") if length]
         wrapping, unwrapping = transport
         target.unwrapKey(unwrapping, source.wrapKey(wrapping, handle, KEY_WRAP), template, KEY_WRAP)
     else:

@@ -85,6 +85,13 @@ fn pad_with_zeros(mechanism: &Mechanism, bytes: &[u8]) -> Secret<Vec<u8>> {
     [bytes, &vec![0; missing]].concat().into()
 }
 
+/// Whether other tokens append zeros to a secret key before they wrap it with this mechanism.
+/// SoftHSM does so even for `CKM_AES_KEY_WRAP_PAD`, whose encoded length then includes them.
+fn may_be_zero_padded(mechanism: &Mechanism) -> bool {
+    matches!(mechanism.family, Family::AesKeyWrap | Family::AesCbc)
+        || mechanism.number == ckm::AES_KEY_WRAP_PAD
+}
+
 fn is_zero_padding(mechanism: &Mechanism, rest: &[u8]) -> bool {
     rest.len() < block_bytes(mechanism) && rest.iter().fold(0, |all, byte| all | byte) == 0
 }
@@ -165,7 +172,7 @@ pub(crate) fn unwrap(
     };
     let key = match object_type.class {
         class::SECRET_KEY => {
-            if matches!(mechanism.family, Family::AesKeyWrap | Family::AesCbc)
+            if may_be_zero_padded(mechanism)
                 && let Some(length) = length
                 && let Some(rest) = bytes.expose().get(length..)
                 && is_zero_padding(mechanism, rest)

@@ -433,3 +433,41 @@ fn ecdh_and_ml_kem_agree_on_keys() {
         );
     }
 }
+
+#[test]
+fn zeros_that_softhsm_appends_before_wrapping_are_removed() {
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let kek = generate_aes(&alice, Template::new()).handle;
+    let template = Template::new()
+        .number(cka::CLASS, class::SECRET_KEY)
+        .number(cka::KEY_TYPE, key_type::GENERIC_SECRET)
+        .number(cka::VALUE_LEN, 100)
+        .encode();
+    for mechanism in [ckm::AES_KEY_WRAP, ckm::AES_KEY_WRAP_PAD] {
+        let unwrap_with = |padding: [u8; 4]| {
+            let data = &[[7; 100].as_slice(), &padding].concat();
+            let wrapped = alice.call(&Encrypt {
+                mechanism,
+                parameter: Parameter::None,
+                key: kek,
+                data,
+            });
+            alice.call(&UnwrapKey {
+                mechanism,
+                parameter: Parameter::None,
+                unwrapping: kek,
+                wrapped: wrapped.unwrap().data.expose(),
+                template: Attributes::from_encoded(&template),
+            })
+        };
+        let key = unwrap_with([0; 4]).unwrap().handle;
+        let revealed = alice.call(&RevealKey { key }).unwrap().attributes;
+        let value = Attributes::from_encoded(revealed.expose()).get(cka::VALUE);
+        assert_eq!(value, Some([7; 100].as_slice()));
+        assert_eq!(
+            error_code(unwrap_with([0, 0, 0, 1])),
+            ErrorCode::TemplateInconsistent
+        );
+    }
+}
