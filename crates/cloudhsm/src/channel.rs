@@ -39,6 +39,7 @@ pub(crate) struct ChannelError;
 pub(crate) fn configure(
     identity: &EcKeyPair,
     records: &Arc<RwLock<Records>>,
+    clock: &Arc<dyn Clock>,
 ) -> Result<Arc<ServerConfig>, rustls::Error> {
     let provider = CryptoProvider {
         cipher_suites: vec![cipher_suite::TLS13_AES_256_GCM_SHA384],
@@ -53,6 +54,7 @@ pub(crate) fn configure(
     let certified = Arc::new(CertifiedKey::new(vec![public], key));
     let verifier = ClientVerifier {
         records: Arc::clone(records),
+        clock: Arc::clone(clock),
         algorithms: provider.signature_verification_algorithms,
     };
     let mut config = ServerConfig::builder_with_provider(Arc::new(provider))

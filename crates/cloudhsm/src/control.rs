@@ -266,7 +266,7 @@ impl Hsm {
                 .map_err(|Malformed| Code::AnchorRefused)?,
         };
         let records = Arc::new(RwLock::new(loading.records));
-        let tls = channel::configure(&loading.keys.identity, &records);
+        let tls = channel::configure(&loading.keys.identity, &records, &self.clock);
         let state = ClusterState {
             keys: loading.keys,
             label: loading.label,

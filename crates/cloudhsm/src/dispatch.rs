@@ -81,7 +81,8 @@ impl Hsm {
         let (state, id) = (self.serving().ok_or(ChannelError)?, request.id);
         let anchors = Arc::clone(state.records().anchors());
         if !connection.channel().is_admitted(&anchors, &*self.clock) {
-            if !anchors.needs_repair() {
+            let certificate = connection.certificate();
+            if !anchors.admits_for_repair(certificate.as_deref(), self.clock.now()) {
                 return Err(ChannelError);
             }
             if !is_for_repair(&request) {

@@ -89,10 +89,15 @@ impl TrustAnchors {
         self.is_required
     }
 
-    /// Whether certificates are required although no anchor could verify one. No command leads to
-    /// this state, but stored clusters can be in it.
-    pub(crate) fn needs_repair(&self) -> bool {
-        self.is_required && self.all.is_empty()
+    /// Whether certificates are required although no anchor can verify one: all have expired, or a
+    /// stored cluster has none.
+    pub(crate) fn needs_repair(&self, now: UnixMillis) -> bool {
+        self.is_required && !self.has_valid_anchor(now)
+    }
+
+    /// Whether a connection without full access may send the commands that repair the anchors.
+    pub(crate) fn admits_for_repair(&self, certificate: Option<&[u8]>, now: UnixMillis) -> bool {
+        self.is_empty() || certificate.is_some_and(|client| self.trusts_for_repair(client, now))
     }
 
     /// Whether a connection with this client certificate, or with none, has full access.
@@ -143,16 +148,37 @@ impl TrustAnchors {
     /// Whether `certificate` is a valid client certificate that an anchor signed directly.
     /// Intermediate CAs are not supported.
     pub(crate) fn trusts(&self, certificate: &[u8], now: UnixMillis) -> bool {
-        Certificate::read(certificate).is_ok_and(|client| {
-            let is_signed_by = |anchor: &TrustAnchor| {
-                let ca = Certificate::read(&anchor.certificate);
-                ca.is_ok_and(|ca| ca.is_good_at(now) && client.is_signed_by(&ca))
-            };
-            client.is_good_at(now)
-                && client.may_prove_clients()
-                && self.all.iter().any(is_signed_by)
-        })
+        let valid = self.certificates().filter(|ca| ca.is_good_at(now));
+        is_issued_by(valid, certificate, now)
     }
+
+    /// Whether no anchor is valid, and one of them signed the valid client `certificate`. Without
+    /// this fallback, the expiry of the last anchor would lock out the cluster and its backups.
+    pub(crate) fn trusts_for_repair(&self, certificate: &[u8], now: UnixMillis) -> bool {
+        !self.has_valid_anchor(now) && is_issued_by(self.certificates(), certificate, now)
+    }
+
+    fn has_valid_anchor(&self, now: UnixMillis) -> bool {
+        self.certificates().any(|ca| ca.is_good_at(now))
+    }
+
+    fn certificates(&self) -> impl Iterator<Item = Certificate<'_>> {
+        let anchors = self.all.iter();
+        anchors.filter_map(|anchor| Certificate::read(&anchor.certificate).ok())
+    }
+}
+
+/// Whether `certificate` is a valid client certificate that one of `issuers` signed.
+fn is_issued_by<'c>(
+    mut issuers: impl Iterator<Item = Certificate<'c>>,
+    certificate: &[u8],
+    now: UnixMillis,
+) -> bool {
+    Certificate::read(certificate).is_ok_and(|client| {
+        client.is_good_at(now)
+            && client.may_prove_clients()
+            && issuers.any(|ca| client.is_signed_by(&ca))
+    })
 }
 
 #[cfg(test)]

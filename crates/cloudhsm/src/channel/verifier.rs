@@ -8,16 +8,16 @@ use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
-use strongroom_base::UnixMillis;
+use strongroom_base::Clock;
 use strongroom_crypto::certificate::Certificate;
 
 use crate::records::Records;
-
 use crate::trust_anchors::TrustAnchors;
 
 /// Verifies client certificates against the trust anchors that are current during the handshake.
 pub(crate) struct ClientVerifier {
     pub(crate) records: Arc<RwLock<Records>>,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -51,11 +51,12 @@ impl ClientCertVerifier for ClientVerifier {
         &self,
         end_entity: &CertificateDer<'_>,
         _: &[CertificateDer<'_>],
-        now: UnixTime,
+        _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        let now = UnixMillis(seconds.saturating_mul(1000));
-        match self.with_anchors(|anchors| anchors.trusts(end_entity, now)) {
+        let now = self.clock.now();
+        match self.with_anchors(|anchors| {
+            anchors.trusts(end_entity, now) || anchors.trusts_for_repair(end_entity, now)
+        }) {
             true => Ok(ClientCertVerified::assertion()),
             false => Err(CertificateError::UnknownIssuer.into()),
         }

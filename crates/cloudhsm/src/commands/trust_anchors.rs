@@ -70,7 +70,7 @@ impl Hsm {
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
         let anchors = Arc::clone(context.state.records().anchors());
-        let is_repair = anchors.needs_repair() && !command.is_required;
+        let is_repair = anchors.needs_repair(self.clock.now()) && !command.is_required;
         // Without a certificate from a current anchor, the admin could not undo the change.
         let is_trusted = pending
             .connection

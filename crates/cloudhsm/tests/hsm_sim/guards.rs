@@ -1,10 +1,11 @@
 //! Quorums and mTLS protect their own settings, and fail closed.
 
+use rcgen::{CertificateParams, Issuer, KeyPair, date_time_ymd};
 use strongroom_hsm_api::application::{self as api, Service};
 use strongroom_hsm_api::attribute as cka;
 use strongroom_hsm_api::error::ErrorCode;
 
-use crate::client::frame;
+use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Disk};
 use crate::fixture::{
     begin, create_user, delete_user, generate_key, login, quorum_key, reset_password, set_quorum,
@@ -186,4 +187,63 @@ fn mtls_without_an_anchor_admits_only_its_repair() {
     let admin = cluster.log_in("admin");
     let certified = cluster.add_anchor(&admin);
     assert!(cluster.request(&certified, &create_user("dave")).is_ok());
+}
+
+#[test]
+fn an_expired_anchor_admits_only_its_repair() {
+    let ca_key = KeyPair::generate().unwrap();
+    let mut params = CertificateParams::default();
+    let renewed = params.self_signed(&ca_key).unwrap();
+    params.not_after = date_time_ymd(2027, 2, 1);
+    let expiring = params.self_signed(&ca_key).unwrap();
+    let key = KeyPair::generate().unwrap();
+    let issued = CertificateParams::default()
+        .signed_by(&key, &Issuer::new(params, ca_key))
+        .unwrap();
+    let foreign = CertificateParams::default().self_signed(&key).unwrap();
+    let open = |cluster: &Cluster, certificate: Option<&rcgen::Certificate>| {
+        let identity = certificate.map(|certificate| {
+            (
+                certificate.der().clone(),
+                key.serialize_der().try_into().unwrap(),
+            )
+        });
+        Client::open(cluster.hsm(0), identity)
+    };
+    let renew = frame(&api::AddTrustAnchor {
+        certificate: renewed.der(),
+    });
+    let lift = frame(&api::SetMtlsEnforcement { is_required: false });
+
+    for repair in [renew, lift] {
+        let mut cluster = Cluster::with_users(1);
+        let admin = cluster.log_in("admin");
+        let certificate = expiring.der();
+        cluster
+            .call(&admin, &api::AddTrustAnchor { certificate })
+            .unwrap();
+        let admin = cluster.log_in_on(open(&cluster, Some(&issued)).greet(&[]), "admin");
+        cluster
+            .call(&admin, &api::SetMtlsEnforcement { is_required: true })
+            .unwrap();
+        cluster.clock.advance(365 * 86_400);
+
+        for certificate in [None, Some(&foreign)] {
+            let other = open(&cluster, certificate);
+            other.send(&[]);
+            assert_eq!(other.receive(), None);
+            other.send(&frame(&api::ListTrustAnchors {}));
+            assert!(other.is_closed.get());
+        }
+        let admin = cluster.log_in_on(open(&cluster, Some(&issued)).greet(&[]), "admin");
+        assert_eq!(
+            cluster.request(&admin, &create_user("dave")),
+            Err(ErrorCode::ActionProhibited)
+        );
+        cluster.request(&admin, &repair).unwrap();
+        assert_eq!(
+            cluster.request(&admin, &create_user("dave")),
+            Ok(Vec::new())
+        );
+    }
 }
