@@ -135,6 +135,10 @@ def test_templates_bind_decapsulation(user: Session) -> None:
         user.new("DecapsulateKey", ml_kem, private, {A.VALUE_LEN: 1}, bytes(768))
 
 
+def generate_kek(user: Session, template: Template) -> int:
+    return user.new("GenerateKey", mechanism(M.AES_KEY_GEN), {A.TOKEN: True, A.VALUE_LEN: 32, **WRAP_ONLY, **template})
+
+
 def trust(token: Hsm, kek: int) -> str:
     terminal = [sys.executable, "-c", "import pty, sys; sys.exit(pty.spawn(sys.argv[1:]) != 0)"]
     admin = ["env", "CLOUDHSM_ROLE=admin", "CLOUDHSM_PIN=admin:1234", str(token.program), "cloudhsm"]
@@ -151,12 +155,12 @@ def trust(token: Hsm, kek: int) -> str:
 
 @pytest.mark.parametrize("attribute", [A.DECRYPT, A.UNWRAP, A.EXTRACTABLE])
 def test_trusting_a_key_that_exposes_others_warns(token: Hsm, user: Session, attribute: int) -> None:
-    kek = user.import_key(KEK, {A.TOKEN: True, **WRAP_ONLY, attribute: True})
+    kek = generate_kek(user, {attribute: True})
     assert "can read the keys that it wraps" in trust(token, kek)
 
 
 def test_only_an_admin_confers_trust(token: Hsm, user: Session) -> None:
-    kek = user.import_key(KEK, {A.TOKEN: True, **WRAP_ONLY, A.WRAP: False})
+    kek = generate_kek(user, {A.WRAP: False})
     assert "warning" not in trust(token, kek)
     key, copy = user.import_key(KEY, {A.WRAP_WITH_TRUSTED: True}), user.new("CopyObject", kek, {})
     user.call("SetAttributeValue", kek, {A.WRAP: True})

@@ -179,11 +179,12 @@ pub(crate) fn check_integrity(
     }
 }
 
-/// Whether the attributes of `key` let one of its users read the keys wrapped under it.
+/// Whether a user of `key` may be able to read the keys wrapped under it: its attributes allow that,
+/// or it is a public key, or its value may be known outside the HSM.
 pub(crate) fn exposes_wrapped_keys(key: &Object) -> bool {
     let template = key.attributes().template(cka::UNWRAP_TEMPLATE);
     key.flag(cka::DECRYPT)
-        || key.flag(cka::EXTRACTABLE)
+        || !key.flag(cka::NEVER_EXTRACTABLE)
         || key.flag(cka::UNWRAP) && !locks::is_protective(template)
 }
 

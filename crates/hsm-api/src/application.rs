@@ -467,7 +467,7 @@ commands! {
         /// The admin whose failed logins are reported.
         admin: &'a [u8],
     } -> TokenState;
-    /// Returns whether a secret key's users can read the keys that are wrapped under it. Admins
+    /// Returns whether a key's users may be able to read the keys wrapped under it. Admins
     /// only.
     76 ExposesWrappedKeys {
         /// The key.

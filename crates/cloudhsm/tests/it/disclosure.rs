@@ -1,8 +1,9 @@
 //! The HSM itself enforces the guards of docs/design/key-protection.md, whatever a client checks.
 
 use strongroom_hsm_api::application::{
-    DestroyObject, Encrypt, ExportKeyReplica, GenerateKeyPair, ImportKeyReplica, InitOperation,
-    Purpose, Reauthenticate, Role, SetAttributes, SetTrusted, Sign, UpdateOperation, WrapKey,
+    CreateObject, DestroyObject, Encrypt, ExportKeyReplica, ExposesWrappedKeys, GenerateKeyPair,
+    ImportKeyReplica, InitOperation, Purpose, Reauthenticate, Role, SetAttributes, SetTrusted,
+    Sign, UpdateOperation, WrapKey,
 };
 use strongroom_hsm_api::attribute::{self as cka, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
@@ -166,5 +167,33 @@ fn a_replica_does_not_restore_trust_that_an_admin_withdrew() {
     assert_eq!(
         Attributes::from_encoded(&replica).flag(cka::TRUSTED),
         Some(false)
+    );
+}
+
+#[test]
+fn a_key_whose_value_may_be_known_exposes_wrapped_keys() {
+    let harness = Harness::with_users();
+    let (alice, admin) = (harness.application("alice"), harness.client());
+    admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
+    let wrap_only = || shared().flag(cka::DECRYPT, false);
+    let generated = generate_aes(&alice, wrap_only()).handle;
+
+    let template = wrap_only()
+        .number(cka::CLASS, cka::class::SECRET_KEY)
+        .number(cka::KEY_TYPE, cka::key_type::AES)
+        .bytes(cka::VALUE, &[7; 32])
+        .encode();
+    let template = Attributes::from_encoded(&template);
+    let imported = alice.call(&CreateObject { template }).unwrap().handle;
+
+    let object = generate_aes(&alice, wrap_only().flag(cka::EXTRACTABLE, true)).handle;
+    let template = Template::new().flag(cka::EXTRACTABLE, false).encode();
+    let template = Attributes::from_encoded(&template);
+    alice.call(&SetAttributes { object, template }).unwrap();
+
+    let exposes = |key| admin.call(&ExposesWrappedKeys { key }).unwrap();
+    assert_eq!(
+        [generated, imported, object].map(exposes),
+        [false, true, true]
     );
 }
