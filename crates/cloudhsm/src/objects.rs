@@ -6,6 +6,7 @@ pub(crate) mod index;
 pub(crate) mod locks;
 pub(crate) mod template;
 
+use strongroom_crypto::hash::Hash;
 use strongroom_hsm_api::application::{self, Service};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_api::error::ErrorCode;
@@ -159,6 +160,9 @@ impl Object {
             .all(|(number, value)| match own.get(number) {
                 _ if is_secret(number, class) => false,
                 Some(stored) => stored == value,
+                None if (number, class) == (cka::CHECK_VALUE, class::CERTIFICATE) => {
+                    certificate_check_value(own.get(cka::VALUE).unwrap_or_default()) == value
+                }
                 None => own.default_of(self.handle, number).as_deref() == Some(value),
             })
     }
@@ -220,4 +224,9 @@ pub(crate) fn is_key(class: u64) -> bool {
         class,
         class::PUBLIC_KEY | class::PRIVATE_KEY | class::SECRET_KEY
     )
+}
+
+/// Computes `CKA_CHECK_VALUE` of a certificate: the first three bytes of the SHA-1 of its value.
+pub(crate) fn certificate_check_value(value: &[u8]) -> Vec<u8> {
+    Hash::Sha1.digest(value).into_iter().take(3).collect()
 }

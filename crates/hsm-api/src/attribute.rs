@@ -114,6 +114,8 @@ attributes! {
     0x4000_0212 UNWRAP_TEMPLATE Template;
     0x4000_0213 DERIVE_TEMPLATE Template;
     0x4000_0600 ALLOWED_MECHANISMS Numbers;
+    0x4000_062a ENCAPSULATE_TEMPLATE Template;
+    0x4000_062b DECAPSULATE_TEMPLATE Template;
     // Vendor attributes. SHARE_WITH occurs only in templates, as comma-separated crypto user names.
     0x8000_5301 SHARE_WITH Bytes;
     0x8000_5302 SHARED_WITH Numbers;
@@ -267,6 +269,8 @@ impl<'a> Attributes<'a> {
             (ALLOWED_MECHANISMS, PUBLIC_KEY | PRIVATE_KEY | SECRET_KEY)
             | (WRAP_TEMPLATE, PUBLIC_KEY | SECRET_KEY)
             | (UNWRAP_TEMPLATE | DERIVE_TEMPLATE, PRIVATE_KEY | SECRET_KEY)
+            | (ENCAPSULATE_TEMPLATE, PUBLIC_KEY)
+            | (DECAPSULATE_TEMPLATE, PRIVATE_KEY)
             | (PUBLIC_KEY_INFO, CERTIFICATE)
             | (VALUE, DATA | CERTIFICATE) => Some(Vec::new()),
             _ => None,

@@ -16,7 +16,7 @@ use crate::jobs::PendingReply;
 use crate::material::{self, Material};
 use crate::objects::attributes::has_key_material;
 use crate::objects::template::{self, ObjectType, Origin};
-use crate::objects::{Object, handle};
+use crate::objects::{Object, certificate_check_value, handle};
 use crate::vault::Vault;
 
 /// The limit on attribute bytes in a reply. The last object may exceed it.
@@ -227,8 +227,8 @@ impl Hsm {
     }
 }
 
-/// Checks that a certificate is X.509, the only supported type, and has a value or URL (PKCS#11 3.1
-/// §4.6.3).
+/// Checks that a certificate is X.509, the only supported type, and has a value or URL and no wrong
+/// check value (PKCS#11 3.1 §4.6.3).
 fn check_certificate(set: &AttributeSet) -> Result<(), ErrorCode> {
     /// `CKC_X_509`.
     const X_509: u64 = 0;
@@ -240,6 +240,12 @@ fn check_certificate(set: &AttributeSet) -> Result<(), ErrorCode> {
     let is_missing = |number| set.get(number).is_none_or(<[u8]>::is_empty);
     if is_missing(cka::VALUE) && is_missing(cka::URL) {
         return Err(ErrorCode::TemplateIncomplete);
+    }
+    if let (Some(value @ [_, ..]), Some(given @ [_, ..])) =
+        (set.get(cka::VALUE), set.get(cka::CHECK_VALUE))
+        && certificate_check_value(value) != given
+    {
+        return Err(ErrorCode::AttributeValueInvalid);
     }
     Ok(())
 }

@@ -255,3 +255,27 @@ fn copies_keep_their_key_and_can_be_token_objects() {
     let seen = copy(Template::new().flag(cka::PRIVATE, false));
     assert_eq!(error_code(seen), ErrorCode::AttributeReadOnly);
 }
+
+#[test]
+fn the_check_value_of_a_certificate_is_verified_and_searchable() {
+    // The start of the SHA-1 of "abc" (FIPS 180-4).
+    const CHECK_VALUE: [u8; 3] = [0xa9, 0x99, 0x3e];
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let certificate = || {
+        Template::new()
+            .number(cka::CLASS, class::CERTIFICATE)
+            .number(cka::CERTIFICATE_TYPE, 0)
+            .bytes(cka::VALUE, b"abc")
+    };
+    let handle = create(&alice, &certificate()).unwrap().handle;
+    let search = |value| find(&alice, &Template::new().bytes(cka::CHECK_VALUE, value));
+    assert_eq!(search(&CHECK_VALUE), [handle]);
+    assert!(search(b"abc").is_empty());
+    let create_with = |value| create(&alice, &certificate().bytes(cka::CHECK_VALUE, value));
+    assert!(create_with(&CHECK_VALUE).is_ok());
+    assert_eq!(
+        error_code(create_with(b"abc")),
+        ErrorCode::AttributeValueInvalid
+    );
+}

@@ -82,6 +82,19 @@ fn attributes_must_be_ordered_and_well_typed() {
 }
 
 #[test]
+fn kem_templates_default_to_empty() {
+    for (class, number) in [
+        (cka::class::PUBLIC_KEY, 0x4000_062a),
+        (cka::class::PRIVATE_KEY, 0x4000_062b),
+    ] {
+        let mut key = AttributeSet::default();
+        key.set_number(cka::CLASS, class);
+        let default = Attributes::from_encoded(&key.encode()).default_of(1, number);
+        assert_eq!(default, Some(Vec::new()));
+    }
+}
+
+#[test]
 fn parameters_round_trip() {
     let oaep = Oaep {
         hash: Hash::Sha256,
