@@ -71,6 +71,8 @@ pub(crate) fn configure(
 pub(crate) struct Channel {
     tls: ServerConnection,
     received: Vec<u8>,
+    /// An upper bound on the bytes of incomplete records and handshake messages that rustls holds.
+    tls_buffered: usize,
     /// The bytes that the client may still send before Greet, including TLS overhead.
     greeting_bytes: Option<usize>,
     /// The trust anchors under which the client was last admitted.
@@ -84,6 +86,7 @@ impl Channel {
         Ok(Self {
             tls,
             received: Vec::new(),
+            tls_buffered: 0,
             greeting_bytes: Some(GREETING_BYTES_MAX),
             admitted_by: Weak::new(),
         })
@@ -97,6 +100,7 @@ impl Channel {
         if let Some(remaining) = &mut self.greeting_bytes {
             *remaining = remaining.checked_sub(bytes.len()).ok_or(ChannelError)?;
         }
+        let (length, before) = (bytes.len(), self.received.len());
         while !bytes.is_empty() {
             if self.tls.read_tls(&mut bytes).map_err(|_| ChannelError)? == 0 {
                 return Err(ChannelError);
@@ -113,7 +117,14 @@ impl Channel {
                 .read_exact(buffer)
                 .map_err(|_| ChannelError)?;
         }
-        self.outgoing()
+        let outgoing = self.outgoing()?;
+        let plaintext = self.received.len() - before;
+        // Any output means that rustls has consumed the bytes of earlier calls.
+        if plaintext > 0 || !outgoing.is_empty() {
+            self.tls_buffered = 0;
+        }
+        self.tls_buffered += length.saturating_sub(plaintext);
+        Ok(outgoing)
     }
 
     /// Lifts the limit that applies before Greet.
@@ -144,9 +155,12 @@ impl Channel {
         !self.received.is_empty()
     }
 
-    /// Whether the receive buffer exceeds [`SMALL_BUFFER_BYTES`].
+    /// Whether the incomplete input, inside and outside rustls, exceeds [`SMALL_BUFFER_BYTES`].
     pub(crate) fn has_large_buffer(&self) -> bool {
-        self.received.len() > SMALL_BUFFER_BYTES
+        // A verified certificate chain is exempt, so that its client can reach a full HSM.
+        let chain = self.tls.peer_certificates().unwrap_or_default();
+        let exempt: usize = chain.iter().map(|certificate| certificate.len()).sum();
+        self.received.len() + self.tls_buffered.saturating_sub(exempt) > SMALL_BUFFER_BYTES
     }
 
     /// Removes and returns the next complete frame, including its length prefix.
@@ -196,3 +210,6 @@ impl Channel {
         Ok(out)
     }
 }
+
+#[cfg(test)]
+mod tests;
