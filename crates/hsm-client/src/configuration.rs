@@ -1,6 +1,7 @@
 //! The client configuration: a TOML file that lists the clusters an application may use. A
 //! development server writes it, and an operator does for other servers.
 
+use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -243,9 +244,13 @@ fn read_ca(path: &Path) -> Result<Arc<[u8]>, FileFault> {
 }
 
 impl Configuration {
-    /// Returns the path in [`PATH_VARIABLE`], or else the system-wide default.
+    /// Returns the path in [`PATH_VARIABLE`], or the system-wide default if it is unset or empty.
     pub fn default_path() -> PathBuf {
-        let named = std::env::var_os(PATH_VARIABLE);
+        Self::path_from(std::env::var_os(PATH_VARIABLE))
+    }
+
+    fn path_from(variable: Option<OsString>) -> PathBuf {
+        let named = variable.filter(|path| !path.is_empty());
         let path = named.map_or_else(|| DEFAULT_PATH.into(), PathBuf::from);
         // A path that cannot be resolved is reported when it is opened.
         input::path::configured(Path::new(""), &path).unwrap_or(path)

@@ -102,3 +102,10 @@ fn pasted_addresses_and_fingerprints_are_normalized() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn an_empty_variable_selects_the_default_file() {
+    let path = |variable: &str| Configuration::path_from(Some(variable.into()));
+    assert_eq!(path(""), Path::new("/etc/strongroom/pkcs11.toml"));
+    assert_eq!(path("/run/other.toml"), Path::new("/run/other.toml"));
+}
