@@ -42,6 +42,10 @@ pub(crate) fn init(
         SignMode::Sign => cka::SIGN_RECOVER,
         SignMode::Verify => cka::VERIFY_RECOVER,
     };
+    if matches!(mode, SignMode::Sign) {
+        // The HSM computes an ordinary signature, so it also requires CKA_SIGN.
+        Key::for_use(&session.slot, key, cka::SIGN, mechanism.info)?;
+    }
     let key = Key::for_use(&session.slot, key, usage, mechanism.info)?;
     let mut state = session.state();
     match mode {
@@ -53,7 +57,7 @@ pub(crate) fn init(
     Ok(())
 }
 
-/// Implements C_SignRecover. The HSM also requires the key to have CKA_SIGN.
+/// Implements C_SignRecover.
 ///
 /// # Errors
 /// `CKR_OPERATION_NOT_INITIALIZED`, `CKR_DATA_LEN_RANGE` or `CKR_BUFFER_TOO_SMALL`.

@@ -349,6 +349,12 @@ fn verify_recover_returns_the_signed_data() {
     changed[200] ^= 1;
     assert_eq!(recover(&changed), Err(CKR_SIGNATURE_INVALID));
     assert_eq!(recover(&signature[1..]), Err(CKR_SIGNATURE_LEN_RANGE));
+
+    let off: CK_BBOOL = CK_FALSE;
+    let mut recovery_only = attribute(CKA_SIGN, &off);
+    let modified = unsafe { C_SetAttributeValue(session, keys[1], &mut recovery_only, 1) };
+    assert_eq!(modified, CKR_OK);
+    assert_eq!(begin(&mut pkcs.clone()), CKR_KEY_FUNCTION_NOT_PERMITTED);
 }
 
 #[test]
