@@ -16,6 +16,9 @@ const SERVER: &str = "server";
 #[rustfmt::skip]
 const ACYCLIC: &[&str] = &[
     "s3",
+    "cloudhsm",
+    "hsm-api",
+    "hsm-client",
     SERVER,
 ];
 
