@@ -208,11 +208,11 @@ fn session_objects_are_destroyed_on_close_even_after_logout() {
         attribute(CKA_PRIVATE, &public),
         attribute(CKA_LABEL, label),
     ];
-    let mut created = 0;
-    let created = unsafe { C_CreateObject(first, template.as_mut_ptr(), 3, &mut created) };
+    let mut object = 0;
+    let created = unsafe { C_CreateObject(first, template.as_mut_ptr(), 3, &mut object) };
     assert_eq!(created, CKR_OK);
     assert_eq!(unsafe { C_Logout(first) }, CKR_OK);
-    assert_eq!(find(second, &template), [created]);
+    assert_eq!(find(second, &template), [object]);
     assert_eq!(unsafe { C_CloseSession(first) }, CKR_OK);
     assert_eq!(find(second, &template), []);
 }
