@@ -136,7 +136,7 @@ def test_a_login_with_two_factors(hsm: Ceremony) -> None:
     enabled = [{"strategy": "token-sign", "status": "enabled"}]
     assert (users["careful"]["mfa"], users["careful"]["quorum"]) == (enabled, enabled)
     with hsm.typing() as shell:
-        assert "signs to log in" in shell.refused(f"{log_in}\n")
+        assert "requires MFA" in shell.refused(f"{log_in}\n")
         for signer, is_right in (("admin2", False), ("careful", True)):
             shell.type(f"{log_in} mfa-token-sign --token login.token\n")
             hsm.wait_for("login.token")

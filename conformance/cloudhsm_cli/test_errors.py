@@ -103,7 +103,7 @@ def test_a_rejected_file_names_the_signer_and_the_cause(hsm: Ceremony, shell: Sh
         ({"username": "ben"}, "signature of ben does not match"),
         ({"username": "bob", "role": "crypto-user"}, "must have the role admin"),
         ({"signature": valid["signature"][:64]}, "48 bytes instead of 256"),
-        ({"signature": "<signature>"}, "signature of ann is not in base64"),
+        ({"signature": "<signature>"}, "signature of ann is not valid base64"),
         ({}, "currently 1 approvals"),
     ):
         path.write_text(json.dumps(token | {"signatures": [valid, valid | change]}))

@@ -1,5 +1,5 @@
-//! The HSM of a development server, and what applications need to find it: a socket, the file that the PKCS#11 library reads, and one
-//! that a shell reads.
+//! The HSM of a development server, and the files through which applications find it: the PKCS#11
+//! library's configuration and a shell script that exports its path.
 
 mod library;
 
@@ -13,15 +13,17 @@ use self::library::Library;
 use crate::Failed;
 use crate::operator;
 
-/// The file that a shell reads.
+/// The shell script with the environment variables.
 pub(crate) const ENV_FILE: &str = "pkcs11.env";
 const CONFIGURATION_FILE: &str = "pkcs11.toml";
 
-/// The PIN of the crypto user `user` and of the admin `admin`. It is no secret, as the credentials test/test are none.
+/// The PIN of both the crypto user `user` and the admin `admin`. Like the credentials test/test, it
+/// is not a secret.
 const PIN: &str = "1234";
 
-/// Where HSMs are reached: those that owners make in `folder`, and at `socket` one that starts when an application connects. Nobody
-/// else can enter these folders.
+/// Returns the HSM settings of a development server. Created clusters get sockets in `folder`, and
+/// the development HSM starts when an application connects to `socket`. Only the current user can
+/// access either location.
 pub(crate) fn hosting(folder: PathBuf, socket: PathBuf) -> Hosting {
     let pin = Secret::new(PIN.to_owned());
     Hosting {
@@ -31,9 +33,9 @@ pub(crate) fn hosting(folder: PathBuf, socket: PathBuf) -> Hosting {
     }
 }
 
-/// Writes down in `folder` how applications find the HSM at `socket`.
+/// Writes the configuration and shell script for the HSM at `socket` to `folder`.
 pub(crate) fn write_down(folder: &Folder, socket: &Path) -> Result<(), Failed> {
-    // Without a key: whoever can make a socket there has the keys of this server anyway.
+    // No key is pinned: anyone who can create a socket there can already read this server's keys.
     let socket = toml::Value::from(socket.to_string_lossy().into_owned());
     let configuration = format!("[[cluster]]\nname = \"{DEVELOPMENT}\"\nsocket = {socket}\n");
     folder.remake_file(CONFIGURATION_FILE, configuration.as_bytes())?;

@@ -1,5 +1,6 @@
-//! `strongroom cloudhsm`, which is also there under the name `cloudhsm-cli`: users and keys of an HSM, with the words and the answers of
-//! AWS's command line. A command has one answer, a JSON document; the shell and single commands run the same code.
+//! `strongroom cloudhsm`, also available as `cloudhsm-cli`: manages the users and keys of an HSM
+//! cluster with the commands and output of AWS's CloudHSM CLI. Each command prints one JSON
+//! document. Single commands and the interactive shell run the same code.
 
 mod answer;
 mod approvals;
@@ -39,12 +40,12 @@ use session::Session;
 use crate::{input, output};
 
 const PROGRAM: &str = "cloudhsm-cli";
-/// The exit code when the answer says what went wrong.
+/// The exit code of a command that prints an error response.
 const REFUSED: u8 = 1;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The cluster, by its id or name; needed where several are configured
+    /// The ID or name of the cluster; required if several are configured
     #[arg(long, global = true, value_name = "CLUSTER_ID")]
     cluster_id: Option<String>,
     #[command(subcommand)]
@@ -53,45 +54,45 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Started {
-    /// Type commands one after the other, or send them through a pipe
+    /// Start an interactive shell, or read commands from a pipe
     Interactive,
-    /// Say which clusters this machine uses
+    /// Configure the clusters that this machine uses
     Configure(configure::Arguments),
-    /// Have the server of this machine make a backup of a cluster now; it makes one each day
+    /// Ask the local server to back up a cluster now, in addition to its daily backup
     Backup(backup::Arguments),
     #[command(flatten)]
     Command(Command),
 }
 
-/// What single commands and the shell have in common.
+/// The commands that also run in the shell.
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Activate a cluster, and list its HSMs
+    /// Activate and manage a cluster
     #[command(subcommand)]
     Cluster(cluster::Command),
     /// Log in to a cluster
     Login(login::Arguments),
     /// Log out of a cluster
     Logout,
-    /// List, create and delete users, and change how they log in
+    /// List, create and delete users, and change their credentials
     #[command(subcommand)]
     User(user::Command),
-    /// Make, list, change and move keys
+    /// Generate, list, change, share and wrap keys
     #[command(subcommand)]
     Key(key::Command),
-    /// Make signatures, and verify them
+    /// Create and verify signatures
     #[command(subcommand)]
     Crypto(crypto::Command),
-    /// Have several people approve things
+    /// Manage quorum authentication (M of N approval)
     #[command(subcommand)]
     Quorum(quorum::Command),
-    /// Encrypt a file under an AES key, in the form of older tutorials
+    /// Encrypt a file with an AES key, as in older tutorials
     Encrypt(tutorials::Arguments),
-    /// Decrypt a file that encrypt made
+    /// Decrypt a file that was written by encrypt
     Decrypt(tutorials::Arguments),
 }
 
-/// The command line under the name that AWS's has.
+/// Manage the users and keys of an HSM cluster
 #[derive(Parser)]
 #[command(name = PROGRAM, version, arg_required_else_help = true)]
 struct Alone {
@@ -99,13 +100,13 @@ struct Alone {
     arguments: Arguments,
 }
 
-/// Whether the program was started under that name.
+/// Returns whether the program was invoked as `cloudhsm-cli`.
 pub(crate) fn is_named_so() -> bool {
     let program = std::env::args_os().next().map(PathBuf::from);
     program.is_some_and(|program| program.file_name() == Some(OsStr::new(PROGRAM)))
 }
 
-/// Runs what the arguments of `cloudhsm-cli` say.
+/// Parses the command line as that of `cloudhsm-cli` and runs it.
 pub(crate) fn run_alone() -> Result<ExitCode, clap::Error> {
     input::parse_arguments::<Alone>(std::env::args_os()).map(|alone| run(&alone.arguments))
 }
@@ -126,7 +127,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-/// Prints what a single command came to.
+/// Prints the response of a single command and returns its exit code.
 fn told(outcome: Outcome) -> ExitCode {
     let (answer, code) = match outcome {
         Ok(answer) => (answer, ExitCode::SUCCESS),

@@ -1,4 +1,5 @@
-//! `strongroom s3`: S3 for AWS's clients. Objects lie sealed in a folder or in another S3 store; the service decides who may have them.
+//! `strongroom s3`: the S3 gateway. It stores encrypted objects in a folder or another S3 store,
+//! and asks the server to authorize each request.
 
 mod adopt;
 mod location;
@@ -32,33 +33,35 @@ use crate::{Failed, config, input, server};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     action: Option<Action>,
-    /// The socket that the server has for s3.amazonaws.com: [[service]] in its configuration
+    /// The server's socket for s3.amazonaws.com, from [[service]] in its configuration
     #[arg(long, value_name = "SOCKET", required = true)]
     service: Option<PathBuf>,
     #[command(flatten)]
     location: Location,
-    /// Where to listen; port 0 chooses a free one
+    /// The address to listen on; port 0 selects a free port
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:9000", value_parser = input::listen)]
     listen: SocketAddr,
-    /// The certificate chain of this endpoint, a PEM file; plain HTTP without it
+    /// The TLS certificate chain, a PEM file; without it the gateway serves plain HTTP
     #[arg(long, value_name = "FILE", requires = "key")]
     certificate: Option<PathBuf>,
     /// The private key of the certificate, a PEM file
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
-    /// Listen on a Unix socket instead, for a front end that says who its clients are (docs/operations/s3.md)
+    /// Listen on a Unix socket instead, for a reverse proxy that forwards client information
+    /// (docs/operations/s3.md)
     #[arg(long, value_name = "PATH", conflicts_with_all = ["listen", "certificate"])]
     socket: Option<PathBuf>,
-    /// Let the group of the socket's folder connect, too: for a front end that runs as another user
+    /// Also allow the group of the socket's folder to connect, for a proxy that runs as another
+    /// user
     #[arg(long, requires = "socket")]
     socket_group: bool,
-    /// A domain whose subdomains are buckets: BUCKET.NAME. Again for more
+    /// A domain for virtual-hosted-style requests to BUCKET.NAME. May be repeated
     #[arg(long, value_name = "NAME", value_parser = input::domain)]
     domain: Vec<String>,
-    /// How lines of the log are written
+    /// The log format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: config::LogFormat,
-    /// End when standard input does: with the process that started this one
+    /// Exit when standard input is closed, that is, together with the parent process
     #[arg(long, hide = true)]
     until_input_ends: bool,
 }
@@ -86,7 +89,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 }
 
 async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Failed> {
-    // In a container the kernel keeps signals from a first process that does not ask for them.
+    // Install the handlers first: as PID 1 of a container, a process receives only the signals that
+    // it handles.
     let mut stop = pin!(server::told_to_end()?);
     let (hangup, mut renewals) = (signal(SignalKind::hangup())?, Vec::new());
     let store = store(&arguments.location, &env, &mut renewals)?;
@@ -112,7 +116,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
             () = input_ended(), if arguments.until_input_ends => {}
         }
     };
-    // A server that started this gateway watches the process itself.
+    // A server that has started this gateway monitors the process directly.
     if !arguments.until_input_ends {
         tokio::spawn(send_heartbeats(service.to_owned()));
     }
@@ -135,12 +139,12 @@ async fn send_heartbeats(service: PathBuf) {
     }
 }
 
-/// Completes when nobody holds the other end of standard input any more.
+/// Completes when standard input is closed.
 async fn input_ended() {
     let (held, ended) = oneshot::channel::<()>();
-    // No thread of the runtime, which would wait for it before it ends.
+    // Not a thread of the runtime, whose shutdown would wait for the read.
     std::thread::spawn(move || {
-        // Nobody writes there.
+        // No input is expected.
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
         drop(held);
     });
@@ -171,7 +175,7 @@ fn store(
     }
 }
 
-/// Where requests come in, and how clients name that place.
+/// Binds the listener, and returns it with its URL or socket path.
 async fn listener(
     arguments: &Arguments,
     renewals: &mut Vec<Renewal>,
@@ -194,7 +198,7 @@ async fn listener(
         .transpose()?;
     let scheme = if tls.is_some() { "https" } else { "http" };
     if tls.is_none() && !address.ip().to_canonical().is_loopback() {
-        tracing::warn!(%address, "objects travel in clear beyond this machine; name --certificate and --key");
+        tracing::warn!(%address, "serving plain HTTP on a non-loopback address; pass --certificate and --key");
     }
     Ok((
         Listener::Tcp(listener, tls),
@@ -202,7 +206,7 @@ async fn listener(
     ))
 }
 
-/// TLS as `serve` has it. S3 is spoken in HTTP/1.1 alone.
+/// Configures TLS as `serve` does, but offers only HTTP/1.1, as S3 does.
 fn acceptor(chain: &Path, key: &Path, renewals: &mut Vec<Renewal>) -> Result<TlsAcceptor, Failed> {
     let certificate = Certificate::read(chain, key)?;
     let acceptor = certificate.acceptor()?;

@@ -1,16 +1,16 @@
-//! What a command answers: one JSON document, in the form of AWS's command line.
+//! The output of a command: one JSON document in the format of AWS's CloudHSM CLI.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// What a command comes to.
+/// The result of a command.
 pub(super) type Outcome = Result<Answer, Refused>;
 
-/// An answer as it is printed.
+/// A serialized response.
 pub(super) struct Answer(String);
 
-/// Why a command was not carried out, for whoever gave it. It repeats no secret.
+/// An error message for the user. It never contains a secret.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Refused(String);
 
@@ -20,29 +20,29 @@ struct Document<'d, T> {
     data: &'d T,
 }
 
-/// Data that only say that all went well.
+/// The data of a response that only reports success.
 #[derive(Serialize)]
 struct Message {
     message: &'static str,
 }
 
 impl Answer {
-    /// An answer with `data`.
+    /// Returns a successful response with `data`.
     pub(super) fn of(data: &impl Serialize) -> Outcome {
         Ok(Self(written(0, data)))
     }
 
-    /// An answer whose data are an object with a message.
+    /// Returns a successful response whose data is `{"message": …}`.
     pub(super) fn message(message: &'static str) -> Outcome {
         Self::of(&Message { message })
     }
 
-    /// The answer of a command that was not carried out.
+    /// Returns the response of a failed command.
     pub(super) fn refusal(refused: &Refused) -> Self {
         Self(written(1, &refused.0))
     }
 
-    /// The document, with its last line break.
+    /// Returns the document, including its final line break.
     pub(super) fn text(&self) -> &str {
         &self.0
     }
@@ -50,7 +50,7 @@ impl Answer {
 
 fn written<T: Serialize>(error_code: u8, data: &T) -> String {
     let document = Document { error_code, data };
-    // Nothing that is answered can fail to be written: it has no maps but those with names.
+    // Serialization cannot fail, because all map keys are strings.
     let mut text = serde_json::to_string_pretty(&document).unwrap_or_default();
     text.push('\n');
     text

@@ -17,7 +17,8 @@ use crate::output;
 /// The length of an RSA-2048 signature.
 const SIGNATURE_BYTES: usize = 256;
 
-/// Submits the approvals in the file, if one is given. The next command that needs them uses them.
+/// Submits the approvals in the file, if one is given. The next command that needs them consumes
+/// them.
 pub(super) fn submit(connected: &Connected, path: Option<&Path>) -> Result<(), Refused> {
     let Some(path) = path else {
         return Ok(());
@@ -52,7 +53,7 @@ fn invalid(cause: &str) -> Refused {
     ))
 }
 
-/// Refuses a token that the HSM does not have. Otherwise returns the handle of its key, or 0.
+/// Checks that the HSM still has the token, and returns the handle of its key, or 0.
 fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
     let user = connected.user.as_ref().ok_or(ErrorCode::UserNotLoggedIn)?;
     let mut generated = user.tokens.iter();
@@ -69,7 +70,7 @@ fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
         .iter()
         .any(|one| one.user == user.name && (one.service, one.key) == (token.service, token.key))
     {
-        // Scripts compare the answer with AWS's text, so this cause goes to standard error.
+        // Scripts compare the response with AWS's text, so this cause goes to standard error.
         output::note("The token was already used, or has expired: generate a new one");
         return Err(ErrorCode::ApprovalInvalid.into());
     }

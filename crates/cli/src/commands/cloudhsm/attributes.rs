@@ -1,5 +1,5 @@
-//! The attributes of keys by the names of AWS's command line: how they are shown, compared and set. PKCS#11 has the same ones under
-//! numbers, and not all for every kind of key.
+//! Key attributes under the names that AWS's CloudHSM CLI displays and filters by. Some map
+//! directly to PKCS#11 attributes; others are computed, or exist only for certain key types.
 
 use serde::{Serialize, Serializer};
 use strongroom_base::hex;
@@ -11,7 +11,7 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 #[cfg(test)]
 mod tests;
 
-/// Every name, also of those that only some keys have.
+/// All attribute names, including those that only some key types have.
 pub(super) const NAMES: &[&str] = &[
     "key-type",
     "label",
@@ -45,7 +45,7 @@ pub(super) const NAMES: &[&str] = &[
     "curve",
 ];
 
-/// The bytes of a check value.
+/// The length of a key check value.
 const CHECK_VALUE_BYTES: usize = 3;
 
 /// The value of an attribute.
@@ -55,26 +55,26 @@ pub(super) enum Value {
     Flag(bool),
     Number(u64),
     Text(String),
-    /// Bytes, as `0x` and hexadecimal digits; no bytes are an empty text.
+    /// `0x` followed by hexadecimal digits, or an empty string for no bytes.
     Bytes(String),
 }
 
-/// All attributes of a key, in the order in which they are shown.
+/// The attributes of a key, in display order.
 pub(super) struct Shown(Vec<(&'static str, Value)>);
 
 impl Shown {
-    /// The value of one.
+    /// Returns the value of the attribute `name`.
     pub(super) fn get(&self, name: &str) -> Option<&Value> {
         let found = self.0.iter().find(|(known, _)| *known == name);
         found.map(|(_, value)| value)
     }
 
-    /// What admins see of keys.
+    /// Returns the only attribute that admins can see.
     pub(super) fn trusted(is_trusted: bool) -> Self {
         Self(vec![("trusted", Value::Flag(is_trusted))])
     }
 
-    /// The label alone.
+    /// Keeps only the label.
     pub(super) fn label(self) -> Self {
         let label = self.0.into_iter().filter(|(name, _)| *name == "label");
         Self(label.collect())
@@ -95,7 +95,7 @@ impl Value {
         })
     }
 
-    /// Whether `written` is this value.
+    /// Returns whether `text`, from a filter, denotes this value.
     pub(super) fn is(&self, written: &str) -> bool {
         match self {
             Self::Flag(flag) => written.parse() == Ok(*flag),
@@ -109,7 +109,7 @@ impl Value {
     }
 }
 
-/// A number, in decimal or as `0x` and hexadecimal digits.
+/// Parses a decimal number, or a hexadecimal one that starts with `0x`.
 pub(super) fn read_number(text: &str) -> Option<u64> {
     match text.strip_prefix("0x") {
         Some(digits) if !digits.starts_with('+') => u64::from_str_radix(digits, 16).ok(),
@@ -118,7 +118,7 @@ pub(super) fn read_number(text: &str) -> Option<u64> {
     }
 }
 
-/// What is shown of a key.
+/// Converts a key's PKCS#11 attributes for display.
 pub(super) fn show(key: Attributes<'_>) -> Shown {
     let class = key.number(cka::CLASS).unwrap_or_default();
     let is_public = class == class::PUBLIC_KEY;
@@ -141,7 +141,7 @@ pub(super) fn show(key: Attributes<'_>) -> Shown {
         ("always-sensitive", flag(cka::ALWAYS_SENSITIVE)),
         ("derive", flag(cka::DERIVE)),
         ("destroyable", flag(cka::DESTROYABLE)),
-        // AWS shows public keys as private and extractable, though every user sees them.
+        // AWS displays public keys as private and extractable, although every user can see them.
         ("extractable", or(is_public, flag(cka::EXTRACTABLE))),
         ("local", flag(cka::LOCAL)),
         ("modifiable", flag(cka::MODIFIABLE)),
@@ -194,7 +194,7 @@ fn type_name(key: Attributes<'_>) -> &'static str {
     match key.number(cka::KEY_TYPE) {
         Some(key_type::AES) => "aes",
         Some(key_type::RSA) => "rsa",
-        // AWS tells Ed25519 from other keys by its curve.
+        // AWS distinguishes Ed25519 keys only by their curve.
         Some(key_type::EC | key_type::EC_EDWARDS | key_type::EC_MONTGOMERY) => "ec",
         Some(key_type::ML_DSA) => "ml-dsa",
         Some(key_type::ML_KEM) => "ml-kem",
@@ -210,7 +210,8 @@ fn class_name(class: u64) -> &'static str {
     }
 }
 
-/// The names of curves, and the parameters that PKCS#11 has for them. Of two names the first is shown.
+/// The supported curves by name; `None` is Ed25519. If a curve has two names, the first is
+/// displayed.
 pub(super) const CURVES: &[(&str, Option<Curve>)] = &[
     ("secp224r1", Some(Curve::P224)),
     ("secp256r1", Some(Curve::P256)),
@@ -240,7 +241,7 @@ fn curve_name(key: Attributes<'_>) -> &'static str {
     found.map_or("", |(name, _)| name)
 }
 
-/// The name of ML-DSA's parameter set, with the lengths of public and private key (FIPS 204 table 2).
+/// The ML-DSA parameter sets with their public and private key lengths (FIPS 204, table 2).
 const ML_DSA: [(&str, u64, u64); 3] = [
     ("ML-DSA-44", 1312, 2560),
     ("ML-DSA-65", 1952, 4032),
@@ -257,7 +258,8 @@ fn ml_dsa_name(key: Attributes<'_>) -> Option<&'static str> {
     ml_dsa(key).map(|(name, ..)| *name)
 }
 
-/// The check value: of AES keys the HSM's, of key pairs the beginning of the public key's SHA-1. Secrets for HMAC have none.
+/// Returns the check value: the HSM's for an AES key, and the first bytes of the public key's SHA-1
+/// digest for a key pair. Generic secrets have none.
 fn check_value(key: Attributes<'_>) -> Option<Value> {
     if key.number(cka::KEY_TYPE) == Some(key_type::AES) {
         return key.get(cka::CHECK_VALUE).map(Value::bytes);
@@ -268,7 +270,8 @@ fn check_value(key: Attributes<'_>) -> Option<Value> {
     digest.get(..CHECK_VALUE_BYTES).map(Value::bytes)
 }
 
-/// The length of a key as AWS counts it: that of secret keys as they are, of private ones as PKCS #8.
+/// Returns the key length as AWS reports it: the raw length of a secret key, and the PKCS #8 length
+/// of a private key.
 fn length(key: Attributes<'_>, is_public: bool) -> u64 {
     if let Some(length) = key.number(cka::VALUE_LEN) {
         return length;
@@ -280,8 +283,8 @@ fn length(key: Attributes<'_>, is_public: bool) -> u64 {
         let bytes = modulus.len() as u64;
         return match is_public {
             true => 2 * bytes,
-            // Nine numbers: two as long as the modulus, five half as long, the exponent and a version; and what stands
-            // around them. The last bytes depend on the key.
+            // An estimate, because the exact length depends on the key: two integers as long as the
+            // modulus, five half as long, the public exponent, a version and the DER framing.
             false => 9 * bytes / 2 + 65,
         };
     }
@@ -293,7 +296,7 @@ fn length(key: Attributes<'_>, is_public: bool) -> u64 {
     }
 }
 
-/// The length of a PKCS #8 with an EC private key (RFC 5915) that has its public key in it.
+/// Returns the PKCS #8 length of an EC private key that includes its public key (RFC 5915).
 fn pkcs8_length(key: Attributes<'_>, bytes: usize) -> u64 {
     let number = der::element(der::OCTET_STRING, &[&vec![0; bytes]]);
     let point = der::bit_string(&vec![0; 2 * bytes + 1]);
@@ -301,7 +304,7 @@ fn pkcs8_length(key: Attributes<'_>, bytes: usize) -> u64 {
     let small = der::element(der::INTEGER, &[&[0]]);
     let private = der::sequence(&[&small, &number, &point]);
     let private = der::element(der::OCTET_STRING, &[&private]);
-    // id-ecPublicKey has nine bytes.
+    // The encoded OID id-ecPublicKey has nine bytes.
     let algorithm = der::sequence(&[&[0; 9], key.get(cka::EC_PARAMS).unwrap_or_default()]);
     der::sequence(&[&small, &algorithm, &private]).len() as u64
 }

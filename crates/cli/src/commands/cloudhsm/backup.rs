@@ -1,4 +1,4 @@
-//! `backup`: what older tutorials call createBackup.
+//! `backup`, which older tutorials call createBackup.
 
 use serde::Serialize;
 use strongroom_server::operators::admin::{Answer as Reply, Question};
@@ -19,7 +19,7 @@ struct Made {
 }
 
 impl Arguments {
-    /// Has a cluster backed up: the one that is named, or else that of the configuration.
+    /// Asks the server to back up the named cluster, or else the only configured one.
     pub(super) fn run(&self, cluster: Option<String>) -> Outcome {
         let cluster = match cluster {
             // The server's machine needs no client configuration.

@@ -1,10 +1,10 @@
-//! The cause of a refusal, by command. PKCS#11 has few error codes, so one code means different
-//! things for different commands; `refusals.rs` has the text for all other cases.
+//! Error messages that depend on the command. PKCS#11 has few error codes, so one code has
+//! different causes in different commands. `error_messages.rs` covers all other cases.
 
 use strongroom_hsm_api::application::{self as api, Command};
 use strongroom_hsm_api::error::ErrorCode;
 
-/// Returns the cause and remedy of `refusal` if they are specific to the command `C`.
+/// Returns the cause and remedy of `code` if they are specific to the command `C`.
 pub(super) fn of<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     of_users::<C>(refusal)
         .or_else(|| of_cluster::<C>(refusal))
@@ -73,7 +73,7 @@ fn of_users<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
             "Signature verification failed: sign the decoded value of `unsigned` in the latest token with the matching private key, using openssl pkeyutl -sign -pkeyopt digest:sha256"
         }
         (api::ImportUserReplica::NUMBER, ErrorCode::ActionProhibited) => {
-            "The destination cluster has this user already"
+            "The user already exists in the destination cluster"
         }
         _ => return None,
     })
@@ -97,13 +97,13 @@ fn of_cluster<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
             "A cluster has at most 2 trust anchors, of at most 6,980 bytes"
         }
         (api::AddTrustAnchor::NUMBER, ErrorCode::PublicKeyInvalid) => {
-            "The key of a trust anchor is RSA with 2048, 3072 or 4096 bits, or on P-256, P-384 or P-521"
+            "A trust anchor needs an RSA key of 2048, 3072 or 4096 bits, or an EC key on P-256, P-384 or P-521"
         }
         (api::AddTrustAnchor::NUMBER, ErrorCode::ArgumentsBad | ErrorCode::DataInvalid) => {
             "The trust anchor is not a valid X.509 certificate"
         }
         (api::AddTrustAnchor::NUMBER, ErrorCode::ActionProhibited) => {
-            "The cluster has this trust anchor already"
+            "The trust anchor is already registered"
         }
         (api::RemoveTrustAnchor::NUMBER, ErrorCode::ArgumentsBad) => {
             "There is no such trust anchor"
@@ -117,7 +117,7 @@ fn of_cluster<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
         (
             api::ImportKeyReplica::NUMBER | api::ImportUserReplica::NUMBER,
             ErrorCode::DataInvalid,
-        ) => "The clusters are not clones: one must be made of a backup of the other",
+        ) => "The clusters are not clones: one must be created from a backup of the other",
         _ => return None,
     })
 }
@@ -143,7 +143,7 @@ fn of_keys<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ArgumentsBad) => {
             "This user owns the key: name another crypto user"
         }
-        (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => "A key is shared with at most 64 users",
+        (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => "A key can be shared with at most 64 users",
         (api::UnshareKey::NUMBER, ErrorCode::TooFewApprovers) => {
             "Too few users would be left for the key's quorum: share it with another user first"
         }
@@ -172,10 +172,10 @@ fn of_keys<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
             "Session keys cannot be replicated, and keys with a quorum only by their owner"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
-            "The destination cluster has this key already"
+            "The key already exists in the destination cluster"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ArgumentsBad) => {
-            "The owner of the key and all whom it is shared with must be in the destination cluster: see user replicate"
+            "The key's owner and shared users must exist in the destination cluster: see user replicate"
         }
         _ => return None,
     })

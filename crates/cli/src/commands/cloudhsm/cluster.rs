@@ -1,4 +1,4 @@
-//! `cluster`: the first password of a cluster, and its HSMs.
+//! `cluster`: activation, HSM information, the lockout policy and zeroization.
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -13,28 +13,30 @@ use super::session::Session;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {
-    /// Set the first password of the user admin, which activates the cluster
+    /// Activate the cluster by setting the first password of the user admin
     Activate {
-        /// The password; others may see it among the processes of this machine. You are asked for it if you leave this out
+        /// The password; prompted for if omitted. Other users of this machine can see it in the
+        /// process list
         #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
         password: Option<Password>,
     },
     /// List the HSMs of the cluster
     HsmInfo,
-    /// Say whose programs may connect
+    /// Manage mutual TLS between clients and the cluster
     #[command(subcommand)]
     Mtls(mtls::Command),
-    /// Show or change what happens to an admin after five wrong passwords
+    /// Show or change the response to five failed admin logins
     LockoutPolicy {
-        /// What happens from now on
+        /// The new policy
         #[arg(long, value_enum)]
         set: Option<LockoutPolicy>,
         #[command(flatten)]
         approval: Approval,
     },
-    /// Wipe the HSM that you are connected to, and end it. The cluster's other HSMs, its backups and its audit log stay
+    /// Erase and stop the HSM that you are connected to. The cluster's other HSMs, backups and
+    /// audit log are kept
     Zeroize {
-        /// Yes, really
+        /// Confirm that the HSM is to be erased
         #[arg(long, required = true)]
         confirm: bool,
         #[command(flatten)]
@@ -44,9 +46,9 @@ pub(super) enum Command {
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum LockoutPolicy {
-    /// The admin is locked
+    /// Lock the admin
     Lock,
-    /// The admin is locked, and the HSM that saw it is wiped
+    /// Lock the admin, and erase the HSM that received the last attempt
     Zeroize,
 }
 
@@ -144,7 +146,7 @@ fn hsm_info(session: &mut Session) -> Outcome {
         vendor: "Strongroom",
         model: "Software HSM",
         serial_number,
-        // There is no hardware: it has the version of the program.
+        // There is no hardware, so report the program's version.
         hardware_version_major: env!("CARGO_PKG_VERSION_MAJOR"),
         hardware_version_minor: env!("CARGO_PKG_VERSION_MINOR"),
         firmware_version_major: env!("CARGO_PKG_VERSION_MAJOR"),
@@ -158,7 +160,7 @@ fn hsm_info(session: &mut Session) -> Outcome {
     })
 }
 
-/// What tells an HSM from others: the id that the service gave it, which its socket has, or else that of the cluster.
+/// Returns the HSM's ID if its socket is named after it, and otherwise the cluster's serial number.
 fn serial_number(place: &Endpoint, greeting: &api::Greeting) -> String {
     let id = match place {
         Endpoint::Socket(path) => path.file_stem().and_then(|name| name.to_str()),

@@ -1,5 +1,5 @@
-//! `configure`: which clusters this machine's applications use. The PKCS#11 library reads the same file. What others wrote into it
-//! stays as it is.
+//! `configure`: adds and removes clusters in the client configuration, which the PKCS#11 library
+//! also reads. The rest of the file is preserved.
 
 use std::fs;
 use std::io::{self, Write};
@@ -23,7 +23,7 @@ const FILE_BYTES_MAX: u64 = 256 << 10;
 pub(super) struct Arguments {
     #[command(subcommand)]
     action: Action,
-    /// The file; by default what STRONGROOM_PKCS11 says, and else /etc/strongroom/pkcs11.toml
+    /// The configuration file; defaults to $STRONGROOM_PKCS11, or else /etc/strongroom/pkcs11.toml
     #[arg(long, global = true, value_name = "FILE")]
     config: Option<PathBuf>,
 }
@@ -34,34 +34,35 @@ enum Action {
     AddCluster(New),
     /// Remove a cluster
     RemoveCluster {
-        /// Its id or name
+        /// The ID or name of the cluster
         #[arg(long)]
         cluster_id: String,
     },
 }
 
-/// A cluster that the file does not have.
+/// The arguments of `add-cluster`.
 #[derive(clap::Args)]
 struct New {
-    /// Its id, cluster-…, by which a server tells its clusters apart. Any other text is only a name
+    /// The cluster ID (cluster-…), which selects the cluster on a server. Any other text is only a
+    /// name
     #[arg(long)]
     cluster_id: String,
     /// A name to use instead of the id
     #[arg(long)]
     name: Option<String>,
-    /// Where an HSM is: HOST or HOST:PORT, or the path of a socket or of a folder with sockets. Again for more
+    /// The address of an HSM: HOST, HOST:PORT, a socket, or a folder of sockets. May be repeated
     #[arg(long, short = 'a', required = true, value_name = "ADDRESS")]
     address: Vec<String>,
-    /// The certificate that you signed the cluster's with
+    /// The certificate of the CA that signed the cluster certificate
     #[arg(long, value_name = "FILE")]
     hsm_ca_cert: Option<PathBuf>,
-    /// The certificate that programs show, where the cluster wants one (cluster mtls)
+    /// The client certificate, if the cluster requires one (see cluster mtls)
     #[arg(long, value_name = "FILE", requires = "client_key_hsm_tls_file")]
     client_cert_hsm_tls_file: Option<PathBuf>,
-    /// Its private key
+    /// The private key of the client certificate
     #[arg(long, value_name = "FILE", requires = "client_cert_hsm_tls_file")]
     client_key_hsm_tls_file: Option<PathBuf>,
-    /// Make and use keys only while two HSMs of the cluster answer
+    /// Create and use keys only while at least two HSMs of the cluster are reachable
     #[arg(long)]
     enable_key_availability_check: bool,
 }
@@ -82,7 +83,7 @@ impl Arguments {
                 for name in new.name.iter().chain([&new.cluster_id]) {
                     if known.iter().any(|cluster| cluster.is(name)) {
                         return Err(Refused::new(format!(
-                            "There is a cluster {name}: remove it first"
+                            "The cluster {name} is already configured: remove it first"
                         )));
                     }
                 }
@@ -151,7 +152,7 @@ fn replace(path: &Path, text: &str) -> Result<(), Refused> {
     };
     files::make(&fs::canonicalize(path).map_err(fault)?, |file| {
         let owner = rustix::process::geteuid().is_root().then(|| previous.uid());
-        // The previous mode is not meant for another group.
+        // Keep the mode only with the group, so that it never grants access to a different one.
         if fchown(&*file, owner, Some(previous.gid())).is_ok() {
             file.set_permissions(previous.permissions())
                 .map_err(fault)?;
@@ -161,7 +162,7 @@ fn replace(path: &Path, text: &str) -> Result<(), Refused> {
 }
 
 impl New {
-    /// The cluster in TOML, for a file in `folder`.
+    /// Returns the cluster's TOML table, for a file in `folder`.
     fn describe(&self, folder: &Path) -> Result<String, Refused> {
         let (sockets, addresses): (Vec<_>, Vec<_>) = self
             .address
@@ -208,7 +209,8 @@ impl New {
     }
 }
 
-/// Makes a typed path absolute, unless it already leads somewhere from the file's `folder`.
+/// Makes a path absolute, unless it starts with `~` or `$` or exists relative to the file's
+/// `folder`.
 fn socket_path(folder: &Path, typed: &str) -> String {
     match absolute(typed) {
         Ok(path) if !typed.starts_with(['~', '$']) && !folder.join(typed).exists() => {
@@ -223,7 +225,7 @@ fn with_port(address: &str) -> Result<String, Refused> {
         .map_err(|expected| Refused::new(format!("Invalid address: expected {expected}")))
 }
 
-/// The text without its cluster at `place`, from its heading to the next one.
+/// Removes the cluster at `index` from `text`, from its table header to the next one.
 fn without(text: &str, place: usize) -> String {
     let mut headings = 0_usize;
     let kept = text.split_inclusive('\n').filter(|line| {

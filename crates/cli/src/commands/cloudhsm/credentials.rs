@@ -1,4 +1,5 @@
-//! Who logs in, and passwords: from arguments, the environment or a prompt. None is kept, printed or part of an error.
+//! Roles and passwords, from arguments, the environment or a prompt. Passwords are never saved,
+//! printed or included in an error.
 
 use std::sync::Arc;
 
@@ -9,22 +10,22 @@ use strongroom_hsm_api::application;
 use super::answer::Refused;
 use crate::terminal;
 
-/// What single commands log in with.
+/// The environment variables that single commands log in with.
 const VARIABLES: [&str; 2] = ["CLOUDHSM_ROLE", "CLOUDHSM_PIN"];
-/// The same at the cluster that a key or a user goes to.
+/// Their counterparts for the destination cluster of a replication.
 const OF_DESTINATION: [&str; 2] = ["DESTINATION_CLOUDHSM_ROLE", "DESTINATION_CLOUDHSM_PIN"];
 
-/// What a user may do.
+/// The role of a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Role {
-    /// Makes keys and uses them
+    /// Creates and uses keys
     CryptoUser,
     /// Manages users
     Admin,
 }
 
 impl Role {
-    /// The name on the command line and in answers.
+    /// Returns the name used in arguments and responses.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::CryptoUser => "crypto-user",
@@ -51,15 +52,15 @@ impl From<application::Role> for Role {
     }
 }
 
-/// A password that was an argument.
+/// A password from the command line.
 #[derive(Clone)]
 pub(super) struct Password(Arc<Secret<String>>);
 
 impl Password {
-    /// Takes an argument, whatever it is.
+    /// Accepts any argument.
     #[allow(
         clippy::unnecessary_wraps,
-        reason = "arguments are read by functions that can fail"
+        reason = "clap's value parsers return a Result"
     )]
     pub(super) fn read(argument: &str) -> Result<Self, std::convert::Infallible> {
         Ok(Self(Arc::new(Secret::new(argument.to_owned()))))
@@ -70,7 +71,7 @@ impl Password {
     }
 }
 
-/// The password that was given, or what is typed.
+/// Returns the password argument, or prompts for a password.
 pub(super) fn present(given: Option<&Password>) -> Result<Secret<String>, Refused> {
     match given {
         Some(password) => Ok(password.copy()),
@@ -78,7 +79,7 @@ pub(super) fn present(given: Option<&Password>) -> Result<Secret<String>, Refuse
     }
 }
 
-/// A password that somebody is to have: the one that was given, or one that is typed twice.
+/// Returns the password argument, or prompts twice for a new password.
 pub(super) fn chosen(given: Option<&Password>) -> Result<Secret<String>, Refused> {
     if let Some(password) = given {
         return Ok(password.copy());
@@ -87,7 +88,7 @@ pub(super) fn chosen(given: Option<&Password>) -> Result<Secret<String>, Refused
     let again = ask("Confirm password")?;
     match password.matches(again.expose().as_bytes()) {
         true => Ok(password),
-        false => Err(Refused::new("The passwords are not the same")),
+        false => Err(Refused::new("The passwords do not match")),
     }
 }
 
@@ -95,7 +96,7 @@ fn ask(prompt: &str) -> Result<Secret<String>, Refused> {
     terminal::secret(prompt, None).map_err(|error| Refused::new(error.to_string()))
 }
 
-/// Who logs in.
+/// The credentials of a login.
 pub(super) struct Credentials {
     pub(super) role: Role,
     pub(super) name: String,
@@ -103,12 +104,12 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    /// Those of the environment; none where it has none.
+    /// Reads the credentials from the environment, if they are set.
     pub(super) fn of_environment() -> Result<Option<Self>, Refused> {
         Self::of_variables(VARIABLES)
     }
 
-    /// Those of the environment for the destination of a key or user.
+    /// Reads the credentials for the destination of a replication from the environment.
     pub(super) fn of_destination() -> Result<Option<Self>, Refused> {
         Self::of_variables(OF_DESTINATION)
     }

@@ -1,4 +1,4 @@
-//! `crypto`: signatures are made in the HSM, and verified here with the public key that it keeps.
+//! `crypto`: signs in the HSM, and verifies locally with a public key from the HSM.
 
 mod sign;
 mod verify;
@@ -13,12 +13,12 @@ use super::filter::Condition;
 use super::mechanisms::{Hash, Mask};
 use super::session::Session;
 
-/// The longest message that is signed as it is.
+/// The maximum length of a message that is sent to the HSM unhashed.
 const MESSAGE_BYTES_MAX: usize = 16_000;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {
-    /// Make a signature with a private key
+    /// Sign data with a private key
     #[command(subcommand)]
     Sign(Algorithm<sign::Signer>),
     /// Verify a signature with a public key
@@ -26,17 +26,17 @@ pub(super) enum Command {
     Verify(Algorithm<verify::Verifier>),
 }
 
-/// How something is signed; `A` is what else the command needs to know.
+/// A signature algorithm with its input. `A` holds the other arguments of the command.
 #[derive(clap::Subcommand)]
 pub(super) enum Algorithm<A: clap::Args> {
-    /// ECDSA; signatures are r and s, one after the other
+    /// ECDSA; the signature is the concatenation of r and s
     Ecdsa {
         #[command(flatten)]
         digested: Digested,
         #[command(flatten)]
         rest: A,
     },
-    /// RSA with the padding of PKCS #1 v1.5
+    /// RSASSA-PKCS1-v1_5
     RsaPkcs {
         #[command(flatten)]
         digested: Digested,
@@ -47,7 +47,7 @@ pub(super) enum Algorithm<A: clap::Args> {
     RsaPkcsPss {
         #[command(flatten)]
         digested: Digested,
-        /// The hash function of the mask
+        /// The mask generation function
         #[arg(long, value_enum)]
         mgf: Mask,
         /// The length of the salt in bytes
@@ -56,19 +56,19 @@ pub(super) enum Algorithm<A: clap::Args> {
         #[command(flatten)]
         rest: A,
     },
-    /// Ed25519, of messages up to 16,000 bytes
+    /// Ed25519, for messages of up to 16,000 bytes
     Ed25519 {
         #[command(flatten)]
         data: Data,
         #[command(flatten)]
         rest: A,
     },
-    /// Ed25519ph, which signs the SHA-512 of a message
+    /// Ed25519ph, which signs the SHA-512 digest of the message
     #[command(name = "ed25519ph")]
     Ed25519Ph {
         #[command(flatten)]
         data: Data,
-        /// What the data are
+        /// The type of the data
         #[arg(long, value_enum, default_value = "raw")]
         data_type: RawData,
         /// The hash function
@@ -77,11 +77,11 @@ pub(super) enum Algorithm<A: clap::Args> {
         #[command(flatten)]
         rest: A,
     },
-    /// ML-DSA, of messages up to 16,000 bytes
+    /// ML-DSA, for messages of up to 16,000 bytes
     MlDsa {
         #[command(flatten)]
         data: Data,
-        /// What the data are
+        /// The type of the data
         #[arg(long, value_enum)]
         data_type: MlDsaData,
         /// The hash function
@@ -92,7 +92,7 @@ pub(super) enum Algorithm<A: clap::Args> {
     },
 }
 
-/// Data of which a digest is signed.
+/// The input of an algorithm that signs a digest.
 #[derive(clap::Args)]
 pub(super) struct Digested {
     /// The hash function
@@ -100,7 +100,7 @@ pub(super) struct Digested {
     hash_function: Hash,
     #[command(flatten)]
     data: Data,
-    /// What the data are
+    /// The type of the data
     #[arg(long, value_enum, default_value = "raw")]
     data_type: DataType,
 }
@@ -109,7 +109,7 @@ pub(super) struct Digested {
 enum DataType {
     /// The message
     Raw,
-    /// Its digest
+    /// The digest of the message
     Digest,
 }
 
@@ -123,7 +123,7 @@ pub(super) enum RawData {
 pub(super) enum MlDsaData {
     /// The message
     Raw,
-    /// 64 bytes that were made of the message and the public key (FIPS 204 §6.2)
+    /// The 64-byte value mu, computed from the message and the public key (FIPS 204 §6.2)
     ExternalMu,
 }
 
@@ -137,19 +137,19 @@ pub(super) enum Shake256 {
     Shake256,
 }
 
-/// Which key.
+/// Selects the key.
 #[derive(clap::Args)]
 pub(super) struct KeyFilter {
-    /// Which key: key-reference=0x…, or attr.NAME=VALUE as often as needed
+    /// Selects the key: key-reference=0x…, or one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     key_filter: Vec<Condition>,
 }
 
-/// What the mechanism of a signature works on.
+/// A signature mechanism with its parameters and input.
 pub(super) struct Signing {
     mechanism: u32,
     parameter: Parameter<'static>,
-    /// The digest where the mechanism has a hash, else the message.
+    /// The digest if the mechanism includes a hash function, and the message otherwise.
     input: Vec<u8>,
 }
 
@@ -228,20 +228,20 @@ fn message(data: &Data) -> Result<Vec<u8>, Refused> {
     match message.len() {
         0..=MESSAGE_BYTES_MAX => Ok(message),
         _ => Err(Refused::new(format!(
-            "The message must have {MESSAGE_BYTES_MAX} bytes at most"
+            "The message must be at most {MESSAGE_BYTES_MAX} bytes long"
         ))),
     }
 }
 
 impl Digested {
-    /// The digest.
+    /// Returns the digest to sign.
     fn read(&self) -> Result<Vec<u8>, Refused> {
         let (hash, data) = (hash::Hash::from(self.hash_function), self.data.read()?);
         match self.data_type {
             DataType::Raw => Ok(hash.digest(&data)),
             DataType::Digest if data.len() == hash.bytes() => Ok(data),
             DataType::Digest => Err(Refused::new(format!(
-                "The digest must have {} bytes",
+                "The digest must be {} bytes long",
                 hash.bytes()
             ))),
         }

@@ -1,5 +1,5 @@
-//! `user change-mfa` and `user change-quorum`: the RSA key that a user signs with, to log in and to approve things. Its private half
-//! stays outside the HSM.
+//! `user change-mfa` and `user change-quorum`. A user has one RSA key for both MFA and quorum
+//! approval. The HSM stores only its public half.
 
 use std::path::{Path, PathBuf};
 
@@ -14,16 +14,17 @@ use crate::commands::audit::keys;
 
 #[derive(clap::Subcommand)]
 pub(super) enum ChangeMfa {
-    /// By signatures
+    /// Use the token-sign strategy
     TokenSign {
         #[command(flatten)]
         who: Who,
-        /// A new password for the user, too; others may see it among the processes of this machine
+        /// Also set a new password. Other users of this machine can see it in the process list
         #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
         change_password: Option<Password>,
         #[command(flatten)]
         key: Key,
-        /// Approve things with this key, too; there is one key for both
+        /// Also use the key for quorum approval; this is always the case, as a user has one key for
+        /// both
         #[arg(long)]
         change_quorum: bool,
         #[command(flatten)]
@@ -34,29 +35,29 @@ pub(super) enum ChangeMfa {
 #[derive(clap::Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct Key {
-    /// The file to write that the user signs, to need its key from now on
+    /// Enable MFA: the token file to write, for the user to sign
     #[arg(long, value_name = "FILE")]
     token: Option<PathBuf>,
-    /// Log in by the password alone from now on
+    /// Disable MFA
     #[arg(long)]
     deregister: bool,
 }
 
 #[derive(clap::Subcommand)]
 pub(super) enum ChangeQuorum {
-    /// By signatures
+    /// Use the token-sign strategy
     #[command(subcommand)]
     TokenSign(Register),
 }
 
 #[derive(clap::Subcommand)]
 pub(super) enum Register {
-    /// Register the key that you approve things with
+    /// Register your public key for quorum approval
     Register {
         /// The public key, a PEM file
         #[arg(long, value_name = "FILE")]
         public_key: PathBuf,
-        /// The file that quorum token-sign generate --service registration wrote, with your signature
+        /// The signed token file from quorum token-sign generate --service registration
         #[arg(long, value_name = "FILE")]
         signed_token: PathBuf,
     },
@@ -81,7 +82,7 @@ impl ChangeMfa {
                 let digest = connected.call(&api::NewChallenge {})?.digest;
                 let signature = tokens::have_signed(token, &digest)?;
                 let public = tokens::file("Enter public key PEM file path")?;
-                let public = public.ok_or_else(|| Refused::new("No public key was named"))?;
+                let public = public.ok_or_else(|| Refused::new("No public key file was entered"))?;
                 let public = public_key(&public)?;
                 approval.hand_over(connected)?;
                 set(connected, who, &public, true, &signature)?;
@@ -99,7 +100,8 @@ impl ChangeMfa {
     }
 }
 
-/// The HSM has one command for the key and one for the password, and each uses an approval up.
+/// Refuses to change both the key and the password of another user under a quorum. They are
+/// separate HSM commands, and each consumes an approval.
 pub(super) fn require_one_approval_is_enough(
     connected: &Connected,
     who: &Who,
@@ -113,12 +115,12 @@ pub(super) fn require_one_approval_is_enough(
     match is_own || needed == 0 {
         true => Ok(()),
         false => Err(Refused::new(
-            "Other admins approve one change at a time: change password and key of this user by two commands",
+            "Each approval covers one change: change this user's password and key with separate commands",
         )),
     }
 }
 
-/// Takes a user's key, with which it approved things and perhaps logged in.
+/// Removes a user's key, which disables both MFA and quorum approval.
 pub(super) fn deregister(connected: &Connected, who: &Who) -> Result<(), Refused> {
     set(connected, who, &[], false, &[])
 }
@@ -139,7 +141,7 @@ impl ChangeQuorum {
         let users = user::all(&connected.hsm)?;
         let is_own =
             |user: &&api::User| user.name == who.username && Role::from(user.role) == who.role;
-        // There is one key for both: who logs in by signatures goes on to.
+        // The key serves both purposes, so a user with MFA keeps it.
         let is_for_login = users.iter().find(is_own).is_some_and(|user| user.has_mfa);
         let signature = tokens::read_proof(signed_token)?;
         set(
@@ -169,7 +171,7 @@ fn set(
     })
 }
 
-/// The public key in a PEM file, as DER SubjectPublicKeyInfo.
+/// Reads the public key in a PEM file as a DER SubjectPublicKeyInfo.
 fn public_key(path: &Path) -> Result<Vec<u8>, Refused> {
     let keys = keys::in_file(path).map_err(|error| {
         Refused::new(format!(
@@ -178,7 +180,7 @@ fn public_key(path: &Path) -> Result<Vec<u8>, Refused> {
     })?;
     let [key] = keys.as_slice() else {
         return Err(Refused::new(format!(
-            "{}: there are several keys",
+            "{}: the file contains more than one key",
             path.display()
         )));
     };

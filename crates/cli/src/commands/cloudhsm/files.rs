@@ -1,4 +1,4 @@
-//! Files that arguments name: data are read whole, and results replace what was there.
+//! Reads input files, and replaces output files atomically.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{Read, Write};
@@ -10,21 +10,21 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::answer::Refused;
 
-/// The longest file that is read whole: more than a signature is ever made of in one piece.
+/// The maximum size of a file that is read into memory.
 const BYTES_MAX: u64 = 256 << 20;
 /// RFC 7468 §2: how long lines are.
 const LINE_LENGTH: usize = 64;
-/// What new files may have at most; the umask takes some of it away.
+/// The mode of new files, before the umask applies.
 const USUAL: u32 = 0o666;
 
-/// Data that are an argument or a file.
+/// Input data, given as an argument or a file.
 #[derive(clap::Args)]
 #[group(required = true, multiple = false)]
 pub(super) struct Data {
     /// The data, in base64
     #[arg(long)]
     data: Option<String>,
-    /// A file with the data
+    /// A file that contains the data
     #[arg(long, value_name = "FILE")]
     data_path: Option<PathBuf>,
 }
@@ -35,7 +35,7 @@ impl Data {
     }
 }
 
-/// What an argument in base64 says, or else what a file has.
+/// Decodes the base64 `text`, or else reads the file at `path`.
 pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, Refused> {
     match (text, path) {
         (Some(text), _) => crate::input::standard_base64(text).ok_or_else(not_base64),
@@ -45,10 +45,10 @@ pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, 
 }
 
 fn not_base64() -> Refused {
-    Refused::new("The data are not in base64")
+    Refused::new("The data is not valid base64")
 }
 
-/// All of a file.
+/// Reads a whole file.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, Refused> {
     let mut content = Vec::new();
     let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut content));
@@ -56,21 +56,22 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, Refused> {
     match u64::try_from(content.len()) {
         Ok(length) if length <= BYTES_MAX => Ok(content),
         _ => Err(Refused::new(format!(
-            "{}: the file has more than {} MiB",
+            "{}: the file is larger than {} MiB",
             path.display(),
             BYTES_MAX >> 20
         ))),
     }
 }
 
-/// Makes the file at `path` of `content`, or replaces it when all of the new one is there.
+/// Creates or atomically replaces the file at `path`.
 pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), Refused> {
     make(path, |file| {
         file.write_all(content).map_err(|error| fault(path, &error))
     })
 }
 
-/// The same of what `fill` writes.
+/// Like [`write`], with the content that `fill` writes. If `fill` fails, a regular file is left
+/// unchanged.
 pub(super) fn make(
     path: &Path,
     fill: impl FnOnce(&mut File) -> Result<(), Refused>,

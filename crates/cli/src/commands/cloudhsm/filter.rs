@@ -1,4 +1,5 @@
-//! Filters: `key-reference=0x…`, or `attr.NAME=VALUE` as often as needed. A key must have all of them.
+//! Key filters: `key-reference=0x…`, or one or more `attr.NAME=VALUE`. A key must match every
+//! condition.
 
 use std::str::FromStr;
 
@@ -13,12 +14,12 @@ use super::attributes::{NAMES, read_number, show};
 #[cfg(test)]
 mod tests;
 
-/// One condition.
+/// One condition of a filter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
     /// The key's handle.
     Reference(u64),
-    /// An attribute by its name, and its value as it was written.
+    /// An attribute name and its unparsed value.
     Attribute(&'static str, String),
 }
 
@@ -43,7 +44,7 @@ impl FromStr for Condition {
     }
 }
 
-/// The keys that fulfil all conditions, by ascending handle: those that the user sees.
+/// Returns the keys that the user can see and that match all conditions, ordered by handle.
 pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, Refused> {
     let references = conditions.iter().filter_map(|condition| match condition {
         Condition::Reference(reference) => Some(*reference),
@@ -59,7 +60,7 @@ pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, R
     Ok(keys)
 }
 
-/// The one key that fulfils all conditions.
+/// Returns the only key that matches all conditions.
 pub(super) fn find_one(hsm: &Hsm, conditions: &[Condition]) -> Result<Object, Refused> {
     let mut keys = find(hsm, conditions)?;
     let count = keys.len();
@@ -94,7 +95,8 @@ fn search(hsm: &Hsm, template: &AttributeSet) -> Result<Vec<Object>, Refused> {
     }
 }
 
-/// What the HSM can look for itself. Everything is compared here again: it has some attributes in another form.
+/// Returns the conditions that the HSM can evaluate. All are checked again locally, because the HSM
+/// represents some attributes differently.
 fn template(conditions: &[Condition]) -> AttributeSet {
     let mut template = AttributeSet::default();
     for condition in conditions {
@@ -120,7 +122,7 @@ fn class_of(name: &str) -> Option<u64> {
     }
 }
 
-/// Whether an object is a key, and has all that is wanted.
+/// Returns whether an object is a key and matches all conditions.
 fn fulfils(object: Attributes<'_>, conditions: &[Condition]) -> bool {
     let keys = [class::PUBLIC_KEY, class::PRIVATE_KEY, class::SECRET_KEY];
     let is_key = object

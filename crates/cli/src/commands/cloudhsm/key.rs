@@ -1,4 +1,4 @@
-//! `key`: a file for each thing that is done with keys.
+//! `key` and its subcommands.
 
 mod change;
 mod file;
@@ -21,15 +21,15 @@ use super::session::{Connected, Session};
 pub(super) enum Command {
     /// List your keys, those shared with you, and all public keys
     List(list::Arguments),
-    /// Make a secret key
+    /// Generate a secret key
     #[command(subcommand)]
     GenerateSymmetric(generate::Symmetric),
-    /// Make an AES key that encrypts, in the form of older tutorials
+    /// Generate an AES key for encrypt and decrypt, as in older tutorials
     Generate(generate::Generate),
-    /// Make a key pair
+    /// Generate a key pair
     #[command(subcommand)]
     GenerateAsymmetricPair(generate::Pair),
-    /// Make a file of a public key, or one that names a private key to OpenSSL
+    /// Export a public key, or write a reference to a private key for OpenSSL
     GenerateFile(file::Arguments),
     /// Import a public key
     #[command(subcommand)]
@@ -39,37 +39,37 @@ pub(super) enum Command {
         #[command(flatten)]
         filter: Filter,
     },
-    /// Let another crypto user use a key
+    /// Share a key with another crypto user
     Share(sharing::Share),
-    /// End that
+    /// Stop sharing a key with a crypto user
     Unshare(sharing::Share),
-    /// Copy a key to another cluster that comes from the same backup
+    /// Copy a key to a cloned cluster
     Replicate(replicate::OfKey),
     /// Change an attribute of a key
     SetAttribute(change::SetAttribute),
-    /// Wrap a key with another one, so that it can leave the HSM
+    /// Export a key, encrypted under a wrapping key
     #[command(subcommand)]
     Wrap(wrap::Wrap),
-    /// Make a key of a wrapped one
+    /// Import a wrapped key
     #[command(subcommand)]
     Unwrap(wrap::Unwrap),
 }
 
-/// Which key.
+/// Selects a key.
 #[derive(clap::Args)]
 pub(super) struct Filter {
-    /// Which key: key-reference=0x…, or attr.NAME=VALUE as often as needed
+    /// Selects the key: key-reference=0x…, or one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     filter: Vec<Condition>,
 }
 
 impl Filter {
-    /// The only key that fits. Admins know keys by their references alone.
+    /// Returns the handle of the only matching key. Admins can select keys only by reference.
     pub(super) fn one(&self, connected: &Connected) -> Result<u64, Refused> {
         match self.filter.as_slice() {
             [Condition::Reference(key)] if connected.is_admin() => Ok(*key),
             _ if connected.is_admin() => {
-                Err(Refused::new("Admins name keys by key-reference=0x… alone"))
+                Err(Refused::new("Admins can select keys only by key-reference=0x…"))
             }
             filter => Ok(filter::find_one(&connected.hsm, filter)?.handle),
         }
@@ -96,7 +96,7 @@ impl Command {
     }
 }
 
-/// A key as it is shown.
+/// A key in a response.
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Key {
@@ -129,13 +129,13 @@ struct KeyQuorumValues {
     use_key_quorum_value: u8,
 }
 
-/// The handle of a key, as AWS writes it.
+/// Formats a key's handle as AWS does.
 pub(super) fn reference(handle: u64) -> String {
     format!("0x{handle:016x}")
 }
 
 impl Key {
-    /// All that is known of a key.
+    /// Describes a key with its attributes, users and quorum values.
     pub(super) fn whole(connected: &Connected, key: &Object) -> Result<Self, Refused> {
         Ok(Self {
             key_reference: reference(key.handle),
@@ -144,7 +144,7 @@ impl Key {
         })
     }
 
-    /// All that whoever is logged in may know of a key.
+    /// Describes a key in as much detail as the logged-in user may see.
     pub(super) fn for_user(connected: &Connected, key: &Object) -> Result<Self, Refused> {
         if !connected.is_admin() {
             return Self::whole(connected, key);
@@ -156,7 +156,7 @@ impl Key {
         }))
     }
 
-    /// What admins see.
+    /// Describes a key for an admin, who sees only whether it is trusted.
     fn of_others(key: &api::Key) -> Self {
         Self {
             key_reference: reference(key.handle),
@@ -165,7 +165,7 @@ impl Key {
         }
     }
 
-    /// What a list has of it.
+    /// Describes a key by its reference and label.
     fn brief(key: &Object) -> Self {
         Self {
             key_reference: reference(key.handle),

@@ -11,31 +11,32 @@ use super::{tokens, user};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The user
+    /// The name of the user
     #[arg(long)]
     username: String,
-    /// The role of the user; needed where an admin and a crypto user have this name
+    /// The role of the user; required if an admin and a crypto user share the name
     #[arg(long, value_enum)]
     role: Option<Role>,
-    /// The password; others may see it among the processes of this machine. You are asked for it if you leave this out
+    /// The password; prompted for if omitted. Other users of this machine can see it in the process
+    /// list
     #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
     password: Option<Password>,
     #[command(subcommand)]
     factor: Option<Factor>,
 }
 
-/// What a user needs besides its password.
+/// The MFA strategy of a login.
 #[derive(clap::Subcommand)]
 enum Factor {
-    /// Sign with the key that user change-mfa registered
+    /// Log in with MFA, by signing a token with the key that user change-mfa registered
     MfaTokenSign {
-        /// The file to write that you sign
+        /// The token file to write, for you to sign
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
     },
 }
 
-/// A user by name and role.
+/// A user's name and role in a response.
 #[derive(Serialize)]
 pub(super) struct Named<'u> {
     username: &'u str,
@@ -78,7 +79,7 @@ impl Arguments {
     }
 }
 
-/// The role of the only user of this name.
+/// Returns the role of the only user with this name.
 fn role_of(name: &str, users: &[strongroom_hsm_api::application::User]) -> Result<Role, Refused> {
     let mut named = users
         .iter()
@@ -87,7 +88,7 @@ fn role_of(name: &str, users: &[strongroom_hsm_api::application::User]) -> Resul
         (Some(user), None) => Ok(user.role.into()),
         (None, _) => Err(Refused::new(format!("There is no user {name}"))),
         (Some(_), Some(_)) => Err(Refused::new(format!(
-            "There is an admin and a crypto user {name}: add --role"
+            "Both an admin and a crypto user are named {name}: add --role"
         ))),
     }
 }

@@ -1,4 +1,4 @@
-//! Hash functions by the names of arguments.
+//! Hash and mask generation functions as command-line values.
 
 use clap::ValueEnum;
 use strongroom_crypto::hash;
@@ -14,7 +14,7 @@ pub(super) enum Hash {
     Sha512,
 }
 
-/// The hash function of a mask (RFC 8017 §B.2.1).
+/// A mask generation function (RFC 8017 §B.2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Mask {
     #[value(name = "mgf1-sha1")]

@@ -1,4 +1,5 @@
-//! `cluster mtls`: whose programs may connect to a cluster. Users log in all the same.
+//! `cluster mtls`: client certificate authentication. It restricts who can connect, and does not
+//! replace the login.
 
 use std::path::PathBuf;
 
@@ -14,29 +15,30 @@ use super::session::Session;
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {
-    /// Let programs connect whose certificate this authority signed
+    /// Register a CA whose client certificates the cluster accepts
     RegisterTrustAnchor {
-        /// The certificate of the authority, a PEM file
+        /// The CA certificate, a PEM file
         #[arg(long, value_name = "FILE")]
         path: PathBuf,
         #[command(flatten)]
         approval: Approval,
     },
-    /// Forget an authority
+    /// Remove a trust anchor
     DeregisterTrustAnchor {
-        /// Which: a certificate-reference that list-trust-anchors shows
+        /// The certificate-reference that list-trust-anchors shows
         #[arg(long, value_name = "REFERENCE")]
         certificate_reference: String,
         #[command(flatten)]
         approval: Approval,
     },
-    /// List the authorities
+    /// List the trust anchors
     ListTrustAnchors,
-    /// Show whether programs need a certificate
+    /// Show whether clients need a certificate
     GetEnforcement,
-    /// Say whether programs need a certificate. Only the user admin may, from a program that shows one
+    /// Set whether clients need a certificate. Only the user admin may do this, over a connection
+    /// with a client certificate
     SetEnforcement {
-        /// Who needs one
+        /// The enforcement level
         #[arg(long, value_enum)]
         level: Level,
         #[command(flatten)]
@@ -46,9 +48,9 @@ pub(super) enum Command {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Level {
-    /// Nobody
+    /// Client certificates are optional
     None,
-    /// Every program that connects to the cluster
+    /// Every client needs a certificate
     Cluster,
 }
 
@@ -84,7 +86,7 @@ impl Command {
                 let certificates = certificates.map_err(|fault| Refused::new(fault.to_string()))?;
                 let [certificate] = certificates.as_slice() else {
                     return Err(Refused::new(format!(
-                        "{}: there are several certificates",
+                        "{}: the file contains more than one certificate",
                         path.display()
                     )));
                 };

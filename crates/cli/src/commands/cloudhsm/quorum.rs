@@ -1,4 +1,5 @@
-//! `quorum token-sign`: what several people must approve, by signing a token.
+//! `quorum token-sign`: quorum authentication, in which several users approve a command by signing
+//! a token.
 
 use std::path::{Path, PathBuf};
 
@@ -15,54 +16,54 @@ use super::tokens::{self, Service};
 
 #[derive(clap::Subcommand)]
 pub(super) enum Command {
-    /// By signatures
+    /// Use the token-sign strategy
     #[command(subcommand)]
     TokenSign(TokenSign),
 }
 
 #[derive(clap::Subcommand)]
 pub(super) enum TokenSign {
-    /// Write a token for others to sign
+    /// Generate a token for the approvers to sign
     Generate {
-        /// What they approve by that
+        /// The service that the token authorizes
         #[arg(long, value_enum)]
         service: Service,
-        /// The file to write
+        /// The token file to write
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
-        /// The key, for key-usage and key-management
+        /// Selects the key, for key-usage and key-management
         #[arg(long, num_args = 1.., value_name = "FILTER")]
         filter: Vec<Condition>,
     },
-    /// List the tokens that were not used yet
+    /// List the unused tokens
     List,
     /// Delete tokens
     Delete {
-        /// Whose
+        /// The tokens to delete
         #[arg(long, value_enum)]
         scope: Scope,
     },
-    /// Show how many admins must approve what
+    /// Show the number of admin approvals that each service requires
     ListQuorumValues,
-    /// Change how many admins must approve something
+    /// Set the number of admin approvals that a service requires
     SetQuorumValue {
-        /// What
+        /// The service
         #[arg(long, value_enum)]
         service: Service,
-        /// How many: 2 to 8, or 0 if nobody need approve
+        /// The number of approvals: 2 to 8, or 0 to require none
         #[arg(long)]
         value: u8,
         #[command(flatten)]
         approval: Approval,
     },
-    /// Show for how many seconds tokens are good
+    /// Show the token timeouts in seconds
     ListTimeouts,
-    /// Change that
+    /// Set the token timeouts
     SetTimeout {
-        /// From when a token is made
+        /// The timeout from the generation of a token
         #[arg(long, value_name = "SECONDS", required_unless_present = "approved", value_parser = clap::value_parser!(u16).range(1..=api::TOKEN_SECONDS_MAX.into()))]
         generated: Option<u16>,
-        /// From the first approval on
+        /// The timeout from the first approval of a token
         #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(1..=api::TOKEN_SECONDS_MAX.into()))]
         approved: Option<u16>,
         #[command(flatten)]
@@ -70,16 +71,16 @@ pub(super) enum TokenSign {
     },
 }
 
-/// The approval of others, where that is needed.
+/// The `--approval` option of commands that may require a quorum.
 #[derive(clap::Args)]
 pub(super) struct Approval {
-    /// A signed token file, where others must approve this
+    /// A signed token file, if this command requires quorum approval
     #[arg(long, value_name = "FILE")]
     approval: Option<PathBuf>,
 }
 
 impl Approval {
-    /// Gives the HSM what others signed: the next command that needs it uses it up.
+    /// Submits the approvals to the HSM. The next command that needs them consumes them.
     pub(super) fn hand_over(&self, connected: &Connected) -> Result<(), Refused> {
         approvals::submit(connected, self.approval.as_deref())
     }
@@ -87,9 +88,9 @@ impl Approval {
 
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Scope {
-    /// Yours
+    /// Your own tokens
     User,
-    /// Everybody's
+    /// The tokens of all users
     All,
 }
 
@@ -154,7 +155,7 @@ impl Command {
             }
             TokenSign::ListQuorumValues => {
                 let policies = session.cluster()?.call(&api::GetPolicies {})?;
-                // One is enough where nobody else must approve.
+                // Without a quorum, one admin suffices.
                 Answer::of(&QuorumValues {
                     user: policies.user.max(1),
                     quorum: policies.quorum.max(1),
@@ -204,14 +205,14 @@ fn generate(session: &mut Session, service: Service, path: &Path, filter: &[Cond
     let key = match (service.is_about_keys(), filter) {
         (true, []) => {
             return Err(Refused::new(
-                "Tokens of this service are about a key: add --filter",
+                "Tokens of this service apply to a key: add --filter",
             ));
         }
         (true, filter) => filter::find_one(&connected.hsm, filter)?.handle,
         (false, []) => 0,
         (false, _) => {
             return Err(Refused::new(
-                "Only key-usage and key-management are about a key",
+                "--filter applies only to key-usage and key-management",
             ));
         }
     };

@@ -1,4 +1,4 @@
-//! What people are told when an HSM says no. Where AWS's texts are known, they are used.
+//! The general message for each HSM error. AWS's wording is used where it is known.
 
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::ClientError;
@@ -11,10 +11,10 @@ impl From<ClientError> for Refused {
             ClientError::Refused(refusal) => refusal.into(),
             ClientError::Unreachable => Self::new("The HSM cannot be reached"),
             ClientError::TooFewHsms => Self::new(
-                "Fewer than two HSMs of the cluster answer, and the configuration has availability_check = true",
+                "Fewer than two HSMs of the cluster are reachable, and the configuration has availability_check = true",
             ),
             ClientError::OutcomeUnknown => Self::new(
-                "The connection was lost before the HSM answered: look whether the command was carried out",
+                "The connection was lost before the HSM replied: check whether the command took effect",
             ),
         }
     }
@@ -29,11 +29,11 @@ impl From<ErrorCode> for Refused {
 fn text(refusal: ErrorCode) -> &'static str {
     match refusal {
         ErrorCode::UserNotLoggedIn => {
-            "You must log in first: with the login command, or by CLOUDHSM_ROLE and CLOUDHSM_PIN"
+            "You must log in first: use the login command, or set CLOUDHSM_ROLE and CLOUDHSM_PIN"
         }
         ErrorCode::UserTypeInvalid => "Users of this role may not do this",
         ErrorCode::UserAlreadyLoggedIn | ErrorCode::UserAnotherAlreadyLoggedIn => {
-            "You are logged in: log out first"
+            "You are already logged in: log out first"
         }
         ErrorCode::PinIncorrect => "The username, role or password is wrong",
         ErrorCode::PinLocked => {
@@ -49,48 +49,48 @@ fn text(refusal: ErrorCode) -> &'static str {
         ErrorCode::KeyFunctionNotPermitted => "The attributes of the key do not allow this",
         ErrorCode::KeyUnextractable => "The key is not extractable",
         ErrorCode::KeyNotWrappable => {
-            "The key cannot be wrapped by this one: it wants a trusted key, or does not fit the wrap template"
+            "The key cannot be wrapped with this wrapping key: it requires a trusted key, or does not match the wrap template"
         }
-        ErrorCode::KeySizeRange => "The key has a size that this mechanism does not take",
+        ErrorCode::KeySizeRange => "The mechanism does not support this key size",
         ErrorCode::KeyTypeInconsistent
         | ErrorCode::WrappingKeyTypeInconsistent
         | ErrorCode::UnwrappingKeyTypeInconsistent => {
-            "The mechanism does not go with this type of key"
+            "The mechanism does not support this key type"
         }
         ErrorCode::ActionProhibited => {
             "An attribute of the key or a policy of the cluster forbids this"
         }
         ErrorCode::AttributeReadOnly => "The attribute cannot be set to this value by the user",
-        ErrorCode::AttributeSensitive => "The value of the attribute is not shown",
-        ErrorCode::AttributeTypeInvalid => "Keys of this kind have no such attribute",
+        ErrorCode::AttributeSensitive => "The attribute is sensitive and cannot be read",
+        ErrorCode::AttributeTypeInvalid => "Keys of this type have no such attribute",
         ErrorCode::AttributeValueInvalid => "The attribute cannot have this value",
         ErrorCode::TemplateIncomplete => "An attribute is missing",
         ErrorCode::TemplateInconsistent => {
-            "The attributes do not go with the key or with each other"
+            "The attributes are inconsistent with the key or with each other"
         }
         ErrorCode::WrappedKeyInvalid | ErrorCode::WrappedKeyLengthRange => {
-            "The data are not a key that was wrapped so by this one"
+            "The wrapped key is invalid: check the data, the unwrapping key, the algorithm and its parameters"
         }
-        ErrorCode::MechanismInvalid => "The HSM does not have this mechanism, or not for this key",
-        ErrorCode::MechanismParamInvalid => "The parameters of the mechanism are not right",
+        ErrorCode::MechanismInvalid => "The mechanism is not supported, or not allowed for this key",
+        ErrorCode::MechanismParamInvalid => "The mechanism's parameters are invalid",
         ErrorCode::DataInvalid | ErrorCode::DataLengthRange => {
-            "The data do not go with this mechanism and key"
+            "The data is invalid for this mechanism and key"
         }
         ErrorCode::EncryptedDataInvalid
         | ErrorCode::EncryptedDataLengthRange
         | ErrorCode::AeadDecryptFailed => {
-            "The data were not encrypted so by this key, or were changed"
+            "Decryption failed: the data was modified, or encrypted with another key or other parameters"
         }
         ErrorCode::SignatureInvalid | ErrorCode::SignatureLengthRange => {
             "Signature verification failed"
         }
         ErrorCode::DomainParamsInvalid | ErrorCode::CurveNotSupported => {
-            "The HSM does not have this curve"
+            "The curve is not supported"
         }
-        ErrorCode::PublicKeyInvalid => "This is not a public key",
-        ErrorCode::ParameterSetNotSupported => "The HSM does not have this parameter set",
+        ErrorCode::PublicKeyInvalid => "The public key is invalid",
+        ErrorCode::ParameterSetNotSupported => "The parameter set is not supported",
         ErrorCode::ArgumentsBad => "An argument is out of range",
-        ErrorCode::DeviceMemory => "The HSM has no room for more",
+        ErrorCode::DeviceMemory => "The HSM is out of memory or has reached a limit",
         ErrorCode::DeviceError => {
             "The change could not be stored, and did not happen: check the server's log and free disk space"
         }
@@ -98,17 +98,17 @@ fn text(refusal: ErrorCode) -> &'static str {
             "The HSM is busy: try again"
         }
         ErrorCode::FunctionNotSupported => {
-            "This HSM does not know the command: it is of another version"
+            "The HSM does not support this command: it runs a different version"
         }
-        ErrorCode::FunctionFailed => "The HSM could not do this, and nothing was changed",
+        ErrorCode::FunctionFailed => "The command failed in the HSM, and nothing was changed",
         ErrorCode::QuorumRequired => "Quorum approval is required for this operation",
         ErrorCode::QuorumNotMet => "Too few quorum approvals",
         ErrorCode::ApprovalInvalid => "Invalid username-signature pair for quorum authorization",
         ErrorCode::MfaRequired => {
-            "This user also signs to log in: use login … mfa-token-sign --token FILE in the shell"
+            "This user requires MFA: use login … mfa-token-sign --token FILE in the shell"
         }
         ErrorCode::TooFewApprovers => {
-            "Too few users could approve anything: first register their keys with user change-quorum"
+            "Too few users can approve: first register their keys with user change-quorum"
         }
         ErrorCode::OperationNotInitialized => {
             "The operation was interrupted or timed out: try again"

@@ -1,4 +1,5 @@
-//! `key replicate` and `user replicate`: to another cluster that comes from the same backup. The clusters seal what passes through here.
+//! `key replicate` and `user replicate`, between clusters that are clones of each other. The source
+//! HSM encrypts the replica for the destination, so this process never sees its content.
 
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
@@ -9,13 +10,14 @@ use super::quorum::Approval;
 use super::session::{Connected, Session};
 use super::user::{Listed, Who};
 
-/// From where, and to where.
+/// The source and destination of a replication.
 #[derive(clap::Args)]
 pub(super) struct Clusters {
-    /// The cluster that has it
+    /// The cluster to copy from
     #[arg(long, value_name = "CLUSTER_ID")]
     source_cluster_id: String,
-    /// The cluster that shall have it, too. Single commands log in there by DESTINATION_CLOUDHSM_ROLE and DESTINATION_CLOUDHSM_PIN
+    /// The cluster to copy to. Single commands log in to it with DESTINATION_CLOUDHSM_ROLE and
+    /// DESTINATION_CLOUDHSM_PIN
     #[arg(long, value_name = "CLUSTER_ID")]
     destination_cluster_id: String,
 }

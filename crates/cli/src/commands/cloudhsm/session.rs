@@ -1,4 +1,4 @@
-//! The clusters that a command or a shell can use, and who it is logged in as at each.
+//! The configured clusters of a single command or a shell, each connected on first use.
 
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal};
@@ -18,35 +18,36 @@ use crate::output;
 /// The most quorum tokens that a login remembers.
 const TOKENS_MAX: usize = 4096;
 
-/// Clusters, of which commands use one at a time.
+/// The state that commands share. Each command selects one cluster at a time.
 pub(super) struct Session {
     places: Vec<Place>,
-    /// The one that was named for all commands.
+    /// The cluster of commands that name none.
     usual: Option<String>,
-    /// The one that the present command names.
+    /// The cluster that the current command names.
     named: Option<String>,
-    /// What the environment has: for the first command that needs a user.
+    /// Credentials from the environment, for the first command that needs a login.
     credentials: Option<Credentials>,
 }
 
-/// A cluster of the configuration.
+/// A configured cluster, and the connection to it once there is one.
 struct Place {
     cluster: Cluster,
     connected: Option<Connected>,
 }
 
-/// A cluster that answers.
+/// A connection to a cluster.
 pub(super) struct Connected {
     pub(super) hsm: Hsm,
     pub(super) greeting: Greeting,
     pub(super) user: Option<User>,
 }
 
-/// Who is logged in.
+/// The logged-in user.
 pub(super) struct User {
     pub(super) role: Role,
     pub(super) name: String,
-    /// AWS's command line lets users change their password without typing the present one; the HSM wants it.
+    /// AWS's CLI changes a user's own password without asking for the current one, but the HSM
+    /// requires it.
     password: Secret<String>,
     /// The quorum tokens of this login, oldest first.
     pub(super) tokens: VecDeque<GeneratedToken>,
@@ -61,7 +62,7 @@ pub(super) struct GeneratedToken {
 }
 
 impl Session {
-    /// Reads the configuration. `usual` is the cluster of commands that name none.
+    /// Reads the configuration. `default` is the cluster of commands that name none.
     pub(super) fn open(usual: Option<String>) -> Result<Self, Refused> {
         let configuration = Configuration::read(&Configuration::default_path()).map_err(|error| {
             Refused::new(format!(
@@ -80,12 +81,12 @@ impl Session {
         })
     }
 
-    /// Begins a command that names a cluster, or none.
+    /// Selects the cluster for the current command, or the default if `None`.
     pub(super) fn name(&mut self, cluster: Option<String>) {
         self.named = cluster;
     }
 
-    /// The cluster that a command is about, as its server calls it.
+    /// Returns the ID of the selected cluster, or its name if it has no ID.
     pub(super) fn cluster_id(&self) -> Result<&str, Refused> {
         let place = self.places.get(self.find()?);
         let cluster = place.map(|place| &place.cluster);
@@ -94,7 +95,7 @@ impl Session {
             .ok_or_else(|| Refused::new("No cluster is configured"))
     }
 
-    /// What the shell says when it waits: where there are several clusters, who is logged in at the usual one.
+    /// Returns the shell's prompt. With several clusters, it shows the user of the default cluster.
     pub(super) fn prompt(&self) -> String {
         let usual = self.usual.as_ref().filter(|_| self.places.len() > 1);
         let place = usual.and_then(|usual| self.places.iter().find(|place| place.is(usual)));
@@ -105,7 +106,7 @@ impl Session {
         }
     }
 
-    /// The cluster that a command is about, whoever is logged in there.
+    /// Returns the connection to the selected cluster, without requiring a login.
     pub(super) fn cluster(&mut self) -> Result<&mut Connected, Refused> {
         let place = self.find()?;
         let place = self.places.get_mut(place);
@@ -126,7 +127,8 @@ impl Session {
         }
     }
 
-    /// The same, with somebody logged in: who was, or who the environment names.
+    /// Returns the connection to the selected cluster, after logging in with the environment's
+    /// credentials if necessary.
     pub(super) fn logged_in(&mut self) -> Result<&mut Connected, Refused> {
         let is_needed = self.cluster()?.user.is_none();
         let credentials = self.credentials.take_if(|_| is_needed);
@@ -140,7 +142,7 @@ impl Session {
         }
     }
 
-    /// As [`Session::logged_in`], for commands that admins cannot run.
+    /// Like [`Session::logged_in`], for commands that admins cannot run.
     pub(super) fn crypto_user(&mut self) -> Result<&mut Connected, Refused> {
         let connected = self.logged_in()?;
         match connected.is_admin() {
@@ -149,20 +151,20 @@ impl Session {
         }
     }
 
-    /// As [`Session::logged_in`], for the cluster that a key or a user goes to.
+    /// Like [`Session::logged_in`], for the destination of a replication.
     pub(super) fn logged_in_at_destination(&mut self) -> Result<&mut Connected, Refused> {
         if self.cluster()?.user.is_none() {
             self.credentials = Credentials::of_destination()?;
             if self.credentials.is_none() {
                 return Err(Refused::new(
-                    "Log in to the destination, too: in the shell, or by DESTINATION_CLOUDHSM_ROLE and DESTINATION_CLOUDHSM_PIN",
+                    "Log in to the destination cluster too: use login in the shell, or set DESTINATION_CLOUDHSM_ROLE and DESTINATION_CLOUDHSM_PIN",
                 ));
             }
         }
         self.logged_in()
     }
 
-    /// Somebody says who to be: the environment no longer does.
+    /// Discards the environment's credentials, after an explicit `login` or `logout`.
     pub(super) fn forget_credentials(&mut self) {
         self.credentials = None;
     }
@@ -175,14 +177,14 @@ impl Session {
             )),
             (None, 1) => Ok(0),
             (None, _) => Err(Refused::new(format!(
-                "Several clusters are configured: name one with --cluster-id, of {}",
+                "Several clusters are configured: use --cluster-id to select one of {}",
                 self.names()
             ))),
             (Some(wanted), _) => {
                 let found = self.places.iter().position(|place| place.is(wanted));
                 found.ok_or_else(|| {
                     Refused::new(format!(
-                        "The cluster {wanted} is not configured; there is {}",
+                        "The cluster {wanted} is not configured; the configured clusters are: {}",
                         self.names()
                     ))
                 })
@@ -197,13 +199,13 @@ impl Session {
 }
 
 impl Place {
-    /// Whether it has this id or name.
+    /// Returns whether the cluster has this ID or name.
     fn is(&self, wanted: &str) -> bool {
         self.cluster.name == wanted || self.cluster.id.as_deref() == Some(wanted)
     }
 }
 
-/// For logins that have nobody who could sign.
+/// The signing callback of logins that cannot perform MFA.
 pub(super) fn must_sign(_: &[u8]) -> Result<Vec<u8>, Refused> {
     Err(ErrorCode::MfaRequired.into())
 }
@@ -218,14 +220,14 @@ fn with_connect_error(hsm: &Hsm, failure: ClientError) -> Refused {
 }
 
 impl Connected {
-    /// Has the HSM carry out a command.
+    /// Sends a command to the HSM, and translates its error to a message.
     pub(super) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, Refused> {
         self.hsm
             .call(command)
             .map_err(|failure| self.explain::<C>(failure))
     }
 
-    /// As [`Connected::call`], for a command that only the owner of `key` may run.
+    /// Like [`Connection::call`], for a command that only the owner of `key` may run.
     pub(super) fn call_as_owner<'a, C: Command<'a>>(
         &self,
         key: u64,
@@ -247,7 +249,7 @@ impl Connected {
     }
 
     fn explain<'a, C: Command<'a>>(&self, failure: ClientError) -> Refused {
-        // Scripts compare the answer with AWS's text, so the remedy goes to standard error.
+        // Scripts compare the response with AWS's text, so the remedy goes to standard error.
         if failure == ClientError::Refused(ErrorCode::QuorumRequired)
             && let Some(user) = &self.user
             && (!user.tokens.is_empty() || io::stderr().is_terminal())
@@ -266,7 +268,7 @@ impl Connected {
         cause.map_or_else(|| self.refused(failure), Refused::new)
     }
 
-    /// Explains a failure whose cause does not depend on the command.
+    /// Translates an error whose cause does not depend on the command.
     pub(super) fn refused(&self, failure: ClientError) -> Refused {
         let ClientError::Refused(refusal) = failure else {
             return with_connect_error(&self.hsm, failure);
@@ -329,7 +331,8 @@ impl Connected {
         )))
     }
 
-    /// Logs in. Who must sign, too, is given what, and gives the signature.
+    /// Logs in. For a user with MFA, `sign` receives the challenge digest and returns its
+    /// signature.
     pub(super) fn log_in(
         &mut self,
         credentials: &Credentials,
@@ -347,14 +350,14 @@ impl Connected {
         }
         Ok(self.user.insert(User {
             role: *role,
-            // Names are kept in lower case.
+            // The HSM stores names in lower case.
             name: name.to_ascii_lowercase(),
             password: Secret::new(password.expose().clone()),
             tokens: VecDeque::new(),
         }))
     }
 
-    /// Logs out.
+    /// Logs out, and forgets the password.
     pub(super) fn log_out(&mut self) -> Result<(), Refused> {
         self.user
             .take()
@@ -362,19 +365,19 @@ impl Connected {
         Ok(self.hsm.log_out()?)
     }
 
-    /// Whether an admin is logged in.
+    /// Returns whether an admin is logged in.
     pub(super) fn is_admin(&self) -> bool {
         let user = self.user.as_ref();
         user.is_some_and(|user| user.role == Role::Admin)
     }
 
-    /// Whether this is who is logged in.
+    /// Returns whether this user is logged in.
     pub(super) fn is(&self, role: Role, name: &str) -> bool {
         let user = self.user.as_ref();
         user.is_some_and(|user| user.role == role && user.name.eq_ignore_ascii_case(name))
     }
 
-    /// The present password of a user, if that is who is logged in; else nothing.
+    /// Returns the user's current password if that user is logged in, and an empty one otherwise.
     pub(super) fn present_password(&self, role: Role, name: &str) -> &[u8] {
         let own = self.user.as_ref().filter(|_| self.is(role, name));
         own.map_or(&[], |user| user.password.expose().as_bytes())

@@ -1,5 +1,5 @@
-//! `interactive`: one command after the other, typed or through a pipe. Passwords are typed without echo, and a line that has one is
-//! not remembered.
+//! `interactive`: runs commands from a terminal or a pipe. Password prompts do not echo, and lines
+//! that contain a password are not added to the history.
 
 mod completion;
 
@@ -17,10 +17,10 @@ use super::{Command, REFUSED, carry_out};
 use crate::Failed;
 use crate::output;
 
-/// How the options begin that have a password after them.
+/// The options that take a password.
 const WITH_PASSWORD: [&str; 2] = ["--password", "--change-password"];
 
-/// A line of the shell.
+/// A command of the interactive shell
 #[derive(Parser)]
 #[command(
     name = "cloudhsm-cli",
@@ -30,7 +30,7 @@ const WITH_PASSWORD: [&str; 2] = ["--password", "--change-password"];
     subcommand_value_name = "COMMAND"
 )]
 struct Line {
-    /// The cluster, by its id or name; needed where several are configured
+    /// The ID or name of the cluster; required if several are configured
     #[arg(long, global = true, value_name = "CLUSTER_ID")]
     cluster_id: Option<String>,
     #[command(subcommand)]
@@ -41,23 +41,23 @@ struct Line {
 enum Typed {
     #[command(flatten)]
     Command(Box<Command>),
-    /// End the shell
+    /// Exit the shell
     #[command(alias = "exit")]
     Quit,
 }
 
-/// What became of a line.
+/// The result of one line.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Next {
-    /// It was carried out, or was only a question.
+    /// The command succeeded, or the line was empty or asked for help.
     Done,
-    /// It was refused, or was no command.
+    /// The command failed or could not be parsed.
     Refused,
-    /// It ends the shell.
     Ends,
 }
 
-/// Runs the shell until it is told to end. Through a pipe, its exit code tells whether all commands were carried out.
+/// Runs the shell until `quit` or the end of input. When reading from a pipe, the exit code reports
+/// whether all commands succeeded.
 pub(super) fn run(session: &mut Session) -> Result<ExitCode, Failed> {
     if io::stdin().is_terminal() {
         run_by_hand(session)?;
@@ -93,7 +93,7 @@ fn run_by_hand(session: &mut Session) -> Result<(), Failed> {
     }
 }
 
-/// The next line of standard input, with those that go on after a backslash.
+/// Reads the next line of standard input, including continuation lines after a backslash.
 fn read_line() -> io::Result<Option<String>> {
     let mut line = String::new();
     while io::stdin().read_line(&mut line)? > 0 {
@@ -104,7 +104,7 @@ fn read_line() -> io::Result<Option<String>> {
     Ok(Some(line).filter(|line| !line.is_empty()))
 }
 
-/// Carries out a line. Only that standard output is gone ends the shell with an error.
+/// Runs one line. Fails only if the output cannot be written.
 fn run_line(session: &mut Session, line: &str) -> io::Result<Next> {
     // Scripts saved on Windows have a byte-order mark and CR LF.
     let line = line.trim_start_matches('\u{feff}').replace("\r\n", "\n");

@@ -1,4 +1,5 @@
-//! Templates of new keys, and changes of attributes: `NAME=VALUE`, with AWS's defaults for what nobody says.
+//! Builds PKCS#11 templates from `NAME=VALUE` arguments, with AWS's defaults for omitted
+//! attributes.
 
 use std::str::FromStr;
 
@@ -10,7 +11,7 @@ use super::answer::Refused;
 #[cfg(test)]
 mod tests;
 
-/// Classes of keys, as a set.
+/// Bits for sets of key classes.
 const PUBLIC: u8 = 1;
 const PRIVATE: u8 = 2;
 const SECRET: u8 = 4;
@@ -18,10 +19,11 @@ const HIDDEN: u8 = PRIVATE | SECRET;
 const ALL: u8 = PUBLIC | HIDDEN;
 const NONE: u8 = 0;
 
-/// The attributes that are true or false: their names, which keys have them, and of which they are true when nobody says.
+/// The boolean attributes: name, PKCS#11 type, the classes that have the attribute, and the classes
+/// in which it defaults to true.
 const FLAGS: &[(&str, u32, u8, u8)] = &[
     ("token", cka::TOKEN, ALL, ALL),
-    // Public keys are there for all users.
+    // Public keys are visible to all users.
     ("private", cka::PRIVATE, ALL, HIDDEN),
     ("modifiable", cka::MODIFIABLE, ALL, ALL),
     ("destroyable", cka::DESTROYABLE, ALL, ALL),
@@ -37,13 +39,13 @@ const FLAGS: &[(&str, u32, u8, u8)] = &[
     ("wrap-with-trusted", cka::WRAP_WITH_TRUSTED, HIDDEN, NONE),
 ];
 
-/// The templates that a key has for others.
+/// The attributes whose values are templates.
 const TEMPLATES: &[(&str, u32)] = &[
     ("wrap-template", cka::WRAP_TEMPLATE),
     ("unwrap-template", cka::UNWRAP_TEMPLATE),
 ];
 
-/// An attribute and the value that it shall have.
+/// A `NAME=VALUE` argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Setting {
     name: String,
@@ -51,7 +53,7 @@ pub(super) struct Setting {
 }
 
 impl Setting {
-    /// An attribute that shall be true.
+    /// Returns the setting `name=true`.
     pub(super) fn on(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -72,7 +74,7 @@ impl FromStr for Setting {
     }
 }
 
-/// The attributes of a new key of `class` that do not say which key it is.
+/// Returns the template of a new key of `class`, without its type, size or key material.
 pub(super) fn new_key(
     class: u64,
     label: &str,
@@ -89,7 +91,7 @@ pub(super) fn new_key(
     set.set(cka::LABEL, label.as_bytes());
     for setting in settings {
         let (number, value) = encode(class, &setting.name, &setting.value)?;
-        // AWS says so of pairs, for whose public keys false goes without saying.
+        // As in AWS's CLI, an attribute that the class lacks may be set to false.
         if let Some(number) = number {
             set.set(number, value);
         }
@@ -100,7 +102,7 @@ pub(super) fn new_key(
     Ok(set)
 }
 
-/// The change that gives a key of `class` another attribute.
+/// Returns the template that changes one attribute of a key of `class`.
 pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<AttributeSet, Refused> {
     let mut set = AttributeSet::default();
     if let Some((_, number)) = TEMPLATES.iter().find(|(known, _)| *known == name) {
@@ -109,7 +111,7 @@ pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<Attrib
     }
     let value = match values {
         [value] => value,
-        _ => return Err(Refused::new(format!("The attribute {name} has one value"))),
+        _ => return Err(Refused::new(format!("The attribute {name} takes exactly one value"))),
     };
     if let (Some(number), value) = encode(class, name, value)? {
         set.set(number, value);
@@ -117,12 +119,13 @@ pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<Attrib
     Ok(set)
 }
 
-/// What a key wants of those that it wraps, or gives those that it unwraps.
+/// Parses a wrap template, which wrapped keys must match, or an unwrap template, which unwrapped
+/// keys receive.
 fn nested(values: &[String]) -> Result<AttributeSet, Refused> {
     let mut set = AttributeSet::default();
     for text in values.iter().flat_map(|value| value.split_whitespace()) {
         let setting = Setting::from_str(text).map_err(Refused::new)?;
-        // Whichever class it is about: a key that lacks the attribute does not fit.
+        // The template may apply to any class. A key that lacks the attribute does not match it.
         let encoded = [class::SECRET_KEY, class::PUBLIC_KEY]
             .map(|class| encode(class, &setting.name, &setting.value));
         let [secret, public] = encoded;
@@ -133,14 +136,15 @@ fn nested(values: &[String]) -> Result<AttributeSet, Refused> {
     Ok(set)
 }
 
-/// The number of an attribute and its value, as the HSM takes them; no number if keys of this class are never otherwise.
+/// Returns the PKCS#11 type and encoded value of an attribute. The type is `None` if the class
+/// lacks the attribute and the value is false.
 fn encode(class: u64, name: &str, value: &str) -> Result<(Option<u32>, Vec<u8>), Refused> {
     match name {
         "label" => return Ok((Some(cka::LABEL), value.into())),
         "id" => {
             let digits = value.trim_start_matches("0x");
             let id = hex::decode(digits);
-            let id = id.ok_or_else(|| Refused::new("An id is 0x and hexadecimal digits"))?;
+            let id = id.ok_or_else(|| Refused::new("The id must be 0x followed by hexadecimal digits"))?;
             return Ok((Some(cka::ID), id));
         }
         _ => {}
@@ -150,7 +154,7 @@ fn encode(class: u64, name: &str, value: &str) -> Result<(Option<u32>, Vec<u8>),
         flag.ok_or_else(|| Refused::new(format!("The attribute {name} cannot be set")))?;
     let flag: bool = value
         .parse()
-        .map_err(|_| Refused::new(format!("The attribute {name} is true or false")))?;
+        .map_err(|_| Refused::new(format!("The attribute {name} must be true or false")))?;
     match (belongs & bit(class) != 0, flag) {
         (true, _) => Ok((Some(*number), vec![u8::from(flag)])),
         (false, false) => Ok((None, Vec::new())),

@@ -1,5 +1,6 @@
-//! Token files: what people sign outside the HSM, by `openssl pkeyutl -sign -pkeyopt digest:sha256` or whatever else makes RSA
-//! signatures over a digest. Their form is that of AWS, for a cluster of one HSM.
+//! Token files for MFA and quorum approval, in AWS's format for a cluster of one HSM. Users sign
+//! the digest in them outside the HSM, for example with `openssl pkeyutl -sign -pkeyopt
+//! digest:sha256`.
 
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -22,19 +23,19 @@ use super::key::reference;
 mod tests;
 
 const VERSION: &str = "2.0";
-/// The longest signature or token data in a file: well within one HSM command.
+/// The maximum length of a signature or of token data, well within one HSM command.
 const FIELD_BYTES_MAX: usize = 4096;
 
-/// What several people may have to approve.
+/// A group of commands that a quorum can protect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Service {
-    /// Create and delete users, and change how they log in
+    /// Create and delete users, and change their credentials
     User,
-    /// Change how many approvals are needed
+    /// Change the quorum values
     Quorum,
-    /// Change who may connect to the cluster
+    /// Change cluster settings, such as mutual TLS
     Cluster,
-    /// Register a key to approve things with
+    /// Register a public key for quorum approval
     Registration,
     /// Use a key
     KeyUsage,
@@ -54,7 +55,7 @@ impl Service {
         }
     }
 
-    /// Whether its tokens are about one key.
+    /// Returns whether the service's tokens apply to a single key.
     pub(super) fn is_about_keys(self) -> bool {
         matches!(self, Self::KeyUsage | Self::KeyManagement)
     }
@@ -86,7 +87,7 @@ impl From<api::Service> for Service {
     }
 }
 
-/// A file in which one person proves to have a key.
+/// A registration or MFA token file, in which one user proves possession of a private key.
 #[derive(Serialize, Deserialize)]
 struct ProofFile {
     version: String,
@@ -101,7 +102,7 @@ struct Proof {
     signed: String,
 }
 
-/// A file that others approve.
+/// A quorum token file, which collects the approvers' signatures.
 #[derive(Serialize, Deserialize)]
 struct ApprovalFile {
     version: String,
@@ -122,7 +123,7 @@ struct Signature {
     signature: String,
 }
 
-/// Writes a file in which somebody signs `digest`. `data` is what it is the digest of, if that is known.
+/// Writes a registration or MFA token file for signing `digest`. `data` is its preimage, if known.
 pub(super) fn write_proof(path: &Path, data: Option<&[u8]>, digest: &[u8]) -> Result<(), Refused> {
     let proof = Proof {
         approval_data: data.map(|data| STANDARD.encode(data)),
@@ -138,7 +139,7 @@ pub(super) fn write_proof(path: &Path, data: Option<&[u8]>, digest: &[u8]) -> Re
     )
 }
 
-/// The signature in a file that [`write_proof`] wrote.
+/// Reads the signature from a file that [`write_proof`] wrote.
 pub(super) fn read_proof(path: &Path) -> Result<Vec<u8>, Refused> {
     let file: ProofFile = read(path)?;
     let signed = file.tokens.first().map(|token| token.signed.as_str());
@@ -150,7 +151,7 @@ pub(super) fn read_proof(path: &Path) -> Result<Vec<u8>, Refused> {
     )
 }
 
-/// The file that somebody names when asked; nothing for an empty line.
+/// Prompts for a path. Returns `None` for an empty line.
 pub(super) fn file(prompt: &str) -> Result<Option<PathBuf>, Refused> {
     let fault = |error: io::Error| Refused::new(format!("standard input: {error}"));
     if io::stdin().is_terminal() {
@@ -163,19 +164,19 @@ pub(super) fn file(prompt: &str) -> Result<Option<PathBuf>, Refused> {
     path.transpose().map_err(Refused::new)
 }
 
-/// Writes a file with `digest`, waits until somebody signed it, and returns the signature.
+/// Writes a token file for `digest`, waits until the user has signed it, and returns the signature.
 pub(super) fn have_signed(path: &Path, digest: &[u8]) -> Result<Vec<u8>, Refused> {
     write_proof(path, None, digest)?;
     read_proof(&signed_file(path)?)
 }
 
-/// The file with the signature over the one at `unsigned`, which may be the same one.
+/// Prompts for the signed token file, which defaults to `unsigned`.
 fn signed_file(unsigned: &Path) -> Result<PathBuf, Refused> {
     let prompt = "Enter signed token file path (press enter if same as the unsigned token file)";
     Ok(file(prompt)?.unwrap_or_else(|| unsigned.to_owned()))
 }
 
-/// Writes a file that others approve.
+/// Writes a quorum token file without signatures.
 pub(super) fn write_token(
     path: &Path,
     service: Service,
@@ -196,7 +197,7 @@ pub(super) fn write_token(
     )
 }
 
-/// The content of a token file that others have signed.
+/// The content of a signed quorum token file.
 pub(super) struct SignedToken {
     pub(super) data: Vec<u8>,
     pub(super) approvals: Vec<Approval>,
@@ -260,7 +261,7 @@ fn decode(path: &Path, field: &str, text: &str) -> Result<Vec<u8>, Refused> {
     match crate::input::base64(text) {
         Some(bytes) if bytes.len() <= FIELD_BYTES_MAX => Ok(bytes),
         Some(_) => Err(fault(path, &format!("{field} is too long"))),
-        None => Err(fault(path, &format!("{field} is not in base64"))),
+        None => Err(fault(path, &format!("{field} is not valid base64"))),
     }
 }
 

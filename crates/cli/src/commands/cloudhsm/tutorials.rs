@@ -1,4 +1,5 @@
-//! Commands of older tutorials, which AWS's command line no longer has: files are encrypted and decrypted under an AES key of the HSM.
+//! `encrypt` and `decrypt`: file encryption with an AES key in the HSM. Older tutorials use these
+//! commands; AWS's current CLI does not have them.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -15,20 +16,19 @@ use super::files;
 use super::key::reference;
 use super::session::{Connected, Session};
 
-/// What an encrypted file begins and ends with: initialization vector and tag, as in the messages of AWS's mechanism
-/// `CLOUDHSM_AES_GCM`.
+/// An encrypted file is IV, ciphertext and tag, like a message of AWS's `CKM_CLOUDHSM_AES_GCM`.
 const IV_BYTES: usize = 12;
 const TAG_BYTES: usize = 16;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The AES key, by the reference that the answer of key generate has
+    /// The reference of the AES key, as printed by key generate
     #[arg(long, value_parser = key_reference)]
     key_reference: u64,
     /// The file to read
     #[arg(long, value_name = "FILE")]
     input_file: PathBuf,
-    /// The file to make
+    /// The file to write
     #[arg(long, value_name = "FILE")]
     output_file: PathBuf,
 }
@@ -44,7 +44,7 @@ struct Made {
     output_file: String,
 }
 
-/// A message under way in the HSM.
+/// A multi-part AES-GCM operation in the HSM.
 struct Message<'m> {
     connected: &'m Connected,
     operation: u32,
@@ -79,14 +79,14 @@ impl Arguments {
             return Err(self.too_short());
         }
         let message = Message::begin(connected, Purpose::Decrypt, self.key_reference, &iv)?;
-        // What is written has its name only once the tag was right.
+        // The output file is put in place only after the tag has been verified.
         self.make(|output| {
             let mut known = Vec::with_capacity(DATA_LENGTH_MAX + TAG_BYTES);
             let mut piece = vec![0; DATA_LENGTH_MAX];
             loop {
                 let length = fill(&mut input, &self.input_file, &mut piece)?;
                 known.extend_from_slice(piece.get(..length).unwrap_or_default());
-                // The last bytes that come are the tag.
+                // Hold back the last bytes, which may be the tag.
                 let end = known.len().checked_sub(TAG_BYTES);
                 let end = end.ok_or_else(|| self.too_short())?;
                 let rest = known.split_off(end);
@@ -116,7 +116,7 @@ impl Arguments {
 
     fn too_short(&self) -> Refused {
         Refused::new(format!(
-            "{}: the file is too short to be an encrypted one",
+            "{}: the file is too short to be an encrypted file",
             self.input_file.display()
         ))
     }
@@ -166,7 +166,7 @@ fn open(path: &Path) -> Result<File, Refused> {
     File::open(path).map_err(|error| files::fault(path, &error))
 }
 
-/// Reads until `piece` is full or the file ends, and tells how much that was.
+/// Reads until `chunk` is full or the file ends, and returns the number of bytes read.
 fn fill(file: &mut File, path: &Path, piece: &mut [u8]) -> Result<usize, Refused> {
     let mut length = 0;
     while let Some(room) = piece.get_mut(length..).filter(|room| !room.is_empty()) {

@@ -1,4 +1,4 @@
-//! `user`: who may use a cluster.
+//! `user` and its subcommands.
 
 use serde::Serialize;
 use strongroom_base::Secret;
@@ -14,7 +14,8 @@ use super::quorum::Approval;
 use super::replicate;
 use super::session::{self, Connected, Session};
 
-/// The user by whom AWS's HSMs keep each other's users and keys alike. Ours need none, but programs look for it.
+/// The user with which AWS synchronizes the HSMs of a cluster. Strongroom does not need it, but
+/// programs expect it in the list.
 const APPLIANCE_USER: Listed<'static> = Listed {
     username: "app_user",
     role: "internal(APPLIANCE_USER)",
@@ -44,44 +45,45 @@ pub(super) enum Command {
         #[command(flatten)]
         approval: Approval,
     },
-    /// Change the password of a user, which also unlocks it
+    /// Change the password of a user, which also unlocks the user
     ChangePassword {
         #[command(flatten)]
         who: Who,
         #[command(flatten)]
         password: NewPassword,
-        /// Let the user log in by the password alone from now on
+        /// Also disable MFA for the user
         #[arg(long)]
         deregister_mfa: bool,
-        /// Take the key that the user approves things with; there is one key for both
+        /// Also remove the user's quorum key, which is the same key as for MFA
         #[arg(long)]
         deregister_quorum: bool,
         #[command(flatten)]
         approval: Approval,
     },
-    /// Copy a user to another cluster that comes from the same backup, with the password
+    /// Copy a user, including the password, to a cloned cluster
     Replicate(replicate::OfUser),
-    /// Change whether a user also signs to log in
+    /// Enable or disable multi-factor authentication (MFA) for a user
     #[command(subcommand)]
     ChangeMfa(factor::ChangeMfa),
-    /// Register the key that you approve things with
+    /// Register your public key for quorum approval
     #[command(subcommand)]
     ChangeQuorum(factor::ChangeQuorum),
 }
 
 #[derive(clap::Args)]
 pub(super) struct Who {
-    /// The name: letters, digits and underscores; case does not matter
+    /// The name of the user: letters, digits, underscores and hyphens; not case-sensitive
     #[arg(long)]
     pub(super) username: String,
-    /// The role
+    /// The role of the user
     #[arg(long, value_enum)]
     pub(super) role: Role,
 }
 
 #[derive(clap::Args)]
 pub(super) struct NewPassword {
-    /// The new password; others may see it among the processes of this machine. You are asked for it if you leave this out
+    /// The new password; prompted for if omitted. Other users of this machine can see it in the
+    /// process list
     #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
     password: Option<Password>,
 }
@@ -108,7 +110,7 @@ struct Strategy {
     status: &'static str,
 }
 
-/// The one that there is.
+/// The only strategy for MFA and quorum approval.
 const TOKEN_SIGN: &[Strategy] = &[Strategy {
     strategy: "token-sign",
     status: "enabled",
@@ -176,13 +178,13 @@ impl Command {
 }
 
 impl Who {
-    /// What commands about a user answer.
+    /// Returns the response of a command that has changed this user.
     pub(super) fn answer(&self) -> Outcome {
         Answer::of(&Named::new(&self.username.to_ascii_lowercase(), self.role))
     }
 }
 
-/// Refuses a password that the HSM would refuse, before a command of two steps changes anything.
+/// Applies the HSM's password rules in advance, so that a two-step command does not fail halfway.
 pub(super) fn check_password(
     connected: &Connected,
     password: &Secret<String>,
@@ -199,7 +201,7 @@ pub(super) fn check_password(
     }
 }
 
-/// Gives a user another password. Who changes its own stays logged in, where the password is enough for that.
+/// Changes a user's password. Users who change their own stay logged in, unless they need MFA.
 pub(super) fn change_password(
     connected: &mut Connected,
     who: &Who,
@@ -212,7 +214,7 @@ pub(super) fn change_password(
         password: password.expose().as_bytes(),
     })?;
     if connected.is(who.role, &who.username) {
-        // The HSM ended all logins with the old one.
+        // The HSM has ended all logins that used the old password.
         let _ended = connected.log_out();
         let credentials = Credentials {
             role: who.role,
@@ -224,7 +226,7 @@ pub(super) fn change_password(
     Ok(())
 }
 
-/// Every user of a cluster.
+/// Lists all users of the cluster.
 pub(super) fn all(hsm: &Hsm) -> Result<Vec<api::User>, Refused> {
     let mut users: Vec<api::User> = Vec::new();
     loop {
@@ -259,7 +261,7 @@ impl<'u> From<&'u api::User> for Listed<'u> {
         Self {
             username: &user.name,
             role: Role::from(user.role).name(),
-            // A text in AWS's answers, too.
+            // AWS also reports this as a string.
             locked: match user.is_locked {
                 true => "true",
                 false => "false",

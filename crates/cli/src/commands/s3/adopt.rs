@@ -28,7 +28,7 @@ pub(super) struct Adopt {
     /// The account that will own the bucket, and can then read its SSE-S3 objects
     #[arg(long, value_name = "ID")]
     account: String,
-    /// The Region of the bucket and its KMS keys; by default the one that the store has recorded
+    /// The Region of the bucket and its KMS keys; defaults to the one recorded in the store
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
     #[command(flatten)]

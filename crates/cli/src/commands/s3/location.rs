@@ -1,4 +1,4 @@
-//! The options that name the folder or the remote store of the objects.
+//! The options that select the object store: a folder or a remote S3 store.
 
 use std::path::{Path, PathBuf};
 
@@ -12,10 +12,10 @@ use crate::{Failed, input};
 
 #[derive(clap::Args)]
 pub(super) struct Location {
-    /// The folder that objects are kept in; the gateway creates it
+    /// The folder to store objects in; the gateway creates it
     #[arg(long, value_name = "DIR", required_unless_present = "store")]
     folder: Option<PathBuf>,
-    /// Keep objects in this S3 store instead: http://host:port or https://host
+    /// Store objects in this S3 store instead: http://host:port or https://host
     #[arg(
         long,
         value_name = "URL", value_parser = input::url,
@@ -34,7 +34,7 @@ pub(super) struct Location {
         requires = "store"
     )]
     store_region: String,
-    /// Whose certificates the store may have: a PEM file instead of the system's
+    /// The CA certificates to verify the store with, a PEM file; defaults to the system's
     #[arg(long, value_name = "FILE", requires = "store")]
     store_ca: Option<PathBuf>,
 }
@@ -61,11 +61,11 @@ impl Location {
                     Remote::new(options, env).map_err(|error| format!("--store: {error}"))?;
                 Ok(Backend::Remote(remote, file))
             }
-            _ => Err("name --folder, or --store with --store-credentials".into()),
+            _ => Err("pass --folder, or --store with --store-credentials".into()),
         }
     }
 }
 
 pub(super) fn read_credentials(file: &Path) -> Result<Credentials, Failed> {
-    Ok(credentials::read(file, "what --store-credentials names")?)
+    Ok(credentials::read(file, "the --store-credentials file")?)
 }

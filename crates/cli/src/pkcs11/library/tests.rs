@@ -1,4 +1,4 @@
-//! Which library each kind of installation finds, and whether the advised command installs it.
+//! Tests library discovery for each kind of installation, and the advised installation command.
 
 use std::fs::{self, File};
 use std::path::Path;

@@ -57,7 +57,7 @@ fn a_file_that_nobody_could_read_is_not_left_behind() {
     let path = folder.path().join("pkcs11.toml");
     run(&path, Action::AddCluster(new("one", "/run/one.sock"))).unwrap();
     let before = std::fs::read_to_string(&path).unwrap();
-    // An address alone proves nothing.
+    // A TCP address needs a key or CA that authenticates the HSM.
     let refused = run(&path, Action::AddCluster(new("two", "hsm.example"))).unwrap_err();
     assert!(refused.contains("needs key or ca"), "{refused}");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), before);

@@ -12,7 +12,7 @@ use crate::commands::cloudhsm::key::reference;
 use crate::commands::cloudhsm::quorum::Approval;
 use crate::commands::cloudhsm::session::Session;
 
-/// What is needed besides what is signed.
+/// The arguments of `crypto sign` that all algorithms share.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Signer {
     #[command(flatten)]

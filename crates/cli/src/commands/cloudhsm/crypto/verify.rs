@@ -14,7 +14,7 @@ use crate::commands::cloudhsm::files;
 use crate::commands::cloudhsm::filter;
 use crate::commands::cloudhsm::session::Session;
 
-/// What is needed besides what was signed.
+/// The arguments of `crypto verify` that all algorithms share.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Verifier {
     #[command(flatten)]
@@ -29,7 +29,7 @@ struct Signature {
     /// The signature, in base64
     #[arg(long)]
     signature: Option<String>,
-    /// A file with the signature
+    /// A file that contains the signature
     #[arg(long, value_name = "FILE")]
     signature_path: Option<PathBuf>,
 }
@@ -42,7 +42,7 @@ impl Verifier {
         let key = filter::find_one(&connected.hsm, &self.key.key_filter)?;
         let key = Attributes::from_encoded(&key.attributes);
         if key.number(cka::CLASS) != Some(class::PUBLIC_KEY) {
-            return Err(Refused::new("Signatures are verified with public keys"));
+            return Err(Refused::new("Verification needs a public key"));
         }
         if key.flag(cka::VERIFY) != Some(true) {
             return Err(ErrorCode::KeyFunctionNotPermitted.into());
@@ -53,7 +53,7 @@ impl Verifier {
     }
 }
 
-/// Whether the signature is valid; nothing when the mechanism does not go with the key.
+/// Verifies a signature. Returns `None` if the mechanism does not match the key type.
 fn verify(
     key: Attributes<'_>,
     signing: &Signing,

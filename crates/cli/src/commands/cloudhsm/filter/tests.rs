@@ -53,7 +53,7 @@ fn a_key_needs_all_that_is_wanted() {
     check("attr.check-value=9B94BD", true);
     check("attr.id=0x01ab", true);
     check("attr.key-length-bytes=32", true);
-    // What other keys have.
+    // Only RSA keys have this attribute.
     check("attr.modulus=0x01", false);
 }
 

@@ -22,10 +22,10 @@ use crate::commands::cloudhsm::template::{self, Setting};
 pub(in crate::commands::cloudhsm) struct SetAttribute {
     #[command(flatten)]
     filter: Filter,
-    /// The attribute
+    /// The name of the attribute
     #[arg(long)]
     name: String,
-    /// Its new value; of templates, several NAME=VALUE
+    /// The new value; for a template, one or more NAME=VALUE
     #[arg(long, num_args = 1.., required = true)]
     value: Vec<String>,
     #[command(flatten)]
@@ -36,13 +36,13 @@ pub(in crate::commands::cloudhsm) struct SetAttribute {
 pub(in crate::commands::cloudhsm) enum Import {
     /// Import a public key from a PEM file
     Pem {
-        /// The file
+        /// The PEM file
         #[arg(long)]
         path: PathBuf,
-        /// A name for the key
+        /// A label for the key
         #[arg(long)]
         label: String,
-        /// What kind of key it is
+        /// The type and class of the key
         #[arg(long, value_enum)]
         key_type_class: PublicKey,
         /// Attributes of the key, such as verify=true
@@ -51,7 +51,7 @@ pub(in crate::commands::cloudhsm) enum Import {
     },
 }
 
-/// The kinds of public keys that come in.
+/// The types of public keys that can be imported.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(in crate::commands::cloudhsm) enum PublicKey {
     EcPublic,
@@ -93,19 +93,19 @@ impl SetAttribute {
 }
 
 impl SetAttribute {
-    /// For admins, who know keys by their references alone.
+    /// Only admins set this attribute, and they select keys by reference.
     fn set_trusted(&self, connected: &Connected) -> Outcome {
         let is_trusted = match self.value.as_slice() {
             [value] => value.parse().ok(),
             _ => None,
         };
         let is_trusted =
-            is_trusted.ok_or_else(|| Refused::new("The attribute trusted is true or false"))?;
+            is_trusted.ok_or_else(|| Refused::new("The attribute trusted must be true or false"))?;
         let key = self.filter.one(connected)?;
         connected.call(&api::SetTrusted { key, is_trusted })?;
         // Scripts may parse both output streams as JSON.
         let may_warn = is_trusted && stderr().is_terminal();
-        // An older HSM lacks this query, and the change has been made either way.
+        // An older HSM lacks this query. The change has succeeded either way.
         if may_warn && matches!(connected.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
             crate::output::note(
                 "warning: users of this key can read the keys that it wraps. To prevent that, \
@@ -128,7 +128,7 @@ impl Import {
         let keys = keys::in_file(path).map_err(|error| Refused::new(error.to_string()))?;
         let [spki] = keys.as_slice() else {
             return Err(Refused::new(format!(
-                "{}: there are several keys",
+                "{}: the file contains more than one key",
                 path.display()
             )));
         };
@@ -136,7 +136,7 @@ impl Import {
         let described = describe(*key_type_class, spki, &mut template);
         described.ok_or_else(|| {
             Refused::new(format!(
-                "{}: the public key is of another kind",
+                "{}: the public key does not match --key-type-class",
                 path.display()
             ))
         })?;
@@ -151,7 +151,7 @@ impl Import {
     }
 }
 
-/// Adds a public key to a template, if it is of this kind.
+/// Adds a public key to a template. Returns `None` if it is not of type `kind`.
 fn describe(kind: PublicKey, spki: &[u8], template: &mut AttributeSet) -> Option<()> {
     match kind {
         PublicKey::RsaPublic => {
@@ -161,7 +161,7 @@ fn describe(kind: PublicKey, spki: &[u8], template: &mut AttributeSet) -> Option
             template.set(cka::PUBLIC_EXPONENT, exponent);
         }
         PublicKey::EcPublic => {
-            // RFC 5480 §2: the algorithm, and the curve by its name.
+            // RFC 5480 §2: the algorithm identifier, followed by the named curve.
             let mut info = der::Reader::new(der::read_one(der::SEQUENCE, spki).ok()?);
             let mut algorithm = der::Reader::new(info.read(der::SEQUENCE).ok()?);
             algorithm.read(der::OBJECT_IDENTIFIER).ok()?;

@@ -1,4 +1,5 @@
-//! `key generate-file`: a public key as PEM, or a file that names a private key. No private key leaves the HSM so.
+//! `key generate-file`: writes a public key, or a reference to a private key, as PEM. Neither
+//! contains secret key material.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -18,16 +19,16 @@ use crate::commands::cloudhsm::session::Session;
 const VISIBLE_STRING: u8 = 0x1a;
 /// The identifier octet of a UTF8String.
 const UTF8_STRING: u8 = 0x0c;
-/// What OpenSSL's pkcs11-provider looks for in files that stand for keys.
+/// The PEM label and description that OpenSSL's pkcs11-provider expects in a key reference.
 const URI_LABEL: &str = "PKCS#11 PROVIDER URI";
 const URI_DESCRIPTION: &[u8] = b"PKCS#11 Provider URI v1.0";
 
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Arguments {
-    /// What the file is to be
+    /// The format of the file
     #[arg(long, value_enum)]
     encoding: Encoding,
-    /// The file to make
+    /// The file to write
     #[arg(long)]
     path: PathBuf,
     #[command(flatten)]
@@ -36,11 +37,11 @@ pub(in crate::commands::cloudhsm) struct Arguments {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Encoding {
-    /// Names a private key: OpenSSL uses it through pkcs11-provider
+    /// A reference to a private key, for OpenSSL with pkcs11-provider
     ReferencePem,
-    /// The public key itself
+    /// A public key
     Pem,
-    /// For AWS's key storage provider on Windows, which Strongroom has none of
+    /// Not supported: a reference for AWS's key storage provider on Windows
     KspKeyReference,
 }
 
@@ -80,7 +81,7 @@ impl Arguments {
     }
 }
 
-/// The name of a key for PKCS#11 applications (RFC 7512).
+/// Returns the PKCS#11 URI of a private key (RFC 7512).
 fn uri(token: &str, key: Attributes<'_>) -> String {
     let part = |number| escaped(key.get(number).unwrap_or_default());
     let mut uri = format!("pkcs11:token={}", escaped(token.as_bytes()));
@@ -108,7 +109,7 @@ fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// PKCS#11 knows keys by label and id: another key that has both would be used in place of this one.
+/// The URI identifies a key by label and ID, so it must not match a second private key.
 fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), Refused> {
     let label = String::from_utf8_lossy(key.get(cka::LABEL).unwrap_or_default());
     let id = strongroom_base::hex::encode(key.get(cka::ID).unwrap_or_default());

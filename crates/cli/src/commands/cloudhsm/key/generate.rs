@@ -14,28 +14,28 @@ use crate::commands::cloudhsm::attributes::CURVES;
 use crate::commands::cloudhsm::session::Session;
 use crate::commands::cloudhsm::template::{self, Setting};
 
-/// The only public exponent of keys that are made here.
+/// The only supported RSA public exponent.
 const PUBLIC_EXPONENT: u64 = 65_537;
 /// PKCS#11 3.0 §6.3.3: a PrintableString with the name of the curve.
 const EDWARDS25519: &[u8] = b"\x13\x0cedwards25519";
 
 #[derive(clap::Subcommand)]
 pub(in crate::commands::cloudhsm) enum Symmetric {
-    /// Make an AES key
+    /// Generate an AES key
     Aes(Secret),
-    /// Make a secret for HMAC, or for other keys to be derived from
+    /// Generate a generic secret, for HMAC or key derivation
     GenericSecret(Secret),
 }
 
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Secret {
-    /// A name for the key
+    /// A label for the key
     #[arg(long)]
     label: String,
-    /// The length: 16, 24 or 32 of AES keys, 1 to 800 of others
+    /// The key length: 16, 24 or 32 for AES, and 1 to 800 for a generic secret
     #[arg(long)]
     key_length_bytes: u64,
-    /// Let the key end with this session
+    /// Create a session key, which is deleted when the session ends
     #[arg(long)]
     session: bool,
     /// Attributes of the key, such as encrypt=true decrypt=true
@@ -47,7 +47,7 @@ pub(in crate::commands::cloudhsm) struct Secret {
 
 #[derive(clap::Subcommand)]
 pub(in crate::commands::cloudhsm) enum Pair {
-    /// Make an RSA key pair
+    /// Generate an RSA key pair
     Rsa {
         #[command(flatten)]
         pair: Both,
@@ -58,7 +58,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
         #[arg(long)]
         public_exponent: u64,
     },
-    /// Make a key pair on an elliptic curve
+    /// Generate an elliptic curve key pair
     Ec {
         #[command(flatten)]
         pair: Both,
@@ -66,7 +66,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
         #[arg(long, value_parser = PossibleValuesParser::new(CURVES.iter().map(|(name, _)| *name)))]
         curve: String,
     },
-    /// Make an ML-DSA key pair, whose signatures withstand quantum computers
+    /// Generate a post-quantum ML-DSA key pair
     MlDsa {
         #[command(flatten)]
         pair: Both,
@@ -76,16 +76,16 @@ pub(in crate::commands::cloudhsm) enum Pair {
     },
 }
 
-/// What the commands for pairs have in common.
+/// The arguments that all key pair types share.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Both {
-    /// A name for the public key
+    /// A label for the public key
     #[arg(long)]
     public_label: String,
-    /// A name for the private key
+    /// A label for the private key
     #[arg(long)]
     private_label: String,
-    /// Let the keys end with this session
+    /// Create session keys, which are deleted when the session ends
     #[arg(long)]
     session: bool,
     /// Attributes of the public key, such as verify=true
@@ -110,7 +110,7 @@ pub(in crate::commands::cloudhsm) enum MlDsa {
 }
 
 impl MlDsa {
-    /// `CKP_ML_DSA_…`.
+    /// Returns the `CKP_ML_DSA_*` value.
     fn parameter_set(self) -> u64 {
         match self {
             Self::MlDsa44 => 1,
@@ -120,13 +120,13 @@ impl MlDsa {
     }
 }
 
-/// `key generate`, as older tutorials have it.
+/// The arguments of `key generate`, a command from older tutorials.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Generate {
-    /// What kind of key
+    /// The key type and length
     #[arg(long, value_enum, ignore_case = true)]
     algorithm: Aes,
-    /// A name for the key; by default that of the algorithm
+    /// A label for the key; defaults to the name of the algorithm
     #[arg(long)]
     label: Option<String>,
 }
@@ -142,7 +142,7 @@ enum Aes {
 }
 
 impl Generate {
-    /// Makes a key that encrypts and decrypts, as what follows in those tutorials needs it.
+    /// Generates a key that can encrypt and decrypt, as the next steps of those tutorials require.
     pub(super) fn run(&self, session: &mut Session) -> Outcome {
         let (key_length_bytes, usual) = match self.algorithm {
             Aes::Aes256 => (32, "AES_256"),
@@ -160,7 +160,7 @@ impl Generate {
     }
 }
 
-/// An answer that is about one key.
+/// A response with one key.
 #[derive(Serialize)]
 pub(super) struct OneKey {
     pub(super) key: Key,
@@ -210,7 +210,7 @@ impl Pair {
             } => {
                 if *public_exponent != PUBLIC_EXPONENT {
                     return Err(Refused::new(format!(
-                        "RSA keys are made with the public exponent {PUBLIC_EXPONENT} alone"
+                        "The public exponent must be {PUBLIC_EXPONENT}"
                     )));
                 }
                 pair.make(session, ckm::RSA_PKCS_KEY_PAIR_GEN, |public| {
@@ -239,7 +239,7 @@ impl Pair {
 }
 
 impl Both {
-    /// Makes a pair that `describe` adds the parameters of to the template of its public key.
+    /// Generates a key pair. `set_parameters` adds the size or curve to the public key's template.
     fn make(
         &self,
         session: &mut Session,

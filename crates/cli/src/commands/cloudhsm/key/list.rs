@@ -10,16 +10,16 @@ use crate::commands::cloudhsm::session::{Connected, Session};
 
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Arguments {
-    /// Which keys: key-reference=0x…, or attr.NAME=VALUE as often as needed
+    /// Selects keys: key-reference=0x…, or one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., value_name = "FILTER")]
     filter: Vec<Condition>,
-    /// The most keys to list; the answer then has a next_token
+    /// The maximum number of keys to list; if more match, the response has a next_token
     #[arg(long, default_value_t = 10)]
     max_items: usize,
-    /// The next_token of the answer before
+    /// The next_token of the previous response
     #[arg(long)]
     starting_token: Option<String>,
-    /// Show all attributes, and who may use the keys
+    /// Show all attributes and the users of each key
     #[arg(long, short)]
     verbose: bool,
 }
@@ -56,14 +56,14 @@ impl Arguments {
         })
     }
 
-    /// The page of `keys` that is wanted, as `show` shows them.
+    /// Returns the requested page of `keys`, each converted by `describe`.
     fn answer<K>(&self, keys: &[K], show: impl Fn(&K) -> Result<Key, Refused>) -> Outcome {
         let start = match &self.starting_token {
             Some(token) => token.parse(),
             None => Ok(0_usize),
         };
         let start =
-            start.map_err(|_| Refused::new("The starting token is not one of an answer"))?;
+            start.map_err(|_| Refused::new("Invalid starting token: pass the next_token of the previous response"))?;
         let page = keys.iter().skip(start).take(self.max_items);
         let matched_keys: Vec<_> = page.map(show).collect::<Result<_, _>>()?;
         let end = start.saturating_add(matched_keys.len());
@@ -76,7 +76,7 @@ impl Arguments {
     }
 }
 
-/// The keys of all users.
+/// Lists the keys of all users, which only an admin may do.
 fn all(connected: &Connected) -> Result<Vec<api::Key>, Refused> {
     let mut found: Vec<api::Key> = Vec::new();
     loop {

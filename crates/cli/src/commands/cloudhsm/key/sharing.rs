@@ -1,4 +1,4 @@
-//! Who may use a key besides its owner, and how many of them must approve that.
+//! Key sharing and key quorum values: `key share`, `key unshare` and the options of new keys.
 
 use strongroom_hsm_api::application::{self as api, QUORUM_MAX};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
@@ -11,36 +11,36 @@ use crate::commands::cloudhsm::quorum::Approval;
 use crate::commands::cloudhsm::session::{Connected, Session};
 use crate::commands::cloudhsm::user::{self, Who};
 
-/// Of secret keys.
+/// The sharing options of a new secret or unwrapped key.
 #[derive(Default, clap::Args)]
 pub(in crate::commands::cloudhsm) struct Sharing {
-    /// Crypto users who may use the key, too
+    /// Crypto users to share the key with
     #[arg(long, num_args = 1.., value_name = "USERNAME")]
     share_crypto_users: Vec<String>,
-    /// How many of its users must approve changes of the key: 2 to 8
+    /// The number of the key's users who must approve managing it: 2 to 8
     #[arg(long)]
     manage_key_quorum_value: Option<u8>,
-    /// How many of its users must approve each use of the key: 2 to 8
+    /// The number of the key's users who must approve each use of it: 2 to 8
     #[arg(long)]
     use_key_quorum_value: Option<u8>,
 }
 
-/// Of private keys.
+/// The sharing options of a new private key.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct PrivateKeySharing {
-    /// Crypto users who may use the private key, too
+    /// Crypto users to share the private key with
     #[arg(long, num_args = 1.., value_name = "USERNAME")]
     share_crypto_users: Vec<String>,
-    /// How many of its users must approve changes of the private key: 2 to 8
+    /// The number of the private key's users who must approve managing it: 2 to 8
     #[arg(long)]
     manage_private_key_quorum_value: Option<u8>,
-    /// How many of its users must approve each use of the private key: 2 to 8
+    /// The number of the private key's users who must approve each use of it: 2 to 8
     #[arg(long)]
     use_private_key_quorum_value: Option<u8>,
 }
 
 impl Sharing {
-    /// Adds to a template what was said.
+    /// Adds these options to a key's template.
     pub(super) fn describe(&self, template: &mut AttributeSet) -> Result<(), Refused> {
         let values = [self.manage_key_quorum_value, self.use_key_quorum_value];
         describe(template, &self.share_crypto_users, values)
@@ -48,7 +48,7 @@ impl Sharing {
 }
 
 impl PrivateKeySharing {
-    /// As [`Sharing::describe`].
+    /// Adds these options to a private key's template.
     pub(super) fn describe(&self, template: &mut AttributeSet) -> Result<(), Refused> {
         let values = [
             self.manage_private_key_quorum_value,
@@ -126,7 +126,7 @@ fn check_users(connected: &Connected, names: &[&str]) -> Result<(), Refused> {
     }
 }
 
-/// `key share` and `key unshare`.
+/// The arguments of `key share` and `key unshare`.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Share {
     #[command(flatten)]
@@ -164,10 +164,10 @@ impl Share {
         Answer::message("Key unshared successfully")
     }
 
-    /// Finds the key, and hands approvals over.
+    /// Checks the user, submits any approvals and returns the key's handle.
     fn prepare(&self, connected: &Connected) -> Result<u64, Refused> {
         if self.who.role != Role::CryptoUser {
-            return Err(Refused::new("Keys are shared with crypto users alone"));
+            return Err(Refused::new("Keys can be shared only with crypto users"));
         }
         check_users(connected, &[self.who.username.as_str()])?;
         let key = filter::find_one(&connected.hsm, &self.filter.filter)?.handle;

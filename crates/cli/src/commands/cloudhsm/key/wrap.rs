@@ -1,4 +1,4 @@
-//! `key wrap` and `key unwrap`: keys leave under other keys, and come back.
+//! `key wrap`.
 
 use std::path::PathBuf;
 
@@ -23,10 +23,10 @@ use crate::commands::cloudhsm::quorum::Approval;
 use crate::commands::cloudhsm::session::Session;
 use crate::commands::cloudhsm::template::{self, Setting};
 
-/// How a key is wrapped; `A` is what else the command needs to know.
+/// A key wrapping algorithm. `A` holds the key arguments, and `G` the IV argument of AES-GCM.
 #[derive(clap::Subcommand)]
 pub(in crate::commands::cloudhsm) enum Algorithm<A: clap::Args, G: clap::Args> {
-    /// AES-GCM; the initialization vector is kept apart
+    /// AES-GCM, with a separate IV
     AesGcm {
         #[command(flatten)]
         gcm: Gcm,
@@ -40,7 +40,7 @@ pub(in crate::commands::cloudhsm) enum Algorithm<A: clap::Args, G: clap::Args> {
         #[command(flatten)]
         keys: A,
     },
-    /// AES key wrap with the padding of PKCS #5
+    /// AES key wrap with PKCS #5 padding
     AesPkcs5Pad {
         #[command(flatten)]
         keys: A,
@@ -50,14 +50,15 @@ pub(in crate::commands::cloudhsm) enum Algorithm<A: clap::Args, G: clap::Args> {
         #[command(flatten)]
         keys: A,
     },
-    /// AES-GCM, with the initialization vector before the wrapped key
+    /// AES-GCM, with the IV in front of the wrapped key
     CloudhsmAesGcm {
         #[command(flatten)]
         gcm: Gcm,
         #[command(flatten)]
         keys: A,
     },
-    /// RSA-OAEP of an AES key that wraps the key, however long that is
+    /// A temporary AES key wraps the key and is itself wrapped with RSA-OAEP; for keys of any
+    /// length
     RsaAes {
         #[command(flatten)]
         oaep: OaepHashes,
@@ -71,7 +72,7 @@ pub(in crate::commands::cloudhsm) enum Algorithm<A: clap::Args, G: clap::Args> {
         #[command(flatten)]
         keys: A,
     },
-    /// RSA with the padding of PKCS #1 v1.5, for short keys
+    /// RSA with PKCS #1 v1.5 padding, for short keys
     RsaPkcs {
         #[command(flatten)]
         keys: A,
@@ -83,7 +84,7 @@ pub(in crate::commands::cloudhsm) struct Gcm {
     /// The length of the tag: 64, 96, 104, 112, 120 or 128
     #[arg(long)]
     tag_length_bits: u8,
-    /// What is authenticated with the key, in hexadecimal
+    /// Additional authenticated data, in hexadecimal
     #[arg(long, value_parser = hexadecimal)]
     aad: Option<Bytes>,
 }
@@ -93,26 +94,26 @@ pub(in crate::commands::cloudhsm) struct OaepHashes {
     /// The hash function
     #[arg(long, value_enum)]
     hash_function: Hash,
-    /// That of the mask
+    /// The mask generation function
     #[arg(long, value_enum)]
     mgf: Mask,
 }
 
-/// Bytes that were an argument.
+/// A hexadecimal argument.
 #[derive(Clone)]
 pub(in crate::commands::cloudhsm) struct Bytes(Vec<u8>);
 
 fn hexadecimal(text: &str) -> Result<Bytes, &'static str> {
     let digits = text.trim_start_matches("0x");
-    // 0x1 is a number to people, and one byte.
+    // Accept an odd number of digits: 0x1 is the byte 0x01.
     let even = match digits.len() % 2 {
         0 => digits.to_owned(),
         _ => format!("0{digits}"),
     };
-    hex::decode(&even).map(Bytes).ok_or("not in hexadecimal")
+    hex::decode(&even).map(Bytes).ok_or("expected hexadecimal digits")
 }
 
-/// An algorithm with its parameters, without the keys.
+/// A mechanism with its parameters.
 struct Method<'m> {
     mechanism: u32,
     parameter: Parameter<'m>,
@@ -176,31 +177,31 @@ impl OaepHashes {
     }
 }
 
-/// The keys of `key wrap`.
+/// The key arguments of `key wrap`.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct WrapKeys {
-    /// The key to wrap: key-reference=0x…, or attr.NAME=VALUE as often as needed
+    /// Selects the key to wrap: key-reference=0x…, or one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     payload_filter: Vec<Condition>,
-    /// The key that wraps it
+    /// Selects the wrapping key
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     wrapping_filter: Vec<Condition>,
-    /// A file for the wrapped key
+    /// A file to write the wrapped key to
     #[arg(long, value_name = "FILE")]
     path: Option<PathBuf>,
-    /// A signed token file, where others must approve that the key is wrapped
+    /// A signed token file, if the key to wrap requires quorum approval
     #[arg(long, value_name = "FILE")]
     payload_approval: Option<PathBuf>,
-    /// A signed token file, where others must approve that the other key wraps
+    /// A signed token file, if the wrapping key requires quorum approval
     #[arg(long, value_name = "FILE")]
     wrapping_approval: Option<PathBuf>,
 }
 
-/// Nothing more.
+/// Wrapping takes no IV argument, because the HSM generates the IV.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Nothing {}
 
-/// What AWS answers of wrapping by AES.
+/// The response for AES algorithms.
 #[derive(Serialize)]
 struct WrappedByAes {
     payload_key_reference: String,
@@ -210,7 +211,7 @@ struct WrappedByAes {
     wrapped_key_data: String,
 }
 
-/// The same of wrapping by RSA, with other names.
+/// The response for RSA algorithms, whose field names AWS writes with hyphens.
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
 struct WrappedByRsa {
@@ -311,24 +312,24 @@ impl WrapKeys {
     }
 }
 
-/// The keys of `key unwrap`.
+/// The key arguments of `key unwrap`.
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct UnwrapKeys {
-    /// The key that unwraps
+    /// Selects the unwrapping key
     #[command(flatten)]
     filter: Filter,
     #[command(flatten)]
     data: Data,
-    /// What kind of key was wrapped
+    /// The type and class of the wrapped key
     #[arg(long, value_enum)]
     key_type_class: KeyTypeClass,
-    /// A name for the new key
+    /// A label for the new key
     #[arg(long)]
     label: String,
     /// Attributes of the new key, such as encrypt=true decrypt=true
     #[arg(long, num_args = 1.., value_name = "NAME=VALUE")]
     attributes: Vec<Setting>,
-    /// Let the key end with this session
+    /// Create a session key, which is deleted when the session ends
     #[arg(long)]
     session: bool,
     #[command(flatten)]
@@ -339,12 +340,12 @@ pub(in crate::commands::cloudhsm) struct UnwrapKeys {
 
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Iv {
-    /// The initialization vector that the key was wrapped with, in hexadecimal
+    /// The IV that the key was wrapped with, in hexadecimal
     #[arg(long, value_parser = hexadecimal)]
     iv: Bytes,
 }
 
-/// The kinds of keys that are unwrapped.
+/// The key types that AWS's CLI can unwrap.
 #[derive(Clone, Copy, ValueEnum)]
 pub(in crate::commands::cloudhsm) enum KeyTypeClass {
     Aes,
@@ -366,7 +367,7 @@ impl Unwrap {
                 let data = keys.data.read()?;
                 let parts = data.split_at_checked(GCM_IV_BYTES);
                 let (iv, wrapped) = parts
-                    .ok_or_else(|| Refused::new("The data are too short for a wrapped key"))?;
+                    .ok_or_else(|| Refused::new("The data is too short for a wrapped key"))?;
                 keys.unwrap(session, &Method::gcm(gcm, iv), wrapped)
             }
             Self::AesNoPad { keys } => keys.plainly(session, ckm::AES_KEY_WRAP),
@@ -390,7 +391,7 @@ impl UnwrapKeys {
 
     fn unwrap(&self, session: &mut Session, method: &Method<'_>, wrapped: &[u8]) -> Outcome {
         if wrapped.len() > api::DATA_LENGTH_MAX {
-            return Err(Refused::new("The data are too long for a wrapped key"));
+            return Err(Refused::new("The data is too long for a wrapped key"));
         }
         let (class, key_type) = match self.key_type_class {
             KeyTypeClass::Aes => (class::SECRET_KEY, key_type::AES),
@@ -398,7 +399,7 @@ impl UnwrapKeys {
             KeyTypeClass::EcPrivate => (class::PRIVATE_KEY, key_type::EC),
             KeyTypeClass::RsaPrivate => (class::PRIVATE_KEY, key_type::RSA),
             KeyTypeClass::Des3 => {
-                return Err(Refused::new("This HSM has no keys of type des3"));
+                return Err(Refused::new("Keys of type des3 are not supported"));
             }
         };
         let mut template = template::new_key(class, &self.label, self.session, &self.attributes)?;

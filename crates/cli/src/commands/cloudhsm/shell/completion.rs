@@ -1,4 +1,4 @@
-//! Completes what is typed: commands, options, and the values that are known.
+//! Tab completion of commands, options and known values.
 
 use clap::{Arg, Command, CommandFactory, ValueHint};
 use rustyline::completion::{Completer, FilenameCompleter, Pair};
@@ -16,7 +16,7 @@ mod tests;
 /// The options whose values are filters.
 const FILTERS: [&str; 4] = ["filter", "key_filter", "payload_filter", "wrapping_filter"];
 
-/// All commands of the shell.
+/// The shell's command tree, for completion.
 pub(super) struct Completion {
     commands: Command,
     files: FilenameCompleter,
@@ -32,7 +32,8 @@ impl Completion {
         }
     }
 
-    /// What may come after `words` and begins with `begun`; nothing if that is a file.
+    /// Returns the candidates that can follow `words` and start with `prefix`, or `None` if a file
+    /// name is expected.
     fn words(&self, words: &[String], begun: &str) -> Option<Vec<String>> {
         let (mut command, mut option) = (&self.commands, None);
         for word in words {
@@ -97,7 +98,7 @@ impl Completer for Completion {
             return self.files.complete(line, at, context);
         };
         let pairs = found.into_iter().map(|word| Pair {
-            // Values follow those that end so.
+            // A value follows `=` without a space.
             replacement: match word.ends_with('=') {
                 true => word.clone(),
                 false => format!("{word} "),
@@ -109,7 +110,7 @@ impl Completer for Completion {
 }
 
 impl Validator for Completion {
-    /// A line goes on after a backslash, as examples of AWS's guide do.
+    /// A trailing backslash continues the line, as in the examples of AWS's guide.
     fn validate(&self, context: &mut ValidationContext<'_>) -> Result<ValidationResult> {
         Ok(match context.input().ends_with('\\') {
             true => ValidationResult::Incomplete,
