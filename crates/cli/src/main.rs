@@ -115,8 +115,8 @@ fn main() -> ExitCode {
     if is_started_as(secret_source::errand::COMMAND) {
         return secret_source::errand::run();
     }
-    if commands::cloudhsm::is_named_so() {
-        return commands::cloudhsm::run_alone().unwrap_or_else(|error| unparsed(&error));
+    if commands::cloudhsm::is_invoked_as_cloudhsm_cli() {
+        return commands::cloudhsm::run_standalone().unwrap_or_else(|error| unparsed(&error));
     }
     let command = match input::parse_arguments::<Arguments>(std::env::args_os()) {
         Ok(arguments) => arguments.command,

@@ -34,7 +34,7 @@ pub(crate) fn hosting(folder: PathBuf, socket: PathBuf) -> Hosting {
 }
 
 /// Writes the configuration and shell script for the HSM at `socket` to `folder`.
-pub(crate) fn write_down(folder: &Folder, socket: &Path) -> Result<(), Failed> {
+pub(crate) fn write_files(folder: &Folder, socket: &Path) -> Result<(), Failed> {
     // No key is pinned: anyone who can create a socket there can already read this server's keys.
     let socket = toml::Value::from(socket.to_string_lossy().into_owned());
     let configuration = format!("[[cluster]]\nname = \"{DEVELOPMENT}\"\nsocket = {socket}\n");

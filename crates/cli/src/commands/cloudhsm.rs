@@ -2,31 +2,34 @@
 //! cluster with the commands and output of AWS's CloudHSM CLI. Each command prints one JSON
 //! document. Single commands and the interactive shell run the same code.
 
-mod answer;
 mod approvals;
+mod arguments;
 mod attributes;
 mod backup;
 mod causes;
 mod cluster;
 mod configure;
+mod connection;
 mod credentials;
 mod crypto;
-mod factor;
+mod error_messages;
+mod file_encryption;
 mod files;
 mod filter;
+mod hashes;
 mod key;
+mod key_info;
 mod login;
-mod mechanisms;
 mod mtls;
 mod quorum;
-mod refusals;
 mod replicate;
+mod response;
 mod session;
 mod shell;
 mod template;
 mod tokens;
-mod tutorials;
 mod user;
+mod user_info;
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
@@ -34,14 +37,13 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use answer::{Answer, Outcome};
-use session::Session;
-
+use self::response::{CommandResult, Response};
+use self::session::Session;
 use crate::{input, output};
 
 const PROGRAM: &str = "cloudhsm-cli";
 /// The exit code of a command that prints an error response.
-const REFUSED: u8 = 1;
+const EXIT_FAILED: u8 = 1;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -49,11 +51,11 @@ pub(crate) struct Arguments {
     #[arg(long, global = true, value_name = "CLUSTER_ID")]
     cluster_id: Option<String>,
     #[command(subcommand)]
-    command: Started,
+    command: TopCommand,
 }
 
 #[derive(clap::Subcommand)]
-enum Started {
+enum TopCommand {
     /// Start an interactive shell, or read commands from a pipe
     Interactive,
     /// Configure the clusters that this machine uses
@@ -87,59 +89,60 @@ enum Command {
     #[command(subcommand)]
     Quorum(quorum::Command),
     /// Encrypt a file with an AES key, as in older tutorials
-    Encrypt(tutorials::Arguments),
+    Encrypt(file_encryption::Arguments),
     /// Decrypt a file that was written by encrypt
-    Decrypt(tutorials::Arguments),
+    Decrypt(file_encryption::Arguments),
 }
 
 /// Manage the users and keys of an HSM cluster
 #[derive(Parser)]
 #[command(name = PROGRAM, version, arg_required_else_help = true)]
-struct Alone {
+struct Standalone {
     #[command(flatten)]
     arguments: Arguments,
 }
 
 /// Returns whether the program was invoked as `cloudhsm-cli`.
-pub(crate) fn is_named_so() -> bool {
+pub(crate) fn is_invoked_as_cloudhsm_cli() -> bool {
     let program = std::env::args_os().next().map(PathBuf::from);
     program.is_some_and(|program| program.file_name() == Some(OsStr::new(PROGRAM)))
 }
 
 /// Parses the command line as that of `cloudhsm-cli` and runs it.
-pub(crate) fn run_alone() -> Result<ExitCode, clap::Error> {
-    input::parse_arguments::<Alone>(std::env::args_os()).map(|alone| run(&alone.arguments))
+pub(crate) fn run_standalone() -> Result<ExitCode, clap::Error> {
+    input::parse_arguments::<Standalone>(std::env::args_os())
+        .map(|standalone| run(&standalone.arguments))
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let session = || Session::open(arguments.cluster_id.clone());
     match &arguments.command {
-        Started::Configure(arguments) => told(arguments.run()),
-        Started::Backup(backup) => told(backup.run(arguments.cluster_id.clone())),
-        Started::Command(command) => {
-            told(session().and_then(|mut session| carry_out(command, &mut session)))
+        TopCommand::Configure(arguments) => report(arguments.run()),
+        TopCommand::Backup(backup) => report(backup.run(arguments.cluster_id.clone())),
+        TopCommand::Command(command) => {
+            report(session().and_then(|mut session| execute(command, &mut session)))
         }
-        Started::Interactive => match session().map(|mut session| shell::run(&mut session)) {
+        TopCommand::Interactive => match session().map(|mut session| shell::run(&mut session)) {
             Ok(Ok(code)) => code,
             Ok(Err(error)) => output::exit_code(&*error, ExitCode::FAILURE),
-            Err(refused) => told(Err(refused)),
+            Err(error) => report(Err(error)),
         },
     }
 }
 
 /// Prints the response of a single command and returns its exit code.
-fn told(outcome: Outcome) -> ExitCode {
-    let (answer, code) = match outcome {
-        Ok(answer) => (answer, ExitCode::SUCCESS),
-        Err(refused) => (Answer::refusal(&refused), ExitCode::from(REFUSED)),
+fn report(result: CommandResult) -> ExitCode {
+    let (response, code) = match result {
+        Ok(response) => (response, ExitCode::SUCCESS),
+        Err(error) => (Response::error(&error), ExitCode::from(EXIT_FAILED)),
     };
-    match output::print(answer.text()) {
+    match output::print(response.text()) {
         Ok(()) => code,
         Err(error) => output::exit_code(&error, ExitCode::FAILURE),
     }
 }
 
-fn carry_out(command: &Command, session: &mut Session) -> Outcome {
+fn execute(command: &Command, session: &mut Session) -> CommandResult {
     match command {
         Command::Cluster(command) => command.run(session),
         Command::Login(arguments) => arguments.run(session),

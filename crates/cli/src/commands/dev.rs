@@ -162,7 +162,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         service
             .folder()
             .remake_file(ENV_FILE, variables.as_bytes())?;
-        pkcs11::write_down(service.folder(), &hsm_socket)?;
+        pkcs11::write_files(service.folder(), &hsm_socket)?;
         announce(arguments, addresses, &variables, &path)
     })
     .await

@@ -69,7 +69,7 @@ pub(crate) struct Arguments {
 #[derive(clap::Subcommand)]
 enum Action {
     /// List the buckets of a folder or store, and whether the server knows them
-    Buckets(Box<adopt::Sides>),
+    Buckets(Box<adopt::Targets>),
     /// Attach a bucket of a folder or store to the server, for example after a restore
     Adopt(Box<adopt::Adopt>),
 }
@@ -77,7 +77,7 @@ enum Action {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let service = match &arguments.action {
-        Some(Action::Buckets(sides)) => return adopt::list(sides),
+        Some(Action::Buckets(targets)) => return adopt::list(targets),
         Some(Action::Adopt(bucket)) => return adopt::adopt(bucket),
         None => arguments
             .service
@@ -94,7 +94,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let mut stop = pin!(server::told_to_end()?);
     let (hangup, mut renewals) = (signal(SignalKind::hangup())?, Vec::new());
     let store = store(&arguments.location, &env, &mut renewals)?;
-    let (listener, place) = listener(arguments, &mut renewals).await?;
+    let (listener, endpoint) = listener(arguments, &mut renewals).await?;
     tokio::spawn(renewal::keep_up(renewals, Arc::default(), hangup));
     let gateway = Gateway::new(Options {
         service: Service::new(service.to_owned(), Arc::clone(&env.clock)),
@@ -105,7 +105,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let mut out = BufWriter::new(Standard);
     writeln!(
         out,
-        "Strongroom {} for S3 at {place}",
+        "Strongroom {} for S3 at {endpoint}",
         env!("CARGO_PKG_VERSION")
     )?;
     out.flush()?;
@@ -113,7 +113,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let stop = async {
         tokio::select! {
             () = &mut stop => {}
-            () = input_ended(), if arguments.until_input_ends => {}
+            () = stdin_closed(), if arguments.until_input_ends => {}
         }
     };
     // A server that has started this gateway monitors the process directly.
@@ -140,15 +140,15 @@ async fn send_heartbeats(service: PathBuf) {
 }
 
 /// Completes when standard input is closed.
-async fn input_ended() {
-    let (held, ended) = oneshot::channel::<()>();
+async fn stdin_closed() {
+    let (sender, receiver) = oneshot::channel::<()>();
     // Not a thread of the runtime, whose shutdown would wait for the read.
     std::thread::spawn(move || {
         // No input is expected.
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
-        drop(held);
+        drop(sender);
     });
-    let _ = ended.await;
+    let _ = receiver.await;
 }
 
 /// Opens the store, and adds its credentials to the files that are reloaded.
@@ -159,14 +159,14 @@ fn store(
 ) -> Result<Arc<dyn Store>, Failed> {
     match location.backend(env)? {
         Backend::Folder(folder) => {
-            let fault = |error| format!("{}: {error}", folder.display());
-            Ok(Arc::new(Folder::open(folder, env).map_err(fault)?))
+            let describe = |error| format!("{}: {error}", folder.display());
+            Ok(Arc::new(Folder::open(folder, env).map_err(describe)?))
         }
         Backend::Remote(remote, file) => {
             let remote = Arc::new(remote);
             let (store, path) = (Arc::clone(&remote), file.to_owned());
             let reload = move || {
-                store.set_credentials(read_credentials(&path).map_err(|it| it.to_string())?);
+                store.set_credentials(read_credentials(&path).map_err(|error| error.to_string())?);
                 Ok(())
             };
             renewals.push(Renewal::new(vec![file.to_owned()], Box::new(reload)));
@@ -186,8 +186,8 @@ async fn listener(
             false => Reach::Owner,
         };
         let listener = service_sockets::listen(path, reach);
-        let fault = |error| format!("the socket {}: {error}", path.display());
-        let listener = Listener::Unix(listener.map_err(fault)?);
+        let describe = |error| format!("the socket {}: {error}", path.display());
+        let listener = Listener::Unix(listener.map_err(describe)?);
         return Ok((listener, path.display().to_string()));
     }
     let listener = server::bind(arguments.listen).await?;

@@ -39,7 +39,7 @@ impl Library {
         let (folder, prefix) = (parent(program), parent(parent(program)));
         let path = FOLDERS
             .iter()
-            .filter_map(|place| folder.join(place).join(FILE).canonicalize().ok())
+            .filter_map(|location| folder.join(location).join(FILE).canonicalize().ok())
             .find(|path| path.is_file());
         let advice = match &path {
             None => {
@@ -58,13 +58,13 @@ impl Library {
 
 fn advise(problem: &str, sources: &Path, destination: &Path) -> String {
     // Cargo keeps the checkout of `cargo install --git` until it cleans its cache.
-    let (sources, place) = match sources.join(MANIFEST).is_file() {
+    let (sources, location) = match sources.join(MANIFEST).is_file() {
         true => (sources, ""),
         false => (Path::new(""), " in a copy of the repository"),
     };
     let target = sources.join("target");
     format!(
-        "The PKCS#11 library {problem}. Run this command{place}, then restart the server:\n\
+        "The PKCS#11 library {problem}. Run this command{location}, then restart the server:\n\
          cargo build --release --locked --manifest-path {} --target-dir {} \
          && install -D -m 644 {} {}",
         quoted(&sources.join(MANIFEST)),
@@ -75,7 +75,7 @@ fn advise(problem: &str, sources: &Path, destination: &Path) -> String {
 }
 
 fn is_older(file: &Path, other: &Path) -> bool {
-    let modified = |path: &Path| path.metadata().and_then(|found| found.modified());
+    let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified());
     matches!((modified(file), modified(other)), (Ok(file), Ok(other)) if file < other)
 }
 

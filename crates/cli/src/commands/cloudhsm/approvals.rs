@@ -7,11 +7,10 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::wire::List;
 use strongroom_hsm_client::ClientError;
 
-use super::answer::Refused;
+use super::connection::Connection;
 use super::credentials::Role;
-use super::session::Connected;
+use super::response::CommandError;
 use super::tokens::{self, Approval, SignedToken};
-use super::user;
 use crate::output;
 
 /// The length of an RSA-2048 signature.
@@ -19,7 +18,7 @@ const SIGNATURE_BYTES: usize = 256;
 
 /// Submits the approvals in the file, if one is given. The next command that needs them consumes
 /// them.
-pub(super) fn submit(connected: &Connected, path: Option<&Path>) -> Result<(), Refused> {
+pub(super) fn submit(connection: &Connection, path: Option<&Path>) -> Result<(), CommandError> {
     let Some(path) = path else {
         return Ok(());
     };
@@ -34,28 +33,28 @@ pub(super) fn submit(connected: &Connected, path: Option<&Path>) -> Result<(), R
                 signature: &approval.signature,
             }]),
         };
-        match connected.hsm.call(&command) {
+        match connection.hsm.call(&command) {
             Ok(()) => {}
             Err(ClientError::Refused(ErrorCode::ApprovalInvalid)) => {
-                let key = check_token(connected, &data)?;
-                return Err(invalid(&signer_fault(connected, key, approval)?));
+                let key = check_token(connection, &data)?;
+                return Err(invalid(&diagnose_signer(connection, key, approval)?));
             }
-            Err(failure) => return Err(connected.refused(failure)),
+            Err(error) => return Err(connection.explain_general(error)),
         }
     }
     Ok(())
 }
 
-fn invalid(cause: &str) -> Refused {
-    Refused::new(format!(
+fn invalid(cause: &str) -> CommandError {
+    CommandError::new(format!(
         "{}: {cause}",
-        Refused::from(ErrorCode::ApprovalInvalid)
+        CommandError::from(ErrorCode::ApprovalInvalid)
     ))
 }
 
 /// Checks that the HSM still has the token, and returns the handle of its key, or 0.
-fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
-    let user = connected.user.as_ref().ok_or(ErrorCode::UserNotLoggedIn)?;
+fn check_token(connection: &Connection, data: &[u8]) -> Result<u64, CommandError> {
+    let user = connection.user.as_ref().ok_or(ErrorCode::UserNotLoggedIn)?;
     let mut generated = user.tokens.iter();
     let token = generated.find(|token| token.data == data).ok_or_else(|| {
         invalid(
@@ -65,11 +64,10 @@ fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
     if token.key == 0 && generated.any(|newer| newer.service == token.service) {
         return Err(invalid("a newer token for this service has replaced it"));
     }
-    let pending = connected.call(&api::ListTokens {})?.tokens.0;
-    if !pending
-        .iter()
-        .any(|one| one.user == user.name && (one.service, one.key) == (token.service, token.key))
-    {
+    let pending = connection.call(&api::ListTokens {})?.tokens.0;
+    if !pending.iter().any(|other| {
+        other.user == user.name && (other.service, other.key) == (token.service, token.key)
+    }) {
         // Scripts compare the response with AWS's text, so this cause goes to standard error.
         output::note("The token was already used, or has expired: generate a new one");
         return Err(ErrorCode::ApprovalInvalid.into());
@@ -77,7 +75,11 @@ fn check_token(connected: &Connected, data: &[u8]) -> Result<u64, Refused> {
     Ok(token.key)
 }
 
-fn signer_fault(connected: &Connected, key: u64, approval: &Approval) -> Result<String, Refused> {
+fn diagnose_signer(
+    connection: &Connection,
+    key: u64,
+    approval: &Approval,
+) -> Result<String, CommandError> {
     let Approval {
         role,
         name,
@@ -94,7 +96,7 @@ fn signer_fault(connected: &Connected, key: u64, approval: &Approval) -> Result<
             expected.name()
         ));
     }
-    let mut users = user::all(&connected.hsm)?.into_iter();
+    let mut users = connection.list_users()?.into_iter();
     let Some(signer) =
         users.find(|user| Role::from(user.role) == *role && user.name.eq_ignore_ascii_case(name))
     else {
@@ -106,7 +108,7 @@ fn signer_fault(connected: &Connected, key: u64, approval: &Approval) -> Result<
         ));
     }
     if key != 0 {
-        let access = connected.call(&api::GetAccess { key })?;
+        let access = connection.call(&api::GetAccess { key })?;
         if access.owner != signer.name && !access.shared_with.0.contains(&signer.name) {
             return Ok(format!("the key is not shared with {name}"));
         }

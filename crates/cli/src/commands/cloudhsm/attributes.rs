@@ -60,9 +60,9 @@ pub(super) enum Value {
 }
 
 /// The attributes of a key, in display order.
-pub(super) struct Shown(Vec<(&'static str, Value)>);
+pub(super) struct KeyAttributes(Vec<(&'static str, Value)>);
 
-impl Shown {
+impl KeyAttributes {
     /// Returns the value of the attribute `name`.
     pub(super) fn get(&self, name: &str) -> Option<&Value> {
         let found = self.0.iter().find(|(known, _)| *known == name);
@@ -81,7 +81,7 @@ impl Shown {
     }
 }
 
-impl Serialize for Shown {
+impl Serialize for KeyAttributes {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
     }
@@ -96,21 +96,21 @@ impl Value {
     }
 
     /// Returns whether `text`, from a filter, denotes this value.
-    pub(super) fn is(&self, written: &str) -> bool {
+    pub(super) fn matches(&self, input: &str) -> bool {
         match self {
-            Self::Flag(flag) => written.parse() == Ok(*flag),
-            Self::Number(number) => read_number(written) == Some(*number),
-            Self::Text(text) => text == written,
+            Self::Flag(flag) => input.parse() == Ok(*flag),
+            Self::Number(number) => parse_number(input) == Some(*number),
+            Self::Text(text) => text == input,
             Self::Bytes(text) => {
                 let digits = |text: &str| text.trim_start_matches("0x").to_ascii_lowercase();
-                digits(text) == digits(written)
+                digits(text) == digits(input)
             }
         }
     }
 }
 
 /// Parses a decimal number, or a hexadecimal one that starts with `0x`.
-pub(super) fn read_number(text: &str) -> Option<u64> {
+pub(super) fn parse_number(text: &str) -> Option<u64> {
     match text.strip_prefix("0x") {
         Some(digits) if !digits.starts_with('+') => u64::from_str_radix(digits, 16).ok(),
         Some(_) => None,
@@ -119,7 +119,7 @@ pub(super) fn read_number(text: &str) -> Option<u64> {
 }
 
 /// Converts a key's PKCS#11 attributes for display.
-pub(super) fn show(key: Attributes<'_>) -> Shown {
+pub(super) fn display(key: Attributes<'_>) -> KeyAttributes {
     let class = key.number(cka::CLASS).unwrap_or_default();
     let is_public = class == class::PUBLIC_KEY;
     let flag = |number| Value::Flag(key.flag(number) == Some(true));
@@ -127,13 +127,13 @@ pub(super) fn show(key: Attributes<'_>) -> Shown {
         let bytes = key.get(number).unwrap_or_default();
         Value::Text(String::from_utf8_lossy(bytes).into_owned())
     };
-    let mut shown = vec![
+    let mut displayed = vec![
         ("key-type", Value::Text(type_name(key).to_owned())),
         ("label", text(cka::LABEL)),
         ("id", Value::bytes(key.get(cka::ID).unwrap_or_default())),
     ];
-    shown.extend(check_value(key).map(|value| ("check-value", value)));
-    shown.extend([
+    displayed.extend(check_value(key).map(|value| ("check-value", value)));
+    displayed.extend([
         ("class", Value::Text(class_name(class).to_owned())),
         ("encrypt", flag(cka::ENCRYPT)),
         ("decrypt", flag(cka::DECRYPT)),
@@ -142,14 +142,15 @@ pub(super) fn show(key: Attributes<'_>) -> Shown {
         ("derive", flag(cka::DERIVE)),
         ("destroyable", flag(cka::DESTROYABLE)),
         // AWS displays public keys as private and extractable, although every user can see them.
-        ("extractable", or(is_public, flag(cka::EXTRACTABLE))),
+        ("extractable", true_if(is_public, flag(cka::EXTRACTABLE))),
         ("local", flag(cka::LOCAL)),
         ("modifiable", flag(cka::MODIFIABLE)),
         ("never-extractable", flag(cka::NEVER_EXTRACTABLE)),
-        ("private", or(is_public, flag(cka::PRIVATE))),
+        ("private", true_if(is_public, flag(cka::PRIVATE))),
     ]);
-    shown.extend(ml_dsa_name(key).map(|name| ("mldsa-algorithm", Value::Text(name.to_owned()))));
-    shown.extend([
+    displayed
+        .extend(ml_dsa_name(key).map(|name| ("mldsa-algorithm", Value::Text(name.to_owned()))));
+    displayed.extend([
         ("sensitive", flag(cka::SENSITIVE)),
         ("sign", flag(cka::SIGN)),
         ("trusted", flag(cka::TRUSTED)),
@@ -161,7 +162,7 @@ pub(super) fn show(key: Attributes<'_>) -> Shown {
     ]);
     if let Some(modulus) = key.get(cka::MODULUS) {
         let exponent = key.get(cka::PUBLIC_EXPONENT).unwrap_or_default();
-        shown.extend([
+        displayed.extend([
             ("public-exponent", Value::bytes(exponent)),
             ("modulus", Value::bytes(modulus)),
             ("modulus-size-bits", Value::Number(bits(modulus))),
@@ -171,15 +172,15 @@ pub(super) fn show(key: Attributes<'_>) -> Shown {
         let point = key
             .get(cka::PUBLIC_KEY_INFO)
             .and_then(|info| der::subject_public_key(info).ok());
-        shown.extend([
+        displayed.extend([
             ("ec-point", Value::bytes(point.unwrap_or_default())),
             ("curve", Value::Text(curve_name(key).to_owned())),
         ]);
     }
-    Shown(shown)
+    KeyAttributes(displayed)
 }
 
-fn or(always: bool, value: Value) -> Value {
+fn true_if(always: bool, value: Value) -> Value {
     match always {
         true => Value::Flag(true),
         false => value,
@@ -301,10 +302,15 @@ fn pkcs8_length(key: Attributes<'_>, bytes: usize) -> u64 {
     let number = der::element(der::OCTET_STRING, &[&vec![0; bytes]]);
     let point = der::bit_string(&vec![0; 2 * bytes + 1]);
     let point = der::element(der::context_constructed(1), &[&point]);
-    let small = der::element(der::INTEGER, &[&[0]]);
-    let private = der::sequence(&[&small, &number, &point]);
+    let version = der::element(der::INTEGER, &[&[0]]);
+    let private = der::sequence(&[&version, &number, &point]);
     let private = der::element(der::OCTET_STRING, &[&private]);
     // The encoded OID id-ecPublicKey has nine bytes.
     let algorithm = der::sequence(&[&[0; 9], key.get(cka::EC_PARAMS).unwrap_or_default()]);
-    der::sequence(&[&small, &algorithm, &private]).len() as u64
+    der::sequence(&[&version, &algorithm, &private]).len() as u64
+}
+
+/// Formats a key's handle as AWS does.
+pub(super) fn reference(handle: u64) -> String {
+    format!("0x{handle:016x}")
 }

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use strongroom_server::operators::admin::{Answer as Reply, Question};
 
-use super::answer::{Answer, Outcome, Refused};
+use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 use crate::operator::{Server, unexpected};
 
@@ -14,26 +14,26 @@ pub(super) struct Arguments {
 }
 
 #[derive(Serialize)]
-struct Made {
+struct Created {
     backup_id: String,
 }
 
 impl Arguments {
     /// Asks the server to back up the named cluster, or else the only configured one.
-    pub(super) fn run(&self, cluster: Option<String>) -> Outcome {
+    pub(super) fn run(&self, cluster: Option<String>) -> CommandResult {
         let cluster = match cluster {
             // The server's machine needs no client configuration.
-            Some(named) => configured_id(Some(named.clone())).unwrap_or(named),
+            Some(name) => configured_id(Some(name.clone())).unwrap_or(name),
             None => configured_id(None)?,
         };
         let reply = self.server.ask(&Question::BackUpHsms { cluster });
-        match reply.map_err(|error| Refused::new(error.to_string()))? {
-            Reply::HsmBackup { id } => Answer::of(&Made { backup_id: id }),
-            _ => Err(Refused::new(unexpected().to_string())),
+        match reply.map_err(|error| CommandError::new(error.to_string()))? {
+            Reply::HsmBackup { id } => Response::success(&Created { backup_id: id }),
+            _ => Err(CommandError::new(unexpected().to_string())),
         }
     }
 }
 
-fn configured_id(named: Option<String>) -> Result<String, Refused> {
-    Ok(Session::open(named)?.cluster_id()?.to_owned())
+fn configured_id(name: Option<String>) -> Result<String, CommandError> {
+    Ok(Session::open(name)?.cluster_id()?.to_owned())
 }

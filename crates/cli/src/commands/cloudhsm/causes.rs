@@ -5,10 +5,10 @@ use strongroom_hsm_api::application::{self as api, Command};
 use strongroom_hsm_api::error::ErrorCode;
 
 /// Returns the cause and remedy of `code` if they are specific to the command `C`.
-pub(super) fn of<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
-    of_users::<C>(refusal)
-        .or_else(|| of_cluster::<C>(refusal))
-        .or_else(|| of_keys::<C>(refusal))
+pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
+    user_cause::<C>(code)
+        .or_else(|| cluster_cause::<C>(code))
+        .or_else(|| key_cause::<C>(code))
 }
 
 /// Returns the service of the quorum token that approves the command `C`.
@@ -33,8 +33,8 @@ pub(super) fn approving_service<'a, C: Command<'a>>(role: api::Role) -> &'static
     }
 }
 
-fn of_users<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
-    Some(match (C::NUMBER, refusal) {
+fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
+    Some(match (C::NUMBER, code) {
         (api::Activate::NUMBER, ErrorCode::UserAlreadyLoggedIn | ErrorCode::ActionProhibited) => {
             "The cluster is already activated: use user change-password to change a password"
         }
@@ -79,8 +79,8 @@ fn of_users<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     })
 }
 
-fn of_cluster<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
-    Some(match (C::NUMBER, refusal) {
+fn cluster_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
+    Some(match (C::NUMBER, code) {
         (api::SetQuorumValue::NUMBER, ErrorCode::ActionProhibited) => {
             "The value of quorum must be at least that of user"
         }
@@ -122,8 +122,8 @@ fn of_cluster<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
     })
 }
 
-fn of_keys<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
-    Some(match (C::NUMBER, refusal) {
+fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
+    Some(match (C::NUMBER, code) {
         (api::GenerateKey::NUMBER, ErrorCode::AttributeValueInvalid | ErrorCode::KeySizeRange) => {
             "Invalid key length or attribute value: AES keys have 16, 24 or 32 bytes, generic secrets 1 to 800"
         }
@@ -143,7 +143,9 @@ fn of_keys<'a, C: Command<'a>>(refusal: ErrorCode) -> Option<&'static str> {
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ArgumentsBad) => {
             "This user owns the key: name another crypto user"
         }
-        (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => "A key can be shared with at most 64 users",
+        (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => {
+            "A key can be shared with at most 64 users"
+        }
         (api::UnshareKey::NUMBER, ErrorCode::TooFewApprovers) => {
             "Too few users would be left for the key's quorum: share it with another user first"
         }

@@ -5,10 +5,10 @@ use serde::Serialize;
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_client::Endpoint;
 
-use super::answer::{Answer, Outcome};
+use super::arguments::Approval;
 use super::credentials::{self, Password};
 use super::mtls;
-use super::quorum::Approval;
+use super::response::{CommandResult, Response};
 use super::session::Session;
 
 #[derive(clap::Subcommand)]
@@ -88,46 +88,46 @@ struct HsmInfo {
 }
 
 impl Command {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
             Self::Activate { password } => activate(session, password.as_ref()),
             Self::HsmInfo => hsm_info(session),
             Self::Mtls(command) => command.run(session),
             Self::LockoutPolicy { set, approval } => lockout_policy(session, *set, approval),
             Self::Zeroize { approval, .. } => {
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
-                connected.call(&api::Zeroize {})?;
-                Answer::message("HSM zeroized successfully")
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
+                connection.call(&api::Zeroize {})?;
+                Response::message("HSM zeroized successfully")
             }
         }
     }
 }
 
-fn activate(session: &mut Session, password: Option<&Password>) -> Outcome {
-    let connected = session.cluster()?;
-    let password = credentials::chosen(password)?;
-    connected.call(&api::Activate {
+fn activate(session: &mut Session, password: Option<&Password>) -> CommandResult {
+    let connection = session.cluster()?;
+    let password = credentials::new_password(password)?;
+    connection.call(&api::Activate {
         password: password.expose().as_bytes(),
     })?;
-    connected.greeting.is_activated = true;
-    Answer::of(&"Cluster activation successful")
+    connection.greeting.is_activated = true;
+    Response::success(&"Cluster activation successful")
 }
 
 fn lockout_policy(
     session: &mut Session,
     set: Option<LockoutPolicy>,
     approval: &Approval,
-) -> Outcome {
+) -> CommandResult {
     if let Some(policy) = set {
-        let connected = session.logged_in()?;
-        approval.hand_over(connected)?;
-        connected.call(&api::SetLockoutPolicy {
+        let connection = session.logged_in()?;
+        approval.submit(connection)?;
+        connection.call(&api::SetLockoutPolicy {
             policy: policy.into(),
         })?;
     }
     let policies = session.cluster()?.call(&api::GetPolicies {})?;
-    Answer::of(&Policy {
+    Response::success(&Policy {
         lockout_policy: match policies.lockout {
             api::LockoutPolicy::Lock => "lock",
             api::LockoutPolicy::Zeroize => "zeroize",
@@ -135,11 +135,11 @@ fn lockout_policy(
     })
 }
 
-fn hsm_info(session: &mut Session) -> Outcome {
+fn hsm_info(session: &mut Session) -> CommandResult {
     let all = session.cluster()?.hsm.greet_all();
     let mut serials: Vec<_> = all
         .iter()
-        .map(|(place, greeting)| serial_number(place, greeting))
+        .map(|(endpoint, greeting)| serial_number(endpoint, greeting))
         .collect();
     serials.sort();
     let hsms = serials.into_iter().map(|serial_number| HsmInfo {
@@ -155,14 +155,14 @@ fn hsm_info(session: &mut Session) -> Outcome {
         firmware_id: concat!("strongroom-", env!("CARGO_PKG_VERSION")),
         fips_state: "0 [non-FIPS mode with single factor authentication]",
     });
-    Answer::of(&Hsms {
+    Response::success(&Hsms {
         hsms: hsms.collect(),
     })
 }
 
 /// Returns the HSM's ID if its socket is named after it, and otherwise the cluster's serial number.
-fn serial_number(place: &Endpoint, greeting: &api::Greeting) -> String {
-    let id = match place {
+fn serial_number(endpoint: &Endpoint, greeting: &api::Greeting) -> String {
+    let id = match endpoint {
         Endpoint::Socket(path) => path.file_stem().and_then(|name| name.to_str()),
         Endpoint::Address { .. } => None,
     };

@@ -10,8 +10,8 @@ use serde::Deserialize;
 use strongroom_base::saved;
 use strongroom_hsm_client::{Cluster, Configuration, Endpoint};
 
-use super::answer::{Answer, Outcome, Refused};
 use super::files;
+use super::response::{CommandError, CommandResult, Response};
 use crate::output;
 
 #[cfg(test)]
@@ -31,7 +31,7 @@ pub(super) struct Arguments {
 #[derive(clap::Subcommand)]
 enum Action {
     /// Add a cluster
-    AddCluster(New),
+    AddCluster(AddCluster),
     /// Remove a cluster
     RemoveCluster {
         /// The ID or name of the cluster
@@ -42,7 +42,7 @@ enum Action {
 
 /// The arguments of `add-cluster`.
 #[derive(clap::Args)]
-struct New {
+struct AddCluster {
     /// The cluster ID (cluster-…), which selects the cluster on a server. Any other text is only a
     /// name
     #[arg(long)]
@@ -68,42 +68,43 @@ struct New {
 }
 
 impl Arguments {
-    pub(super) fn run(&self) -> Outcome {
-        let usual = Configuration::default_path();
-        let path = self.config.as_deref().unwrap_or(&usual);
+    pub(super) fn run(&self) -> CommandResult {
+        let default = Configuration::default_path();
+        let path = self.config.as_deref().unwrap_or(&default);
         let text =
             match fs::File::open(path).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
                 Ok(text) => text.expose().clone(),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
-                Err(error) => return Err(files::fault(path, &error)),
+                Err(error) => return Err(files::io_error(path, &error)),
             };
-        let known = entries(path, &text)?;
+        let existing = entries(path, &text)?;
         match &self.action {
-            Action::AddCluster(new) => {
-                for name in new.name.iter().chain([&new.cluster_id]) {
-                    if known.iter().any(|cluster| cluster.is(name)) {
-                        return Err(Refused::new(format!(
+            Action::AddCluster(added) => {
+                for name in added.name.iter().chain([&added.cluster_id]) {
+                    if existing.iter().any(|cluster| cluster.is(name)) {
+                        return Err(CommandError::new(format!(
                             "The cluster {name} is already configured: remove it first"
                         )));
                     }
                 }
-                let text = format!("{text}{}", new.describe(files::folder_of(path))?);
+                let text = format!("{text}{}", added.to_toml(files::folder_of(path))?);
                 validate(path, &text)?;
                 replace(path, &text)?;
-                Answer::message("Cluster added successfully")
+                Response::message("Cluster added successfully")
             }
             Action::RemoveCluster { cluster_id } => {
-                let place = known.iter().position(|cluster| cluster.is(cluster_id));
-                let place = place
-                    .ok_or_else(|| Refused::new(format!("There is no cluster {cluster_id}")))?;
-                let text = without(&text, place);
-                if entries(path, &text)?.len() + 1 != known.len() {
-                    return Err(Refused::new(
+                let index = existing.iter().position(|cluster| cluster.is(cluster_id));
+                let index = index.ok_or_else(|| {
+                    CommandError::new(format!("There is no cluster {cluster_id}"))
+                })?;
+                let text = remove_table(&text, index);
+                if entries(path, &text)?.len() + 1 != existing.len() {
+                    return Err(CommandError::new(
                         "The cluster is not in a [[cluster]] table: edit the file by hand",
                     ));
                 }
                 replace(path, &text)?;
-                Answer::message("Cluster removed successfully")
+                Response::message("Cluster removed successfully")
             }
         }
     }
@@ -123,13 +124,13 @@ struct Entry {
 }
 
 impl Entry {
-    fn is(&self, wanted: &str) -> bool {
-        self.name == wanted || self.id.as_deref() == Some(wanted)
+    fn is(&self, name: &str) -> bool {
+        self.name == name || self.id.as_deref() == Some(name)
     }
 }
 
 /// Lists the clusters without opening their certificates, so that a broken one can be removed.
-fn entries(path: &Path, text: &str) -> Result<Vec<Entry>, Refused> {
+fn entries(path: &Path, text: &str) -> Result<Vec<Entry>, CommandError> {
     match toml::from_str::<Entries>(text) {
         Ok(entries) => Ok(entries.cluster),
         // The parser's own error would quote the file.
@@ -137,20 +138,20 @@ fn entries(path: &Path, text: &str) -> Result<Vec<Entry>, Refused> {
     }
 }
 
-fn validate(path: &Path, text: &str) -> Result<(), Refused> {
+fn validate(path: &Path, text: &str) -> Result<(), CommandError> {
     let parsed = Configuration::parse(path, text).map(drop);
-    parsed.map_err(|error| Refused::new(error.to_string()))
+    parsed.map_err(|error| CommandError::new(error.to_string()))
 }
 
 /// Replaces the file and keeps its owner, mode and symbolic links, so that applications can still
 /// read it.
-fn replace(path: &Path, text: &str) -> Result<(), Refused> {
-    let fault = |error: io::Error| files::fault(path, &error);
+fn replace(path: &Path, text: &str) -> Result<(), CommandError> {
+    let fault = |error: io::Error| files::io_error(path, &error);
     let Ok(previous) = fs::metadata(path) else {
         fs::create_dir_all(files::folder_of(path)).map_err(fault)?;
         return files::write(path, text.as_bytes());
     };
-    files::make(&fs::canonicalize(path).map_err(fault)?, |file| {
+    files::write_with(&fs::canonicalize(path).map_err(fault)?, |file| {
         let owner = rustix::process::geteuid().is_root().then(|| previous.uid());
         // Keep the mode only with the group, so that it never grants access to a different one.
         if fchown(&*file, owner, Some(previous.gid())).is_ok() {
@@ -161,9 +162,9 @@ fn replace(path: &Path, text: &str) -> Result<(), Refused> {
     })
 }
 
-impl New {
+impl AddCluster {
     /// Returns the cluster's TOML table, for a file in `folder`.
-    fn describe(&self, folder: &Path) -> Result<String, Refused> {
+    fn to_toml(&self, folder: &Path) -> Result<String, CommandError> {
         let (sockets, addresses): (Vec<_>, Vec<_>) = self
             .address
             .iter()
@@ -197,7 +198,7 @@ impl New {
             ("client_key", &self.client_key_hsm_tls_file),
         ] {
             if let Some(file) = file {
-                let path = absolute(file).map_err(|error| files::fault(file, &error))?;
+                let path = absolute(file).map_err(|error| files::io_error(file, &error))?;
                 let path = path.to_string_lossy().into_owned();
                 cluster.insert(name.to_owned(), path.into());
             }
@@ -211,28 +212,28 @@ impl New {
 
 /// Makes a path absolute, unless it starts with `~` or `$` or exists relative to the file's
 /// `folder`.
-fn socket_path(folder: &Path, typed: &str) -> String {
-    match absolute(typed) {
-        Ok(path) if !typed.starts_with(['~', '$']) && !folder.join(typed).exists() => {
+fn socket_path(folder: &Path, argument: &str) -> String {
+    match absolute(argument) {
+        Ok(path) if !argument.starts_with(['~', '$']) && !folder.join(argument).exists() => {
             path.to_string_lossy().into_owned()
         }
-        _ => typed.to_owned(),
+        _ => argument.to_owned(),
     }
 }
 
-fn with_port(address: &str) -> Result<String, Refused> {
+fn with_port(address: &str) -> Result<String, CommandError> {
     Endpoint::parse_address(address)
-        .map_err(|expected| Refused::new(format!("Invalid address: expected {expected}")))
+        .map_err(|expected| CommandError::new(format!("Invalid address: expected {expected}")))
 }
 
 /// Removes the cluster at `index` from `text`, from its table header to the next one.
-fn without(text: &str, place: usize) -> String {
+fn remove_table(text: &str, index: usize) -> String {
     let mut headings = 0_usize;
     let kept = text.split_inclusive('\n').filter(|line| {
         if line.trim_start().starts_with("[[") {
             headings = headings.saturating_add(1);
         }
-        headings != place.saturating_add(1)
+        headings != index.saturating_add(1)
     });
     kept.collect()
 }

@@ -7,13 +7,13 @@ use clap::ValueEnum;
 use strongroom_base::{Secret, input};
 use strongroom_hsm_api::application;
 
-use super::answer::Refused;
+use super::response::CommandError;
 use crate::terminal;
 
 /// The environment variables that single commands log in with.
 const VARIABLES: [&str; 2] = ["CLOUDHSM_ROLE", "CLOUDHSM_PIN"];
 /// Their counterparts for the destination cluster of a replication.
-const OF_DESTINATION: [&str; 2] = ["DESTINATION_CLOUDHSM_ROLE", "DESTINATION_CLOUDHSM_PIN"];
+const DESTINATION_VARIABLES: [&str; 2] = ["DESTINATION_CLOUDHSM_ROLE", "DESTINATION_CLOUDHSM_PIN"];
 
 /// The role of a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -72,28 +72,28 @@ impl Password {
 }
 
 /// Returns the password argument, or prompts for a password.
-pub(super) fn present(given: Option<&Password>) -> Result<Secret<String>, Refused> {
-    match given {
+pub(super) fn password(argument: Option<&Password>) -> Result<Secret<String>, CommandError> {
+    match argument {
         Some(password) => Ok(password.copy()),
-        None => ask("Enter password"),
+        None => prompt_for("Enter password"),
     }
 }
 
 /// Returns the password argument, or prompts twice for a new password.
-pub(super) fn chosen(given: Option<&Password>) -> Result<Secret<String>, Refused> {
-    if let Some(password) = given {
+pub(super) fn new_password(argument: Option<&Password>) -> Result<Secret<String>, CommandError> {
+    if let Some(password) = argument {
         return Ok(password.copy());
     }
-    let password = ask("Enter password")?;
-    let again = ask("Confirm password")?;
-    match password.matches(again.expose().as_bytes()) {
+    let password = prompt_for("Enter password")?;
+    let confirmation = prompt_for("Confirm password")?;
+    match password.matches(confirmation.expose().as_bytes()) {
         true => Ok(password),
-        false => Err(Refused::new("The passwords do not match")),
+        false => Err(CommandError::new("The passwords do not match")),
     }
 }
 
-fn ask(prompt: &str) -> Result<Secret<String>, Refused> {
-    terminal::secret(prompt, None).map_err(|error| Refused::new(error.to_string()))
+fn prompt_for(prompt: &str) -> Result<Secret<String>, CommandError> {
+    terminal::secret(prompt, None).map_err(|error| CommandError::new(error.to_string()))
 }
 
 /// The credentials of a login.
@@ -105,16 +105,16 @@ pub(super) struct Credentials {
 
 impl Credentials {
     /// Reads the credentials from the environment, if they are set.
-    pub(super) fn of_environment() -> Result<Option<Self>, Refused> {
-        Self::of_variables(VARIABLES)
+    pub(super) fn from_environment() -> Result<Option<Self>, CommandError> {
+        Self::from_variables(VARIABLES)
     }
 
     /// Reads the credentials for the destination of a replication from the environment.
-    pub(super) fn of_destination() -> Result<Option<Self>, Refused> {
-        Self::of_variables(OF_DESTINATION)
+    pub(super) fn for_destination() -> Result<Option<Self>, CommandError> {
+        Self::from_variables(DESTINATION_VARIABLES)
     }
 
-    fn of_variables(names: [&'static str; 2]) -> Result<Option<Self>, Refused> {
+    fn from_variables(names: [&'static str; 2]) -> Result<Option<Self>, CommandError> {
         let [role_variable, pin_variable] = names;
         let variable = |name| {
             let value = std::env::var_os(name).and_then(|value| value.into_string().ok());
@@ -127,7 +127,7 @@ impl Credentials {
         match (role, pin) {
             (None, None) => Ok(None),
             (Some(role), Some(pin)) => Self::read(names, &role, &pin).map(Some),
-            _ => Err(Refused::new(format!(
+            _ => Err(CommandError::new(format!(
                 "{role_variable} and {pin_variable} must be set together"
             ))),
         }
@@ -137,12 +137,14 @@ impl Credentials {
         [role_variable, pin_variable]: [&'static str; 2],
         role: &str,
         pin: &Secret<String>,
-    ) -> Result<Self, Refused> {
-        let role = Role::from_str(input::trim(role), true)
-            .map_err(|_| Refused::new(format!("{role_variable} must be admin or crypto-user")))?;
+    ) -> Result<Self, CommandError> {
+        let role = Role::from_str(input::trim(role), true).map_err(|_| {
+            CommandError::new(format!("{role_variable} must be admin or crypto-user"))
+        })?;
         let parts = pin.expose().trim_end_matches(['\r', '\n']).split_once(':');
-        let (name, password) = parts
-            .ok_or_else(|| Refused::new(format!("{pin_variable} must be username:password")))?;
+        let (name, password) = parts.ok_or_else(|| {
+            CommandError::new(format!("{pin_variable} must be username:password"))
+        })?;
         Ok(Self {
             role,
             name: name.to_owned(),
@@ -156,7 +158,7 @@ mod tests {
     use super::{Credentials, Role, Secret, VARIABLES};
 
     #[test]
-    fn a_pin_is_a_name_and_a_password_that_may_have_colons() {
+    fn a_pin_is_split_at_its_first_colon() {
         let read =
             |role, pin: &str| Credentials::read(VARIABLES, role, &Secret::new(pin.to_owned()));
         let credentials = read("Crypto-User\r", "alice:a:b\r").ok().unwrap();
@@ -164,8 +166,8 @@ mod tests {
         assert_eq!(credentials.name, "alice");
         assert_eq!(credentials.password.expose(), "a:b");
         for (role, pin) in [("CU", "alice:secret"), ("admin", "secret")] {
-            let refused = read(role, pin).err().unwrap().to_string();
-            assert!(!refused.contains("secret"), "{refused}");
+            let error = read(role, pin).err().unwrap().to_string();
+            assert!(!error.contains("secret"), "{error}");
         }
     }
 }

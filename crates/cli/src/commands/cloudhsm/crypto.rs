@@ -7,10 +7,10 @@ use clap::ValueEnum;
 use strongroom_crypto::hash;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
-use super::answer::{Outcome, Refused};
-use super::files::Data;
+use super::arguments::Data;
 use super::filter::Condition;
-use super::mechanisms::{Hash, Mask};
+use super::hashes::{Hash, Mgf};
+use super::response::{CommandError, CommandResult};
 use super::session::Session;
 
 /// The maximum length of a message that is sent to the HSM unhashed.
@@ -32,36 +32,36 @@ pub(super) enum Algorithm<A: clap::Args> {
     /// ECDSA; the signature is the concatenation of r and s
     Ecdsa {
         #[command(flatten)]
-        digested: Digested,
+        digest: DigestInput,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
     /// RSASSA-PKCS1-v1_5
     RsaPkcs {
         #[command(flatten)]
-        digested: Digested,
+        digest: DigestInput,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
     /// RSASSA-PSS
     RsaPkcsPss {
         #[command(flatten)]
-        digested: Digested,
+        digest: DigestInput,
         /// The mask generation function
         #[arg(long, value_enum)]
-        mgf: Mask,
+        mgf: Mgf,
         /// The length of the salt in bytes
         #[arg(long)]
         salt_length: u16,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
     /// Ed25519, for messages of up to 16,000 bytes
     Ed25519 {
         #[command(flatten)]
         data: Data,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
     /// Ed25519ph, which signs the SHA-512 digest of the message
     #[command(name = "ed25519ph")]
@@ -75,7 +75,7 @@ pub(super) enum Algorithm<A: clap::Args> {
         #[arg(long, value_enum, default_value = "sha512")]
         hash_function: Sha512,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
     /// ML-DSA, for messages of up to 16,000 bytes
     MlDsa {
@@ -88,13 +88,13 @@ pub(super) enum Algorithm<A: clap::Args> {
         #[arg(long, value_enum)]
         hash_function: Shake256,
         #[command(flatten)]
-        rest: A,
+        arguments: A,
     },
 }
 
 /// The input of an algorithm that signs a digest.
 #[derive(clap::Args)]
-pub(super) struct Digested {
+pub(super) struct DigestInput {
     /// The hash function
     #[arg(long, value_enum)]
     hash_function: Hash,
@@ -146,7 +146,7 @@ pub(super) struct KeyFilter {
 }
 
 /// A signature mechanism with its parameters and input.
-pub(super) struct Signing {
+pub(super) struct SignatureRequest {
     mechanism: u32,
     parameter: Parameter<'static>,
     /// The digest if the mechanism includes a hash function, and the message otherwise.
@@ -154,93 +154,97 @@ pub(super) struct Signing {
 }
 
 impl Command {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
             Self::Sign(algorithm) => {
-                let (signing, signer) = algorithm.read()?;
-                signer.run(session, &signing)
+                let (request, signer) = algorithm.read()?;
+                signer.run(session, &request)
             }
             Self::Verify(algorithm) => {
-                let (signing, verifier) = algorithm.read()?;
-                verifier.run(session, &signing)
+                let (request, verifier) = algorithm.read()?;
+                verifier.run(session, &request)
             }
         }
     }
 }
 
 impl<A: clap::Args> Algorithm<A> {
-    fn read(&self) -> Result<(Signing, &A), Refused> {
-        let (mechanism, parameter, input, rest) = match self {
-            Self::Ecdsa { digested, rest } => {
-                let mechanism = ecdsa(digested.hash_function);
-                (mechanism, Parameter::None, digested.read()?, rest)
+    fn read(&self) -> Result<(SignatureRequest, &A), CommandError> {
+        let (mechanism, parameter, input, arguments) = match self {
+            Self::Ecdsa { digest, arguments } => {
+                let mechanism = ecdsa(digest.hash_function);
+                (mechanism, Parameter::None, digest.read()?, arguments)
             }
-            Self::RsaPkcs { digested, rest } => {
-                let mechanism = rsa_pkcs(digested.hash_function);
-                (mechanism, Parameter::None, digested.read()?, rest)
+            Self::RsaPkcs { digest, arguments } => {
+                let mechanism = rsa_pkcs(digest.hash_function);
+                (mechanism, Parameter::None, digest.read()?, arguments)
             }
             Self::RsaPkcsPss {
-                digested,
+                digest,
                 mgf,
                 salt_length,
-                rest,
+                arguments,
             } => {
                 let parameter = Parameter::Pss {
-                    hash: digested.hash_function.into(),
+                    hash: digest.hash_function.into(),
                     mask: Hash::from(*mgf).into(),
                     salt: *salt_length,
                 };
-                let mechanism = rsa_pss(digested.hash_function);
-                (mechanism, parameter, digested.read()?, rest)
+                let mechanism = rsa_pss(digest.hash_function);
+                (mechanism, parameter, digest.read()?, arguments)
             }
-            Self::Ed25519 { data, rest } => (ckm::EDDSA, Parameter::None, message(data)?, rest),
-            Self::Ed25519Ph { data, rest, .. } => {
+            Self::Ed25519 { data, arguments } => {
+                (ckm::EDDSA, Parameter::None, message(data)?, arguments)
+            }
+            Self::Ed25519Ph {
+                data, arguments, ..
+            } => {
                 let parameter = Parameter::Signature {
                     is_prehashed: true,
                     context: &[],
                 };
-                (ckm::EDDSA, parameter, message(data)?, rest)
+                (ckm::EDDSA, parameter, message(data)?, arguments)
             }
             Self::MlDsa {
                 data,
                 data_type,
-                rest,
+                arguments,
                 ..
             } => {
                 let parameter = Parameter::Signature {
                     is_prehashed: *data_type == MlDsaData::ExternalMu,
                     context: &[],
                 };
-                (ckm::ML_DSA, parameter, message(data)?, rest)
+                (ckm::ML_DSA, parameter, message(data)?, arguments)
             }
         };
-        let signing = Signing {
+        let request = SignatureRequest {
             mechanism,
             parameter,
             input,
         };
-        Ok((signing, rest))
+        Ok((request, arguments))
     }
 }
 
-fn message(data: &Data) -> Result<Vec<u8>, Refused> {
+fn message(data: &Data) -> Result<Vec<u8>, CommandError> {
     let message = data.read()?;
     match message.len() {
         0..=MESSAGE_BYTES_MAX => Ok(message),
-        _ => Err(Refused::new(format!(
+        _ => Err(CommandError::new(format!(
             "The message must be at most {MESSAGE_BYTES_MAX} bytes long"
         ))),
     }
 }
 
-impl Digested {
+impl DigestInput {
     /// Returns the digest to sign.
-    fn read(&self) -> Result<Vec<u8>, Refused> {
+    fn read(&self) -> Result<Vec<u8>, CommandError> {
         let (hash, data) = (hash::Hash::from(self.hash_function), self.data.read()?);
         match self.data_type {
             DataType::Raw => Ok(hash.digest(&data)),
             DataType::Digest if data.len() == hash.bytes() => Ok(data),
-            DataType::Digest => Err(Refused::new(format!(
+            DataType::Digest => Err(CommandError::new(format!(
                 "The digest must be {} bytes long",
                 hash.bytes()
             ))),

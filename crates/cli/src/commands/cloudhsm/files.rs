@@ -3,40 +3,25 @@
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{Read, Write};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::answer::Refused;
+use super::response::CommandError;
 
 /// The maximum size of a file that is read into memory.
 const BYTES_MAX: u64 = 256 << 20;
 /// RFC 7468 §2: how long lines are.
 const LINE_LENGTH: usize = 64;
 /// The mode of new files, before the umask applies.
-const USUAL: u32 = 0o666;
-
-/// Input data, given as an argument or a file.
-#[derive(clap::Args)]
-#[group(required = true, multiple = false)]
-pub(super) struct Data {
-    /// The data, in base64
-    #[arg(long)]
-    data: Option<String>,
-    /// A file that contains the data
-    #[arg(long, value_name = "FILE")]
-    data_path: Option<PathBuf>,
-}
-
-impl Data {
-    pub(super) fn read(&self) -> Result<Vec<u8>, Refused> {
-        given(self.data.as_deref(), self.data_path.as_deref())
-    }
-}
+const DEFAULT_MODE: u32 = 0o666;
 
 /// Decodes the base64 `text`, or else reads the file at `path`.
-pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, Refused> {
+pub(super) fn read_argument(
+    text: Option<&str>,
+    path: Option<&Path>,
+) -> Result<Vec<u8>, CommandError> {
     match (text, path) {
         (Some(text), _) => crate::input::standard_base64(text).ok_or_else(not_base64),
         (None, Some(path)) => read(path),
@@ -44,18 +29,18 @@ pub(super) fn given(text: Option<&str>, path: Option<&Path>) -> Result<Vec<u8>, 
     }
 }
 
-fn not_base64() -> Refused {
-    Refused::new("The data is not valid base64")
+fn not_base64() -> CommandError {
+    CommandError::new("The data is not valid base64")
 }
 
 /// Reads a whole file.
-pub(super) fn read(path: &Path) -> Result<Vec<u8>, Refused> {
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, CommandError> {
     let mut content = Vec::new();
     let read = File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut content));
-    read.map_err(|error| fault(path, &error))?;
+    read.map_err(|error| io_error(path, &error))?;
     match u64::try_from(content.len()) {
         Ok(length) if length <= BYTES_MAX => Ok(content),
-        _ => Err(Refused::new(format!(
+        _ => Err(CommandError::new(format!(
             "{}: the file is larger than {} MiB",
             path.display(),
             BYTES_MAX >> 20
@@ -64,26 +49,27 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, Refused> {
 }
 
 /// Creates or atomically replaces the file at `path`.
-pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), Refused> {
-    make(path, |file| {
-        file.write_all(content).map_err(|error| fault(path, &error))
+pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), CommandError> {
+    write_with(path, |file| {
+        file.write_all(content)
+            .map_err(|error| io_error(path, &error))
     })
 }
 
 /// Like [`write`], with the content that `fill` writes. If `fill` fails, a regular file is left
 /// unchanged.
-pub(super) fn make(
+pub(super) fn write_with(
     path: &Path,
-    fill: impl FnOnce(&mut File) -> Result<(), Refused>,
-) -> Result<(), Refused> {
-    let fault = |error: std::io::Error| fault(path, &error);
-    if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
+    fill: impl FnOnce(&mut File) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    let fault = |error: std::io::Error| io_error(path, &error);
+    if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         // A pipe or a device cannot be replaced.
         let mut file = OpenOptions::new().write(true).open(path).map_err(fault)?;
         return fill(&mut file);
     }
     let mut file = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(USUAL))
+        .permissions(Permissions::from_mode(DEFAULT_MODE))
         .tempfile_in(folder_of(path))
         .map_err(fault)?;
     fill(file.as_file_mut())?;
@@ -99,8 +85,8 @@ pub(super) fn folder_of(path: &Path) -> &Path {
     folder.unwrap_or(Path::new("."))
 }
 
-pub(super) fn fault(path: &Path, error: &std::io::Error) -> Refused {
-    Refused::new(format!("{}: {error}", path.display()))
+pub(super) fn io_error(path: &Path, error: &std::io::Error) -> CommandError {
+    CommandError::new(format!("{}: {error}", path.display()))
 }
 
 /// RFC 7468 §3.
@@ -120,7 +106,7 @@ mod tests {
     use super::pem;
 
     #[test]
-    fn lines_of_pem_have_64_characters() {
+    fn pem_lines_have_64_characters() {
         let text = pem("X", &[0; 49]);
         let lines: Vec<_> = text.lines().map(str::len).collect();
         assert_eq!(lines, [17, 64, 4, 15]);

@@ -8,8 +8,8 @@ use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use super::answer::Refused;
-use super::attributes::{NAMES, read_number, show};
+use super::attributes::{NAMES, display, parse_number};
+use super::response::CommandError;
 
 #[cfg(test)]
 mod tests;
@@ -31,7 +31,7 @@ impl FromStr for Condition {
             .split_once('=')
             .ok_or("a filter is key-reference=0x… or attr.NAME=VALUE")?;
         if name == "key-reference" {
-            let reference = read_number(value);
+            let reference = parse_number(value);
             let reference = reference.ok_or("a key reference is a number, such as 0x1c0686")?;
             return Ok(Self::Reference(reference));
         }
@@ -45,7 +45,7 @@ impl FromStr for Condition {
 }
 
 /// Returns the keys that the user can see and that match all conditions, ordered by handle.
-pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, Refused> {
+pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, CommandError> {
     let references = conditions.iter().filter_map(|condition| match condition {
         Condition::Reference(reference) => Some(*reference),
         Condition::Attribute(..) => None,
@@ -56,39 +56,39 @@ pub(super) fn find(hsm: &Hsm, conditions: &[Condition]) -> Result<Vec<Object>, R
         [object] => get(hsm, *object)?.into_iter().collect(),
         _ => Vec::new(),
     };
-    keys.retain(|key| fulfils(Attributes::from_encoded(&key.attributes), conditions));
+    keys.retain(|key| is_match(Attributes::from_encoded(&key.attributes), conditions));
     Ok(keys)
 }
 
 /// Returns the only key that matches all conditions.
-pub(super) fn find_one(hsm: &Hsm, conditions: &[Condition]) -> Result<Object, Refused> {
+pub(super) fn find_one(hsm: &Hsm, conditions: &[Condition]) -> Result<Object, CommandError> {
     let mut keys = find(hsm, conditions)?;
     let count = keys.len();
     let only = keys.pop().filter(|_| count == 1);
     only.ok_or_else(|| {
-        Refused::new(format!(
+        CommandError::new(format!(
             "Key selection criteria matched {count} keys. Refine selection criteria to select a single key."
         ))
     })
 }
 
-fn get(hsm: &Hsm, object: u64) -> Result<Option<Object>, Refused> {
+fn get(hsm: &Hsm, object: u64) -> Result<Option<Object>, CommandError> {
     match hsm.call(&GetObject { object }) {
         Ok(object) => Ok(Some(object)),
         Err(ClientError::Refused(ErrorCode::ObjectHandleInvalid)) => Ok(None),
-        Err(failure) => Err(failure.into()),
+        Err(error) => Err(error.into()),
     }
 }
 
-fn search(hsm: &Hsm, template: &AttributeSet) -> Result<Vec<Object>, Refused> {
+fn search(hsm: &Hsm, template: &AttributeSet) -> Result<Vec<Object>, CommandError> {
     let template = template.encode();
     let mut found: Vec<Object> = Vec::new();
     loop {
         let after = found.last().map_or(0, |object| object.handle);
         let template = Attributes::from_encoded(&template);
-        let answer = hsm.call(&FindObjects { template, after })?;
-        let is_last = !answer.has_more || answer.objects.0.is_empty();
-        found.extend(answer.objects.0);
+        let page = hsm.call(&FindObjects { template, after })?;
+        let is_last = !page.has_more || page.objects.0.is_empty();
+        found.extend(page.objects.0);
         if is_last {
             return Ok(found);
         }
@@ -123,7 +123,7 @@ fn class_of(name: &str) -> Option<u64> {
 }
 
 /// Returns whether an object is a key and matches all conditions.
-fn fulfils(object: Attributes<'_>, conditions: &[Condition]) -> bool {
+fn is_match(object: Attributes<'_>, conditions: &[Condition]) -> bool {
     let keys = [class::PUBLIC_KEY, class::PRIVATE_KEY, class::SECRET_KEY];
     let is_key = object
         .number(cka::CLASS)
@@ -131,9 +131,11 @@ fn fulfils(object: Attributes<'_>, conditions: &[Condition]) -> bool {
     if !is_key {
         return false;
     }
-    let shown = show(object);
+    let displayed = display(object);
     conditions.iter().all(|condition| match condition {
         Condition::Reference(_) => true,
-        Condition::Attribute(name, wanted) => shown.get(name).is_some_and(|value| value.is(wanted)),
+        Condition::Attribute(name, expected) => displayed
+            .get(name)
+            .is_some_and(|value| value.matches(expected)),
     })
 }

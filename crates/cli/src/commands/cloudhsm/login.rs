@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use serde::Serialize;
-
-use super::answer::{Answer, Outcome, Refused};
+use super::connection::mfa_required;
 use super::credentials::{self, Credentials, Password, Role};
-use super::session::{self, Session, User};
-use super::{tokens, user};
+use super::response::{CommandError, CommandResult, Response};
+use super::session::Session;
+use super::tokens;
+use super::user_info::UserName;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -22,12 +22,12 @@ pub(super) struct Arguments {
     #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
     password: Option<Password>,
     #[command(subcommand)]
-    factor: Option<Factor>,
+    mfa: Option<Mfa>,
 }
 
 /// The MFA strategy of a login.
 #[derive(clap::Subcommand)]
-enum Factor {
+enum Mfa {
     /// Log in with MFA, by signing a token with the key that user change-mfa registered
     MfaTokenSign {
         /// The token file to write, for you to sign
@@ -36,65 +36,46 @@ enum Factor {
     },
 }
 
-/// A user's name and role in a response.
-#[derive(Serialize)]
-pub(super) struct Named<'u> {
-    username: &'u str,
-    role: &'static str,
-}
-
-impl<'u> Named<'u> {
-    pub(super) fn new(username: &'u str, role: Role) -> Self {
-        Self {
-            username,
-            role: role.name(),
-        }
-    }
-}
-
-impl<'u> From<&'u User> for Named<'u> {
-    fn from(user: &'u User) -> Self {
-        Self::new(&user.name, user.role)
-    }
-}
-
 impl Arguments {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
-        session.forget_credentials();
-        let connected = session.cluster()?;
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        session.discard_credentials();
+        let connection = session.cluster()?;
         let role = match self.role {
             Some(role) => role,
-            None => role_of(&self.username, &user::all(&connected.hsm)?)?,
+            None => role_of(&self.username, &connection.list_users()?)?,
         };
         let credentials = Credentials {
             role,
             name: self.username.clone(),
-            password: credentials::present(self.password.as_ref())?,
+            password: credentials::password(self.password.as_ref())?,
         };
-        let user = connected.log_in(&credentials, |digest| match &self.factor {
-            Some(Factor::MfaTokenSign { token }) => tokens::have_signed(token, digest),
-            None => session::must_sign(digest),
+        let user = connection.log_in(&credentials, |digest| match &self.mfa {
+            Some(Mfa::MfaTokenSign { token }) => tokens::request_signature(token, digest),
+            None => mfa_required(digest),
         })?;
-        Answer::of(&Named::from(user))
+        Response::success(&UserName::from(user))
     }
 }
 
 /// Returns the role of the only user with this name.
-fn role_of(name: &str, users: &[strongroom_hsm_api::application::User]) -> Result<Role, Refused> {
-    let mut named = users
+fn role_of(
+    name: &str,
+    users: &[strongroom_hsm_api::application::User],
+) -> Result<Role, CommandError> {
+    let mut matching = users
         .iter()
         .filter(|user| user.name.eq_ignore_ascii_case(name));
-    match (named.next(), named.next()) {
+    match (matching.next(), matching.next()) {
         (Some(user), None) => Ok(user.role.into()),
-        (None, _) => Err(Refused::new(format!("There is no user {name}"))),
-        (Some(_), Some(_)) => Err(Refused::new(format!(
+        (None, _) => Err(CommandError::new(format!("There is no user {name}"))),
+        (Some(_), Some(_)) => Err(CommandError::new(format!(
             "Both an admin and a crypto user are named {name}: add --role"
         ))),
     }
 }
 
-pub(super) fn log_out(session: &mut Session) -> Outcome {
-    session.forget_credentials();
+pub(super) fn log_out(session: &mut Session) -> CommandResult {
+    session.discard_credentials();
     session.cluster()?.log_out()?;
-    Answer::of(&"Logout successful")
+    Response::success(&"Logout successful")
 }

@@ -7,10 +7,10 @@ use clap::ValueEnum;
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
 
-use super::answer::{Answer, Outcome, Refused};
-use super::attributes::read_number;
+use super::arguments::Approval;
+use super::attributes::parse_number;
 use super::files;
-use super::quorum::Approval;
+use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 
 #[derive(clap::Subcommand)]
@@ -56,17 +56,17 @@ pub(super) enum Level {
 
 #[derive(Serialize)]
 struct Registered {
-    trust_anchor: Anchor,
+    trust_anchor: TrustAnchor,
 }
 
 #[derive(Serialize)]
-struct Listed {
-    trust_anchors: Vec<Anchor>,
+struct TrustAnchors {
+    trust_anchors: Vec<TrustAnchor>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
-struct Anchor {
+struct TrustAnchor {
     certificate_reference: String,
     certificate: String,
     cluster_coverage: &'static str,
@@ -79,21 +79,22 @@ struct Enforcement {
 }
 
 impl Command {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
             Self::RegisterTrustAnchor { path, approval } => {
                 let certificates = strongroom_client::certificates(path);
-                let certificates = certificates.map_err(|fault| Refused::new(fault.to_string()))?;
+                let certificates =
+                    certificates.map_err(|error| CommandError::new(error.to_string()))?;
                 let [certificate] = certificates.as_slice() else {
-                    return Err(Refused::new(format!(
+                    return Err(CommandError::new(format!(
                         "{}: the file contains more than one certificate",
                         path.display()
                     )));
                 };
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
-                let added = connected.call(&api::AddTrustAnchor { certificate })?;
-                Answer::of(&Registered {
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
+                let added = connection.call(&api::AddTrustAnchor { certificate })?;
+                Response::success(&Registered {
                     trust_anchor: added.into(),
                 })
             }
@@ -101,23 +102,29 @@ impl Command {
                 certificate_reference,
                 approval,
             } => {
-                let number = read_number(certificate_reference);
+                let number = parse_number(certificate_reference);
                 let number = number.and_then(|number| u8::try_from(number).ok());
-                let number = number.ok_or_else(|| Refused::new("There is no such trust anchor"))?;
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
-                connected.call(&api::RemoveTrustAnchor { number })?;
-                Answer::message("Trust anchor deregistered successfully")
+                let number =
+                    number.ok_or_else(|| CommandError::new("There is no such trust anchor"))?;
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
+                connection.call(&api::RemoveTrustAnchor { number })?;
+                Response::message("Trust anchor deregistered successfully")
             }
             Self::ListTrustAnchors => {
                 let listed = session.cluster()?.call(&api::ListTrustAnchors {})?;
-                Answer::of(&Listed {
-                    trust_anchors: listed.anchors.0.into_iter().map(Anchor::from).collect(),
+                Response::success(&TrustAnchors {
+                    trust_anchors: listed
+                        .anchors
+                        .0
+                        .into_iter()
+                        .map(TrustAnchor::from)
+                        .collect(),
                 })
             }
             Self::GetEnforcement => {
                 let listed = session.cluster()?.call(&api::ListTrustAnchors {})?;
-                Answer::of(&Enforcement {
+                Response::success(&Enforcement {
                     mtls_enforcement_level: match listed.is_required {
                         true => "cluster",
                         false => "none",
@@ -125,11 +132,11 @@ impl Command {
                 })
             }
             Self::SetEnforcement { level, approval } => {
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
                 let is_required = *level == Level::Cluster;
-                connected.call(&api::SetMtlsEnforcement { is_required })?;
-                Answer::message(match level {
+                connection.call(&api::SetMtlsEnforcement { is_required })?;
+                Response::message(match level {
                     Level::None => "Mtls enforcement level set to None successfully",
                     Level::Cluster => "Mtls enforcement level set to Cluster successfully",
                 })
@@ -138,7 +145,7 @@ impl Command {
     }
 }
 
-impl From<api::TrustAnchor> for Anchor {
+impl From<api::TrustAnchor> for TrustAnchor {
     fn from(anchor: api::TrustAnchor) -> Self {
         Self {
             certificate_reference: format!("0x{:02x}", anchor.number),

@@ -7,11 +7,11 @@ use serde::Serialize;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application as api;
 
-use super::answer::{Answer, Outcome, Refused};
-use super::approvals;
+use super::arguments::Approval;
+use super::attributes::reference;
 use super::filter::{self, Condition};
-use super::key::reference;
-use super::session::{Connected, Session};
+use super::response::{CommandError, CommandResult, Response};
+use super::session::Session;
 use super::tokens::{self, Service};
 
 #[derive(clap::Subcommand)]
@@ -71,21 +71,6 @@ pub(super) enum TokenSign {
     },
 }
 
-/// The `--approval` option of commands that may require a quorum.
-#[derive(clap::Args)]
-pub(super) struct Approval {
-    /// A signed token file, if this command requires quorum approval
-    #[arg(long, value_name = "FILE")]
-    approval: Option<PathBuf>,
-}
-
-impl Approval {
-    /// Submits the approvals to the HSM. The next command that needs them consumes them.
-    pub(super) fn hand_over(&self, connected: &Connected) -> Result<(), Refused> {
-        approvals::submit(connected, self.approval.as_deref())
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Scope {
     /// Your own tokens
@@ -95,7 +80,7 @@ pub(super) enum Scope {
 }
 
 #[derive(Serialize)]
-struct Written {
+struct TokenFile {
     path: String,
 }
 
@@ -108,7 +93,7 @@ struct Tokens {
 #[serde(untagged)]
 enum Token {
     #[serde(rename_all = "kebab-case")]
-    OfAdmin {
+    Admin {
         username: String,
         service: &'static str,
         approvals_required: u8,
@@ -117,7 +102,7 @@ enum Token {
         cluster_coverage: &'static str,
     },
     #[serde(rename_all = "kebab-case")]
-    AboutKey {
+    Key {
         username: String,
         service: &'static str,
         key_reference: String,
@@ -139,7 +124,7 @@ struct Timeouts {
 }
 
 impl Command {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let Self::TokenSign(command) = self;
         match command {
             TokenSign::Generate {
@@ -151,12 +136,12 @@ impl Command {
             TokenSign::Delete { scope } => {
                 let all = *scope == Scope::All;
                 session.logged_in()?.call(&api::DeleteTokens { all })?;
-                Answer::of(&"Deletion of quorum token(s) successful")
+                Response::success(&"Deletion of quorum token(s) successful")
             }
             TokenSign::ListQuorumValues => {
                 let policies = session.cluster()?.call(&api::GetPolicies {})?;
                 // Without a quorum, one admin suffices.
-                Answer::of(&QuorumValues {
+                Response::success(&QuorumValues {
                     user: policies.user.max(1),
                     quorum: policies.quorum.max(1),
                     cluster: policies.cluster.max(1),
@@ -167,18 +152,18 @@ impl Command {
                 value,
                 approval,
             } => {
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
                 let command = api::SetQuorumValue {
                     service: (*service).into(),
                     value: *value,
                 };
-                connected.call(&command)?;
-                Answer::of(&"Set Quorum Value successful")
+                connection.call(&command)?;
+                Response::success(&"Set Quorum Value successful")
             }
             TokenSign::ListTimeouts => {
                 let policies = session.cluster()?.call(&api::GetPolicies {})?;
-                Answer::of(&Timeouts {
+                Response::success(&Timeouts {
                     generated: policies.generated_seconds,
                     approved: policies.approved_seconds,
                 })
@@ -188,57 +173,62 @@ impl Command {
                 approved,
                 approval,
             } => {
-                let connected = session.logged_in()?;
-                approval.hand_over(connected)?;
-                connected.call(&api::SetTokenSeconds {
+                let connection = session.logged_in()?;
+                approval.submit(connection)?;
+                connection.call(&api::SetTokenSeconds {
                     generated: generated.unwrap_or_default(),
                     approved: approved.unwrap_or_default(),
                 })?;
-                Answer::of(&"Set token timeout successful")
+                Response::success(&"Set token timeout successful")
             }
         }
     }
 }
 
-fn generate(session: &mut Session, service: Service, path: &Path, filter: &[Condition]) -> Outcome {
-    let connected = session.logged_in()?;
-    let key = match (service.is_about_keys(), filter) {
+fn generate(
+    session: &mut Session,
+    service: Service,
+    path: &Path,
+    filter: &[Condition],
+) -> CommandResult {
+    let connection = session.logged_in()?;
+    let key = match (service.is_per_key(), filter) {
         (true, []) => {
-            return Err(Refused::new(
+            return Err(CommandError::new(
                 "Tokens of this service apply to a key: add --filter",
             ));
         }
-        (true, filter) => filter::find_one(&connected.hsm, filter)?.handle,
+        (true, filter) => filter::find_one(&connection.hsm, filter)?.handle,
         (false, []) => 0,
         (false, _) => {
-            return Err(Refused::new(
+            return Err(CommandError::new(
                 "--filter applies only to key-usage and key-management",
             ));
         }
     };
-    let token = connected.call(&api::NewToken {
+    let token = connection.call(&api::NewToken {
         service: service.into(),
         key,
     })?;
-    connected.note_token(service.into(), key, &token.data);
+    connection.remember_token(service.into(), key, &token.data);
     match service {
         Service::Registration => {
             tokens::write_proof(path, Some(&token.data), &sha256(&[&token.data]))?;
         }
         _ => tokens::write_token(path, service, key, &token.data)?,
     }
-    Answer::of(&Written {
+    Response::success(&TokenFile {
         path: path.display().to_string(),
     })
 }
 
-fn list(session: &mut Session) -> Outcome {
+fn list(session: &mut Session) -> CommandResult {
     let found = session.logged_in()?.call(&api::ListTokens {})?.tokens.0;
     let mut tokens: Vec<Token> = Vec::new();
     for token in found {
         let service = Service::from(token.service).name();
         if token.key == 0 {
-            tokens.push(Token::OfAdmin {
+            tokens.push(Token::Admin {
                 username: token.user,
                 service,
                 approvals_required: token.needed,
@@ -250,7 +240,7 @@ fn list(session: &mut Session) -> Outcome {
         }
         let key = reference(token.key);
         let known = tokens.iter_mut().find_map(|known| match known {
-            Token::AboutKey {
+            Token::Key {
                 username,
                 service: other,
                 key_reference,
@@ -262,7 +252,7 @@ fn list(session: &mut Session) -> Outcome {
         });
         match known {
             Some(count) => *count = count.saturating_add(1),
-            None => tokens.push(Token::AboutKey {
+            None => tokens.push(Token::Key {
                 username: token.user,
                 service,
                 key_reference: key,
@@ -270,5 +260,5 @@ fn list(session: &mut Session) -> Outcome {
             }),
         }
     }
-    Answer::of(&Tokens { tokens })
+    Response::success(&Tokens { tokens })
 }

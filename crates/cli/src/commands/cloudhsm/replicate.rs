@@ -4,11 +4,12 @@
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
 
-use super::answer::{Answer, Outcome, Refused};
-use super::key::{Filter, Key};
-use super::quorum::Approval;
-use super::session::{Connected, Session};
-use super::user::{Listed, Who};
+use super::arguments::{Approval, Filter, UserArguments};
+use super::connection::Connection;
+use super::key_info::Key;
+use super::response::{CommandError, CommandResult, Response};
+use super::session::Session;
+use super::user_info::UserInfo;
 
 /// The source and destination of a replication.
 #[derive(clap::Args)]
@@ -23,7 +24,7 @@ pub(super) struct Clusters {
 }
 
 #[derive(clap::Args)]
-pub(super) struct OfKey {
+pub(super) struct ReplicateKey {
     #[command(flatten)]
     filter: Filter,
     #[command(flatten)]
@@ -33,9 +34,9 @@ pub(super) struct OfKey {
 }
 
 #[derive(clap::Args)]
-pub(super) struct OfUser {
+pub(super) struct ReplicateUser {
     #[command(flatten)]
-    who: Who,
+    target: UserArguments,
     #[command(flatten)]
     clusters: Clusters,
     #[command(flatten)]
@@ -50,53 +51,56 @@ struct ReplicatedKey {
 
 #[derive(Serialize)]
 struct ReplicatedUser<'u> {
-    user: Listed<'u>,
+    user: UserInfo<'u>,
     message: &'static str,
 }
 
 impl Clusters {
-    fn source<'s>(&self, session: &'s mut Session) -> Result<&'s mut Connected, Refused> {
-        session.name(Some(self.source_cluster_id.clone()));
+    fn source<'s>(&self, session: &'s mut Session) -> Result<&'s mut Connection, CommandError> {
+        session.select(Some(self.source_cluster_id.clone()));
         session.logged_in()
     }
 
-    fn destination<'s>(&self, session: &'s mut Session) -> Result<&'s mut Connected, Refused> {
-        session.name(Some(self.destination_cluster_id.clone()));
+    fn destination<'s>(
+        &self,
+        session: &'s mut Session,
+    ) -> Result<&'s mut Connection, CommandError> {
+        session.select(Some(self.destination_cluster_id.clone()));
         session.logged_in_at_destination()
     }
 }
 
-impl OfKey {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+impl ReplicateKey {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let source = self.clusters.source(session)?;
-        let key = self.filter.one(source)?;
-        self.approval.hand_over(source)?;
+        let key = self.filter.find_handle(source)?;
+        self.approval.submit(source)?;
         let replica = source.call_as_owner(key, &api::ExportKeyReplica { key })?;
         let destination = self.clusters.destination(session)?;
-        let taken = destination.call(&api::ImportKeyReplica {
+        let imported = destination.call(&api::ImportKeyReplica {
             sealed: &replica.sealed,
         })?;
-        Answer::of(&ReplicatedKey {
-            key: Key::for_user(destination, &taken)?,
+        Response::success(&ReplicatedKey {
+            key: Key::for_user(destination, &imported)?,
             message: "Successfully replicated key",
         })
     }
 }
 
-impl OfUser {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+impl ReplicateUser {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let source = self.clusters.source(session)?;
         let replica = source.call(&api::ExportUserReplica {
-            role: self.who.role.into(),
-            name: self.who.username.as_bytes(),
+            role: self.target.role.into(),
+            name: self.target.username.as_bytes(),
         })?;
         let destination = self.clusters.destination(session)?;
-        self.approval.hand_over(destination)?;
-        let taken = destination.call(&api::ImportUserReplica {
+        self.approval.submit(destination)?;
+        let imported = destination.call(&api::ImportUserReplica {
             sealed: &replica.sealed,
         })?;
-        Answer::of(&ReplicatedUser {
-            user: Listed::from(&taken),
+        Response::success(&ReplicatedUser {
+            user: UserInfo::from(&imported),
             message: "Successfully replicated user",
         })
     }

@@ -11,14 +11,13 @@ use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
 use rustyline::{Config, Editor};
 
-use super::answer::{Answer, Refused};
+use super::response::{CommandError, Response};
 use super::session::Session;
-use super::{Command, REFUSED, carry_out};
-use crate::Failed;
-use crate::output;
+use super::{Command, EXIT_FAILED, execute};
+use crate::{Failed, output};
 
 /// The options that take a password.
-const WITH_PASSWORD: [&str; 2] = ["--password", "--change-password"];
+const PASSWORD_OPTIONS: [&str; 2] = ["--password", "--change-password"];
 
 /// A command of the interactive shell
 #[derive(Parser)]
@@ -34,11 +33,11 @@ struct Line {
     #[arg(long, global = true, value_name = "CLUSTER_ID")]
     cluster_id: Option<String>,
     #[command(subcommand)]
-    command: Typed,
+    command: ShellCommand,
 }
 
 #[derive(Subcommand)]
-enum Typed {
+enum ShellCommand {
     #[command(flatten)]
     Command(Box<Command>),
     /// Exit the shell
@@ -48,33 +47,33 @@ enum Typed {
 
 /// The result of one line.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Next {
+enum LineResult {
     /// The command succeeded, or the line was empty or asked for help.
-    Done,
+    Succeeded,
     /// The command failed or could not be parsed.
-    Refused,
-    Ends,
+    Failed,
+    Quit,
 }
 
 /// Runs the shell until `quit` or the end of input. When reading from a pipe, the exit code reports
 /// whether all commands succeeded.
 pub(super) fn run(session: &mut Session) -> Result<ExitCode, Failed> {
     if io::stdin().is_terminal() {
-        run_by_hand(session)?;
+        run_in_terminal(session)?;
         return Ok(ExitCode::SUCCESS);
     }
     let mut code = ExitCode::SUCCESS;
     while let Some(line) = read_line()? {
         match run_line(session, &line)? {
-            Next::Done => {}
-            Next::Refused => code = ExitCode::from(REFUSED),
-            Next::Ends => break,
+            LineResult::Succeeded => {}
+            LineResult::Failed => code = ExitCode::from(EXIT_FAILED),
+            LineResult::Quit => break,
         }
     }
     Ok(code)
 }
 
-fn run_by_hand(session: &mut Session) -> Result<(), Failed> {
+fn run_in_terminal(session: &mut Session) -> Result<(), Failed> {
     let mut editor = Editor::with_history(Config::default(), MemHistory::new())?;
     editor.set_helper(Some(completion::Completion::new()));
     loop {
@@ -84,10 +83,10 @@ fn run_by_hand(session: &mut Session) -> Result<(), Failed> {
             Err(ReadlineError::Eof) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        if !WITH_PASSWORD.iter().any(|option| line.contains(option)) {
+        if !PASSWORD_OPTIONS.iter().any(|option| line.contains(option)) {
             editor.add_history_entry(line.as_str())?;
         }
-        if run_line(session, &line)? == Next::Ends {
+        if run_line(session, &line)? == LineResult::Quit {
             return Ok(());
         }
     }
@@ -105,36 +104,36 @@ fn read_line() -> io::Result<Option<String>> {
 }
 
 /// Runs one line. Fails only if the output cannot be written.
-fn run_line(session: &mut Session, line: &str) -> io::Result<Next> {
+fn run_line(session: &mut Session, line: &str) -> io::Result<LineResult> {
     // Scripts saved on Windows have a byte-order mark and CR LF.
     let line = line.trim_start_matches('\u{feff}').replace("\r\n", "\n");
     let Some(words) = shlex::split(&line) else {
-        return print_refusal(&Refused::new("A quotation mark is missing"));
+        return print_error(&CommandError::new("A quotation mark is missing"));
     };
     if words.is_empty() {
-        return Ok(Next::Done);
+        return Ok(LineResult::Succeeded);
     }
     let line = match crate::input::parse_arguments::<Line>(words) {
         Ok(line) => line,
         Err(error) => {
             output::written(error.print())?;
             return Ok(match error.use_stderr() {
-                true => Next::Refused,
-                false => Next::Done,
+                true => LineResult::Failed,
+                false => LineResult::Succeeded,
             });
         }
     };
-    let Typed::Command(command) = line.command else {
-        return Ok(Next::Ends);
+    let ShellCommand::Command(command) = line.command else {
+        return Ok(LineResult::Quit);
     };
-    session.name(line.cluster_id);
-    match carry_out(&command, session) {
-        Ok(answer) => output::print(answer.text()).map(|()| Next::Done),
-        Err(refused) => print_refusal(&refused),
+    session.select(line.cluster_id);
+    match execute(&command, session) {
+        Ok(response) => output::print(response.text()).map(|()| LineResult::Succeeded),
+        Err(error) => print_error(&error),
     }
 }
 
-fn print_refusal(refused: &Refused) -> io::Result<Next> {
-    output::print(Answer::refusal(refused).text())?;
-    Ok(Next::Refused)
+fn print_error(error: &CommandError) -> io::Result<LineResult> {
+    output::print(Response::error(error).text())?;
+    Ok(LineResult::Failed)
 }

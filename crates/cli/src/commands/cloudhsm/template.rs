@@ -6,7 +6,7 @@ use std::str::FromStr;
 use strongroom_base::hex;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class};
 
-use super::answer::Refused;
+use super::response::CommandError;
 
 #[cfg(test)]
 mod tests;
@@ -15,8 +15,8 @@ mod tests;
 const PUBLIC: u8 = 1;
 const PRIVATE: u8 = 2;
 const SECRET: u8 = 4;
-const HIDDEN: u8 = PRIVATE | SECRET;
-const ALL: u8 = PUBLIC | HIDDEN;
+const NON_PUBLIC: u8 = PRIVATE | SECRET;
+const ALL: u8 = PUBLIC | NON_PUBLIC;
 const NONE: u8 = 0;
 
 /// The boolean attributes: name, PKCS#11 type, the classes that have the attribute, and the classes
@@ -24,19 +24,24 @@ const NONE: u8 = 0;
 const FLAGS: &[(&str, u32, u8, u8)] = &[
     ("token", cka::TOKEN, ALL, ALL),
     // Public keys are visible to all users.
-    ("private", cka::PRIVATE, ALL, HIDDEN),
+    ("private", cka::PRIVATE, ALL, NON_PUBLIC),
     ("modifiable", cka::MODIFIABLE, ALL, ALL),
     ("destroyable", cka::DESTROYABLE, ALL, ALL),
-    ("sensitive", cka::SENSITIVE, HIDDEN, HIDDEN),
-    ("extractable", cka::EXTRACTABLE, HIDDEN, HIDDEN),
+    ("sensitive", cka::SENSITIVE, NON_PUBLIC, NON_PUBLIC),
+    ("extractable", cka::EXTRACTABLE, NON_PUBLIC, NON_PUBLIC),
     ("encrypt", cka::ENCRYPT, PUBLIC | SECRET, NONE),
-    ("decrypt", cka::DECRYPT, HIDDEN, NONE),
-    ("sign", cka::SIGN, HIDDEN, SECRET),
+    ("decrypt", cka::DECRYPT, NON_PUBLIC, NONE),
+    ("sign", cka::SIGN, NON_PUBLIC, SECRET),
     ("verify", cka::VERIFY, PUBLIC | SECRET, SECRET),
     ("wrap", cka::WRAP, PUBLIC | SECRET, NONE),
-    ("unwrap", cka::UNWRAP, HIDDEN, NONE),
+    ("unwrap", cka::UNWRAP, NON_PUBLIC, NONE),
     ("derive", cka::DERIVE, ALL, NONE),
-    ("wrap-with-trusted", cka::WRAP_WITH_TRUSTED, HIDDEN, NONE),
+    (
+        "wrap-with-trusted",
+        cka::WRAP_WITH_TRUSTED,
+        NON_PUBLIC,
+        NONE,
+    ),
 ];
 
 /// The attributes whose values are templates.
@@ -54,7 +59,7 @@ pub(super) struct Setting {
 
 impl Setting {
     /// Returns the setting `name=true`.
-    pub(super) fn on(name: &str) -> Self {
+    pub(super) fn enabled(name: &str) -> Self {
         Self {
             name: name.to_owned(),
             value: true.to_string(),
@@ -80,11 +85,11 @@ pub(super) fn new_key(
     label: &str,
     is_session: bool,
     settings: &[Setting],
-) -> Result<AttributeSet, Refused> {
+) -> Result<AttributeSet, CommandError> {
     let mut set = AttributeSet::default();
-    for (_, number, belongs, usual) in FLAGS {
-        if belongs & bit(class) != 0 {
-            set.set_flag(*number, usual & bit(class) != 0);
+    for (_, number, classes, true_for) in FLAGS {
+        if classes & bit(class) != 0 {
+            set.set_flag(*number, true_for & bit(class) != 0);
         }
     }
     set.set_number(cka::CLASS, class);
@@ -103,7 +108,11 @@ pub(super) fn new_key(
 }
 
 /// Returns the template that changes one attribute of a key of `class`.
-pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<AttributeSet, Refused> {
+pub(super) fn change(
+    class: u64,
+    name: &str,
+    values: &[String],
+) -> Result<AttributeSet, CommandError> {
     let mut set = AttributeSet::default();
     if let Some((_, number)) = TEMPLATES.iter().find(|(known, _)| *known == name) {
         set.set(*number, nested(values)?.encode());
@@ -111,7 +120,11 @@ pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<Attrib
     }
     let value = match values {
         [value] => value,
-        _ => return Err(Refused::new(format!("The attribute {name} takes exactly one value"))),
+        _ => {
+            return Err(CommandError::new(format!(
+                "The attribute {name} takes exactly one value"
+            )));
+        }
     };
     if let (Some(number), value) = encode(class, name, value)? {
         set.set(number, value);
@@ -121,10 +134,10 @@ pub(super) fn change(class: u64, name: &str, values: &[String]) -> Result<Attrib
 
 /// Parses a wrap template, which wrapped keys must match, or an unwrap template, which unwrapped
 /// keys receive.
-fn nested(values: &[String]) -> Result<AttributeSet, Refused> {
+fn nested(values: &[String]) -> Result<AttributeSet, CommandError> {
     let mut set = AttributeSet::default();
     for text in values.iter().flat_map(|value| value.split_whitespace()) {
-        let setting = Setting::from_str(text).map_err(Refused::new)?;
+        let setting = Setting::from_str(text).map_err(CommandError::new)?;
         // The template may apply to any class. A key that lacks the attribute does not match it.
         let encoded = [class::SECRET_KEY, class::PUBLIC_KEY]
             .map(|class| encode(class, &setting.name, &setting.value));
@@ -138,27 +151,29 @@ fn nested(values: &[String]) -> Result<AttributeSet, Refused> {
 
 /// Returns the PKCS#11 type and encoded value of an attribute. The type is `None` if the class
 /// lacks the attribute and the value is false.
-fn encode(class: u64, name: &str, value: &str) -> Result<(Option<u32>, Vec<u8>), Refused> {
+fn encode(class: u64, name: &str, value: &str) -> Result<(Option<u32>, Vec<u8>), CommandError> {
     match name {
         "label" => return Ok((Some(cka::LABEL), value.into())),
         "id" => {
             let digits = value.trim_start_matches("0x");
             let id = hex::decode(digits);
-            let id = id.ok_or_else(|| Refused::new("The id must be 0x followed by hexadecimal digits"))?;
+            let id = id.ok_or_else(|| {
+                CommandError::new("The id must be 0x followed by hexadecimal digits")
+            })?;
             return Ok((Some(cka::ID), id));
         }
         _ => {}
     }
     let flag = FLAGS.iter().find(|(known, ..)| *known == name);
-    let (_, number, belongs, _) =
-        flag.ok_or_else(|| Refused::new(format!("The attribute {name} cannot be set")))?;
+    let (_, number, classes, _) =
+        flag.ok_or_else(|| CommandError::new(format!("The attribute {name} cannot be set")))?;
     let flag: bool = value
         .parse()
-        .map_err(|_| Refused::new(format!("The attribute {name} must be true or false")))?;
-    match (belongs & bit(class) != 0, flag) {
+        .map_err(|_| CommandError::new(format!("The attribute {name} must be true or false")))?;
+    match (classes & bit(class) != 0, flag) {
         (true, _) => Ok((Some(*number), vec![u8::from(flag)])),
         (false, false) => Ok((None, Vec::new())),
-        (false, true) => Err(Refused::new(format!(
+        (false, true) => Err(CommandError::new(format!(
             "Attribute {name} cannot be set to the value true for keys of this class"
         ))),
     }

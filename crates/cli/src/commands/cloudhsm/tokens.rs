@@ -14,10 +14,10 @@ use strongroom_base::{input, saved};
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application as api;
 
-use super::answer::Refused;
+use super::attributes::reference;
 use super::credentials::Role;
 use super::files;
-use super::key::reference;
+use super::response::CommandError;
 
 #[cfg(test)]
 mod tests;
@@ -56,7 +56,7 @@ impl Service {
     }
 
     /// Returns whether the service's tokens apply to a single key.
-    pub(super) fn is_about_keys(self) -> bool {
+    pub(super) fn is_per_key(self) -> bool {
         matches!(self, Self::KeyUsage | Self::KeyManagement)
     }
 }
@@ -124,7 +124,11 @@ struct Signature {
 }
 
 /// Writes a registration or MFA token file for signing `digest`. `data` is its preimage, if known.
-pub(super) fn write_proof(path: &Path, data: Option<&[u8]>, digest: &[u8]) -> Result<(), Refused> {
+pub(super) fn write_proof(
+    path: &Path,
+    data: Option<&[u8]>,
+    digest: &[u8],
+) -> Result<(), CommandError> {
     let proof = Proof {
         approval_data: data.map(|data| STANDARD.encode(data)),
         unsigned: STANDARD.encode(digest),
@@ -140,40 +144,40 @@ pub(super) fn write_proof(path: &Path, data: Option<&[u8]>, digest: &[u8]) -> Re
 }
 
 /// Reads the signature from a file that [`write_proof`] wrote.
-pub(super) fn read_proof(path: &Path) -> Result<Vec<u8>, Refused> {
+pub(super) fn read_proof(path: &Path) -> Result<Vec<u8>, CommandError> {
     let file: ProofFile = read(path)?;
     let signed = file.tokens.first().map(|token| token.signed.as_str());
     let signed = signed.filter(|signed| !signed.trim().is_empty());
     decode(
         path,
         "signed",
-        signed.ok_or_else(|| Refused::new("No token signatures provided"))?,
+        signed.ok_or_else(|| CommandError::new("No token signatures provided"))?,
     )
 }
 
 /// Prompts for a path. Returns `None` for an empty line.
-pub(super) fn file(prompt: &str) -> Result<Option<PathBuf>, Refused> {
-    let fault = |error: io::Error| Refused::new(format!("standard input: {error}"));
+pub(super) fn prompt_path(prompt: &str) -> Result<Option<PathBuf>, CommandError> {
+    let stdin_error = |error: io::Error| CommandError::new(format!("standard input: {error}"));
     if io::stdin().is_terminal() {
-        write!(io::stderr(), "{prompt}: ").map_err(fault)?;
+        write!(io::stderr(), "{prompt}: ").map_err(stdin_error)?;
     }
     let mut line = String::new();
-    io::stdin().read_line(&mut line).map_err(fault)?;
+    io::stdin().read_line(&mut line).map_err(stdin_error)?;
     let line = input::trim(&line);
     let path = (!line.is_empty()).then(|| input::path::expand(Path::new(""), Path::new(line)));
-    path.transpose().map_err(Refused::new)
+    path.transpose().map_err(CommandError::new)
 }
 
 /// Writes a token file for `digest`, waits until the user has signed it, and returns the signature.
-pub(super) fn have_signed(path: &Path, digest: &[u8]) -> Result<Vec<u8>, Refused> {
+pub(super) fn request_signature(path: &Path, digest: &[u8]) -> Result<Vec<u8>, CommandError> {
     write_proof(path, None, digest)?;
     read_proof(&signed_file(path)?)
 }
 
 /// Prompts for the signed token file, which defaults to `unsigned`.
-fn signed_file(unsigned: &Path) -> Result<PathBuf, Refused> {
+fn signed_file(unsigned: &Path) -> Result<PathBuf, CommandError> {
     let prompt = "Enter signed token file path (press enter if same as the unsigned token file)";
-    Ok(file(prompt)?.unwrap_or_else(|| unsigned.to_owned()))
+    Ok(prompt_path(prompt)?.unwrap_or_else(|| unsigned.to_owned()))
 }
 
 /// Writes a quorum token file without signatures.
@@ -182,14 +186,14 @@ pub(super) fn write_token(
     service: Service,
     key: u64,
     data: &[u8],
-) -> Result<(), Refused> {
-    let about_key = service.is_about_keys();
+) -> Result<(), CommandError> {
+    let is_for_key = service.is_per_key();
     write(
         path,
         &ApprovalFile {
             version: VERSION.to_owned(),
-            service: about_key.then(|| service.name().to_owned()),
-            key_reference: about_key.then(|| reference(key)),
+            service: is_for_key.then(|| service.name().to_owned()),
+            key_reference: is_for_key.then(|| reference(key)),
             approval_data: STANDARD.encode(data),
             token: STANDARD.encode(sha256(&[data])),
             signatures: Vec::new(),
@@ -211,13 +215,13 @@ pub(super) struct Approval {
 }
 
 /// Reads a file that [`write_token`] wrote, with at least one signature.
-pub(super) fn read_token(path: &Path) -> Result<SignedToken, Refused> {
+pub(super) fn read_token(path: &Path) -> Result<SignedToken, CommandError> {
     let mut file: ApprovalFile = read(path)?;
     // A prepared file may list officers who have not signed.
     file.signatures
         .retain(|entry| !entry.signature.trim().is_empty());
     if file.signatures.is_empty() {
-        return Err(Refused::new("No token signatures provided"));
+        return Err(CommandError::new("No token signatures provided"));
     }
     let default_role = match file.key_reference {
         Some(_) => Role::CryptoUser,
@@ -234,17 +238,17 @@ pub(super) fn read_token(path: &Path) -> Result<SignedToken, Refused> {
 }
 
 impl Signature {
-    fn decode(&self, path: &Path, default_role: Role) -> Result<Approval, Refused> {
+    fn decode(&self, path: &Path, default_role: Role) -> Result<Approval, CommandError> {
         let name = input::trim(&self.username);
         if name.len() > api::USER_NAME_LENGTH_MAX {
-            return Err(fault(path, "a username is too long"));
+            return Err(file_error(path, "a username is too long"));
         }
         let role = self
             .role
             .as_deref()
             .map(|role| Role::from_str(input::trim(role), true));
         let role = role.transpose().map_err(|_| {
-            fault(
+            file_error(
                 path,
                 &format!("the role of {name} must be admin or crypto-user"),
             )
@@ -257,25 +261,25 @@ impl Signature {
     }
 }
 
-fn decode(path: &Path, field: &str, text: &str) -> Result<Vec<u8>, Refused> {
+fn decode(path: &Path, field: &str, text: &str) -> Result<Vec<u8>, CommandError> {
     match crate::input::base64(text) {
         Some(bytes) if bytes.len() <= FIELD_BYTES_MAX => Ok(bytes),
-        Some(_) => Err(fault(path, &format!("{field} is too long"))),
-        None => Err(fault(path, &format!("{field} is not valid base64"))),
+        Some(_) => Err(file_error(path, &format!("{field} is too long"))),
+        None => Err(file_error(path, &format!("{field} is not valid base64"))),
     }
 }
 
-fn fault(path: &Path, cause: &str) -> Refused {
-    Refused::new(format!("{}: {cause}", path.display()))
+fn file_error(path: &Path, cause: &str) -> CommandError {
+    CommandError::new(format!("{}: {cause}", path.display()))
 }
 
-fn write(path: &Path, file: &impl Serialize) -> Result<(), Refused> {
+fn write(path: &Path, file: &impl Serialize) -> Result<(), CommandError> {
     let mut text = serde_json::to_string_pretty(file).unwrap_or_default();
     text.push('\n');
     files::write(path, text.as_bytes())
 }
 
-fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, Refused> {
+fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, CommandError> {
     let text = saved::text(files::read(path)?.into());
     serde_json::from_slice(&join_wrapped_strings(text.expose())).map_err(|error| {
         let message = error.to_string();
@@ -289,7 +293,7 @@ fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, Refused> {
         } else {
             format!("not a valid token file: {}", without_input(&message))
         };
-        fault(path, &cause)
+        file_error(path, &cause)
     })
 }
 

@@ -14,7 +14,7 @@ use crate::table::{printable, table};
 use crate::{Failed, server};
 
 #[derive(clap::Args)]
-pub(super) struct Sides {
+pub(super) struct Targets {
     #[command(flatten)]
     location: Location,
     #[command(flatten)]
@@ -32,7 +32,7 @@ pub(super) struct Adopt {
     #[arg(long, value_name = "NAME")]
     region: Option<String>,
     #[command(flatten)]
-    sides: Sides,
+    targets: Targets,
 }
 
 /// How a bucket in the store relates to the server.
@@ -46,8 +46,8 @@ enum State {
     Unbound(String),
 }
 
-pub(super) fn list(sides: &Sides) -> Result<(), Failed> {
-    let bindings = match sides.location.backend(&Env::system())? {
+pub(super) fn list(targets: &Targets) -> Result<(), Failed> {
+    let bindings = match targets.location.backend(&Env::system())? {
         Backend::Folder(path) => {
             let all = in_folder(path)?.into_iter();
             all.map(|(name, binding)| (name, Ok(Some(binding))))
@@ -65,7 +65,7 @@ pub(super) fn list(sides: &Sides) -> Result<(), Failed> {
     let mut rows = Vec::new();
     for (name, binding) in bindings {
         let state = match &binding {
-            Ok(binding) => match state(&sides.server, &name, binding.as_ref())? {
+            Ok(binding) => match state(&targets.server, &name, binding.as_ref())? {
                 State::Attached => "attached",
                 State::Detached => "detached",
                 State::Conflict => "conflict",
@@ -94,7 +94,7 @@ pub(super) fn list(sides: &Sides) -> Result<(), Failed> {
 }
 
 pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
-    let Sides { location, server } = &arguments.sides;
+    let Targets { location, server } = &arguments.targets;
     let name = input::trim(&arguments.bucket);
     let account = input::account_id(&arguments.account)?.to_string();
     let (binding, versioning) = match location.backend(&Env::system())? {
@@ -137,7 +137,7 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
     let region = arguments.region.clone().or(recorded_region.flatten());
     let region = region.ok_or("the store has not recorded the bucket's Region; pass --region")?;
     let region = input::region(&region)?.to_string();
-    let done = format!(
+    let message = format!(
         "Adopted {name} for account {account} in {region}.\n\
          The bucket has default settings: set its policy, default encryption and tags again."
     );
@@ -149,7 +149,7 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
         versioning,
     };
     match server.ask(&Question::AdoptBucket(adoption))? {
-        Answer::Done => Ok(writeln!(Standard, "{done}")?),
+        Answer::Done => Ok(writeln!(Standard, "{message}")?),
         _ => Err(unexpected()),
     }
 }

@@ -47,8 +47,8 @@ fn the_library_of_the_same_build_is_preferred() {
     let find = || Library::find_for(&root.join("bin/strongroom"), &root).path;
     write(&root.join("bin/strongroom"), "");
     assert_eq!(find(), None);
-    for place in ["lib/strongroom", "lib", "bin", "bin/deps"] {
-        let library = root.join(place).join(FILE);
+    for location in ["lib/strongroom", "lib", "bin", "bin/deps"] {
+        let library = root.join(location).join(FILE);
         write(&library, "");
         assert_eq!(find(), Some(library));
     }

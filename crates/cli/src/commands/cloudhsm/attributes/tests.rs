@@ -1,7 +1,7 @@
 use strongroom_crypto::signature::{Curve, EcKeyPair};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
-use super::{NAMES, Value, read_number, show};
+use super::{NAMES, Value, display, parse_number};
 
 fn ec_key(class: u64) -> AttributeSet {
     let spki = EcKeyPair::generate(Curve::P224).public_spki();
@@ -14,18 +14,18 @@ fn ec_key(class: u64) -> AttributeSet {
 }
 
 #[test]
-fn key_pairs_are_as_long_as_in_the_guide_of_aws() {
+fn key_lengths_match_the_aws_guide() {
     for (class, length) in [(class::PUBLIC_KEY, 57), (class::PRIVATE_KEY, 122)] {
         let key = ec_key(class).encode();
-        let shown = show(Attributes::from_encoded(&key));
+        let displayed = display(Attributes::from_encoded(&key));
         for (name, expected) in [
             ("key-type", Value::Text("ec".to_owned())),
             ("curve", Value::Text("secp224r1".to_owned())),
             ("key-length-bytes", Value::Number(length)),
         ] {
-            assert_eq!(shown.get(name), Some(&expected));
+            assert_eq!(displayed.get(name), Some(&expected));
         }
-        let Some(Value::Bytes(point)) = shown.get("ec-point") else {
+        let Some(Value::Bytes(point)) = displayed.get("ec-point") else {
             panic!("there is no point");
         };
         assert!(
@@ -36,10 +36,10 @@ fn key_pairs_are_as_long_as_in_the_guide_of_aws() {
 }
 
 #[test]
-fn all_that_is_shown_can_be_looked_for() {
+fn every_displayed_attribute_can_be_filtered_by() {
     let key = ec_key(class::PUBLIC_KEY).encode();
-    let shown = show(Attributes::from_encoded(&key));
-    assert!(shown.0.iter().all(|(name, _)| NAMES.contains(name)));
+    let displayed = display(Attributes::from_encoded(&key));
+    assert!(displayed.0.iter().all(|(name, _)| NAMES.contains(name)));
 }
 
 #[test]
@@ -52,6 +52,6 @@ fn numbers_are_decimal_or_hexadecimal() {
         ("-1", None),
         ("ten", None),
     ] {
-        assert_eq!(read_number(text), expected, "{text}");
+        assert_eq!(parse_number(text), expected, "{text}");
     }
 }

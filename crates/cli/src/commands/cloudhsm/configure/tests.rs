@@ -2,16 +2,16 @@ use std::path::PathBuf;
 
 use strongroom_hsm_client::{Configuration, Endpoint, Trust};
 
-use super::{Action, Arguments, New, with_port};
+use super::{Action, AddCluster, Arguments, with_port};
 
 fn run(path: &std::path::Path, action: Action) -> Result<(), String> {
     let config = Some(path.to_owned());
-    let done = Arguments { action, config }.run();
-    done.map(drop).map_err(|refused| refused.to_string())
+    let result = Arguments { action, config }.run();
+    result.map(drop).map_err(|error| error.to_string())
 }
 
-fn new(id: &str, address: &str) -> New {
-    New {
+fn new(id: &str, address: &str) -> AddCluster {
+    AddCluster {
         cluster_id: id.to_owned(),
         name: None,
         address: vec![address.to_owned()],
@@ -29,7 +29,7 @@ fn remove(id: &str) -> Action {
 }
 
 #[test]
-fn clusters_come_and_go_and_all_else_stays() {
+fn adding_and_removing_clusters_preserves_the_rest_of_the_file() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pkcs11.toml");
     run(&path, Action::AddCluster(new("one", "/run/one.sock"))).unwrap();
@@ -38,9 +38,9 @@ fn clusters_come_and_go_and_all_else_stays() {
     std::fs::write(&path, &first).unwrap();
     run(&path, Action::AddCluster(new("two", "/run/two"))).unwrap();
     let clusters = Configuration::read(&path).unwrap().clusters;
-    let places: Vec<_> = clusters.iter().map(|cluster| &cluster.endpoints).collect();
+    let endpoints: Vec<_> = clusters.iter().map(|cluster| &cluster.endpoints).collect();
     let socket = |path: &str| vec![Endpoint::Socket(PathBuf::from(path))];
-    assert_eq!(places, [&socket("/run/one.sock"), &socket("/run/two")]);
+    assert_eq!(endpoints, [&socket("/run/one.sock"), &socket("/run/two")]);
     assert_eq!(clusters[0].trust, Trust::SameUser);
     assert!(run(&path, Action::AddCluster(new("two", "/run/x"))).is_err());
     run(&path, remove("two")).unwrap();
@@ -52,19 +52,19 @@ fn clusters_come_and_go_and_all_else_stays() {
 }
 
 #[test]
-fn a_file_that_nobody_could_read_is_not_left_behind() {
+fn an_invalid_configuration_is_not_written() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("pkcs11.toml");
     run(&path, Action::AddCluster(new("one", "/run/one.sock"))).unwrap();
     let before = std::fs::read_to_string(&path).unwrap();
     // A TCP address needs a key or CA that authenticates the HSM.
-    let refused = run(&path, Action::AddCluster(new("two", "hsm.example"))).unwrap_err();
-    assert!(refused.contains("needs key or ca"), "{refused}");
+    let error = run(&path, Action::AddCluster(new("two", "hsm.example"))).unwrap_err();
+    assert!(error.contains("needs key or ca"), "{error}");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), before);
 }
 
 #[test]
-fn addresses_have_the_port_of_aws_unless_they_say_another() {
+fn addresses_default_to_the_aws_port() {
     for (address, expected) in [
         ("10.0.0.1", "10.0.0.1:2223"),
         ("hsm:99", "hsm:99"),

@@ -5,11 +5,11 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
 
-use super::{KeyFilter, Signing};
-use crate::commands::cloudhsm::answer::{Answer, Outcome};
+use super::{KeyFilter, SignatureRequest};
+use crate::commands::cloudhsm::arguments::Approval;
+use crate::commands::cloudhsm::attributes::reference;
 use crate::commands::cloudhsm::filter;
-use crate::commands::cloudhsm::key::reference;
-use crate::commands::cloudhsm::quorum::Approval;
+use crate::commands::cloudhsm::response::{CommandResult, Response};
 use crate::commands::cloudhsm::session::Session;
 
 /// The arguments of `crypto sign` that all algorithms share.
@@ -29,17 +29,17 @@ struct Signed {
 }
 
 impl Signer {
-    pub(super) fn run(&self, session: &mut Session, signing: &Signing) -> Outcome {
-        let connected = session.crypto_user()?;
-        let key = filter::find_one(&connected.hsm, &self.key.key_filter)?.handle;
-        self.approval.hand_over(connected)?;
-        let signature = connected.call(&api::Sign {
-            mechanism: signing.mechanism,
-            parameter: signing.parameter.clone(),
+    pub(super) fn run(&self, session: &mut Session, request: &SignatureRequest) -> CommandResult {
+        let connection = session.crypto_user()?;
+        let key = filter::find_one(&connection.hsm, &self.key.key_filter)?.handle;
+        self.approval.submit(connection)?;
+        let signature = connection.call(&api::Sign {
+            mechanism: request.mechanism,
+            parameter: request.parameter.clone(),
             key,
-            data: &signing.input,
+            data: &request.input,
         })?;
-        Answer::of(&Signed {
+        Response::success(&Signed {
             key_reference: reference(key),
             signature: STANDARD.encode(signature.data.expose()),
         })

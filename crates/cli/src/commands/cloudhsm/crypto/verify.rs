@@ -8,11 +8,10 @@ use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Family, Hash, Parameter};
 
-use super::{KeyFilter, Signing};
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
-use crate::commands::cloudhsm::files;
-use crate::commands::cloudhsm::filter;
+use super::{KeyFilter, SignatureRequest};
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
 use crate::commands::cloudhsm::session::Session;
+use crate::commands::cloudhsm::{files, filter};
 
 /// The arguments of `crypto verify` that all algorithms share.
 #[derive(clap::Args)]
@@ -35,37 +34,40 @@ struct Signature {
 }
 
 impl Verifier {
-    pub(super) fn run(&self, session: &mut Session, signing: &Signing) -> Outcome {
-        let given = &self.signature;
-        let signature = files::given(given.signature.as_deref(), given.signature_path.as_deref())?;
-        let connected = session.logged_in()?;
-        let key = filter::find_one(&connected.hsm, &self.key.key_filter)?;
+    pub(super) fn run(&self, session: &mut Session, request: &SignatureRequest) -> CommandResult {
+        let source = &self.signature;
+        let signature = files::read_argument(
+            source.signature.as_deref(),
+            source.signature_path.as_deref(),
+        )?;
+        let connection = session.logged_in()?;
+        let key = filter::find_one(&connection.hsm, &self.key.key_filter)?;
         let key = Attributes::from_encoded(&key.attributes);
         if key.number(cka::CLASS) != Some(class::PUBLIC_KEY) {
-            return Err(Refused::new("Verification needs a public key"));
+            return Err(CommandError::new("Verification needs a public key"));
         }
         if key.flag(cka::VERIFY) != Some(true) {
             return Err(ErrorCode::KeyFunctionNotPermitted.into());
         }
-        let verified = verify(key, signing, &signature).ok_or(ErrorCode::KeyTypeInconsistent)?;
+        let verified = verify(key, request, &signature).ok_or(ErrorCode::KeyTypeInconsistent)?;
         verified.map_err(|Unauthentic| ErrorCode::SignatureInvalid)?;
-        Answer::message("Signature verified successfully")
+        Response::message("Signature verified successfully")
     }
 }
 
 /// Verifies a signature. Returns `None` if the mechanism does not match the key type.
 fn verify(
     key: Attributes<'_>,
-    signing: &Signing,
+    request: &SignatureRequest,
     signature: &[u8],
 ) -> Option<Result<(), Unauthentic>> {
-    let row = ckm::find(signing.mechanism)?;
-    let (input, spki) = (signing.input.as_slice(), key.get(cka::PUBLIC_KEY_INFO)?);
-    Some(match (row.family, key.number(cka::KEY_TYPE)?) {
+    let mechanism = ckm::find(request.mechanism)?;
+    let (input, spki) = (request.input.as_slice(), key.get(cka::PUBLIC_KEY_INFO)?);
+    Some(match (mechanism.family, key.number(cka::KEY_TYPE)?) {
         (Family::RsaPkcs | Family::RsaPss, key_type::RSA) => {
             let (modulus, exponent) = rsa::public_numbers(spki).ok()?;
             let public = rsa::PublicKey::from_numbers(modulus, exponent).ok()?;
-            public.verify(padding(signing, row.hash?), input, signature)
+            public.verify(padding(request, mechanism.hash?), input, signature)
         }
         (Family::Ecdsa, key_type::EC) => {
             let curve = Curve::of_parameters(key.get(cka::EC_PARAMS)?)?;
@@ -73,7 +75,7 @@ fn verify(
             ec::verify_fixed(curve, point, input, signature)
         }
         (Family::Eddsa, key_type::EC_EDWARDS) => {
-            let scheme = match signing.parameter {
+            let scheme = match request.parameter {
                 Parameter::None => Scheme::Ed25519,
                 _ => Scheme::Ed25519Ph,
             };
@@ -85,7 +87,7 @@ fn verify(
                 2 => MlDsaLevel::MlDsa65,
                 _ => MlDsaLevel::MlDsa87,
             };
-            let input = match signing.parameter {
+            let input = match request.parameter {
                 Parameter::Signature {
                     is_prehashed: true, ..
                 } => Input::Digest(input),
@@ -97,18 +99,18 @@ fn verify(
     })
 }
 
-fn padding(signing: &Signing, digest: Hash) -> rsa::Signature {
-    match signing.parameter {
+fn padding(request: &SignatureRequest, digest: Hash) -> rsa::Signature {
+    match request.parameter {
         Parameter::Pss { hash, mask, salt } => rsa::Signature::Pss {
-            hash: named(hash),
-            mask: named(mask),
+            hash: crypto_hash(hash),
+            mask: crypto_hash(mask),
             salt,
         },
-        _ => rsa::Signature::Pkcs1(Some(named(digest))),
+        _ => rsa::Signature::Pkcs1(Some(crypto_hash(digest))),
     }
 }
 
-fn named(hash: Hash) -> hash::Hash {
+fn crypto_hash(hash: Hash) -> hash::Hash {
     match hash {
         Hash::Sha1 => hash::Hash::Sha1,
         Hash::Sha224 => hash::Hash::Sha224,

@@ -1,6 +1,6 @@
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
-use super::{Condition, fulfils};
+use super::{Condition, is_match};
 
 fn read(text: &str) -> Vec<Condition> {
     text.split(' ').map(|text| text.parse().unwrap()).collect()
@@ -25,7 +25,7 @@ fn a_filter_is_a_reference_or_attributes() {
 }
 
 #[test]
-fn a_key_needs_all_that_is_wanted() {
+fn a_key_must_match_every_condition() {
     let mut key = AttributeSet::default();
     key.set_number(cka::CLASS, class::SECRET_KEY);
     key.set_number(cka::KEY_TYPE, key_type::AES);
@@ -38,7 +38,7 @@ fn a_key_needs_all_that_is_wanted() {
     let check = |text: &str, expected| {
         let conditions = text.split('|').map(|text| text.parse().unwrap());
         let conditions: Vec<Condition> = conditions.collect();
-        let found = fulfils(Attributes::from_encoded(&key), &conditions);
+        let found = is_match(Attributes::from_encoded(&key), &conditions);
         assert_eq!(found, expected, "{text}");
     };
     check("attr.label=my key", true);
@@ -58,8 +58,8 @@ fn a_key_needs_all_that_is_wanted() {
 }
 
 #[test]
-fn certificates_are_no_keys() {
+fn certificates_never_match() {
     let mut object = AttributeSet::default();
     object.set_number(cka::CLASS, class::CERTIFICATE);
-    assert!(!fulfils(Attributes::from_encoded(&object.encode()), &[]));
+    assert!(!is_match(Attributes::from_encoded(&object.encode()), &[]));
 }

@@ -5,17 +5,17 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use serde::Serialize;
-use strongroom_crypto::der;
-use strongroom_crypto::rsa;
+use strongroom_crypto::{der, rsa};
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
-use super::{Filter, Key};
 use crate::commands::audit::keys;
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
+use crate::commands::cloudhsm::arguments::{Approval, Filter};
+use crate::commands::cloudhsm::connection::Connection;
 use crate::commands::cloudhsm::filter;
-use crate::commands::cloudhsm::quorum::Approval;
-use crate::commands::cloudhsm::session::{Connected, Session};
+use crate::commands::cloudhsm::key_info::Key;
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
+use crate::commands::cloudhsm::session::Session;
 use crate::commands::cloudhsm::template::{self, Setting};
 
 #[derive(clap::Args)]
@@ -64,95 +64,95 @@ struct Imported {
     message: &'static str,
 }
 
-pub(super) fn delete(session: &mut Session, filter: &Filter) -> Outcome {
-    let connected = session.crypto_user()?;
-    let object = filter::find_one(&connected.hsm, &filter.filter)?.handle;
-    connected.call_as_owner(object, &api::DestroyObject { object })?;
-    Answer::message("Key deleted successfully")
+pub(super) fn delete(session: &mut Session, filter: &Filter) -> CommandResult {
+    let connection = session.crypto_user()?;
+    let object = filter::find_one(&connection.hsm, &filter.filter)?.handle;
+    connection.call_as_owner(object, &api::DestroyObject { object })?;
+    Response::message("Key deleted successfully")
 }
 
 impl SetAttribute {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         if self.name == "trusted" {
             return self.set_trusted(session.logged_in()?);
         }
-        let connected = session.crypto_user()?;
-        let key = filter::find_one(&connected.hsm, &self.filter.filter)?;
-        self.approval.hand_over(connected)?;
+        let connection = session.crypto_user()?;
+        let key = filter::find_one(&connection.hsm, &self.filter.filter)?;
+        self.approval.submit(connection)?;
         let class = Attributes::from_encoded(&key.attributes).number(cka::CLASS);
         let change = template::change(class.unwrap_or_default(), &self.name, &self.value)?;
-        connected.call_as_owner(
+        connection.call_as_owner(
             key.handle,
             &api::SetAttributes {
                 object: key.handle,
                 template: Attributes::from_encoded(&change.encode()),
             },
         )?;
-        Answer::message("Attribute set successfully")
+        Response::message("Attribute set successfully")
     }
 }
 
 impl SetAttribute {
     /// Only admins set this attribute, and they select keys by reference.
-    fn set_trusted(&self, connected: &Connected) -> Outcome {
+    fn set_trusted(&self, connection: &Connection) -> CommandResult {
         let is_trusted = match self.value.as_slice() {
             [value] => value.parse().ok(),
             _ => None,
         };
-        let is_trusted =
-            is_trusted.ok_or_else(|| Refused::new("The attribute trusted must be true or false"))?;
-        let key = self.filter.one(connected)?;
-        connected.call(&api::SetTrusted { key, is_trusted })?;
+        let is_trusted = is_trusted
+            .ok_or_else(|| CommandError::new("The attribute trusted must be true or false"))?;
+        let key = self.filter.find_handle(connection)?;
+        connection.call(&api::SetTrusted { key, is_trusted })?;
         // Scripts may parse both output streams as JSON.
         let may_warn = is_trusted && stderr().is_terminal();
         // An older HSM lacks this query. The change has succeeded either way.
-        if may_warn && matches!(connected.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
+        if may_warn && matches!(connection.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
             crate::output::note(
                 "warning: users of this key can read the keys that it wraps. To prevent that, \
                  trust a key that is not extractable, cannot decrypt, and unwraps only with a \
                  template that sets extractable to false.",
             );
         }
-        Answer::message("Attribute set successfully")
+        Response::message("Attribute set successfully")
     }
 }
 
 impl Import {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let Self::Pem {
             path,
             label,
             key_type_class,
             attributes,
         } = self;
-        let keys = keys::in_file(path).map_err(|error| Refused::new(error.to_string()))?;
+        let keys = keys::in_file(path).map_err(|error| CommandError::new(error.to_string()))?;
         let [spki] = keys.as_slice() else {
-            return Err(Refused::new(format!(
+            return Err(CommandError::new(format!(
                 "{}: the file contains more than one key",
                 path.display()
             )));
         };
         let mut template = template::new_key(class::PUBLIC_KEY, label, false, attributes)?;
-        let described = describe(*key_type_class, spki, &mut template);
-        described.ok_or_else(|| {
-            Refused::new(format!(
+        let added = set_public_key(*key_type_class, spki, &mut template);
+        added.ok_or_else(|| {
+            CommandError::new(format!(
                 "{}: the public key does not match --key-type-class",
                 path.display()
             ))
         })?;
-        let connected = session.logged_in()?;
-        let made = connected.call(&api::CreateObject {
+        let connection = session.logged_in()?;
+        let created = connection.call(&api::CreateObject {
             template: Attributes::from_encoded(&template.encode()),
         })?;
-        Answer::of(&Imported {
-            key: Key::whole(connected, &made)?,
+        Response::success(&Imported {
+            key: Key::detailed(connection, &created)?,
             message: "Successfully imported key",
         })
     }
 }
 
 /// Adds a public key to a template. Returns `None` if it is not of type `kind`.
-fn describe(kind: PublicKey, spki: &[u8], template: &mut AttributeSet) -> Option<()> {
+fn set_public_key(kind: PublicKey, spki: &[u8], template: &mut AttributeSet) -> Option<()> {
     match kind {
         PublicKey::RsaPublic => {
             let (modulus, exponent) = rsa::public_numbers(spki).ok()?;

@@ -9,10 +9,10 @@ use strongroom_crypto::der;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
 use strongroom_hsm_client::Hsm;
 
-use super::Filter;
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
+use crate::commands::cloudhsm::arguments::Filter;
 use crate::commands::cloudhsm::files;
 use crate::commands::cloudhsm::filter::{self, Condition};
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
 use crate::commands::cloudhsm::session::Session;
 
 /// The identifier octet of a VisibleString.
@@ -46,14 +46,14 @@ enum Encoding {
 }
 
 impl Arguments {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         if matches!(self.encoding, Encoding::KspKeyReference) {
-            return Err(Refused::new(
+            return Err(CommandError::new(
                 "Strongroom has no key storage provider for Windows that could read such a file",
             ));
         }
-        let connected = session.logged_in()?;
-        let key = filter::find_one(&connected.hsm, &self.filter.filter)?;
+        let connection = session.logged_in()?;
+        let key = filter::find_one(&connection.hsm, &self.filter.filter)?;
         let key = Attributes::from_encoded(&key.attributes);
         let content = match (self.encoding, key.number(cka::CLASS)) {
             (Encoding::Pem, Some(class::PUBLIC_KEY)) => files::pem(
@@ -61,30 +61,30 @@ impl Arguments {
                 key.get(cka::PUBLIC_KEY_INFO).unwrap_or_default(),
             ),
             (Encoding::ReferencePem, Some(class::PRIVATE_KEY)) => {
-                let uri = uri(&connected.greeting.label, key);
-                check_unique(&connected.hsm, key)?;
+                let uri = uri(&connection.greeting.label, key);
+                check_unique(&connection.hsm, key)?;
                 let uri = der::element(UTF8_STRING, &[uri.as_bytes()]);
                 let description = der::element(VISIBLE_STRING, &[URI_DESCRIPTION]);
                 files::pem(URI_LABEL, &der::sequence(&[&description, &uri]))
             }
             (Encoding::Pem, _) => {
-                return Err(Refused::new("Only public keys can be written as PEM"));
+                return Err(CommandError::new("Only public keys can be written as PEM"));
             }
             (Encoding::ReferencePem | Encoding::KspKeyReference, _) => {
-                return Err(Refused::new(
+                return Err(CommandError::new(
                     "Only private keys can be written as references",
                 ));
             }
         };
         files::write(&self.path, content.as_bytes())?;
-        Answer::message("Successfully generated key file")
+        Response::message("Successfully generated key file")
     }
 }
 
 /// Returns the PKCS#11 URI of a private key (RFC 7512).
 fn uri(token: &str, key: Attributes<'_>) -> String {
-    let part = |number| escaped(key.get(number).unwrap_or_default());
-    let mut uri = format!("pkcs11:token={}", escaped(token.as_bytes()));
+    let part = |number| percent_encode(key.get(number).unwrap_or_default());
+    let mut uri = format!("pkcs11:token={}", percent_encode(token.as_bytes()));
     for (name, value) in [("object", part(cka::LABEL)), ("id", part(cka::ID))] {
         if !value.is_empty() {
             let _written = write!(uri, ";{name}={value}");
@@ -94,7 +94,7 @@ fn uri(token: &str, key: Attributes<'_>) -> String {
     uri
 }
 
-fn escaped(bytes: &[u8]) -> String {
+fn percent_encode(bytes: &[u8]) -> String {
     let mut text = String::new();
     for byte in bytes {
         match byte {
@@ -110,10 +110,10 @@ fn escaped(bytes: &[u8]) -> String {
 }
 
 /// The URI identifies a key by label and ID, so it must not match a second private key.
-fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), Refused> {
+fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), CommandError> {
     let label = String::from_utf8_lossy(key.get(cka::LABEL).unwrap_or_default());
     let id = strongroom_base::hex::encode(key.get(cka::ID).unwrap_or_default());
-    let alike = filter::find(
+    let matching = filter::find(
         hsm,
         &[
             Condition::Attribute("class", "private-key".to_owned()),
@@ -121,9 +121,9 @@ fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), Refused> {
             Condition::Attribute("id", id),
         ],
     )?;
-    match alike.len() {
+    match matching.len() {
         0 | 1 => Ok(()),
-        _ => Err(Refused::new(
+        _ => Err(CommandError::new(
             "Another private key has this label and id: give one of them an id with key set-attribute",
         )),
     }
@@ -131,11 +131,11 @@ fn check_unique(hsm: &Hsm, key: Attributes<'_>) -> Result<(), Refused> {
 
 #[cfg(test)]
 mod tests {
-    use super::escaped;
+    use super::percent_encode;
 
     #[test]
-    fn names_are_escaped_as_uris_have_them() {
-        assert_eq!(escaped(b"web-1.key"), "web-1.key");
-        assert_eq!(escaped("a b;ü\u{0}".as_bytes()), "a%20b%3B%C3%BC%00");
+    fn names_are_percent_encoded() {
+        assert_eq!(percent_encode(b"web-1.key"), "web-1.key");
+        assert_eq!(percent_encode("a b;ü\u{0}".as_bytes()), "a%20b%3B%C3%BC%00");
     }
 }

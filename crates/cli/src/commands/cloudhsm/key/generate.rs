@@ -7,10 +7,10 @@ use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class};
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
-use super::Key;
 use super::sharing::{self, PrivateKeySharing, Sharing};
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
 use crate::commands::cloudhsm::attributes::CURVES;
+use crate::commands::cloudhsm::key_info::{Key, OneKey};
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
 use crate::commands::cloudhsm::session::Session;
 use crate::commands::cloudhsm::template::{self, Setting};
 
@@ -50,7 +50,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
     /// Generate an RSA key pair
     Rsa {
         #[command(flatten)]
-        pair: Both,
+        pair: PairArguments,
         /// The length of the modulus: 2048 to 4096, in steps of 256
         #[arg(long)]
         modulus_size_bits: u64,
@@ -61,7 +61,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
     /// Generate an elliptic curve key pair
     Ec {
         #[command(flatten)]
-        pair: Both,
+        pair: PairArguments,
         /// The curve
         #[arg(long, value_parser = PossibleValuesParser::new(CURVES.iter().map(|(name, _)| *name)))]
         curve: String,
@@ -69,7 +69,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
     /// Generate a post-quantum ML-DSA key pair
     MlDsa {
         #[command(flatten)]
-        pair: Both,
+        pair: PairArguments,
         /// The parameter set
         #[arg(long, value_enum)]
         mldsa_algorithm: MlDsa,
@@ -78,7 +78,7 @@ pub(in crate::commands::cloudhsm) enum Pair {
 
 /// The arguments that all key pair types share.
 #[derive(clap::Args)]
-pub(in crate::commands::cloudhsm) struct Both {
+pub(in crate::commands::cloudhsm) struct PairArguments {
     /// A label for the public key
     #[arg(long)]
     public_label: String,
@@ -143,27 +143,24 @@ enum Aes {
 
 impl Generate {
     /// Generates a key that can encrypt and decrypt, as the next steps of those tutorials require.
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
-        let (key_length_bytes, usual) = match self.algorithm {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let (key_length_bytes, default_label) = match self.algorithm {
             Aes::Aes256 => (32, "AES_256"),
             Aes::Aes192 => (24, "AES_192"),
             Aes::Aes128 => (16, "AES_128"),
         };
         let secret = Secret {
-            label: self.label.clone().unwrap_or_else(|| usual.to_owned()),
+            label: self
+                .label
+                .clone()
+                .unwrap_or_else(|| default_label.to_owned()),
             key_length_bytes,
             session: false,
-            attributes: ["encrypt", "decrypt"].map(Setting::on).into(),
+            attributes: ["encrypt", "decrypt"].map(Setting::enabled).into(),
             sharing: Sharing::default(),
         };
-        secret.make(session, ckm::AES_KEY_GEN)
+        secret.generate(session, ckm::AES_KEY_GEN)
     }
-}
-
-/// A response with one key.
-#[derive(Serialize)]
-pub(super) struct OneKey {
-    pub(super) key: Key,
 }
 
 #[derive(Serialize)]
@@ -173,35 +170,35 @@ struct KeyPair {
 }
 
 impl Symmetric {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
-            Self::Aes(secret) => secret.make(session, ckm::AES_KEY_GEN),
-            Self::GenericSecret(secret) => secret.make(session, ckm::GENERIC_SECRET_KEY_GEN),
+            Self::Aes(secret) => secret.generate(session, ckm::AES_KEY_GEN),
+            Self::GenericSecret(secret) => secret.generate(session, ckm::GENERIC_SECRET_KEY_GEN),
         }
     }
 }
 
 impl Secret {
-    fn make(&self, session: &mut Session, mechanism: u32) -> Outcome {
+    fn generate(&self, session: &mut Session, mechanism: u32) -> CommandResult {
         let (label, settings) = (&self.label, &self.attributes);
         let mut template = template::new_key(class::SECRET_KEY, label, self.session, settings)?;
         template.set_number(cka::VALUE_LEN, self.key_length_bytes);
-        self.sharing.describe(&mut template)?;
-        let connected = session.crypto_user()?;
-        sharing::check(connected, &template)?;
-        let made = connected.call(&api::GenerateKey {
+        self.sharing.add_to(&mut template)?;
+        let connection = session.crypto_user()?;
+        sharing::check(connection, &template)?;
+        let created = connection.call(&api::GenerateKey {
             mechanism,
             parameter: Parameter::None,
             template: Attributes::from_encoded(&template.encode()),
         })?;
-        Answer::of(&OneKey {
-            key: Key::whole(connected, &made)?,
+        Response::success(&OneKey {
+            key: Key::detailed(connection, &created)?,
         })
     }
 }
 
 impl Pair {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         match self {
             Self::Rsa {
                 pair,
@@ -209,11 +206,11 @@ impl Pair {
                 public_exponent,
             } => {
                 if *public_exponent != PUBLIC_EXPONENT {
-                    return Err(Refused::new(format!(
+                    return Err(CommandError::new(format!(
                         "The public exponent must be {PUBLIC_EXPONENT}"
                     )));
                 }
-                pair.make(session, ckm::RSA_PKCS_KEY_PAIR_GEN, |public| {
+                pair.generate(session, ckm::RSA_PKCS_KEY_PAIR_GEN, |public| {
                     public.set_number(cka::MODULUS_BITS, *modulus_size_bits);
                     public.set(cka::PUBLIC_EXPONENT, [1, 0, 1]);
                 })
@@ -224,28 +221,28 @@ impl Pair {
                     Some(curve) => (ckm::EC_KEY_PAIR_GEN, curve.parameters()),
                     None => (ckm::EC_EDWARDS_KEY_PAIR_GEN, EDWARDS25519),
                 };
-                pair.make(session, mechanism, |public| {
+                pair.generate(session, mechanism, |public| {
                     public.set(cka::EC_PARAMS, parameters);
                 })
             }
             Self::MlDsa {
                 pair,
                 mldsa_algorithm,
-            } => pair.make(session, ckm::ML_DSA_KEY_PAIR_GEN, |public| {
+            } => pair.generate(session, ckm::ML_DSA_KEY_PAIR_GEN, |public| {
                 public.set_number(cka::PARAMETER_SET, mldsa_algorithm.parameter_set());
             }),
         }
     }
 }
 
-impl Both {
+impl PairArguments {
     /// Generates a key pair. `set_parameters` adds the size or curve to the public key's template.
-    fn make(
+    fn generate(
         &self,
         session: &mut Session,
         mechanism: u32,
-        describe: impl FnOnce(&mut AttributeSet),
-    ) -> Outcome {
+        set_parameters: impl FnOnce(&mut AttributeSet),
+    ) -> CommandResult {
         let template =
             |class, label, settings| template::new_key(class, label, self.session, settings);
         let mut public = template(
@@ -253,24 +250,24 @@ impl Both {
             &self.public_label,
             &self.public_attributes,
         )?;
-        describe(&mut public);
+        set_parameters(&mut public);
         let mut private = template(
             class::PRIVATE_KEY,
             &self.private_label,
             &self.private_attributes,
         )?;
-        self.sharing.describe(&mut private)?;
-        let connected = session.crypto_user()?;
-        sharing::check(connected, &private)?;
-        let made = connected.call(&api::GenerateKeyPair {
+        self.sharing.add_to(&mut private)?;
+        let connection = session.crypto_user()?;
+        sharing::check(connection, &private)?;
+        let created = connection.call(&api::GenerateKeyPair {
             mechanism,
             parameter: Parameter::None,
             public: Attributes::from_encoded(&public.encode()),
             private: Attributes::from_encoded(&private.encode()),
         })?;
-        Answer::of(&KeyPair {
-            public_key: Key::whole(connected, &made.public)?,
-            private_key: Key::whole(connected, &made.private)?,
+        Response::success(&KeyPair {
+            public_key: Key::detailed(connection, &created.public)?,
+            private_key: Key::detailed(connection, &created.private)?,
         })
     }
 }

@@ -3,10 +3,11 @@
 use serde::Serialize;
 use strongroom_hsm_api::application as api;
 
-use super::Key;
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
+use crate::commands::cloudhsm::connection::Connection;
 use crate::commands::cloudhsm::filter::{self, Condition};
-use crate::commands::cloudhsm::session::{Connected, Session};
+use crate::commands::cloudhsm::key_info::Key;
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
+use crate::commands::cloudhsm::session::Session;
 
 #[derive(clap::Args)]
 pub(in crate::commands::cloudhsm) struct Arguments {
@@ -25,7 +26,7 @@ pub(in crate::commands::cloudhsm) struct Arguments {
 }
 
 #[derive(Serialize)]
-struct Listed {
+struct KeyList {
     matched_keys: Vec<Key>,
     total_key_count: usize,
     returned_key_count: usize,
@@ -34,40 +35,47 @@ struct Listed {
 }
 
 impl Arguments {
-    pub(super) fn run(&self, session: &mut Session) -> Outcome {
-        let connected = session.logged_in()?;
-        if connected.is_admin() {
-            let keys = all(connected)?;
-            let is_wanted = |key: &&api::Key| {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let connection = session.logged_in()?;
+        if connection.is_admin() {
+            let keys = all(connection)?;
+            let is_match = |key: &&api::Key| {
                 let mut conditions = self.filter.iter();
-                conditions.all(|wanted| match wanted {
+                conditions.all(|condition| match condition {
                     Condition::Reference(handle) => *handle == key.handle,
                     Condition::Attribute("trusted", value) => value.parse() == Ok(key.is_trusted),
                     Condition::Attribute(..) => false,
                 })
             };
-            let keys: Vec<_> = keys.iter().filter(is_wanted).collect();
-            return self.answer(&keys, |key| Ok(Key::of_others(key)));
+            let keys: Vec<_> = keys.iter().filter(is_match).collect();
+            return self.respond(&keys, |key| Ok(Key::for_admin(key)));
         }
-        let keys = filter::find(&connected.hsm, &self.filter)?;
-        self.answer(&keys, |key| match self.verbose {
-            true => Key::whole(connected, key),
+        let keys = filter::find(&connection.hsm, &self.filter)?;
+        self.respond(&keys, |key| match self.verbose {
+            true => Key::detailed(connection, key),
             false => Ok(Key::brief(key)),
         })
     }
 
     /// Returns the requested page of `keys`, each converted by `describe`.
-    fn answer<K>(&self, keys: &[K], show: impl Fn(&K) -> Result<Key, Refused>) -> Outcome {
+    fn respond<K>(
+        &self,
+        keys: &[K],
+        describe: impl Fn(&K) -> Result<Key, CommandError>,
+    ) -> CommandResult {
         let start = match &self.starting_token {
             Some(token) => token.parse(),
             None => Ok(0_usize),
         };
-        let start =
-            start.map_err(|_| Refused::new("Invalid starting token: pass the next_token of the previous response"))?;
+        let start = start.map_err(|_| {
+            CommandError::new(
+                "Invalid starting token: pass the next_token of the previous response",
+            )
+        })?;
         let page = keys.iter().skip(start).take(self.max_items);
-        let matched_keys: Vec<_> = page.map(show).collect::<Result<_, _>>()?;
+        let matched_keys: Vec<_> = page.map(describe).collect::<Result<_, _>>()?;
         let end = start.saturating_add(matched_keys.len());
-        Answer::of(&Listed {
+        Response::success(&KeyList {
             total_key_count: keys.len(),
             returned_key_count: matched_keys.len(),
             next_token: Some(end.to_string()).filter(|_| end < keys.len()),
@@ -77,13 +85,13 @@ impl Arguments {
 }
 
 /// Lists the keys of all users, which only an admin may do.
-fn all(connected: &Connected) -> Result<Vec<api::Key>, Refused> {
+fn all(connection: &Connection) -> Result<Vec<api::Key>, CommandError> {
     let mut found: Vec<api::Key> = Vec::new();
     loop {
         let after = found.last().map_or(0, |key| key.handle);
-        let answer = connected.call(&api::ListKeys { after })?;
-        let is_last = !answer.has_more || answer.keys.0.is_empty();
-        found.extend(answer.keys.0);
+        let page = connection.call(&api::ListKeys { after })?;
+        let is_last = !page.has_more || page.keys.0.is_empty();
+        found.extend(page.keys.0);
         if is_last {
             return Ok(found);
         }

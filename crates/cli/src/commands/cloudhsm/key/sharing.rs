@@ -3,13 +3,12 @@
 use strongroom_hsm_api::application::{self as api, QUORUM_MAX};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
 
-use super::Filter;
-use crate::commands::cloudhsm::answer::{Answer, Outcome, Refused};
+use crate::commands::cloudhsm::arguments::{Approval, Filter, UserArguments};
+use crate::commands::cloudhsm::connection::Connection;
 use crate::commands::cloudhsm::credentials::Role;
 use crate::commands::cloudhsm::filter;
-use crate::commands::cloudhsm::quorum::Approval;
-use crate::commands::cloudhsm::session::{Connected, Session};
-use crate::commands::cloudhsm::user::{self, Who};
+use crate::commands::cloudhsm::response::{CommandError, CommandResult, Response};
+use crate::commands::cloudhsm::session::Session;
 
 /// The sharing options of a new secret or unwrapped key.
 #[derive(Default, clap::Args)]
@@ -41,56 +40,56 @@ pub(in crate::commands::cloudhsm) struct PrivateKeySharing {
 
 impl Sharing {
     /// Adds these options to a key's template.
-    pub(super) fn describe(&self, template: &mut AttributeSet) -> Result<(), Refused> {
+    pub(super) fn add_to(&self, template: &mut AttributeSet) -> Result<(), CommandError> {
         let values = [self.manage_key_quorum_value, self.use_key_quorum_value];
-        describe(template, &self.share_crypto_users, values)
+        add_to(template, &self.share_crypto_users, values)
     }
 }
 
 impl PrivateKeySharing {
     /// Adds these options to a private key's template.
-    pub(super) fn describe(&self, template: &mut AttributeSet) -> Result<(), Refused> {
+    pub(super) fn add_to(&self, template: &mut AttributeSet) -> Result<(), CommandError> {
         let values = [
             self.manage_private_key_quorum_value,
             self.use_private_key_quorum_value,
         ];
-        describe(template, &self.share_crypto_users, values)
+        add_to(template, &self.share_crypto_users, values)
     }
 }
 
-fn describe(
+fn add_to(
     template: &mut AttributeSet,
     users: &[String],
     values: [Option<u8>; 2],
-) -> Result<(), Refused> {
+) -> Result<(), CommandError> {
     if !users.is_empty() {
         template.set(cka::SHARE_WITH, users.join(","));
     }
     match values.map(Option::unwrap_or_default) {
         [0, 0] => Ok(()),
-        [manage @ 2..=QUORUM_MAX, used @ 2..=QUORUM_MAX] => {
+        [manage @ 2..=QUORUM_MAX, usage @ 2..=QUORUM_MAX] => {
             template.set_number(cka::MANAGE_QUORUM, manage.into());
-            template.set_number(cka::USE_QUORUM, used.into());
+            template.set_number(cka::USE_QUORUM, usage.into());
             Ok(())
         }
-        [2..=u8::MAX, 2..=u8::MAX] => Err(Refused::new(format!(
+        [2..=u8::MAX, 2..=u8::MAX] => Err(CommandError::new(format!(
             "A quorum value is at most {QUORUM_MAX}"
         ))),
-        _ => Err(Refused::new(
+        _ => Err(CommandError::new(
             "The manage key and use key quorum values must be set to a value greater than 1",
         )),
     }
 }
 
 /// Checks the users and quorum values of a new key, for which the HSM has only one error code.
-pub(super) fn check(connected: &Connected, template: &AttributeSet) -> Result<(), Refused> {
+pub(super) fn check(connection: &Connection, template: &AttributeSet) -> Result<(), CommandError> {
     let names = String::from_utf8_lossy(template.get(cka::SHARE_WITH).unwrap_or_default());
     let names: Vec<_> = names.split(',').filter(|name| !name.is_empty()).collect();
     let quorum = template
         .number(cka::MANAGE_QUORUM)
         .max(template.number(cka::USE_QUORUM));
     if quorum > u64::try_from(names.len() + 1).ok() {
-        return Err(Refused::new(
+        return Err(CommandError::new(
             "A quorum value exceeds the number of the key's users: add more with --share-crypto-users",
         ));
     }
@@ -98,28 +97,28 @@ pub(super) fn check(connected: &Connected, template: &AttributeSet) -> Result<()
         return Ok(());
     }
     if !template.flag(cka::TOKEN) {
-        return Err(Refused::new("Session keys cannot be shared"));
+        return Err(CommandError::new("Session keys cannot be shared"));
     }
     if names
         .iter()
-        .any(|name| connected.is(Role::CryptoUser, name))
+        .any(|name| connection.is(Role::CryptoUser, name))
     {
-        return Err(Refused::new(
+        return Err(CommandError::new(
             "You own the key: leave yourself out of --share-crypto-users",
         ));
     }
-    check_users(connected, &names)
+    check_users(connection, &names)
 }
 
-fn check_users(connected: &Connected, names: &[&str]) -> Result<(), Refused> {
-    let users = user::all(&connected.hsm)?;
+fn check_users(connection: &Connection, names: &[&str]) -> Result<(), CommandError> {
+    let users = connection.list_users()?;
     let exists = |name: &str| {
         users
             .iter()
             .any(|user| user.role == api::Role::CryptoUser && user.name.eq_ignore_ascii_case(name))
     };
     match names.iter().find(|name| !exists(name)) {
-        Some(name) => Err(Refused::new(format!(
+        Some(name) => Err(CommandError::new(format!(
             "There is no such user: {name} is not a crypto user"
         ))),
         None => Ok(()),
@@ -132,46 +131,48 @@ pub(in crate::commands::cloudhsm) struct Share {
     #[command(flatten)]
     filter: Filter,
     #[command(flatten)]
-    who: Who,
+    target: UserArguments,
     #[command(flatten)]
     approval: Approval,
 }
 
 impl Share {
-    pub(super) fn share(&self, session: &mut Session) -> Outcome {
-        let connected = session.crypto_user()?;
-        let key = self.prepare(connected)?;
-        connected.call_as_owner(
+    pub(super) fn share(&self, session: &mut Session) -> CommandResult {
+        let connection = session.crypto_user()?;
+        let key = self.prepare(connection)?;
+        connection.call_as_owner(
             key,
             &api::ShareKey {
                 key,
-                name: self.who.username.as_bytes(),
+                name: self.target.username.as_bytes(),
             },
         )?;
-        Answer::message("Key shared successfully")
+        Response::message("Key shared successfully")
     }
 
-    pub(super) fn unshare(&self, session: &mut Session) -> Outcome {
-        let connected = session.crypto_user()?;
-        let key = self.prepare(connected)?;
-        connected.call_as_owner(
+    pub(super) fn unshare(&self, session: &mut Session) -> CommandResult {
+        let connection = session.crypto_user()?;
+        let key = self.prepare(connection)?;
+        connection.call_as_owner(
             key,
             &api::UnshareKey {
                 key,
-                name: self.who.username.as_bytes(),
+                name: self.target.username.as_bytes(),
             },
         )?;
-        Answer::message("Key unshared successfully")
+        Response::message("Key unshared successfully")
     }
 
     /// Checks the user, submits any approvals and returns the key's handle.
-    fn prepare(&self, connected: &Connected) -> Result<u64, Refused> {
-        if self.who.role != Role::CryptoUser {
-            return Err(Refused::new("Keys can be shared only with crypto users"));
+    fn prepare(&self, connection: &Connection) -> Result<u64, CommandError> {
+        if self.target.role != Role::CryptoUser {
+            return Err(CommandError::new(
+                "Keys can be shared only with crypto users",
+            ));
         }
-        check_users(connected, &[self.who.username.as_str()])?;
-        let key = filter::find_one(&connected.hsm, &self.filter.filter)?.handle;
-        self.approval.hand_over(connected)?;
+        check_users(connection, &[self.target.username.as_str()])?;
+        let key = filter::find_one(&connection.hsm, &self.filter.filter)?.handle;
+        self.approval.submit(connection)?;
         Ok(key)
     }
 }

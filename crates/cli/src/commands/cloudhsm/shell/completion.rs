@@ -34,7 +34,7 @@ impl Completion {
 
     /// Returns the candidates that can follow `words` and start with `prefix`, or `None` if a file
     /// name is expected.
-    fn words(&self, words: &[String], begun: &str) -> Option<Vec<String>> {
+    fn candidates(&self, words: &[String], prefix: &str) -> Option<Vec<String>> {
         let (mut command, mut option) = (&self.commands, None);
         for word in words {
             if let Some(inner) = command.find_subcommand(word) {
@@ -42,17 +42,17 @@ impl Completion {
             } else if let Some(name) = word.strip_prefix("--") {
                 option = command
                     .get_arguments()
-                    .find(|known| known.get_long() == Some(name));
+                    .find(|candidate| candidate.get_long() == Some(name));
             }
         }
-        let option = option.filter(|_| !begun.starts_with('-'));
-        let mut known = match option.filter(|option| option.get_action().takes_values()) {
+        let option = option.filter(|_| !prefix.starts_with('-'));
+        let mut candidates = match option.filter(|option| option.get_action().takes_values()) {
             Some(option) if is_file(option) => return None,
             Some(option) => values(option),
             None => names(command),
         };
-        known.retain(|word| word.starts_with(begun));
-        Some(known)
+        candidates.retain(|word| word.starts_with(prefix));
+        Some(candidates)
     }
 }
 
@@ -90,11 +90,11 @@ impl Completer for Completion {
         let start = typed
             .rfind(char::is_whitespace)
             .map_or(0, |space| space + 1);
-        let (before, begun) = typed.split_at(start);
+        let (before, prefix) = typed.split_at(start);
         let Some(words) = shlex::split(before) else {
             return Ok((at, Vec::new()));
         };
-        let Some(found) = self.words(&words, begun) else {
+        let Some(found) = self.candidates(&words, prefix) else {
             return self.files.complete(line, at, context);
         };
         let pairs = found.into_iter().map(|word| Pair {

@@ -8,7 +8,7 @@ fn settings(text: &str) -> Vec<Setting> {
 }
 
 #[test]
-fn new_keys_have_the_defaults_of_aws() {
+fn new_keys_have_the_aws_defaults() {
     for (class, expected) in [
         (
             class::SECRET_KEY,
@@ -30,9 +30,9 @@ fn new_keys_have_the_defaults_of_aws() {
 }
 
 #[test]
-fn settings_and_session_change_them() {
-    let given = settings("encrypt=true sign=false id=0x01ab label=other");
-    let set = new_key(class::SECRET_KEY, "x", true, &given).unwrap();
+fn settings_and_the_session_flag_override_defaults() {
+    let arguments = settings("encrypt=true sign=false id=0x01ab label=other");
+    let set = new_key(class::SECRET_KEY, "x", true, &arguments).unwrap();
     let flags = [cka::ENCRYPT, cka::SIGN, cka::TOKEN].map(|number| set.flag(number));
     assert_eq!(flags, [true, false, false]);
     assert_eq!(set.get(cka::ID), Some([1, 0xab].as_slice()));
@@ -40,10 +40,10 @@ fn settings_and_session_change_them() {
 }
 
 #[test]
-fn what_a_key_cannot_have_is_refused() {
+fn invalid_attributes_are_refused() {
     let check = |class, text, expected: &str| {
-        let refused = new_key(class, "x", false, &settings(text)).err().unwrap();
-        assert!(refused.to_string().contains(expected), "{refused}");
+        let error = new_key(class, "x", false, &settings(text)).err().unwrap();
+        assert!(error.to_string().contains(expected), "{error}");
     };
     check(
         class::PUBLIC_KEY,
@@ -57,7 +57,7 @@ fn what_a_key_cannot_have_is_refused() {
 }
 
 #[test]
-fn templates_have_attributes_in_them() {
+fn nested_templates_are_parsed() {
     let values = ["encrypt=true sign=false".to_owned(), "wrap=true".to_owned()];
     let set = change(class::SECRET_KEY, "unwrap-template", &values).unwrap();
     let nested = Attributes::read(set.get(cka::UNWRAP_TEMPLATE).unwrap()).unwrap();

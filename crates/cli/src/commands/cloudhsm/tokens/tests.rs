@@ -10,7 +10,7 @@ fn written(write: impl FnOnce(&std::path::Path)) -> Value {
 }
 
 #[test]
-fn files_have_the_form_of_aws() {
+fn token_files_have_the_aws_format() {
     // SHA-256 of "abc" (FIPS 180-4).
     let digest = "ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=";
     let token = |service, key| written(|path| write_token(path, service, key, b"abc").unwrap());
@@ -32,7 +32,7 @@ fn files_have_the_form_of_aws() {
 }
 
 #[test]
-fn a_signature_is_read_where_people_put_it() {
+fn the_signature_is_read_from_the_signed_field() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("token");
     write_proof(&path, Some(b"data"), b"abc").unwrap();

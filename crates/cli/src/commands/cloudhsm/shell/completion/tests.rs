@@ -1,9 +1,9 @@
 use super::Completion;
 
 #[test]
-fn what_may_come_next_is_known() {
+fn commands_options_and_values_are_completed() {
     let completion = Completion::new();
-    for (before, begun, expected) in [
+    for (before, prefix, expected) in [
         ("", "cl", vec!["cluster"]),
         (
             "user",
@@ -20,13 +20,13 @@ fn what_may_come_next_is_known() {
         ("key nothing", "x", vec![]),
     ] {
         let words: Vec<_> = before.split_whitespace().map(str::to_owned).collect();
-        let found = completion.words(&words, begun).unwrap();
+        let found = completion.candidates(&words, prefix).unwrap();
         assert_eq!(found, expected, "{before}");
     }
 }
 
 #[test]
-fn files_are_looked_for_where_one_is_named() {
+fn path_options_complete_file_names() {
     let words = ["key", "import", "pem", "--path"].map(str::to_owned);
-    assert_eq!(Completion::new().words(&words, "/tm"), None);
+    assert_eq!(Completion::new().candidates(&words, "/tm"), None);
 }

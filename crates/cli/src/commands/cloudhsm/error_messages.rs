@@ -3,12 +3,12 @@
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_client::ClientError;
 
-use super::answer::Refused;
+use super::response::CommandError;
 
-impl From<ClientError> for Refused {
-    fn from(failure: ClientError) -> Self {
-        match failure {
-            ClientError::Refused(refusal) => refusal.into(),
+impl From<ClientError> for CommandError {
+    fn from(error: ClientError) -> Self {
+        match error {
+            ClientError::Refused(code) => code.into(),
             ClientError::Unreachable => Self::new("The HSM cannot be reached"),
             ClientError::TooFewHsms => Self::new(
                 "Fewer than two HSMs of the cluster are reachable, and the configuration has availability_check = true",
@@ -20,14 +20,14 @@ impl From<ClientError> for Refused {
     }
 }
 
-impl From<ErrorCode> for Refused {
-    fn from(refusal: ErrorCode) -> Self {
-        Self::new(text(refusal))
+impl From<ErrorCode> for CommandError {
+    fn from(code: ErrorCode) -> Self {
+        Self::new(text(code))
     }
 }
 
-fn text(refusal: ErrorCode) -> &'static str {
-    match refusal {
+fn text(code: ErrorCode) -> &'static str {
+    match code {
         ErrorCode::UserNotLoggedIn => {
             "You must log in first: use the login command, or set CLOUDHSM_ROLE and CLOUDHSM_PIN"
         }
@@ -71,7 +71,9 @@ fn text(refusal: ErrorCode) -> &'static str {
         ErrorCode::WrappedKeyInvalid | ErrorCode::WrappedKeyLengthRange => {
             "The wrapped key is invalid: check the data, the unwrapping key, the algorithm and its parameters"
         }
-        ErrorCode::MechanismInvalid => "The mechanism is not supported, or not allowed for this key",
+        ErrorCode::MechanismInvalid => {
+            "The mechanism is not supported, or not allowed for this key"
+        }
         ErrorCode::MechanismParamInvalid => "The mechanism's parameters are invalid",
         ErrorCode::DataInvalid | ErrorCode::DataLengthRange => {
             "The data is invalid for this mechanism and key"

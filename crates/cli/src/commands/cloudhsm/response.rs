@@ -5,14 +5,14 @@ use std::fmt;
 use serde::Serialize;
 
 /// The result of a command.
-pub(super) type Outcome = Result<Answer, Refused>;
+pub(super) type CommandResult = Result<Response, CommandError>;
 
 /// A serialized response.
-pub(super) struct Answer(String);
+pub(super) struct Response(String);
 
 /// An error message for the user. It never contains a secret.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Refused(String);
+pub(super) struct CommandError(String);
 
 #[derive(Serialize)]
 struct Document<'d, T> {
@@ -26,20 +26,20 @@ struct Message {
     message: &'static str,
 }
 
-impl Answer {
+impl Response {
     /// Returns a successful response with `data`.
-    pub(super) fn of(data: &impl Serialize) -> Outcome {
-        Ok(Self(written(0, data)))
+    pub(super) fn success(data: &impl Serialize) -> CommandResult {
+        Ok(Self(serialize(0, data)))
     }
 
     /// Returns a successful response whose data is `{"message": …}`.
-    pub(super) fn message(message: &'static str) -> Outcome {
-        Self::of(&Message { message })
+    pub(super) fn message(message: &'static str) -> CommandResult {
+        Self::success(&Message { message })
     }
 
     /// Returns the response of a failed command.
-    pub(super) fn refusal(refused: &Refused) -> Self {
-        Self(written(1, &refused.0))
+    pub(super) fn error(error: &CommandError) -> Self {
+        Self(serialize(1, &error.0))
     }
 
     /// Returns the document, including its final line break.
@@ -48,7 +48,7 @@ impl Answer {
     }
 }
 
-fn written<T: Serialize>(error_code: u8, data: &T) -> String {
+fn serialize<T: Serialize>(error_code: u8, data: &T) -> String {
     let document = Document { error_code, data };
     // Serialization cannot fail, because all map keys are strings.
     let mut text = serde_json::to_string_pretty(&document).unwrap_or_default();
@@ -56,13 +56,13 @@ fn written<T: Serialize>(error_code: u8, data: &T) -> String {
     text
 }
 
-impl Refused {
+impl CommandError {
     pub(super) fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 }
 
-impl fmt::Display for Refused {
+impl fmt::Display for CommandError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.0)
     }

@@ -16,7 +16,7 @@ pub(super) enum Hash {
 
 /// A mask generation function (RFC 8017 §B.2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Mask {
+pub(super) enum Mgf {
     #[value(name = "mgf1-sha1")]
     Sha1,
     #[value(name = "mgf1-sha224")]
@@ -29,14 +29,14 @@ pub(super) enum Mask {
     Sha512,
 }
 
-impl From<Mask> for Hash {
-    fn from(mask: Mask) -> Self {
+impl From<Mgf> for Hash {
+    fn from(mask: Mgf) -> Self {
         match mask {
-            Mask::Sha1 => Self::Sha1,
-            Mask::Sha224 => Self::Sha224,
-            Mask::Sha256 => Self::Sha256,
-            Mask::Sha384 => Self::Sha384,
-            Mask::Sha512 => Self::Sha512,
+            Mgf::Sha1 => Self::Sha1,
+            Mgf::Sha224 => Self::Sha224,
+            Mgf::Sha256 => Self::Sha256,
+            Mgf::Sha384 => Self::Sha384,
+            Mgf::Sha512 => Self::Sha512,
         }
     }
 }
