@@ -3,17 +3,18 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use clap::ValueEnum;
 use serde::Deserialize;
-use strongroom_base::{FileFault, input};
+use strongroom_base::FileFault;
 use strongroom_server::development::faults;
 use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::key_process::Program;
 use strongroom_server::services::quotas;
 
+use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
+use crate::server::LogFormat;
 use crate::{Failed, documents, secret_source};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
@@ -111,17 +112,6 @@ pub(crate) struct Log {
     /// How lines are written.
     #[serde(default)]
     pub(crate) format: LogFormat,
-}
-
-/// How lines of the log are written.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ValueEnum)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum LogFormat {
-    /// For people.
-    #[default]
-    Text,
-    /// An object a line.
-    Json,
 }
 
 /// Where the store is anchored.
@@ -258,21 +248,6 @@ pub(crate) fn read_faults(path: &Path) -> Result<faults::Written, Failed> {
 /// Relative paths are relative to the file that names them.
 fn folder(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
-}
-
-/// Resolves the folder that `setting` names, relative to `base`.
-pub(crate) fn place_folder(base: &Path, setting: &str, path: &mut PathBuf) -> Result<(), Failed> {
-    let resolved = input::path::configured(base, path);
-    *path = resolved.map_err(|reason| format!("the setting {setting}: {reason}"))?;
-    Ok(())
-}
-
-/// Resolves the file that `setting` names, relative to `base`.
-pub(crate) fn place_file(base: &Path, setting: &str, path: &mut PathBuf) -> Result<(), Failed> {
-    if path.as_os_str().is_empty() {
-        return Err(format!("the setting {setting} is empty; enter a path, or remove it").into());
-    }
-    place_folder(base, setting, path)
 }
 
 fn place_keys(providers: &mut [IdentityProvider], folder: &Path) -> Result<(), Failed> {

@@ -14,7 +14,7 @@ use strongroom_server::delivery::sink::Sink;
 use strongroom_server::delivery::syslog::{SyslogAddress, SyslogSink};
 
 use crate::Failed;
-use crate::config::{place_file, place_folder};
+use crate::config_paths::{place_file, place_folder};
 use crate::input::{fields, url};
 
 /// The longest access key id or secret access key, in bytes.

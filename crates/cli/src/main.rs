@@ -2,6 +2,7 @@
 //! executed again as `strongroom hsm`.
 mod commands;
 mod config;
+mod config_paths;
 mod customer;
 mod delivery;
 mod documents;

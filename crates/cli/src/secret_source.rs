@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret};
 
 use crate::input::fields;
-use crate::{Failed, config, unseal_secret};
+use crate::{Failed, config_paths, unseal_secret};
 use kms::Kms;
 
 /// The mode of a file that its owner can read, and nobody can do anything else with.
@@ -44,7 +44,7 @@ impl Configured {
     /// Makes relative paths relative to `folder`.
     pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
         if let Some(file) = &mut self.file {
-            config::place_file(folder, "[seal] file", file)?;
+            config_paths::place_file(folder, "[seal] file", file)?;
         }
         self.kms.as_mut().map_or(Ok(()), |kms| kms.place(folder))
     }

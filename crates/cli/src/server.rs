@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 
+use clap::ValueEnum;
 use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
+use serde::Deserialize;
 use strongroom_attestation::TrustRoots;
 use strongroom_client::read_pem;
 use strongroom_server::http::cors::AllowedOrigins;
@@ -22,7 +24,6 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::config::LogFormat;
 use crate::{Failed, log_filter, name_lookups};
 
 /// Where a server listens.
@@ -76,6 +77,17 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failed>>) -> Resu
         .enable_all()
         .build()?
         .block_on(work)
+}
+
+/// How lines of the log are written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum LogFormat {
+    /// For people.
+    #[default]
+    Text,
+    /// An object a line.
+    Json,
 }
 
 /// Logs to standard error; never secrets, at `level` and above unless STRONGROOM_LOG says otherwise.

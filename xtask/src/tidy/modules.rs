@@ -15,6 +15,8 @@ const SERVER: &str = "server";
 /// The folders of `crates/` that are checked for import cycles.
 #[rustfmt::skip]
 const ACYCLIC: &[&str] = &[
+    "cli",
+    "pkcs11",
     "s3",
     "cloudhsm",
     "hsm-api",

@@ -84,7 +84,7 @@ pub(crate) struct Arguments {
     now: Option<String>,
     /// How lines of the log are written
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    log_format: config::LogFormat,
+    log_format: server::LogFormat,
 }
 
 fn service(text: &str) -> Result<(String, PathBuf), String> {

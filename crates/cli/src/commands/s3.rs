@@ -26,7 +26,7 @@ use tracing::Level;
 
 use self::location::{Backend, Location, read_credentials};
 use crate::output::Standard;
-use crate::{Failed, config, input, server};
+use crate::{Failed, input, server};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     domain: Vec<String>,
     /// The log format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    log_format: config::LogFormat,
+    log_format: server::LogFormat,
     /// Exit when standard input is closed, that is, together with the parent process
     #[arg(long, hide = true)]
     until_input_ends: bool,

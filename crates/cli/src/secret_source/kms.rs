@@ -18,7 +18,7 @@ use strongroom_store::replace_file;
 use super::credentials;
 use crate::input::{self, fields};
 use crate::table::printable;
-use crate::{Failed, config, documents};
+use crate::{Failed, config_paths, documents};
 
 /// What a file that cannot be opened is called: its name may be the secret itself.
 const CREDENTIALS: &str = "what [seal.kms] credentials_file names";
@@ -56,9 +56,9 @@ impl Kms {
     /// Makes relative paths relative to `folder`.
     pub(super) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
         if let Some(ca) = &mut self.ca {
-            config::place_file(folder, "[seal.kms] ca", ca)?;
+            config_paths::place_file(folder, "[seal.kms] ca", ca)?;
         }
-        config::place_file(
+        config_paths::place_file(
             folder,
             "[seal.kms] credentials_file",
             &mut self.credentials_file,
