@@ -6,6 +6,8 @@ from collections.abc import Iterator
 import pytest
 from ceremony import Ceremony
 from command_line import PASSWORD, Shell
+from cryptoki import Application, Session, Template
+from pkcs11 import Attribute, Mechanism, UserType
 
 ADMIN, USER, BOB = f"admin admin:{PASSWORD}", f"crypto-user user:{PASSWORD}", "crypto-user bob:password"
 AES = "key generate-symmetric aes --key-length-bytes 16 --label"
@@ -72,6 +74,26 @@ def shell(hsm: Ceremony) -> Iterator[Shell]:
 )
 def test_a_refusal_names_its_cause(hsm: Ceremony, user: str, command: str, cause: str) -> None:
     assert cause in hsm.answer(command, user, status=1)
+
+
+def test_wrapping_errors_name_the_restriction_of_the_key(hsm: Ceremony) -> None:
+    application = Application(hsm)
+    session = Session(application)
+    session.call("Login", UserType.USER, PASSWORD.encode())
+    restrictions: dict[bytes, Template] = {
+        b"gcm": {Attribute.ALLOWED_MECHANISMS: [Mechanism.AES_GCM]},
+        b"protective": {Attribute.UNWRAP_TEMPLATE: {Attribute.EXTRACTABLE: False}},
+    }
+    for label, restriction in restrictions.items():
+        session.import_key(bytes(16), {Attribute.TOKEN: True, Attribute.LABEL: label, **restriction})
+    application.call("Finalize", 0)
+
+    wrap = "key wrap aes-no-pad --payload-filter attr.label=shared --wrapping-filter attr.label="
+    wrapped = hsm.answer(f"{wrap}protective")["wrapped_key_data"]
+    unwrap = f"key unwrap aes-no-pad --data {wrapped} --key-type-class aes --label x --filter attr.label="
+    for command in f"{wrap}gcm", f"{unwrap}gcm":
+        assert "not among the key's allowed mechanisms" in hsm.answer(command, status=1)
+    assert "requires extractable=false:" in hsm.answer(f"{unwrap}protective", status=1)
 
 
 def test_a_refused_password_leaves_the_key_registered(hsm: Ceremony) -> None:

@@ -159,7 +159,7 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The unwrapping key needs unwrap=true"
         }
         (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, ErrorCode::MechanismInvalid) => {
-            "The key does not allow this mechanism: with an unwrap template, rsa-pkcs must be among its allowed mechanisms"
+            "The key's protection rules refuse this algorithm: for example, a key with an unwrap template must list rsa-pkcs among its allowed mechanisms"
         }
         (api::WrapKey::NUMBER | api::UnwrapKey::NUMBER, ErrorCode::MechanismParamInvalid) => {
             "Invalid IV, hash function or tag length: a key with an unwrap template needs a tag of at least 96 bits"

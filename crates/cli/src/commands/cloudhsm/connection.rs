@@ -116,7 +116,11 @@ impl Connection {
             ClientError::Refused(code) if !self.lacks_trust_anchor(code) => causes::find::<C>(code),
             _ => None,
         };
-        cause.map_or_else(|| self.explain_general(error), CommandError::new)
+        let mut explained = cause.map_or_else(|| self.explain_general(error), CommandError::new);
+        if let ClientError::Refused(code) = error {
+            explained.code = Some(code);
+        }
+        explained
     }
 
     /// Translates an error whose cause does not depend on the command.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::Serialize;
+use strongroom_hsm_api::error::ErrorCode;
 
 /// The result of a command.
 pub(super) type CommandResult = Result<Response, CommandError>;
@@ -12,7 +13,11 @@ pub(super) struct Response(String);
 
 /// An error message for the user. It never contains a secret.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct CommandError(String);
+pub(super) struct CommandError {
+    message: String,
+    /// The HSM's error code, for commands that can name a more specific cause.
+    pub(super) code: Option<ErrorCode>,
+}
 
 #[derive(Serialize)]
 struct Document<'d, T> {
@@ -39,7 +44,7 @@ impl Response {
 
     /// Returns the response of a failed command.
     pub(super) fn error(error: &CommandError) -> Self {
-        Self(serialize(1, &error.0))
+        Self(serialize(1, &error.message))
     }
 
     /// Returns the document, including its final line break.
@@ -57,13 +62,16 @@ fn serialize<T: Serialize>(error_code: u8, data: &T) -> String {
 }
 
 impl CommandError {
-    pub(super) fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
+    pub(super) fn new(message: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            code: None,
+        }
     }
 }
 
 impl fmt::Display for CommandError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.0)
+        out.write_str(&self.message)
     }
 }

@@ -179,6 +179,18 @@ fn encode(class: u64, name: &str, value: &str) -> Result<(Option<u32>, Vec<u8>),
     }
 }
 
+/// Formats an encoded attribute as the argument that sets it.
+pub(super) fn describe(number: u32, value: &[u8]) -> String {
+    let flag = FLAGS.iter().find(|(_, known, ..)| *known == number);
+    match (flag, number) {
+        (Some((name, ..)), _) => format!("{name}={}", value != [0]),
+        (None, cka::LABEL) => format!("label={}", String::from_utf8_lossy(value)),
+        (None, cka::ID) => format!("id=0x{}", hex::encode(value)),
+        (None, cka::CLASS | cka::KEY_TYPE) => "another --key-type-class".to_owned(),
+        (None, _) => format!("another value of the attribute {number:#x}"),
+    }
+}
+
 fn bit(class: u64) -> u8 {
     match class {
         class::PUBLIC_KEY => PUBLIC,

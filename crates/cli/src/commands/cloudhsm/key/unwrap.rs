@@ -2,7 +2,8 @@
 
 use clap::ValueEnum;
 use strongroom_hsm_api::application as api;
-use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::sharing::{self, Sharing};
@@ -124,17 +125,39 @@ impl UnwrapKeys {
         self.sharing.add_to(&mut template)?;
         let connection = session.crypto_user()?;
         sharing::check(connection, &template)?;
-        let unwrapping = filter::find_one(&connection.hsm, &self.filter.filter)?.handle;
+        let unwrapping = filter::find_one(&connection.hsm, &self.filter.filter)?;
         self.approval.submit(connection)?;
         let created = connection.call(&api::UnwrapKey {
             mechanism: mechanism.number,
             parameter: mechanism.parameter.clone(),
-            unwrapping,
+            unwrapping: unwrapping.handle,
             wrapped,
             template: Attributes::from_encoded(&template.encode()),
+        });
+        let created = created.map_err(|error| match error.code {
+            Some(ErrorCode::TemplateInconsistent) => {
+                template_conflict(&unwrapping, &template).unwrap_or(error)
+            }
+            _ => mechanism.explain(&unwrapping, error),
         })?;
         Response::success(&OneKey {
             key: Key::detailed(connection, &created)?,
         })
     }
+}
+
+/// Names the attributes in which `requested` contradicts the unwrap template of `key`.
+fn template_conflict(key: &api::Object, requested: &AttributeSet) -> Option<CommandError> {
+    let required = Attributes::from_encoded(&key.attributes).template(cka::UNWRAP_TEMPLATE);
+    let conflicts: Vec<_> = required
+        .iter()
+        .filter(|(number, value)| requested.get(*number).is_some_and(|other| other != *value))
+        .map(|(number, value)| template::describe(number, value))
+        .collect();
+    (!conflicts.is_empty()).then(|| {
+        CommandError::new(format!(
+            "The key's unwrap template requires {}: change the arguments to match",
+            conflicts.join(", ")
+        ))
+    })
 }

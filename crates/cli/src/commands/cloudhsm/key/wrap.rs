@@ -114,7 +114,7 @@ impl WrapKeys {
     ) -> Result<Wrapped, CommandError> {
         let connection = session.crypto_user()?;
         let payload = filter::find_one(&connection.hsm, &self.payload_filter)?.handle;
-        let wrapping = filter::find_one(&connection.hsm, &self.wrapping_filter)?.handle;
+        let wrapping = filter::find_one(&connection.hsm, &self.wrapping_filter)?;
         for approval in [&self.payload_approval, &self.wrapping_approval] {
             approvals::submit(connection, approval.as_deref())?;
         }
@@ -123,13 +123,14 @@ impl WrapKeys {
             &api::WrapKey {
                 mechanism: mechanism.number,
                 parameter: mechanism.parameter.clone(),
-                wrapping,
+                wrapping: wrapping.handle,
                 key: payload,
             },
-        )?;
+        );
+        let wrapped = wrapped.map_err(|error| mechanism.explain(&wrapping, error))?;
         Ok(Wrapped {
             payload: reference(payload),
-            wrapping: reference(wrapping),
+            wrapping: reference(wrapping.handle),
             data: wrapped.data.expose().clone(),
         })
     }

@@ -1,9 +1,13 @@
 //! The algorithms of `key wrap` and `key unwrap`, and their PKCS#11 mechanisms.
 
 use strongroom_base::hex;
+use strongroom_hsm_api::application::Object;
+use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Oaep, Parameter};
 
 use crate::commands::cloudhsm::hashes::{Hash, Mgf};
+use crate::commands::cloudhsm::response::CommandError;
 
 /// A key wrapping algorithm. `A` holds the key arguments, and `G` the IV argument of AES-GCM.
 #[derive(clap::Subcommand)]
@@ -104,6 +108,20 @@ pub(super) struct WrapMechanism<'m> {
 }
 
 impl<'m> WrapMechanism<'m> {
+    /// Names the cause of `error` if the allowed mechanisms of the wrapping `key` exclude this one.
+    pub(super) fn explain(&self, key: &Object, error: CommandError) -> CommandError {
+        let key = Attributes::from_encoded(&key.attributes);
+        match (
+            error.code,
+            key.list_contains(cka::ALLOWED_MECHANISMS, self.number),
+        ) {
+            (Some(ErrorCode::MechanismInvalid), Some(false)) => CommandError::new(
+                "This algorithm is not among the key's allowed mechanisms: choose another algorithm or key",
+            ),
+            _ => error,
+        }
+    }
+
     pub(super) fn plain(number: u32) -> Self {
         Self {
             number,
