@@ -11,8 +11,8 @@ use crate::authorization::Action;
 use crate::disclosure::Oracle;
 use crate::mechanisms::multipart::Multipart;
 
-/// The maximum number of active operations per application.
-const ACTIVE_MAX: usize = 64;
+/// The maximum number of active operations per application: one for each session of the library.
+const ACTIVE_MAX: usize = 1024;
 
 /// An active operation, with the permission that each of its parts needs.
 pub(crate) struct Operation {
@@ -49,12 +49,12 @@ impl Operations {
     /// Adds an operation and returns its id.
     ///
     /// # Errors
-    /// [`ErrorCode::OperationActive`] if too many are active, [`ErrorCode::DeviceMemory`] once the
-    /// application has used all 2^32 ids.
+    /// [`ErrorCode::DeviceMemory`] if too many are active, or the application has used all 2^32
+    /// ids.
     pub(crate) fn begin(&self, operation: Operation) -> Result<u32, ErrorCode> {
         let mut table = lock(&self.0);
         if table.active.len() >= ACTIVE_MAX {
-            return Err(ErrorCode::OperationActive);
+            return Err(ErrorCode::DeviceMemory);
         }
         let id = table.first_id.wrapping_add(table.issued);
         table.issued = table.issued.checked_add(1).ok_or(ErrorCode::DeviceMemory)?;

@@ -117,6 +117,9 @@ impl SessionState {
     fn end_login(&mut self) {
         self.refused_key = None;
         self.authenticated_key = None;
+        if let Some(search) = &mut self.search {
+            search.refresh();
+        }
         for (_, operation) in self.keyed() {
             if operation.key().is_some_and(Key::needs_login) {
                 operation.discard();
@@ -177,6 +180,33 @@ impl Session {
             }
         }
         was_active
+    }
+
+    /// Terminates the current message of the message-based operation that `flag` selects.
+    pub(crate) fn cancel_message(&self, flag: CK_FLAGS) {
+        let mut state = self.state();
+        let message: Option<&mut dyn MaybeOperation> = match flag {
+            CKF_MESSAGE_ENCRYPT => state
+                .message_encryption
+                .as_mut()
+                .map(MessageCipher::current),
+            CKF_MESSAGE_DECRYPT => state
+                .message_decryption
+                .as_mut()
+                .map(MessageCipher::current),
+            CKF_MESSAGE_SIGN => state
+                .message_signature
+                .as_mut()
+                .map(MessageSignature::current),
+            CKF_MESSAGE_VERIFY => state
+                .message_verification
+                .as_mut()
+                .map(MessageSignature::current),
+            _ => None,
+        };
+        if let Some(message) = message {
+            message.cancel(&self.slot);
+        }
     }
 
     /// Terminates all operations and destroys the session's objects.

@@ -8,8 +8,11 @@ pub(crate) mod profiles;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
-use cryptoki_sys::{CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_TOKEN_NOT_PRESENT};
-use strongroom_hsm_api::application::{self as api, Command, Greeting};
+use cryptoki_sys::{
+    CK_SLOT_ID, CKR_GENERAL_ERROR, CKR_KEY_HANDLE_INVALID, CKR_OBJECT_HANDLE_INVALID,
+    CKR_TOKEN_NOT_PRESENT,
+};
+use strongroom_hsm_api::application::{self as api, Command, Greeting, TokenState};
 use strongroom_hsm_client::{ClientError, Cluster, Hsm};
 
 use self::login_state::LoginState;
@@ -50,7 +53,11 @@ impl Slot {
     /// # Errors
     /// The HSM's error, or `CKR_DEVICE_ERROR` if it is unreachable.
     pub(crate) fn call<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply> {
-        Ok(self.hsm.call(command)?)
+        let reply = self.hsm.call(command);
+        if matches!(reply, Err(ClientError::Unreachable)) {
+            self.invalidate_greeting();
+        }
+        Ok(reply?)
     }
 
     /// Returns the HSM client, for logging in and out.
@@ -91,6 +98,30 @@ impl Slot {
         let fetched = fetched.inspect_err(|_| self.cache.remove(object))?;
         self.cache.insert(&fetched);
         Ok(fetched.attributes.into())
+    }
+
+    /// Fetches a key's current attributes.
+    ///
+    /// # Errors
+    /// `CKR_KEY_HANDLE_INVALID`.
+    pub(crate) fn key_attributes(&self, key: u64) -> Result<Arc<[u8]>> {
+        self.attributes(key).map_err(|error| match error {
+            Rv(CKR_OBJECT_HANDLE_INVALID) => Rv(CKR_KEY_HANDLE_INVALID),
+            other => other,
+        })
+    }
+
+    /// Asks the HSM for the state of its token. An older HSM reports none.
+    ///
+    /// # Errors
+    /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
+    pub(crate) fn probe(&self) -> Result<(Arc<Greeting>, Option<TokenState>)> {
+        let greeting = self.greeting()?;
+        let state = self.token_state().map_err(|_| {
+            self.invalidate_greeting();
+            Rv(CKR_TOKEN_NOT_PRESENT)
+        })?;
+        Ok((greeting, state))
     }
 
     /// Discards the cached description of the HSM.

@@ -3,7 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cryptoki_sys::{
-    CK_FLAGS, CK_RV, CK_SESSION_HANDLE, CKR_ARGUMENTS_BAD, CKR_GENERAL_ERROR, CKR_OK,
+    CK_FLAGS, CK_RV, CK_SESSION_HANDLE, CKR_ARGUMENTS_BAD, CKR_GENERAL_ERROR,
+    CKR_MECHANISM_PARAM_INVALID, CKR_OK,
 };
 
 use crate::error::{Result, Rv};
@@ -36,15 +37,39 @@ pub(super) fn terminate_on_bad_arguments(
     })
 }
 
+/// Terminates the current message after `C_*MessageNext` has rejected its arguments.
+pub(super) fn terminate_message_on_bad_arguments(
+    rv: CK_RV,
+    handle: CK_SESSION_HANDLE,
+    operation: CK_FLAGS,
+) -> CK_RV {
+    if !matches!(rv, CKR_ARGUMENTS_BAD | CKR_MECHANISM_PARAM_INVALID) {
+        return rv;
+    }
+    guarded(|| {
+        if let Ok(session) = session(handle) {
+            session.cancel_message(operation);
+        }
+        Err(Rv(rv))
+    })
+}
+
 /// Defines exported functions. `continues(session, flag)` names the active operation that bad
-/// arguments terminate.
+/// arguments terminate, and `continues_message` the one whose current message they terminate.
 macro_rules! export {
-    ($($(#[$meta:meta])* fn $name:ident($($argument:ident: $type:ty),* $(,)?) $(continues($handle:ident, $flag:expr))? { $($body:tt)* })*) => {$(
+    ($(
+        $(#[$meta:meta])*
+        fn $name:ident($($argument:ident: $type:ty),* $(,)?)
+        $(continues($handle:ident, $flag:expr))?
+        $(continues_message($session:ident, $kind:expr))?
+        { $($body:tt)* }
+    )*) => {$(
         $(#[$meta])*
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn $name($($argument: $type),*) -> CK_RV {
             let rv = guarded(|| { $($body)* });
             $(let rv = crate::ffi::macros::terminate_on_bad_arguments(rv, $handle, $flag);)?
+            $(let rv = crate::ffi::macros::terminate_message_on_bad_arguments(rv, $session, $kind);)?
             rv
         }
     )*};

@@ -5,13 +5,14 @@ mod counter_kdf;
 
 use cryptoki_sys::{
     CK_AES_CBC_ENCRYPT_DATA_PARAMS, CK_AES_CTR_PARAMS, CK_BYTE, CK_ECDH1_DERIVE_PARAMS,
-    CK_EDDSA_PARAMS, CK_GCM_PARAMS, CK_HASH_SIGN_ADDITIONAL_CONTEXT, CK_HEDGE_TYPE, CK_HKDF_PARAMS,
-    CK_KEY_DERIVATION_STRING_DATA, CK_MECHANISM, CK_MECHANISM_TYPE, CK_RSA_AES_KEY_WRAP_PARAMS,
-    CK_RSA_PKCS_MGF_TYPE, CK_RSA_PKCS_OAEP_PARAMS, CK_RSA_PKCS_PSS_PARAMS,
-    CK_SIGN_ADDITIONAL_CONTEXT, CK_ULONG, CKD_NULL, CKD_SHA1_KDF, CKD_SHA224_KDF, CKD_SHA256_KDF,
-    CKD_SHA384_KDF, CKD_SHA512_KDF, CKF_HKDF_SALT_DATA, CKF_HKDF_SALT_KEY, CKF_HKDF_SALT_NULL,
-    CKG_MGF1_SHA1, CKG_MGF1_SHA3_224, CKG_MGF1_SHA3_256, CKG_MGF1_SHA3_384, CKG_MGF1_SHA3_512,
-    CKG_MGF1_SHA224, CKG_MGF1_SHA256, CKG_MGF1_SHA384, CKG_MGF1_SHA512, CKH_DETERMINISTIC_REQUIRED,
+    CK_EDDSA_PARAMS, CK_GCM_MESSAGE_PARAMS, CK_GCM_PARAMS, CK_HASH_SIGN_ADDITIONAL_CONTEXT,
+    CK_HEDGE_TYPE, CK_HKDF_PARAMS, CK_KEY_DERIVATION_STRING_DATA, CK_MECHANISM, CK_MECHANISM_TYPE,
+    CK_RSA_AES_KEY_WRAP_PARAMS, CK_RSA_PKCS_MGF_TYPE, CK_RSA_PKCS_OAEP_PARAMS,
+    CK_RSA_PKCS_PSS_PARAMS, CK_SIGN_ADDITIONAL_CONTEXT, CK_ULONG, CKD_NULL, CKD_SHA1_KDF,
+    CKD_SHA224_KDF, CKD_SHA256_KDF, CKD_SHA384_KDF, CKD_SHA512_KDF, CKF_HKDF_SALT_DATA,
+    CKF_HKDF_SALT_KEY, CKF_HKDF_SALT_NULL, CKG_MGF1_SHA1, CKG_MGF1_SHA3_224, CKG_MGF1_SHA3_256,
+    CKG_MGF1_SHA3_384, CKG_MGF1_SHA3_512, CKG_MGF1_SHA224, CKG_MGF1_SHA256, CKG_MGF1_SHA384,
+    CKG_MGF1_SHA512, CKH_DETERMINISTIC_REQUIRED, CKH_HEDGE_PREFERRED, CKH_HEDGE_REQUIRED,
     CKR_ARGUMENTS_BAD, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID, CKZ_DATA_SPECIFIED,
 };
 use strongroom_base::Secret;
@@ -45,7 +46,11 @@ pub(crate) unsafe fn read_mechanism(raw: *const CK_MECHANISM) -> Result<Mechanis
     let is_deterministic = is_ml_dsa && raw.ulParameterLen > 0 && {
         // SAFETY: both structures that were accepted above begin with this field.
         let hedge_variant = unsafe { raw.pParameter.cast::<CK_HEDGE_TYPE>().read_unaligned() };
-        hedge_variant == CKH_DETERMINISTIC_REQUIRED
+        match hedge_variant {
+            CKH_HEDGE_PREFERRED | CKH_HEDGE_REQUIRED => false,
+            CKH_DETERMINISTIC_REQUIRED => true,
+            _ => return Err(INVALID),
+        }
     };
     let counts_segments = match info.family {
         // SAFETY: the parameter was accepted above.
@@ -61,7 +66,7 @@ pub(crate) unsafe fn read_mechanism(raw: *const CK_MECHANISM) -> Result<Mechanis
 /// Reads the mechanism of a message-based cipher, whose parameters come with each message.
 ///
 /// # Errors
-/// `CKR_ARGUMENTS_BAD` or `CKR_MECHANISM_INVALID`.
+/// `CKR_ARGUMENTS_BAD`, `CKR_MECHANISM_INVALID` or `CKR_MECHANISM_PARAM_INVALID`.
 ///
 /// # Safety
 /// `raw` is null or points to a mechanism.
@@ -69,6 +74,16 @@ pub(crate) unsafe fn read_message_mechanism(raw: *const CK_MECHANISM) -> Result<
     // SAFETY: the caller guarantees that a non-null pointer is valid.
     let raw = unsafe { raw.as_ref() }.ok_or(Rv(CKR_ARGUMENTS_BAD))?;
     let info = find(raw.mechanism).ok_or(Rv(CKR_MECHANISM_INVALID))?;
+    // Some callers pass a GCM structure here too. The messages' own parameters replace it.
+    let sizes = [
+        0,
+        size_of::<CK_GCM_MESSAGE_PARAMS>(),
+        size_of::<CK_GCM_PARAMS>(),
+        size_of::<LegacyGcmParams>(),
+    ];
+    if info.family == Family::AesGcm && !sizes.contains(&narrow(raw.ulParameterLen)?) {
+        return Err(INVALID);
+    }
     Ok(Mechanism::without_parameter(info))
 }
 
@@ -76,7 +91,7 @@ pub(crate) unsafe fn read_message_mechanism(raw: *const CK_MECHANISM) -> Result<
 /// As for [`arguments::bytes`].
 unsafe fn bytes<'a>(start: *const CK_BYTE, count: CK_ULONG) -> Result<&'a [u8]> {
     // SAFETY: forwards this function's own contract.
-    bounded(unsafe { arguments::bytes(start, count) }?)
+    bounded(unsafe { arguments::bytes(start, count) }.map_err(|_| INVALID)?)
 }
 
 fn find(number: CK_MECHANISM_TYPE) -> Option<&'static mechanism::Mechanism> {
@@ -331,7 +346,7 @@ unsafe fn hkdf<'a>(raw: &CK_MECHANISM) -> Result<Parameter<'a>> {
     Ok(Parameter::Hkdf {
         extracts: raw.bExtract != 0,
         expands: raw.bExpand != 0,
-        hash: hash(raw.prfHashMechanism)?,
+        hash: prf_hash(raw.prfHashMechanism)?,
         salt,
         salt_key,
         // SAFETY: forwards this function's own contract.
@@ -345,6 +360,12 @@ fn narrow<T: TryFrom<CK_ULONG>>(number: CK_ULONG) -> Result<T> {
 
 fn hash(number: CK_MECHANISM_TYPE) -> Result<Hash> {
     let info = find(number).filter(|info| info.family == Family::Digest);
+    info.and_then(|info| info.hash).ok_or(INVALID)
+}
+
+/// Returns the hash function of HKDF, which callers name by its digest or by its HMAC mechanism.
+fn prf_hash(number: CK_MECHANISM_TYPE) -> Result<Hash> {
+    let info = find(number).filter(|info| matches!(info.family, Family::Digest | Family::Hmac));
     info.and_then(|info| info.hash).ok_or(INVALID)
 }
 

@@ -34,8 +34,8 @@ pub(crate) fn init(
     }
     mechanism.require(required_use)?;
     let key = Key::for_use(&session.slot, key, usage, mechanism.info)?;
-    let mut cipher = CipherOperation::new(direction, mechanism, key);
-    cipher.start_if_guarded(&session.slot)?;
+    let cipher = CipherOperation::new(direction, mechanism, key);
+    cipher.check_protection(&session.slot)?;
     *session.state().cipher(direction) = Some(cipher);
     Ok(())
 }

@@ -205,8 +205,10 @@ pub(crate) fn set_pin(
         old_pin,
         logged_in.as_deref().unwrap_or(default_name(role)),
     )?;
-    // The new PIN may repeat the user name or omit it.
-    let new = Credentials::with_default_name(role, new)?;
+    // The new PIN may repeat the user name or omit it. Any other text before a colon would be lost.
+    let new = Credentials::parse(role, new, old.name).ok();
+    let new = new.filter(|new| new.name.eq_ignore_ascii_case(old.name));
+    let new = new.ok_or(Rv(CKR_PIN_INVALID))?;
     if login.is_none() {
         log_in(library, session, CKU_USER, old_pin, None)?;
     }

@@ -2,8 +2,7 @@
 //! may change them.
 
 use cryptoki_sys::{
-    CK_ULONG, CKR_ATTRIBUTE_SENSITIVE, CKR_ATTRIBUTE_TYPE_INVALID, CKR_KEY_HANDLE_INVALID,
-    CKR_KEY_INDIGESTIBLE, CKR_OBJECT_HANDLE_INVALID,
+    CK_ULONG, CKR_ATTRIBUTE_SENSITIVE, CKR_ATTRIBUTE_TYPE_INVALID, CKR_KEY_INDIGESTIBLE,
 };
 use strongroom_base::Secret;
 use strongroom_crypto::hash::Hash;
@@ -162,10 +161,7 @@ fn reveal<'s>(
 /// `CKR_KEY_HANDLE_INVALID`, or `CKR_KEY_INDIGESTIBLE` unless it is an extractable, non-sensitive
 /// secret key.
 pub(crate) fn reveal_secret(session: &Session, key: u64) -> Result<Secret<Vec<u8>>> {
-    let attributes = session.slot.attributes(key).map_err(|error| match error {
-        Rv(CKR_OBJECT_HANDLE_INVALID) => Rv(CKR_KEY_HANDLE_INVALID),
-        other => other,
-    })?;
+    let attributes = session.slot.key_attributes(key)?;
     let attributes = Attributes::from_encoded(&attributes);
     if attributes.number(cka::CLASS) != Some(class::SECRET_KEY) {
         return Err(Rv(CKR_KEY_INDIGESTIBLE));

@@ -76,23 +76,28 @@ pub(crate) fn sign(session: &Session, data: &[u8], out: &mut Output<'_>) -> Resu
 /// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn recover(session: &Session, signature: &[u8], out: &mut Output<'_>) -> Result<()> {
     let mut state = session.state();
-    step(&mut state.verify_recover, &session.slot, |operation, _| {
-        let key = operation.key.attributes();
-        if signature.len() != public_key::modulus_bytes(key) {
-            return Err(Rv(CKR_SIGNATURE_LEN_RANGE));
-        }
-        let block = public_key::recover(key, signature)?;
-        let data = match operation.mechanism.info.family {
-            Family::RsaRaw => Some(block.as_slice()),
-            _ => unpadded(&block),
-        };
-        let data = data.ok_or(Rv(CKR_SIGNATURE_INVALID))?;
-        if !out.reserve(data.len())? {
-            return Ok(Status::Active);
-        }
-        out.write(data)?;
-        Ok(Status::Finished)
-    })
+    step(
+        &mut state.verify_recover,
+        &session.slot,
+        |operation, slot| {
+            operation.key.revalidate(slot)?;
+            let key = operation.key.attributes();
+            if signature.len() != public_key::modulus_bytes(key) {
+                return Err(Rv(CKR_SIGNATURE_LEN_RANGE));
+            }
+            let block = public_key::recover(key, signature)?;
+            let data = match operation.mechanism.info.family {
+                Family::RsaRaw => Some(block.as_slice()),
+                _ => unpadded(&block),
+            };
+            let data = data.ok_or(Rv(CKR_SIGNATURE_INVALID))?;
+            if !out.reserve(data.len())? {
+                return Ok(Status::Active);
+            }
+            out.write(data)?;
+            Ok(Status::Finished)
+        },
+    )
 }
 
 /// Removes the padding `00 01 FF..FF 00`, which has at least eight `FF` bytes (RFC 8017 §9.2, step

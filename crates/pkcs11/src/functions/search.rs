@@ -39,6 +39,22 @@ pub(crate) fn next(session: &Session, out: &mut [CK_ULONG]) -> Result<usize> {
     Ok(count)
 }
 
+/// Implements C_FindObjects with a null array, which AWS CloudHSM programs use to count matches.
+///
+/// # Errors
+/// `CKR_OPERATION_NOT_INITIALIZED`.
+pub(crate) fn count(session: &Session, count_max: CK_ULONG) -> Result<usize> {
+    let mut state = session.state();
+    let search = state
+        .search
+        .as_mut()
+        .ok_or(Rv(CKR_OPERATION_NOT_INITIALIZED))?;
+    search.remaining(
+        &session.slot,
+        usize::try_from(count_max).unwrap_or(usize::MAX),
+    )
+}
+
 /// Implements C_FindObjectsFinal.
 ///
 /// # Errors

@@ -4,8 +4,9 @@
 //! active.
 
 use cryptoki_sys::{CKR_MECHANISM_PARAM_INVALID, CKR_OPERATION_ACTIVE};
+use strongroom_hsm_api::application::Purpose;
 use strongroom_hsm_api::attribute as cka;
-use strongroom_hsm_api::mechanism::{Parameter, uses};
+use strongroom_hsm_api::mechanism::{Family, Parameter, uses};
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;
@@ -60,6 +61,9 @@ pub(crate) fn key_for(
         && hash.bytes() + usize::from(salt) + 2 > public_key::modulus_bytes(key.attributes())
     {
         return Err(Rv(CKR_MECHANISM_PARAM_INVALID));
+    }
+    if mode == SignMode::Sign && matches!(mechanism.info.family, Family::Hmac | Family::AesCmac) {
+        key.check_protection(&session.slot, Purpose::Sign, mechanism)?;
     }
     Ok(key)
 }

@@ -5,7 +5,7 @@ use cryptoki_sys::{
     CK_UNAVAILABLE_INFORMATION, CK_VERSION, CKF_LOGIN_REQUIRED, CKF_REMOVABLE_DEVICE, CKF_RNG,
     CKF_SO_PIN_COUNT_LOW, CKF_SO_PIN_FINAL_TRY, CKF_SO_PIN_LOCKED, CKF_TOKEN_INITIALIZED,
     CKF_TOKEN_PRESENT, CKF_USER_PIN_COUNT_LOW, CKF_USER_PIN_FINAL_TRY, CKF_USER_PIN_INITIALIZED,
-    CKF_USER_PIN_LOCKED, CKR_MECHANISM_INVALID, CKR_TOKEN_NOT_PRESENT,
+    CKF_USER_PIN_LOCKED, CKR_MECHANISM_INVALID,
 };
 use strongroom_hsm_api::application::{
     ATTEMPTS_MAX, PASSWORD_LENGTH_MAX, PASSWORD_LENGTH_MIN, PASSWORD_LENGTH_MIN_IN_DEVELOPMENT,
@@ -28,7 +28,7 @@ pub(crate) const VERSION: CK_VERSION = CK_VERSION { major: 0, minor: 1 };
 /// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn list(library: &Library, token_present: bool, out: &mut ListOutput<'_>) -> Result<()> {
     let slots = library.slots().iter();
-    let slots = slots.filter(|slot| !token_present || slot.greeting().is_ok());
+    let slots = slots.filter(|slot| !token_present || slot.probe().is_ok());
     let ids: Vec<CK_ULONG> = slots.map(|slot| slot.id).collect();
     out.write(&ids)
 }
@@ -37,7 +37,7 @@ pub(crate) fn list(library: &Library, token_present: bool, out: &mut ListOutput<
 pub(crate) fn slot_info(slot: &Slot) -> CK_SLOT_INFO {
     // §3.2 allows only a removable slot to be empty. The flag makes applications poll, so it is
     // set only while the token is absent.
-    let flags = match slot.greeting() {
+    let flags = match slot.probe() {
         Ok(_) => CKF_TOKEN_PRESENT,
         Err(_) => CKF_REMOVABLE_DEVICE,
     };
@@ -55,11 +55,7 @@ pub(crate) fn slot_info(slot: &Slot) -> CK_SLOT_INFO {
 /// # Errors
 /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
 pub(crate) fn token_info(library: &Library, slot: &Slot) -> Result<CK_TOKEN_INFO> {
-    let greeting = slot.greeting()?;
-    let state = slot.token_state().map_err(|_| {
-        slot.invalidate_greeting();
-        Rv(CKR_TOKEN_NOT_PRESENT)
-    })?;
+    let (greeting, state) = slot.probe()?;
     let (label, is_activated, pins) = match &state {
         Some(state) => (&state.label, state.is_activated, pin_flags(state)),
         None => (&greeting.label, greeting.is_activated, 0),

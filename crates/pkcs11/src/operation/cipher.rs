@@ -79,28 +79,13 @@ impl CipherOperation {
         }
     }
 
-    /// Starts an encryption in the HSM at once if its key protection rules might refuse it, so that
-    /// the error comes from C_EncryptInit.
-    pub(crate) fn start_if_guarded(&mut self, slot: &Slot) -> Result<()> {
-        let attributes = self.key.attributes();
-        let sets = |number| attributes.flag(number) == Some(true);
-        let has = |number| attributes.get(number).is_some();
-        let decrypts = sets(cka::DECRYPT) || sets(cka::UNWRAP) && !has(cka::UNWRAP_TEMPLATE);
-        let wrapping = [
-            cka::WRAP,
-            cka::UNWRAP,
-            cka::TRUSTED,
-            cka::FORMER_WRAPPING_KEY,
-        ];
-        let is_guarded = has(cka::DERIVE_TEMPLATE) || !decrypts && wrapping.into_iter().any(sets);
-        if is_guarded
-            && self.direction == Direction::Encrypt
-            && self.processable_bytes(0).is_ok()
-            && self.prefix_bytes() == 0
-        {
-            self.hsm_operation(slot)?;
+    /// Applies [`Key::check_protection`] to the mechanisms that the HSM can start without input.
+    pub(crate) fn check_protection(&self, slot: &Slot) -> Result<()> {
+        if self.processable_bytes(0).is_err() || self.prefix_bytes() > 0 {
+            return Ok(());
         }
-        Ok(())
+        self.key
+            .check_protection(slot, self.purpose(), &self.mechanism)
     }
 
     /// Replaces the IV of a new AES-GCM encryption with a random one, and returns it.
@@ -193,6 +178,8 @@ impl CipherOperation {
 
     /// Finishes a multi-part message and writes the remaining output.
     pub(crate) fn finish(&mut self, slot: &Slot, out: &mut Output<'_>) -> Result<Status> {
+        // Refuses a single-part mechanism, as `update` does.
+        self.processable_bytes(0)?;
         let final_part = match self.final_part.take() {
             Some(final_part) => final_part,
             None => {
@@ -212,6 +199,13 @@ impl CipherOperation {
         }
         self.final_part = Some(final_part);
         fits.map(|_| Status::Active)
+    }
+
+    fn purpose(&self) -> Purpose {
+        match self.direction {
+            Direction::Encrypt => Purpose::Encrypt,
+            Direction::Decrypt => Purpose::Decrypt,
+        }
     }
 
     fn family(&self) -> Family {
@@ -267,9 +261,13 @@ impl CipherOperation {
     /// Returns the output for a complete message.
     pub(crate) fn process_all(&mut self, slot: &Slot, data: &[u8]) -> Result<Secret<Vec<u8>>> {
         if self.key.is_public() {
+            self.key.revalidate(slot)?;
             return public_key::encrypt(&self.mechanism, self.key.attributes(), data);
         }
         let encrypts = self.direction == Direction::Encrypt;
+        if !encrypts && !self.is_ciphertext_length(data.len()) {
+            return Err(Rv(CKR_ENCRYPTED_DATA_LEN_RANGE));
+        }
         let is_padded = self.family() == Family::AesCbcPad;
         let padded = (encrypts && is_padded).then(|| pad(data));
         let data = padded.as_ref().map_or(data, |padded| padded.expose());
@@ -304,6 +302,18 @@ impl CipherOperation {
         match !encrypts && is_padded {
             true => unpadded(result.data),
             false => Ok(result.data),
+        }
+    }
+
+    /// Returns whether a padded or wrapped ciphertext can have this length. The standard gives a
+    /// wrong length priority over `CKR_ENCRYPTED_DATA_INVALID`.
+    fn is_ciphertext_length(&self, length: usize) -> bool {
+        match self.family() {
+            Family::AesCbcPad => length >= BLOCK_BYTES,
+            Family::AesKeyWrap | Family::AesKeyWrapPadded => {
+                length >= BLOCK_BYTES && length.is_multiple_of(8)
+            }
+            _ => true,
         }
     }
 
@@ -365,10 +375,7 @@ impl CipherOperation {
             return Ok(operation);
         }
         let started = slot.call(&api::InitOperation {
-            purpose: match self.direction {
-                Direction::Encrypt => Purpose::Encrypt,
-                Direction::Decrypt => Purpose::Decrypt,
-            },
+            purpose: self.purpose(),
             mechanism: self.mechanism.info.number,
             parameter: self.mechanism.parameter()?,
             key: self.key.handle,

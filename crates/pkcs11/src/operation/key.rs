@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use cryptoki_sys::{
-    CKR_KEY_FUNCTION_NOT_PERMITTED, CKR_KEY_HANDLE_INVALID, CKR_MECHANISM_INVALID,
-    CKR_OBJECT_HANDLE_INVALID, CKR_USER_NOT_LOGGED_IN,
+    CKR_DEVICE_MEMORY, CKR_KEY_FUNCTION_NOT_PERMITTED, CKR_KEY_HANDLE_INVALID,
+    CKR_MECHANISM_INVALID, CKR_OPERATION_ACTIVE, CKR_USER_NOT_LOGGED_IN,
 };
+use strongroom_hsm_api::application::{self as api, Purpose};
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
-use strongroom_hsm_api::mechanism::Mechanism;
+use strongroom_hsm_api::mechanism;
 
 use crate::error::{Result, Rv};
+use crate::mechanism::Mechanism;
 use crate::slot::Slot;
 use crate::sync::lock;
 
@@ -19,6 +21,9 @@ use crate::sync::lock;
 pub(crate) struct Key {
     pub(crate) handle: u64,
     attributes: Arc<[u8]>,
+    /// The attribute that must permit the operation, such as CKA_SIGN.
+    usage: u32,
+    mechanism: &'static mechanism::Mechanism,
     /// With CKA_ALWAYS_AUTHENTICATE: whether the operation has an unused context-specific login.
     authenticated: Option<Arc<AtomicBool>>,
 }
@@ -35,40 +40,105 @@ impl Key {
         slot: &Slot,
         handle: u64,
         usage: u32,
-        mechanism: &Mechanism,
+        mechanism: &'static mechanism::Mechanism,
     ) -> Result<Self> {
         // The HSM never sees the use of a public key, so its attributes must be current.
         if let Some(attributes) = slot.cache.get(handle)
-            && let key = Self::new(handle, attributes)
+            && let key = Self::new(handle, attributes, usage, mechanism)
             && !key.is_public()
-            && key.check(slot, usage, mechanism).is_ok()
+            && key.check(slot).is_ok()
         {
             return Ok(key);
         }
-        let attributes = slot.attributes(handle).map_err(|error| match error {
-            Rv(CKR_OBJECT_HANDLE_INVALID) => Rv(CKR_KEY_HANDLE_INVALID),
-            other => other,
-        })?;
-        let key = Self::new(handle, attributes);
-        key.check(slot, usage, mechanism)?;
+        let attributes = slot.key_attributes(handle)?;
+        let key = Self::new(handle, attributes, usage, mechanism);
+        key.check(slot)?;
         Ok(key)
     }
 
-    fn new(handle: u64, attributes: Arc<[u8]>) -> Self {
+    /// Repeats the checks of `C_*Init` before a public key is used in the library, where the HSM
+    /// cannot make them. Recently cached attributes suffice, so that a use directly after `C_*Init`
+    /// needs no second round trip.
+    ///
+    /// # Errors
+    /// Those of [`Self::for_use`].
+    pub(crate) fn revalidate(&self, slot: &Slot) -> Result<()> {
+        let attributes = match slot.cache.get(self.handle) {
+            Some(attributes) => attributes,
+            None => slot.key_attributes(self.handle)?,
+        };
+        Self::new(self.handle, attributes, self.usage, self.mechanism).check(slot)
+    }
+
+    /// Asks the HSM whether its key protection rules allow an AES or MAC operation, if they might
+    /// not, so that a refusal comes from `C_*Init`. Leaves no operation active in the HSM.
+    ///
+    /// # Errors
+    /// `CKR_MECHANISM_INVALID` or `CKR_MECHANISM_PARAM_INVALID`.
+    pub(crate) fn check_protection(
+        &self,
+        slot: &Slot,
+        purpose: Purpose,
+        mechanism: &Mechanism,
+    ) -> Result<()> {
+        if !self.may_be_protected(purpose) {
+            return Ok(());
+        }
+        let started = slot.call(&api::InitOperation {
+            purpose,
+            mechanism: mechanism.info.number,
+            parameter: mechanism.parameter()?,
+            key: self.handle,
+        });
+        match started {
+            Ok(api::OperationStarted { operation }) => {
+                // If this fails, the HSM drops the operation when the application disconnects.
+                let _cancelled = slot.call(&api::CancelOperation { operation });
+                Ok(())
+            }
+            // A single-part call needs no capacity, and the HSM checks it anyway.
+            Err(Rv(CKR_DEVICE_MEMORY | CKR_OPERATION_ACTIVE)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn may_be_protected(&self, purpose: Purpose) -> bool {
+        let attributes = self.attributes();
+        let sets = |number| attributes.flag(number) == Some(true);
+        let has = |number| attributes.get(number).is_some();
+        let decrypts = sets(cka::DECRYPT) || sets(cka::UNWRAP) && !has(cka::UNWRAP_TEMPLATE);
+        let wrapping = [
+            cka::WRAP,
+            cka::UNWRAP,
+            cka::TRUSTED,
+            cka::FORMER_WRAPPING_KEY,
+        ];
+        let hides_wrapped_keys = !decrypts && wrapping.into_iter().any(sets);
+        has(cka::DERIVE_TEMPLATE) || purpose == Purpose::Encrypt && hides_wrapped_keys
+    }
+
+    fn new(
+        handle: u64,
+        attributes: Arc<[u8]>,
+        usage: u32,
+        mechanism: &'static mechanism::Mechanism,
+    ) -> Self {
         let always =
             Attributes::from_encoded(&attributes).flag(cka::ALWAYS_AUTHENTICATE) == Some(true);
         Self {
             handle,
             attributes,
+            usage,
+            mechanism,
             authenticated: always.then(Arc::default),
         }
     }
 
-    fn check(&self, slot: &Slot, usage: u32, mechanism: &Mechanism) -> Result<()> {
-        let attributes = self.attributes();
+    fn check(&self, slot: &Slot) -> Result<()> {
+        let (attributes, mechanism) = (self.attributes(), self.mechanism);
         let key_type = attributes.number(cka::KEY_TYPE);
         mechanism.check_key_type(key_type.ok_or(Rv(CKR_KEY_HANDLE_INVALID))?)?;
-        if attributes.flag(usage) != Some(true) {
+        if attributes.flag(self.usage) != Some(true) {
             return Err(Rv(CKR_KEY_FUNCTION_NOT_PERMITTED));
         }
         if attributes.list_contains(cka::ALLOWED_MECHANISMS, mechanism.number) == Some(false) {

@@ -7,9 +7,9 @@ use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;
-use crate::operation::Operation;
 use crate::operation::cipher::{CipherOperation, Direction};
 use crate::operation::key::Key;
+use crate::operation::{MaybeOperation, Operation};
 use crate::slot::Slot;
 
 /// The minimum length of the random part of an IV (SP 800-38D §8.2.2).
@@ -45,14 +45,17 @@ impl Operation for MessageCipher {
         &self.key
     }
 
-    fn cancel(self, slot: &Slot) {
-        if let Some(current) = self.current {
-            current.cancel(slot);
-        }
+    fn cancel(mut self, slot: &Slot) {
+        self.current.cancel(slot);
     }
 }
 
 impl MessageCipher {
+    /// Returns the multi-part message in progress, if any.
+    pub(crate) fn current(&mut self) -> &mut dyn MaybeOperation {
+        &mut self.current
+    }
+
     /// Creates the operation for one message, generating its IV if requested.
     pub(crate) fn new_message(
         &self,

@@ -4,9 +4,9 @@ use cryptoki_sys::CKR_OPERATION_ACTIVE;
 
 use crate::error::{Result, Rv};
 use crate::mechanism::Mechanism;
-use crate::operation::Operation;
 use crate::operation::key::Key;
 use crate::operation::signature::{SignMode, SignatureOperation};
+use crate::operation::{MaybeOperation, Operation};
 use crate::slot::Slot;
 
 /// An active message-based signing or verification, with its current multi-part message.
@@ -22,14 +22,17 @@ impl Operation for MessageSignature {
         &self.key
     }
 
-    fn cancel(self, slot: &Slot) {
-        if let Some(current) = self.current {
-            current.cancel(slot);
-        }
+    fn cancel(mut self, slot: &Slot) {
+        self.current.cancel(slot);
     }
 }
 
 impl MessageSignature {
+    /// Returns the multi-part message in progress, if any.
+    pub(crate) fn current(&mut self) -> &mut dyn MaybeOperation {
+        &mut self.current
+    }
+
     /// Creates the operation for one message.
     ///
     /// # Errors

@@ -45,6 +45,25 @@ impl Search {
         Ok(self.found.pop_front())
     }
 
+    /// Returns how many more objects match, up to `count_max`, without consuming them.
+    pub(crate) fn remaining(&mut self, slot: &Slot, count_max: usize) -> Result<usize> {
+        while self.has_more && self.found.len() < count_max {
+            self.fetch_page(slot)?;
+        }
+        Ok(self.found.len().min(count_max))
+    }
+
+    /// Discards the results that have not been returned yet, so that they are fetched again with
+    /// the application's current login.
+    pub(crate) fn refresh(&mut self) {
+        // Profile objects do not come from the HSM, and leave `last` at 0.
+        if let Some(next) = self.found.front().filter(|_| self.last != 0) {
+            self.last = next.saturating_sub(1);
+            self.has_more = true;
+            self.found.clear();
+        }
+    }
+
     fn fetch_page(&mut self, slot: &Slot) -> Result<()> {
         if !self.has_more {
             return Ok(());

@@ -222,6 +222,7 @@ impl SignatureOperation {
         }
         match self.take_input() {
             Ok(input) if self.key.is_public() => {
+                self.key.revalidate(slot)?;
                 let (key, input) = (self.key.attributes(), input.expose());
                 public_key::verify(&self.mechanism, key, input, signature)
             }

@@ -55,7 +55,7 @@ impl Slot {
 
     /// Fetches the token's state and revalidates the login. Returns `None` if the HSM predates that
     /// command.
-    pub(crate) fn token_state(&self) -> Result<Option<TokenState>> {
+    pub(super) fn token_state(&self) -> Result<Option<TokenState>> {
         let (before, logouts) = {
             let login = lock(&self.login);
             (login.clone(), self.logouts())

@@ -405,3 +405,24 @@ fn profiles_are_found_only_by_their_class() {
     assert_eq!((read, profile_id), (CKR_OK, CKP_BASELINE_PROVIDER));
     assert!(find(session, &[]).is_empty());
 }
+
+#[test]
+fn a_null_array_counts_matches_without_consuming_them() {
+    let _service = Service::start();
+    let session = user_session();
+    let keys = [(); 3].map(|()| generate_aes(session, &[]).unwrap());
+    assert_eq!(unsafe { C_FindObjectsInit(session, null_mut(), 0) }, CKR_OK);
+    let next = |out: *mut CK_OBJECT_HANDLE, count_max| {
+        let mut count = 0;
+        assert_eq!(
+            unsafe { C_FindObjects(session, out, count_max, &mut count) },
+            CKR_OK
+        );
+        count
+    };
+    assert_eq!((next(null_mut(), 2), next(null_mut(), 9)), (2, 3));
+    let mut found = [0; 3];
+    assert_eq!(next(found.as_mut_ptr(), 3), 3);
+    assert!(keys.iter().all(|key| found.contains(key)));
+    assert_eq!(next(null_mut(), 9), 0);
+}

@@ -9,6 +9,8 @@
 
 mod support;
 
+mod errors;
 mod functions;
 mod mechanisms;
 mod messages;
+mod state;

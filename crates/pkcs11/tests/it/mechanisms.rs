@@ -17,7 +17,7 @@ pub(crate) fn generate_pair(
     number: CK_MECHANISM_TYPE,
     public: &[CK_ATTRIBUTE],
 ) -> (CK_OBJECT_HANDLE, CK_OBJECT_HANDLE) {
-    let (mut public, mut private) = (public.to_vec(), [attribute(CKA_SIGN, &TRUE)]);
+    let (mut public, mut private) = (public.to_vec(), [attribute(CKA_PRIVATE, &TRUE)]);
     let mut ck_mechanism = mechanism(number, &[] as &[u8]);
     let (mut public_key, mut private_key) = (0, 0);
     let created = unsafe {
@@ -290,4 +290,33 @@ fn digests_and_random_numbers() {
         unsafe { C_SeedRandom(session, null_mut(), 1) },
         CKR_ARGUMENTS_BAD
     );
+}
+
+#[test]
+fn hkdf_takes_its_hash_from_a_digest_or_hmac_mechanism() {
+    let _service = Service::start();
+    let session = user_session();
+    let base = generate_aes(session, &[]).unwrap();
+    let [by_digest, by_hmac] = [CKM_SHA256, CKM_SHA256_HMAC].map(|prf| {
+        let parameters = CK_HKDF_PARAMS {
+            bExtract: CK_TRUE,
+            bExpand: CK_TRUE,
+            prfHashMechanism: prf,
+            ulSaltType: CKF_HKDF_SALT_NULL,
+            ..unsafe { std::mem::zeroed() }
+        };
+        let (length, mut key): (CK_ULONG, _) = (32, 0);
+        let mut template = [
+            attribute(CKA_CLASS, &CKO_SECRET_KEY),
+            attribute(CKA_KEY_TYPE, &CKK_AES),
+            attribute(CKA_VALUE_LEN, &length),
+        ];
+        let hkdf = &mut mechanism(CKM_HKDF_DERIVE, &parameters);
+        let rv = unsafe { C_DeriveKey(session, hkdf, base, template.as_mut_ptr(), 3, &mut key) };
+        assert_eq!(rv, CKR_OK);
+        let cmac = &mut mechanism(CKM_AES_CMAC, &[] as &[u8]);
+        assert_eq!(unsafe { C_SignInit(session, cmac, key) }, CKR_OK);
+        read_output(|out, size| unsafe { C_SignFinal(session, out, size) }).unwrap()
+    });
+    assert_eq!(by_digest, by_hmac);
 }

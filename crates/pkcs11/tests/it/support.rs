@@ -53,13 +53,18 @@ impl Service {
             _lock: lock,
         }
     }
+
+    /// Stops the HSM, and leaves the library initialized.
+    pub(crate) fn stop(&mut self) {
+        drop(self.input.take());
+        let _exited = self.child.wait();
+    }
 }
 
 impl Drop for Service {
     fn drop(&mut self) {
         let _maybe_finalized = unsafe { C_Finalize(null_mut()) };
-        drop(self.input.take());
-        let _exited = self.child.wait();
+        self.stop();
     }
 }
 

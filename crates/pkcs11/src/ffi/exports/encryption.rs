@@ -123,7 +123,7 @@ export! {
         length: CK_ULONG,
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
-    ) {
+    ) continues(handle, CKF_DIGEST | CKF_ENCRYPT) {
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
         dual_function::encrypt(&*session(handle)?, Companion::Digest, data.expose(), &mut out)
@@ -136,7 +136,7 @@ export! {
         length: CK_ULONG,
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
-    ) {
+    ) continues(handle, CKF_DECRYPT | CKF_DIGEST) {
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
         dual_function::decrypt(&*session(handle)?, Companion::Digest, data.expose(), &mut out)
@@ -149,7 +149,7 @@ export! {
         length: CK_ULONG,
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
-    ) {
+    ) continues(handle, CKF_SIGN | CKF_ENCRYPT) {
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
         dual_function::encrypt(&*session(handle)?, Companion::Sign, data.expose(), &mut out)
@@ -162,7 +162,7 @@ export! {
         length: CK_ULONG,
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
-    ) {
+    ) continues(handle, CKF_DECRYPT | CKF_VERIFY) {
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
         dual_function::decrypt(&*session(handle)?, Companion::Verify, data.expose(), &mut out)

@@ -2,6 +2,7 @@
 
 use cryptoki_sys::*;
 
+use crate::error::Rv;
 use crate::ffi::arguments::{bytes, output, read_template, slice_mut, value_mut};
 use crate::ffi::instance::session;
 use crate::ffi::iv_buffer::IvBuffer;
@@ -119,6 +120,10 @@ export! {
         let mechanism = from_c!(read_mechanism(mechanism))?;
         let attributes = from_c!(read_template(attributes, count))?;
         let mut out = from_c!(output(ciphertext, length))?;
+        // Checked first, because the caller could not destroy a key whose handle it never got.
+        if out.buffer.is_some() && key.is_null() {
+            return Err(Rv(CKR_ARGUMENTS_BAD));
+        }
         let created = keys::encapsulate(&session, &mechanism, public, &attributes, &mut out)?;
         if let Some(created) = created {
             *from_c!(value_mut(key))? = created;

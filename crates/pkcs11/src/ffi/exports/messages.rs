@@ -85,7 +85,7 @@ export! {
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
         flags: CK_FLAGS,
-    ) {
+    ) continues_message(handle, CKF_MESSAGE_ENCRYPT) {
         let mut parameters = from_c!(gcm(parameter, parameter_length))?;
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
@@ -174,7 +174,7 @@ export! {
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
         flags: CK_FLAGS,
-    ) {
+    ) continues_message(handle, CKF_MESSAGE_DECRYPT) {
         let mut parameters = from_c!(gcm(parameter, parameter_length))?;
         let data = copy_input(from_c!(bytes(data, length))?);
         let mut out = from_c!(output(result, result_length))?;
@@ -243,7 +243,7 @@ export! {
         length: CK_ULONG,
         result: *mut CK_BYTE,
         result_length: *mut CK_ULONG,
-    ) {
+    ) continues_message(handle, CKF_MESSAGE_SIGN) {
         reject_parameter(parameter, parameter_length)?;
         let data = copy_input(from_c!(bytes(data, length))?);
         let session = session(handle)?;
@@ -308,7 +308,7 @@ export! {
         length: CK_ULONG,
         signature: *mut CK_BYTE,
         signature_length: CK_ULONG,
-    ) {
+    ) continues_message(handle, CKF_MESSAGE_VERIFY) {
         reject_parameter(parameter, parameter_length)?;
         let data = from_c!(bytes(data, length))?;
         let session = session(handle)?;

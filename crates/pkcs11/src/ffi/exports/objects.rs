@@ -86,15 +86,19 @@ export! {
         search::init(&*session(handle)?, &attributes)
     }
 
-    /// Returns the next matching objects.
+    /// Returns the next matching objects, or only their number if `found` is null.
     fn C_FindObjects(
         handle: CK_SESSION_HANDLE,
         found: *mut CK_OBJECT_HANDLE,
         count_max: CK_ULONG,
         count: *mut CK_ULONG,
     ) {
-        let found = from_c!(slice_mut(found, count_max))?;
         let count = from_c!(value_mut(count))?;
+        if found.is_null() {
+            *count = ulong(search::count(&*session(handle)?, count_max)?);
+            return Ok(());
+        }
+        let found = from_c!(slice_mut(found, count_max))?;
         *count = ulong(search::next(&*session(handle)?, found)?);
         Ok(())
     }
