@@ -200,7 +200,8 @@ fn call<'a, C: Command<'a>>(socket: &OwnedFd, command: &C) -> C::Reply {
     });
     send(socket, &message, SendFlags::NOSIGNAL).unwrap();
     let mut reply = vec![0; MESSAGE_LENGTH_MAX];
-    let (_, length) = recv(socket, reply.as_mut_slice(), RecvFlags::empty()).unwrap();
+    let received = recv(socket, reply.as_mut_slice(), RecvFlags::empty());
+    let length = received.map_or(0, |(_, length)| length);
     if length == 0 {
         // The HSM has exited.
         std::process::exit(1);

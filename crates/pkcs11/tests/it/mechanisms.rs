@@ -296,7 +296,7 @@ fn digests_and_random_numbers() {
 fn hkdf_takes_its_hash_from_a_digest_or_hmac_mechanism() {
     let _service = Service::start();
     let session = user_session();
-    let base = generate_aes(session, &[]).unwrap();
+    let base = generate_aes(session, &[attribute(CKA_DERIVE, &TRUE)]).unwrap();
     let [by_digest, by_hmac] = [CKM_SHA256, CKM_SHA256_HMAC].map(|prf| {
         let parameters = CK_HKDF_PARAMS {
             bExtract: CK_TRUE,
@@ -310,9 +310,10 @@ fn hkdf_takes_its_hash_from_a_digest_or_hmac_mechanism() {
             attribute(CKA_CLASS, &CKO_SECRET_KEY),
             attribute(CKA_KEY_TYPE, &CKK_AES),
             attribute(CKA_VALUE_LEN, &length),
+            attribute(CKA_SIGN, &TRUE),
         ];
         let hkdf = &mut mechanism(CKM_HKDF_DERIVE, &parameters);
-        let rv = unsafe { C_DeriveKey(session, hkdf, base, template.as_mut_ptr(), 3, &mut key) };
+        let rv = unsafe { C_DeriveKey(session, hkdf, base, template.as_mut_ptr(), 4, &mut key) };
         assert_eq!(rv, CKR_OK);
         let cmac = &mut mechanism(CKM_AES_CMAC, &[] as &[u8]);
         assert_eq!(unsafe { C_SignInit(session, cmac, key) }, CKR_OK);
