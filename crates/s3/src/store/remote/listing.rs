@@ -42,6 +42,8 @@ where
         _ if max == 0 || is_aliased || options.prefix.starts_with(OWN_PREFIX) => {
             query.marker = None
         }
+        // Such a marker excludes nothing, and SeaweedFS rejects it in a listing of uploads.
+        PageMarker::Key(key) if *key < options.prefix => {}
         // S3 API, ListObjects: a marker that is a common prefix skips all keys under that prefix.
         PageMarker::Key(key) | PageMarker::Prefix(key) => {
             query.marker = Some((key.clone(), id_after))
