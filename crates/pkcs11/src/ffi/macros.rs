@@ -69,7 +69,8 @@ macro_rules! export {
         pub unsafe extern "C" fn $name($($argument: $type),*) -> CK_RV {
             let rv = guarded(|| { $($body)* });
             $(let rv = crate::ffi::macros::terminate_on_bad_arguments(rv, $handle, $flag);)?
-            $(let rv = crate::ffi::macros::terminate_message_on_bad_arguments(rv, $session, $kind);)?
+            $(let rv =
+                crate::ffi::macros::terminate_message_on_bad_arguments(rv, $session, $kind);)?
             rv
         }
     )*};

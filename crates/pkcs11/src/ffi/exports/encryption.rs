@@ -25,7 +25,9 @@ export! {
         let buffer = from_c!(IvBuffer::requested_by(mechanism));
         let mechanism = from_c!(read_mechanism(mechanism))?;
         match buffer {
-            Some(buffer) => encryption::init_with_new_iv(&session, mechanism, key, |iv| buffer.write(iv)),
+            Some(buffer) => {
+                encryption::init_with_new_iv(&session, mechanism, key, |iv| buffer.write(iv))
+            }
             None => encryption::init(&session, Direction::Encrypt, mechanism, key),
         }
     }
