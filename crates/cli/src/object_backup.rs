@@ -103,7 +103,7 @@ pub(crate) fn require_empty(folder: &Path) -> Result<(), Failed> {
         entries => entries.map_err(at(folder))?,
     };
     for entry in entries {
-        if entry?.file_name() != "lost+found" {
+        if entry?.file_name() != strongroom_store::LOST_AND_FOUND {
             let folder = folder.display();
             return Err(
                 format!("{folder} is not empty\n  stop the gateway and move it away").into(),

@@ -24,6 +24,8 @@ const FORMAT_BYTES_MAX: u64 = 256;
 const FORMAT_TITLE: &str = "strongroom-data";
 /// Marks a file that was being written when the process ended.
 const UNFINISHED: &str = ".new";
+/// Exists at the root of every ext4 volume, even an empty one.
+pub const LOST_AND_FOUND: &str = "lost+found";
 
 /// What made a folder; neither opens the other's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -194,7 +196,7 @@ impl Folder {
     pub fn clear_unused(self) -> io::Result<()> {
         for file in fs::read_dir(&self.path)? {
             let name = file?.file_name();
-            if name != FORMAT_FILE && name != LOCK_FILE {
+            if name != FORMAT_FILE && name != LOCK_FILE && name != LOST_AND_FOUND {
                 return Ok(());
             }
         }
@@ -359,9 +361,10 @@ pub fn read_file(path: &Path, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
 /// Whether the folder holds nothing, or only what is left behind when its making is cut short.
 fn is_fresh(path: &Path) -> io::Result<bool> {
     let unfinished = format!("{FORMAT_FILE}{UNFINISHED}");
+    let ignored = [LOCK_FILE, &unfinished, draft::FOLDER, LOST_AND_FOUND];
     for file in fs::read_dir(path)? {
         let name = file?.file_name();
-        if name != LOCK_FILE && name != unfinished.as_str() && name != draft::FOLDER {
+        if !ignored.iter().any(|ignored| name == *ignored) {
             return Ok(false);
         }
     }

@@ -19,8 +19,8 @@ pub use engine::{
     StoreError, VALUE_BYTES_MAX, Write,
 };
 pub use folder::{
-    FORMAT_VERSION, Folder, FolderDraft, FolderError, Kind, folder_of, make_folder, read_file,
-    replace_file,
+    FORMAT_VERSION, Folder, FolderDraft, FolderError, Kind, LOST_AND_FOUND, folder_of, make_folder,
+    read_file, replace_file,
 };
 pub use memory::Memory;
 pub use sealed::{

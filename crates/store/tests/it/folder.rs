@@ -145,3 +145,16 @@ fn check_replacing(replace: impl Fn(&Folder, &str, &[u8]) -> std::io::Result<()>
     assert!(replace(&folder, "../escape", b"").is_err());
     assert!(!folder.path().join("hsm.seal.new").exists());
 }
+
+#[test]
+fn a_freshly_formatted_volume_counts_as_empty() {
+    let volume = scratch();
+    let recovered = volume.path().join("lost+found");
+    fs::create_dir(&recovered).unwrap();
+    let folder = Folder::open_or_create(volume.path(), Kind::Server).unwrap();
+    folder.clear_unused().unwrap();
+    let draft = strongroom_store::FolderDraft::begin(volume.path()).unwrap();
+    draft.finish(Kind::Server).unwrap();
+    Folder::open(volume.path(), Kind::Server).unwrap();
+    assert!(recovered.is_dir());
+}
