@@ -110,7 +110,7 @@ pub(crate) struct Metrics {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Log {
     /// How lines are written.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "fields::keyword")]
     pub(crate) format: LogFormat,
 }
 

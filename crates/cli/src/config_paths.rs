@@ -10,6 +10,9 @@ use crate::Failed;
 pub(crate) fn place_folder(base: &Path, setting: &str, path: &mut PathBuf) -> Result<(), Failed> {
     let resolved = input::path::configured(base, path);
     *path = resolved.map_err(|reason| format!("the setting {setting}: {reason}"))?;
+    if path.as_os_str().is_empty() {
+        path.push(".");
+    }
     Ok(())
 }
 

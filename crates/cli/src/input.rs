@@ -3,24 +3,30 @@
 pub(crate) mod fields;
 
 use std::any::TypeId;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::builder::{PathBufValueParser, PossibleValuesParser, StyledStr, TypedValueParser};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, Parser};
 use http::Uri;
 use strongroom_base::input::{self, address, path};
 
+/// The commands that prompt for an unseal secret.
+const SECRET_COMMANDS: [&str; 3] = ["init", "unseal", "encrypt-secret"];
+
 /// Parses a command line. All paths may start with `~`, and all keywords are case-insensitive.
 pub(crate) fn parse_arguments<P: Parser>(
     words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<P, clap::Error> {
+    let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+    let subcommand = words.get(1).cloned().unwrap_or_default();
     let mut command = relax_command(P::command());
-    let mut matches = command.try_get_matches_from_mut(words).map_err(redact)?;
+    let matches = command.try_get_matches_from_mut(words);
+    let mut matches = matches.map_err(|error| redact(redact_stray_secret(error, &subcommand)))?;
     P::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
 }
 
@@ -84,6 +90,26 @@ fn redact(mut error: clap::Error) -> clap::Error {
     error
 }
 
+/// Withholds an unexpected argument that may be a passphrase or share.
+fn redact_stray_secret(mut error: clap::Error, subcommand: &OsStr) -> clap::Error {
+    let argument = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+    if error.kind() == ErrorKind::UnknownArgument
+        && SECRET_COMMANDS.iter().any(|name| subcommand == *name)
+        && argument.is_some_and(|argument| !argument.starts_with('-'))
+    {
+        let tip = "secrets are never arguments; enter them at the prompt, or pass a file";
+        error.insert(
+            ContextKind::InvalidArg,
+            ContextValue::String("...".to_owned()),
+        );
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![StyledStr::from(tip)]),
+        );
+    }
+    error
+}
+
 fn relax_command(command: Command) -> Command {
     command
         .mut_args(relax_argument)
@@ -96,7 +122,13 @@ fn relax_argument(argument: Arg) -> Arg {
         return argument.value_parser(PathBufValueParser::new().try_map(expand));
     }
     let takes_values = argument.get_action().takes_values();
-    argument.ignore_case(takes_values)
+    let argument = argument.ignore_case(takes_values);
+    // The default parser of booleans disregards `ignore_case`.
+    if takes_values && argument.get_value_parser().type_id() == TypeId::of::<bool>() {
+        let words = PossibleValuesParser::new(["true", "false"]);
+        return argument.value_parser(words.map(|word| word.eq_ignore_ascii_case("true")));
+    }
+    argument
 }
 
 #[cfg(test)]

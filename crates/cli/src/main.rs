@@ -16,6 +16,7 @@ mod name_lookups;
 mod object_backup;
 mod operator;
 mod output;
+mod ownership;
 mod pkcs11;
 mod progress;
 mod s3_process;
@@ -64,7 +65,7 @@ enum Command {
     Unseal(commands::unseal::Arguments),
     /// Have a running server forget its keys until it is unsealed again
     Seal(commands::seal::Arguments),
-    /// Encrypt the passphrase or shares under a key of another KMS, so that the server starts without people
+    /// Encrypt the passphrase or shares under a key of another KMS, for auto-unseal
     EncryptSecret(commands::encrypt_secret::Arguments),
     /// List, create and describe keys
     Key(commands::key::Arguments),

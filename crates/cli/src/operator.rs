@@ -53,8 +53,8 @@ impl Server {
     /// The option that means this server.
     pub(crate) fn option(&self) -> String {
         match &self.config {
-            Some(config) => format!("--config {}", config.display()),
-            None => format!("--data {}", self.data.display()),
+            Some(config) => format!("--config {}", quoted(config)),
+            None => format!("--data {}", quoted(&self.data)),
         }
     }
 
@@ -128,7 +128,11 @@ fn open(data: &Path) -> io::Result<io::Result<Conversation>> {
 
 fn no_answer(data: &Path, error: &io::Error) -> Failed {
     let data = data.display();
-    format!("no server answers for {data} ({error}); is it running?").into()
+    let remedy = match error.kind() {
+        ErrorKind::PermissionDenied => "run this command as the server's user or as root",
+        _ => "is it running?",
+    };
+    format!("no server answers for {data} ({error}); {remedy}").into()
 }
 
 /// A connection to a server.

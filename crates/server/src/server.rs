@@ -145,6 +145,11 @@ impl std::fmt::Display for StartError {
         match self {
             Self::Folder(error) => error.fmt(out),
             Self::Store(error) => error.fmt(out),
+            Self::Audit(error) if error.kind() == io::ErrorKind::PermissionDenied => write!(
+                out,
+                "the audit log could not be opened: {error}; if the server once ran as root, \
+                 use `chown -R` to return the data folder to the server's user"
+            ),
             Self::Audit(error) => write!(out, "the audit log could not be opened: {error}"),
             Self::KeyProcess(error) => write!(out, "the key process could not be started: {error}"),
             Self::Domain(error) => error.fmt(out),

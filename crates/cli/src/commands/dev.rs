@@ -25,10 +25,11 @@ use tracing::Level;
 use crate::delivery::Configured;
 use crate::ephemeral::EphemeralData;
 use crate::key_sets::KeySets;
+use crate::operator::quoted;
 use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::{Failed, config, input, pkcs11, seed, server};
+use crate::{Failed, config, input, ownership, pkcs11, seed, server};
 
 const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
@@ -119,6 +120,8 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let (faults, now) = (faults.transpose()?, arguments.now.as_deref());
     let development = Development::new(&env, faults.as_ref(), now)?;
     let development = development.with_seed(seed::read(&arguments.seed)?);
+    check_encoding(arguments, data)?;
+    ownership::warn_if_foreign(data);
     let folder = Folder::open_or_create(data, Kind::Dev)?;
     let key = key_file(&folder, &env)?;
     let delivery = delivery(arguments, &env)?;
@@ -166,6 +169,18 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         announce(arguments, addresses, &variables, &path)
     })
     .await
+}
+
+/// Reports a data path that is not UTF-8, which neither JSON nor `pkcs11.toml` can represent.
+fn check_encoding(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
+    const PROBLEM: &str = "the path of the data folder is not UTF-8; choose another with --data";
+    if arguments.json && data.to_str().is_none() {
+        return Err(PROBLEM.into());
+    }
+    if std::path::absolute(data).is_ok_and(|path| path.to_str().is_none()) {
+        tracing::warn!("PKCS#11 programs cannot use this server: {PROBLEM}");
+    }
+    Ok(())
 }
 
 /// The services and their sockets: those that were named, and S3.
@@ -278,12 +293,12 @@ fn announce(
         writeln!(
             out,
             "\nIn another shell (or `. {}`):\n{variables}",
-            path.display()
+            quoted(path)
         )?;
         writeln!(
             out,
             "For PKCS#11 programs (or `. {}`):\n{}",
-            path.with_file_name(pkcs11::ENV_FILE).display(),
+            quoted(&path.with_file_name(pkcs11::ENV_FILE)),
             pkcs11::variables(path.parent().unwrap_or(path))?
         )?;
     }

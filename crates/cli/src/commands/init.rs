@@ -18,6 +18,7 @@ use crate::unseal_secret::is_fragile;
 use crate::{Failed, config, operator, output, server, terminal};
 
 const PASSPHRASE_BYTES_MIN: usize = 12;
+const PASSPHRASE_BYTES_MAX: usize = 1024;
 /// More than the most shares and an access key take as text.
 const SECRETS_BYTES_MAX: usize = 64 * 1024;
 
@@ -148,6 +149,9 @@ fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
     }
     if first.expose().len() < PASSPHRASE_BYTES_MIN {
         return Err(format!("a passphrase needs at least {PASSPHRASE_BYTES_MIN} bytes").into());
+    }
+    if first.expose().len() > PASSPHRASE_BYTES_MAX {
+        return Err(format!("a passphrase can have at most {PASSPHRASE_BYTES_MAX} bytes").into());
     }
     if file.is_none() && !first.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
         return Err("the two passphrases differ; nothing was made".into());

@@ -26,7 +26,7 @@ use crate::key_sets::KeySets;
 use crate::secret_source::errand::ByErrand;
 use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
-use crate::{Failed, config, operator, output, server};
+use crate::{Failed, config, operator, output, ownership, server};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
 const HSM_FOLDER: &str = "hsm";
@@ -42,6 +42,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
     server::start_logging(config.log.format, Level::INFO);
+    ownership::warn_if_foreign(&config.data);
     server::block_on(start(&arguments.config, config))
 }
 

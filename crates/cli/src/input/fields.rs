@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use serde::de::{Error, Unexpected, Visitor};
+use serde::de::{DeserializeOwned, Error, IntoDeserializer, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer};
 use strongroom_base::input::{self, address};
 
@@ -55,6 +55,13 @@ pub(crate) fn trimmed_list<'de, D: Deserializer<'de>>(field: D) -> Result<Vec<St
         .iter()
         .map(|text| input::trim(text).to_owned())
         .collect())
+}
+
+/// Reads a variant of a lower-case enum, written in either case.
+pub(crate) fn keyword<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    field: D,
+) -> Result<T, D::Error> {
+    T::deserialize(trimmed(field)?.to_ascii_lowercase().into_deserializer())
 }
 
 /// Reads an optional string; a blank one counts as absent.

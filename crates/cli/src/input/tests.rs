@@ -54,6 +54,28 @@ fn refused_urls_and_file_names_are_not_quoted() {
     }
 }
 
+#[test]
+fn a_secret_given_as_an_argument_is_not_quoted() {
+    for command in SECRET_COMMANDS {
+        let error = parse_arguments::<crate::Arguments>(["strongroom", command, "hunter2"]);
+        let error = error.err().unwrap().to_string();
+        assert!(!error.contains("hunter2"), "{error}");
+        assert!(error.contains("at the prompt"), "{error}");
+    }
+}
+
+#[test]
+fn booleans_are_case_insensitive() {
+    for (word, expected) in [("False", Some(false)), ("TRUE", Some(true)), ("2", None)] {
+        let flag = Arg::new("flag").value_parser(clap::value_parser!(bool));
+        let matches = relax_command(Command::new("test").arg(flag))
+            .try_get_matches_from(["test", word])
+            .ok();
+        let value = matches.and_then(|matches| matches.get_one::<bool>("flag").copied());
+        assert_eq!(value, expected, "{word}");
+    }
+}
+
 proptest! {
     #[test]
     fn no_input_causes_a_panic(text in r#"(srshare1-|2030-01-31)?([0-9a-fTZ:/@\[\]"~ \n+-]|\PC){0,99}"#) {

@@ -6,10 +6,10 @@ use strongroom_hsm::share::{TEXT_DIGITS, UnsealShare};
 
 /// The prefix of a share, without punctuation.
 const PREFIX: &str = "srshare1";
-/// This many hexadecimal digits in a row are a damaged share rather than a label.
+/// In a text without a valid share, this many hexadecimal digits in a row are a damaged share.
 const DAMAGED_DIGITS_MIN: usize = 32;
-/// The same after a valid share, which notes with ids or hashes often follow.
-const DAMAGED_DIGITS_AFTER_SHARE_MIN: usize = TEXT_DIGITS * 3 / 4;
+/// The same beside a valid share, where notes often contain ids or hashes.
+const DAMAGED_DIGITS_BESIDE_SHARE_MIN: usize = TEXT_DIGITS * 3 / 4;
 /// Text as long as a share with at most this many non-hexadecimal characters is a mistyped share.
 const TYPOS_MAX: usize = 3;
 
@@ -36,6 +36,13 @@ impl Error {
 
 /// Returns all shares in `text`; there is at least one.
 pub(crate) fn parse(text: &str) -> Result<Vec<UnsealShare>, Error> {
+    scan(text, DAMAGED_DIGITS_BESIDE_SHARE_MIN).or_else(|error| match error {
+        Error::Missing => scan(text, DAMAGED_DIGITS_MIN),
+        Error::Incomplete(_) | Error::Damaged(_) => Err(error),
+    })
+}
+
+fn scan(text: &str, damaged_digits: usize) -> Result<Vec<UnsealShare>, Error> {
     let (characters, lines) = alphanumerics(text);
     let characters = characters.expose();
     let mut shares = Vec::new();
@@ -50,11 +57,6 @@ pub(crate) fn parse(text: &str) -> Result<Vec<UnsealShare>, Error> {
         }
         let is_digit = rest.starts_with(|first: char| first.is_ascii_hexdigit());
         stray_digits = if is_digit { stray_digits + 1 } else { 0 };
-        let damaged_digits = if shares.is_empty() {
-            DAMAGED_DIGITS_MIN
-        } else {
-            DAMAGED_DIGITS_AFTER_SHARE_MIN
-        };
         if rest.starts_with(PREFIX) || stray_digits == damaged_digits {
             let is_incomplete = stray_digits + body.len() < TEXT_DIGITS
                 && body.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -25,6 +25,7 @@ fn shares_are_read_however_they_were_saved() {
     for text in [
         format!("{one}\n{other}"),
         format!("{one}, {other}"),
+        format!("Ticket 550e8400-e29b-41d4-a716-446655440000\n{one}\n{other}"),
         format!("Share 1: “{one}”\rShare 2: `{}`", other.replace('-', "–")),
         format!("> {}=\r\n> {}\r\n{other}", &one[..70], &one[70..]),
         format!("Share 1: {}\n{}", &one[9..], &other[9..]),

@@ -1,8 +1,10 @@
 //! What new users try first: health probes, other AWS services, and pasted input.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Stdio};
 
 use http::Method;
@@ -235,4 +237,36 @@ fn the_s3_gateway_names_the_service_that_it_lacks() {
     gateway.wait().unwrap();
     assert_eq!(reply.error(), "UnsupportedService");
     assert!(reply.text().contains("'kms'"), "{}", reply.text());
+}
+
+#[test]
+fn settings_take_keywords_in_any_case_and_an_empty_data_path() {
+    let (folder, _) = scratch();
+    let text = "data = ''\n[log]\nformat = 'JSON'\n";
+    fs::write(folder.path().join("c.toml"), text).unwrap();
+    let user = program().within(folder.path());
+    let error = user.run(["status", "--config", "c.toml"]).failed();
+    assert!(error.contains("no server answers for ."), "{error}");
+}
+
+#[test]
+fn init_names_the_longest_passphrase() {
+    let (folder, _) = scratch();
+    fs::write(folder.path().join("c.toml"), "data = 'data'").unwrap();
+    fs::write(folder.path().join("long"), "a".repeat(1025)).unwrap();
+    let words = "init --config c.toml --passphrase-file long".split(' ');
+    let error = program().within(folder.path()).run(words).failed();
+    assert!(error.contains("at most 1024 bytes"), "{error}");
+}
+
+#[test]
+fn dev_refuses_a_path_that_json_cannot_represent() {
+    let (folder, _) = scratch();
+    let data = folder.path().join(OsStr::from_bytes(b"d\xff"));
+    let words = ["dev", "--json", "--listen", "0", "--data"].map(OsStr::new);
+    let error = program()
+        .run(words.into_iter().chain([data.as_os_str()]))
+        .failed();
+    assert!(error.contains("not UTF-8"), "{error}");
+    assert!(!data.exists());
 }
