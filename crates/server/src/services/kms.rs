@@ -134,7 +134,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetKeyLastUsage",
-        "After a crash, uses of the last half minute may be missing.",
+        "After a crash, uses of the last half minute may be missing. So may uses while more than 65,536 keys await recording.",
     ),
     (
         "ListKeys",

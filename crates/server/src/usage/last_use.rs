@@ -2,6 +2,7 @@
 //! must never wait for this; so a crash loses what was noted since.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::owner_event_id;
@@ -31,6 +32,8 @@ const KEYS_PER_COMMIT: usize = 64;
 pub(crate) struct LastUses {
     keys: Sharded<KeyName, KeyUsageRecord>,
     flushed: Mutex<Option<Instant>>,
+    /// Uses that exceeded `KEYS_MAX` since the last flush.
+    dropped: AtomicU64,
 }
 
 /// A call that used keys.
@@ -88,7 +91,7 @@ impl LastUses {
         } else if shard.len() < KEYS_MAX / SHARDS {
             shard.insert(key.clone(), used.to_record());
         } else {
-            tracing::warn!(request_id = used.request_id, key = %key.arn(), "too many keys are in use to note this use");
+            self.dropped.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -142,6 +145,10 @@ pub(crate) async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), F
 
 /// Brings all last uses to the store. Those of keys that are gone are dropped.
 pub(crate) async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    let count = uses.dropped.swap(0, Ordering::Relaxed);
+    if count > 0 {
+        tracing::warn!(count, "too many keys are in use to record each last use");
+    }
     for page in uses.keys.all().chunks(KEYS_PER_COMMIT) {
         match store(state, uses, page).await {
             // A key was changed meanwhile: it must not keep the others back.
