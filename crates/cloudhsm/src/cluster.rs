@@ -62,11 +62,7 @@ impl ClusterKeys {
     /// Derives the keys of a cluster from its root key.
     pub(crate) fn derive(lineage: [u8; 16], root: &Secret<[u8; 32]>) -> Option<Self> {
         let root = HmacSha256::new(root.expose());
-        let derive_key = |label: &[u8]| {
-            let mut key = Secret::<[u8; 32]>::zeroed();
-            kdf::kbkdf(&root, label, &[&lineage], key.expose_mut());
-            key
-        };
+        let derive_key = |label: &[u8]| kdf::derive_key(&root, label, &[&lineage]);
         Some(Self {
             lineage,
             records: SealingKey::new(&derive_key(b"strongroom hsm records v1")),
@@ -88,22 +84,15 @@ impl ClusterKeys {
 /// Derives the TLS key, so that all HSMs of the cluster have the same one without storing it.
 fn identity(root: &HmacSha256, lineage: &[u8; 16]) -> Option<EcKeyPair> {
     (0..SCALAR_ATTEMPTS_MAX).find_map(|attempt| {
-        let mut scalar = Secret::<[u8; 32]>::zeroed();
         let label = b"strongroom hsm identity v1";
-        kdf::kbkdf(root, label, &[lineage, &[attempt]], scalar.expose_mut());
+        let scalar = kdf::derive_key(root, label, &[lineage, &[attempt]]);
         ec::from_number(Curve::P256, scalar.expose()).ok()
     })
 }
 
 fn key_encryption_key(domain: &Domain, lineage: &[u8; 16]) -> SealingKey {
     let clusters = HmacSha256::new(domain.derived(b"strongroom hsm clusters v1").expose());
-    let mut key = Secret::<[u8; 32]>::zeroed();
-    kdf::kbkdf(
-        &clusters,
-        b"strongroom hsm cluster v1",
-        &[lineage],
-        key.expose_mut(),
-    );
+    let key = kdf::derive_key(&clusters, b"strongroom hsm cluster v1", &[lineage]);
     SealingKey::new(&key)
 }
 

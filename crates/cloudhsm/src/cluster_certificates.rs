@@ -75,8 +75,7 @@ impl Ca {
     fn derive(domain: &Domain, label: &[u8], common_name: &str) -> Option<Self> {
         let base = HmacSha256::new(domain.derived(label).expose());
         let key = (0..SCALAR_ATTEMPTS_MAX).find_map(|attempt| {
-            let mut number = Secret::<[u8; 32]>::zeroed();
-            kdf::kbkdf(&base, label, &[&[attempt]], number.expose_mut());
+            let number = kdf::derive_key(&base, label, &[&[attempt]]);
             ec::from_number(Curve::P256, number.expose()).ok()
         })?;
         Some(Self {

@@ -44,9 +44,7 @@ impl SealingKey {
     }
 
     fn derive_key(&self, salt: &[u8; SALT_LENGTH]) -> Secret<[u8; 32]> {
-        let mut key = Secret::zeroed();
-        kdf::kbkdf(&self.0, LABEL, &[salt], key.expose_mut());
-        key
+        kdf::derive_key(&self.0, LABEL, &[salt])
     }
 }
 

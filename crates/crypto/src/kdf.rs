@@ -8,7 +8,7 @@ mod kbkdf;
 pub use argon2id::{Argon2Block, Argon2Costs, Argon2Error, argon2id};
 pub use chosen::{Prf, expand, extract, x963};
 pub use hkdf::hkdf_sha512;
-pub use kbkdf::{Kbkdf512, kbkdf};
+pub use kbkdf::{Kbkdf512, derive_key, kbkdf};
 
 #[cfg(test)]
 mod tests;

@@ -427,9 +427,7 @@ impl SealedStore {
     }
 
     fn derive(&self, label: &[u8], salt: &[u8]) -> Secret<[u8; 32]> {
-        let mut key = Secret::zeroed();
-        kdf::kbkdf(&self.seal, label, &[salt], key.expose_mut());
-        key
+        kdf::derive_key(&self.seal, label, &[salt])
     }
 }
 

@@ -21,6 +21,13 @@ pub fn kbkdf(key: &HmacSha256, label: &[u8], context: &[&[u8]], out: &mut [u8]) 
     counter_mode(key, &fixed, out);
 }
 
+/// Derives a 256-bit key with [`kbkdf`].
+pub fn derive_key(key: &HmacSha256, label: &[u8], context: &[&[u8]]) -> Secret<[u8; 32]> {
+    let mut derived = Secret::<[u8; 32]>::zeroed();
+    kbkdf(key, label, context, derived.expose_mut());
+    derived
+}
+
 /// The KDF over fixed input data of any form, as the NIST CAVP vectors state it.
 pub(crate) fn counter_mode(key: &HmacSha256, fixed: &[u8], out: &mut [u8]) {
     let mut block = Secret::<[u8; TAG_BYTES]>::zeroed();

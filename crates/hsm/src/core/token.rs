@@ -61,7 +61,5 @@ fn wrapping_key(
     domain_key: &strongroom_crypto::hmac::HmacSha256,
     salt: &[u8; SALT_LENGTH],
 ) -> Secret<[u8; 32]> {
-    let mut key = Secret::zeroed();
-    kdf::kbkdf(domain_key, LABEL, &[salt], key.expose_mut());
-    key
+    kdf::derive_key(domain_key, LABEL, &[salt])
 }

@@ -168,9 +168,7 @@ impl Domain {
 
     /// A key derived from the root key for one purpose.
     pub fn derived(&self, label: &[u8]) -> Secret<[u8; 32]> {
-        let mut key = Secret::zeroed();
-        kdf::kbkdf(&self.root_kdf, label, &[&self.id], key.expose_mut());
-        key
+        kdf::derive_key(&self.root_kdf, label, &[&self.id])
     }
 
     /// The ring in plaintext, to be sealed: current epoch, count, then epoch and key each.

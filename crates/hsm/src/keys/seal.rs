@@ -294,14 +294,11 @@ impl Seal {
     }
 
     fn key_encryption_key(&self, secret: &[u8]) -> Secret<[u8; 32]> {
-        let mut key = Secret::zeroed();
-        kdf::kbkdf(
+        kdf::derive_key(
             &HmacSha256::new(secret),
             b"strongroom seal v1",
             &[&[self.kind().number()], &self.domain],
-            key.expose_mut(),
-        );
-        key
+        )
     }
 
     /// The domain that it seals.
@@ -412,14 +409,11 @@ fn hash_passphrase(
 }
 
 fn ring_key(root: &Secret<[u8; 32]>, salt: &[u8; RING_SALT_LENGTH]) -> Secret<[u8; 32]> {
-    let mut key = Secret::zeroed();
-    kdf::kbkdf(
+    kdf::derive_key(
         &HmacSha256::new(root.expose()),
         b"strongroom ring v1",
         &[salt],
-        key.expose_mut(),
-    );
-    key
+    )
 }
 
 /// The bytes of the file.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_crypto::aead::{self, KEY_BYTES, NONCE_BYTES, TAG_BYTES};
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_crypto::kdf::kbkdf;
+use strongroom_crypto::kdf::derive_key;
 
 use super::encoding::{Reader, write_prefixed};
 use super::{ContentKey, Corrupt};
@@ -149,9 +149,7 @@ impl Envelope {
     }
 
     fn key(&self, wrapping: &WrappingKey) -> Secret<[u8; KEY_BYTES]> {
-        let (wrapping, mut key) = (HmacSha256::new(wrapping.expose()), Secret::zeroed());
-        kbkdf(&wrapping, LABEL, &[&self.id], key.expose_mut());
-        key
+        derive_key(&HmacSha256::new(wrapping.expose()), LABEL, &[&self.id])
     }
 
     /// Serializes every field except the content key.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_crypto::aead::{Cipher, KEY_BYTES, NONCE_BYTES, TAG_BYTES};
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_crypto::kdf::kbkdf;
+use strongroom_crypto::kdf::derive_key;
 
 use super::Corrupt;
 
@@ -103,9 +103,9 @@ pub(super) struct PieceKey(Cipher);
 
 impl PieceKey {
     pub(super) fn new(content: &Secret<[u8; 32]>, piece: Piece, salt: &[u8; SALT_BYTES]) -> Self {
-        let (content, mut key) = (HmacSha256::new(content.expose()), Secret::zeroed());
+        let content = HmacSha256::new(content.expose());
         let bound: [&[u8]; 2] = [&piece.number().to_be_bytes(), salt];
-        kbkdf(&content, PIECE_LABEL, &bound, key.expose_mut());
+        let key = derive_key(&content, PIECE_LABEL, &bound);
         Self(Cipher::new(key.expose()))
     }
 

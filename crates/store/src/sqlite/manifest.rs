@@ -15,7 +15,7 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::aead::{Cipher, NONCE_BYTES, TAG_BYTES};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
-use strongroom_crypto::kdf::kbkdf;
+use strongroom_crypto::kdf::derive_key;
 
 use crate::anchor::{Identity, Root, Rooted};
 use crate::folder::{begin_file, unfinished};
@@ -183,8 +183,7 @@ fn state_of(totals: &Totals, statement: &[u8]) -> [u8; STATE_BYTES] {
 }
 
 fn cipher(key: &HmacSha256, salt: &[u8]) -> Cipher {
-    let mut derived = Secret::<[u8; 32]>::zeroed();
-    kbkdf(key, LABEL, &[salt], derived.expose_mut());
+    let derived = derive_key(key, LABEL, &[salt]);
     Cipher::new(derived.expose())
 }
 
