@@ -9,6 +9,7 @@ pub mod error;
 pub mod iam;
 pub mod json;
 pub mod kms;
+pub mod pem;
 pub mod query;
 pub mod s3;
 pub mod shape;

@@ -5,9 +5,8 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use strongroom_audit::log::checkpoint_key_id;
+use strongroom_aws::pem;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{GenerateKey, GetPublicKey};
@@ -213,26 +212,10 @@ fn publish(keys: &[Stored<AuditKeyRecord>], log: &Path) -> io::Result<()> {
     let keys = keys.iter().map(|stored| &stored.record);
     for key in keys.filter(|key| key.signs == AuditKeyUse::Checkpoints) {
         let name = format!("{}.pem", hex::encode(&key.id));
-        let pem = pem(&key.public);
+        let pem = pem::encode(pem::PUBLIC_KEY, &key.public);
         if std::fs::read(folder.join(&name)).ok().as_deref() != Some(pem.as_bytes()) {
             replace_file(&folder, &name, pem.as_bytes())?;
         }
     }
     Ok(())
-}
-
-/// RFC 7468 §13.
-fn pem(spki: &[u8]) -> String {
-    const LINE: usize = 64;
-    let mut text = String::from("-----BEGIN PUBLIC KEY-----\n");
-    let encoded = STANDARD.encode(spki);
-    let mut rest = encoded.as_str();
-    while !rest.is_empty() {
-        let (line, after) = rest.split_at_checked(LINE).unwrap_or((rest, ""));
-        text.push_str(line);
-        text.push('\n');
-        rest = after;
-    }
-    text.push_str("-----END PUBLIC KEY-----\n");
-    text
 }

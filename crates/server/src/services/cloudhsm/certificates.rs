@@ -1,39 +1,23 @@
 //! PEM encoding, and validation of the certificates passed to InitializeCluster.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use strongroom_aws::error::Refusal;
+use strongroom_aws::pem;
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_crypto::certificate::Certificate;
 use strongroom_crypto::der::NotDer;
 
 use super::invalid;
 
-/// RFC 7468 §2.
-const LINE: usize = 64;
-/// The PEM label of a certificate.
-const CERTIFICATE: &str = "CERTIFICATE";
-/// The PEM label of a certificate signing request (RFC 7468 §7).
-const REQUEST: &str = "CERTIFICATE REQUEST";
-
 /// Encodes a certificate in PEM.
 pub(crate) fn certificate(der: &[u8]) -> String {
-    pem(CERTIFICATE, der)
+    pem::encode(pem::CERTIFICATE, der)
 }
 
 /// Encodes a certificate signing request in PEM.
 pub(super) fn request(der: &[u8]) -> String {
-    pem(REQUEST, der)
-}
-
-fn pem(label: &str, der: &[u8]) -> String {
-    let text = STANDARD.encode(der);
-    let lines = text.as_bytes().chunks(LINE);
-    let lines = lines.map(|line| String::from_utf8_lossy(line).into_owned() + "\n");
-    let text: String = lines.collect();
-    format!("-----BEGIN {label}-----\n{text}-----END {label}-----\n")
+    pem::encode(pem::CERTIFICATE_REQUEST, der)
 }
 
 /// A cluster certificate and its trust anchor, in DER.

@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject;
+use strongroom_aws::pem;
 use strongroom_crypto::der::{self, NotDer, Reader};
 use strongroom_crypto::rsa_public_key::{fingerprint, pkcs1_of_spki, spki_of_pkcs1};
 
@@ -13,8 +14,6 @@ const MODULUS_BITS_MIN: usize = 2048;
 /// What OpenSSH reads, too.
 const MODULUS_BITS_MAX: usize = 16384;
 const ALGORITHM: &str = "ssh-rsa";
-/// The letters of a line of PEM.
-const LINE_LENGTH: usize = 64;
 
 /// The DER RSAPublicKey of a key in either form; `None` of anything else, and of a key that is too short or long.
 pub(super) fn read(body: &str) -> Option<Vec<u8>> {
@@ -43,15 +42,7 @@ pub(super) fn in_ssh(pkcs1: &[u8]) -> Result<String, NotDer> {
 
 /// PEM of a DER RSAPublicKey.
 pub(super) fn in_pem(pkcs1: &[u8]) -> String {
-    let mut pem = String::from("-----BEGIN PUBLIC KEY-----\n");
-    for (index, letter) in STANDARD.encode(spki_of_pkcs1(pkcs1)).chars().enumerate() {
-        if index > 0 && index.is_multiple_of(LINE_LENGTH) {
-            pem.push('\n');
-        }
-        pem.push(letter);
-    }
-    pem.push_str("\n-----END PUBLIC KEY-----\n");
-    pem
+    pem::encode(pem::PUBLIC_KEY, &spki_of_pkcs1(pkcs1))
 }
 
 /// IAM API, SSHPublicKey, Fingerprint: MD5, as `ssh-keygen -l -E md5` writes it.
