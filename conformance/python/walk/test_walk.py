@@ -25,9 +25,9 @@ SERVICES = {
 
 def served(title: str) -> list[str]:
     """Returns the operations that the API reference lists as served."""
-    sections = (ROOT / "docs/reference/api.md").read_text().split("\n## ")
-    [section] = (section for section in sections if section.startswith(title))
-    return re.findall(r"^\| (\w+) \| served \|", section, re.MULTILINE)
+    pages = (path.read_text() for path in (ROOT / "docs/reference/api").iterdir())
+    [page] = (page for page in pages if page.startswith(f"# {title}"))
+    return re.findall(r"^\| (\w+) \| served \|", page, re.MULTILINE)
 
 
 @pytest.fixture(scope="module")

@@ -1,58 +1,139 @@
-//! The page `docs/reference/api.md`, written from the table of operations: what is served, to whom, and
-//! where it differs from AWS.
+//! Generates the API reference in `docs/reference` from the tables of operations: an index, and a
+//! page for each service.
 
-use std::fmt::Write;
+use strongroom_aws::s3::Executor;
+use strongroom_aws::s3::operation::{Level, ROUTES, Route};
 
-use super::{operations, services};
+use super::{operations, s3, services};
 use crate::operation::{AuditClass, Op, ResourceKind, Service};
 
-const HEAD: &str = "\
-# The API
+const INDEX_HEAD: &str = "\
+# API reference
 
-Every operation that Strongroom knows, the permissions it needs, and where it differs from AWS. Requests, replies, limits
-and errors are otherwise those of AWS.
+Each page lists the operations that Strongroom implements for one service, the permissions that they need, and their
+differences from AWS. Requests, responses, limits and errors are otherwise those of AWS. An operation that is not listed
+fails with an error that clients do not retry.
 
-*Audited as* is `change`, `use` (cryptography) or `read`. The record of a change is stored together with the change;
-all others are written before the reply leaves.
-
-This page is generated from the table of operations. Do not edit it:
-`cargo run -p strongroom-server --example api_reference > docs/reference/api.md`
+| Service | Supported operations |
+|---|---|
 ";
 
-/// The page, in Markdown.
-pub fn page() -> String {
-    let mut page = HEAD.to_owned();
-    for service in services() {
-        // Writing to a String cannot fail.
-        let _ = write_service(&mut page, service);
-    }
-    page
+const INDEX_FOOT: &str = "
+## Audit classes
+
+| Class | Operations | When the record is written |
+|---|---|---|
+| `change` | change stored state | in the same commit as the change |
+| `use` | use a key | before the response is sent |
+| `read` | all others, except S3 object calls | before the response is sent |
+| `data` | S3 object calls | only if a trail [selects data events](../operations/audit.md#log-s3-data-events) |
+
+These pages are generated. To update them, run `cargo run -p strongroom-server --example api_reference docs/reference`.
+";
+
+const TABLE_HEAD: &str = "\
+| Operation | State | Permissions | Resource | [Audit class](../api.md#audit-classes) | Differences from AWS |
+|---|---|---|---|---|---|
+";
+
+const S3_FOOT: &str = "
+For object calls, [S3 requests](../s3-requests.md) lists the dependent permissions and the input that is refused.
+";
+
+/// A page of the reference.
+pub struct Page {
+    /// The path below `docs/reference`.
+    pub path: String,
+    /// The content in Markdown.
+    pub text: String,
 }
 
-fn write_service(page: &mut String, service: &Service) -> std::fmt::Result {
-    let mut rows: Vec<&Op> = operations().filter(|op| op.service == service).collect();
-    rows.sort_by_key(|op| op.name);
-    let served = rows.iter().filter(|op| is_served(op)).count();
-    let all = rows.len();
-    writeln!(page, "\n## {} ({served} of {all} served)\n", service.title)?;
-    writeln!(
-        page,
-        "| operation | state | permissions | for | audited as | differences from AWS |"
-    )?;
-    writeln!(page, "|---|---|---|---|---|---|")?;
-    for op in rows {
-        let state = if is_served(op) { "served" } else { "refused" };
-        writeln!(
-            page,
-            "| {} | {state} | {} | {} | {} | {} |",
-            op.name,
-            op.actions.join(", "),
-            resource(op.resource),
-            class(op.audit),
-            differences(op)
-        )?;
+/// A row of a service's table.
+struct Entry {
+    name: &'static str,
+    is_supported: bool,
+    actions: Vec<&'static str>,
+    resource: &'static str,
+    audit: &'static str,
+    differences: &'static str,
+}
+
+/// Returns the page of each service, and the index.
+pub fn pages() -> Vec<Page> {
+    let mut index = INDEX_HEAD.to_owned();
+    let mut pages = Vec::new();
+    for service in services() {
+        let entries = entries(service);
+        let supported = entries.iter().filter(|entry| entry.is_supported).count();
+        let path = format!("api/{}.md", service.action_prefix);
+        index += &format!("| [{}]({path}) | {supported} |\n", service.title);
+        let rows: String = entries.iter().map(Entry::row).collect();
+        let foot = if *service == s3::SERVICE { S3_FOOT } else { "" };
+        let text = format!("# {} API\n\n{TABLE_HEAD}{rows}{foot}", service.title);
+        pages.push(Page { path, text });
     }
-    Ok(())
+    pages.push(Page {
+        path: "api.md".to_owned(),
+        text: index + INDEX_FOOT,
+    });
+    pages
+}
+
+fn entries(service: &Service) -> Vec<Entry> {
+    let own = operations().filter(|op| op.service == service);
+    let mut entries: Vec<Entry> = own.map(Entry::of_operation).collect();
+    if *service == s3::SERVICE {
+        let is_of_gateway = |route: &&Route| route.executor == Executor::Gateway;
+        entries.extend(ROUTES.iter().filter(is_of_gateway).map(Entry::of_route));
+    }
+    entries.sort_by_key(|entry| entry.name);
+    entries
+}
+
+impl Entry {
+    fn of_operation(op: &Op) -> Self {
+        Self {
+            name: op.name,
+            is_supported: is_served(op),
+            actions: op.actions.to_vec(),
+            resource: resource(op.resource),
+            audit: class(op.audit),
+            differences: differences(op),
+        }
+    }
+
+    fn of_route(route: &Route) -> Self {
+        let is_listing = route.level == Level::Bucket && route.is_read_only();
+        Self {
+            name: route.operation.name(),
+            is_supported: true,
+            actions: std::iter::once(route.action)
+                .chain(route.version_action)
+                .collect(),
+            resource: match is_listing {
+                true => resource(ResourceKind::Bucket),
+                false => "the object, of any account",
+            },
+            audit: "data",
+            differences: "",
+        }
+    }
+
+    fn row(&self) -> String {
+        let state = if self.is_supported {
+            "served"
+        } else {
+            "refused"
+        };
+        format!(
+            "| {} | {state} | {} | {} | {} | {} |\n",
+            self.name,
+            self.actions.join(", "),
+            self.resource,
+            self.audit,
+            self.differences
+        )
+    }
 }
 
 /// Custom key stores are what this server is itself: there is nothing behind them.

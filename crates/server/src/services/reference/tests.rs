@@ -1,13 +1,19 @@
-use super::page;
+use std::fs;
+use std::path::Path;
+
+use super::pages;
 use crate::services::{find, services};
 
 #[test]
 fn the_page_is_what_the_table_says() {
-    let written = include_str!("../../../../../docs/reference/api.md");
-    assert!(
-        written == page(),
-        "run: cargo run -p strongroom-server --example api_reference > docs/reference/api.md"
-    );
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference");
+    for page in pages() {
+        assert!(
+            fs::read_to_string(folder.join(&page.path)).is_ok_and(|written| written == page.text),
+            "{}: run: cargo run -p strongroom-server --example api_reference docs/reference",
+            page.path
+        );
+    }
 }
 
 #[test]
