@@ -20,7 +20,17 @@ use crate::slot::Slot;
 
 const MANUFACTURER: &str = "Strongroom";
 const MODEL: &str = "Software HSM";
-pub(crate) const VERSION: CK_VERSION = CK_VERSION { major: 0, minor: 1 };
+pub(crate) const VERSION: CK_VERSION = CK_VERSION {
+    major: version_part(env!("CARGO_PKG_VERSION_MAJOR")),
+    minor: version_part(env!("CARGO_PKG_VERSION_MINOR")),
+};
+
+const fn version_part(digits: &str) -> u8 {
+    match u8::from_str_radix(digits, 10) {
+        Ok(part) => part,
+        Err(_) => u8::MAX,
+    }
+}
 
 /// Implements C_GetSlotList.
 ///
