@@ -2,7 +2,7 @@
 //! domain generated its key (AWS CloudHSM User Guide, "Verify the identity and authenticity of your
 //! cluster's HSM"). They contain nothing about users or objects.
 
-use strongroom_base::{Secret, hex};
+use strongroom_base::hex;
 use strongroom_crypto::der::{self, SEQUENCE, SET};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::ec;

@@ -5,15 +5,10 @@ use std::io::{Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-
 use super::response::CommandError;
 
 /// The maximum size of a file that is read into memory.
 const BYTES_MAX: u64 = 256 << 20;
-/// RFC 7468 §2: how long lines are.
-const LINE_LENGTH: usize = 64;
 /// The mode of new files, before the umask applies.
 const DEFAULT_MODE: u32 = 0o666;
 
@@ -87,28 +82,4 @@ pub(super) fn folder_of(path: &Path) -> &Path {
 
 pub(super) fn io_error(path: &Path, error: &std::io::Error) -> CommandError {
     CommandError::new(format!("{}: {error}", path.display()))
-}
-
-/// RFC 7468 §3.
-pub(super) fn pem(label: &str, der: &[u8]) -> String {
-    let base64 = STANDARD.encode(der);
-    let mut text = format!("-----BEGIN {label}-----\n");
-    for line in base64.as_bytes().chunks(LINE_LENGTH) {
-        text.push_str(&String::from_utf8_lossy(line));
-        text.push('\n');
-    }
-    text.push_str(&format!("-----END {label}-----\n"));
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::pem;
-
-    #[test]
-    fn pem_lines_have_64_characters() {
-        let text = pem("X", &[0; 49]);
-        let lines: Vec<_> = text.lines().map(str::len).collect();
-        assert_eq!(lines, [17, 64, 4, 15]);
-    }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use serde::Serialize;
+use strongroom_aws::pem;
 use strongroom_hsm_api::application as api;
 
 use super::arguments::Approval;
@@ -149,7 +150,7 @@ impl From<api::TrustAnchor> for TrustAnchor {
     fn from(anchor: api::TrustAnchor) -> Self {
         Self {
             certificate_reference: format!("0x{:02x}", anchor.number),
-            certificate: files::pem("CERTIFICATE", &anchor.certificate),
+            certificate: pem::encode(pem::CERTIFICATE, &anchor.certificate),
             cluster_coverage: "full",
         }
     }

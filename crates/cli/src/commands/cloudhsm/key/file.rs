@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::ValueEnum;
+use strongroom_aws::pem;
 use strongroom_crypto::der;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class};
 use strongroom_hsm_client::Hsm;
@@ -56,8 +57,8 @@ impl Arguments {
         let key = filter::find_one(&connection.hsm, &self.filter.filter)?;
         let key = Attributes::from_encoded(&key.attributes);
         let content = match (self.encoding, key.number(cka::CLASS)) {
-            (Encoding::Pem, Some(class::PUBLIC_KEY)) => files::pem(
-                "PUBLIC KEY",
+            (Encoding::Pem, Some(class::PUBLIC_KEY)) => pem::encode(
+                pem::PUBLIC_KEY,
                 key.get(cka::PUBLIC_KEY_INFO).unwrap_or_default(),
             ),
             (Encoding::ReferencePem, Some(class::PRIVATE_KEY)) => {
@@ -65,7 +66,7 @@ impl Arguments {
                 check_unique(&connection.hsm, key)?;
                 let uri = der::element(UTF8_STRING, &[uri.as_bytes()]);
                 let description = der::element(VISIBLE_STRING, &[URI_DESCRIPTION]);
-                files::pem(URI_LABEL, &der::sequence(&[&description, &uri]))
+                pem::encode(URI_LABEL, &der::sequence(&[&description, &uri]))
             }
             (Encoding::Pem, _) => {
                 return Err(CommandError::new("Only public keys can be written as PEM"));
