@@ -10,7 +10,6 @@ use strongroom_hsm_api::application as api;
 
 use super::arguments::Approval;
 use super::attributes::parse_number;
-use super::files;
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 
