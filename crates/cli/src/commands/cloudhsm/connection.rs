@@ -3,7 +3,9 @@
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal};
 
-use strongroom_base::Secret;
+use strongroom_base::env::SystemClock;
+use strongroom_base::{Clock as _, Secret};
+use strongroom_crypto::certificate::Certificate;
 use strongroom_hsm_api::application::{
     self as api, Command, GetAccess, Greeting, ListTokens, ListTrustAnchors, Service,
 };
@@ -146,7 +148,7 @@ impl Connection {
                 return ErrorCode::UserPinNotInitialized.into();
             }
             _ if self.lacks_trust_anchor(code) => {
-                "The cluster enforces mTLS without a trust anchor: use cluster mtls register-trust-anchor, or set-enforcement --level none"
+                "The cluster enforces mTLS without a valid trust anchor: use cluster mtls register-trust-anchor, or set-enforcement --level none"
             }
             _ => return code.into(),
         })
@@ -161,9 +163,12 @@ impl Connection {
     }
 
     fn lacks_trust_anchor(&self, code: ErrorCode) -> bool {
+        let is_valid = |anchor: &api::TrustAnchor| {
+            Certificate::read(&anchor.certificate).is_ok_and(|ca| ca.is_good_at(SystemClock.now()))
+        };
         code == ErrorCode::ActionProhibited
             && (self.hsm.call(&ListTrustAnchors {}))
-                .is_ok_and(|mtls| mtls.is_required && mtls.anchors.0.is_empty())
+                .is_ok_and(|mtls| mtls.is_required && !mtls.anchors.0.iter().any(is_valid))
     }
 
     /// Remembers a token that the HSM has generated for this login.

@@ -109,8 +109,8 @@ impl SetAttribute {
         if may_warn && matches!(connection.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
             crate::output::note(
                 "warning: users of this key can read the keys that it wraps. To prevent that, \
-                 trust a key that is not extractable, cannot decrypt, and unwraps only with a \
-                 template that sets extractable to false.",
+                 trust a secret key that the HSM generated as not extractable, that cannot \
+                 decrypt, and that unwraps only with a template that sets extractable to false.",
             );
         }
         Response::message("Attribute set successfully")
