@@ -13,7 +13,7 @@ use crate::run::{cargo, output, root};
 use crate::server::SERVER;
 use crate::specification;
 
-/// Which of our crates each crate may depend on (ARCHITECTURE.md, code map). `xtask`, the tests'
+/// Which of our crates each crate may depend on (ARCHITECTURE.md, "Crates"). `xtask`, the tests'
 /// `testkit`, the fuzz targets and the programs of the benchmark stand outside.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-base", &[]),
