@@ -1,5 +1,5 @@
 //! The stored format of an object: pieces of encrypted frames, an index after the pieces of a
-//! multipart object, and a separate envelope. `docs/design/s3.md` specifies the bytes.
+//! multipart object, and a separate envelope. `docs/reference/formats.md` specifies the bytes.
 //!
 //! This module performs no I/O, and callers supply all randomness.
 
