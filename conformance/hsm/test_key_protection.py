@@ -218,6 +218,27 @@ def test_the_temporary_key_of_rsa_with_aes_stays_bound(user: Session) -> None:
     assert len(user.run("Decrypt", mechanism(M.AES_ECB), user.new("UnwrapKey", *first_half), bytes(32))) == 32
 
 
+def test_intermediate_keys_cannot_shed_their_restrictions_by_wrapping(token: Hsm, user: Session) -> None:
+    imposed: Template = {A.SENSITIVE: True, A.WRAP_WITH_TRUSTED: True, A.EXTRACTABLE: True}
+    kek = generate_kek(user, {A.UNWRAP: True, A.UNWRAP_TEMPLATE: imposed})
+    trust(token, kek)
+    template: Template = {A.DECRYPT: False, A.UNWRAP_TEMPLATE: imposed}
+    public, private = user.pair(M.RSA_PKCS_KEY_PAIR_GEN, {A.MODULUS_BITS: 2048}, template)
+    oaep = structure(M.SHA_1, 1, 1, 0, 0)
+    rsa_with_aes = mechanism(0x1054, structure(256, oaep))
+    wrapped = user.output("WrapKey", rsa_with_aes, public, user.import_key(KEY))
+    temporary = user.new("UnwrapKey", mechanism(M.RSA_PKCS_OAEP, oaep), private, wrapped[:256], secret())
+    base = user.import_key(KEK, {**GENERIC, A.DERIVE_TEMPLATE: imposed})
+    extract = mechanism(0x402A, structure(1, M.SHA256, 1, 0, 0, 0, b"info", 4))
+    for key in temporary, user.new("DeriveKey", extract, base, GENERIC):
+        for handle in key, user.new("CopyObject", key, {}):
+            with fails(Rv.KEY_NOT_WRAPPABLE):
+                user.output("WrapKey", KEY_WRAP, kek, handle)
+    unwrapped = user.new("UnwrapKey", rsa_with_aes, private, wrapped, secret())
+    for key in unwrapped, user.new("DeriveKey", hkdf(), base, GENERIC):
+        assert len(user.output("WrapKey", KEY_WRAP, kek, key)) == 40
+
+
 def test_protected_keys_from_encrypted_data_are_whole_blocks(user: Session) -> None:
     base = user.import_key(
         KEK, {A.DERIVE: True, A.DERIVE_TEMPLATE: HIDDEN, A.ALLOWED_MECHANISMS: [M.AES_ECB_ENCRYPT_DATA]}

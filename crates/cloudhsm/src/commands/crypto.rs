@@ -10,7 +10,7 @@ use strongroom_hsm_api::mechanism::{Mechanism, Parameter, uses};
 
 use super::RequestContext;
 use crate::authorization::{Action, authorize, check_mechanism, check_wrapping};
-use crate::disclosure::{Oracle, check_call, check_integrity};
+use crate::disclosure::{Oracle, check_call, check_integrity, intermediate};
 use crate::hsm::Hsm;
 use crate::jobs::PendingReply;
 use crate::material::Material;
@@ -134,6 +134,7 @@ impl Hsm {
         let wrapped = authorize(context, Action::BeWrapped, payload.as_deref())?;
         check_mechanism(wraps.object(), command.mechanism)?;
         check_wrapping(wraps.object(), wrapped.object())?;
+        intermediate::check_wrappable(wrapped.object())?;
         check_integrity(
             context.caller,
             wraps.object(),

@@ -190,6 +190,7 @@ impl Hsm {
                 bytes,
             )?,
         };
+        let created = intermediate::mark_extracted(created, imposed, &command.parameter)?;
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_DERIVE_KEY", vec![created], snapshot)
     }

@@ -12,6 +12,8 @@ use crate::objects::{Object, locks};
 
 /// An internal flag: the key may be the temporary AES key of a `CKM_RSA_AES_KEY_WRAP` result.
 pub(super) const POSSIBLE_TRANSPORT_KEY: u32 = 0x8000_5307;
+/// An internal flag: the key is the result of HKDF's extract step under a protective template.
+const PSEUDORANDOM_KEY: u32 = 0x8000_5308;
 
 /// Restricts the template of an HKDF pseudorandom key, from which the expand step or HMAC would
 /// compute the keys that `imposed` protects.
@@ -51,6 +53,21 @@ pub(crate) fn restrict_extracted(
     Ok(())
 }
 
+/// Marks a derived key for [`check_wrappable`] if [`restrict_extracted`] has restricted it.
+pub(crate) fn mark_extracted(
+    key: Object,
+    imposed: Attributes<'_>,
+    parameter: &Parameter<'_>,
+) -> Result<Object, ErrorCode> {
+    let is_extract_only = matches!(parameter, Parameter::Hkdf { expands: false, .. });
+    if !is_extract_only || !locks::is_protective(imposed) {
+        return Ok(key);
+    }
+    let mut set = AttributeSet::from_attributes(key.attributes());
+    set.set_flag(PSEUDORANDOM_KEY, true);
+    key.with(&set)
+}
+
 /// Restricts a key unwrapped with RSA-OAEP if it could be the first half of a key wrapped with RSA
 /// and AES, whose second half it would decrypt.
 pub(crate) fn restrict_unwrapped(
@@ -69,6 +86,18 @@ pub(crate) fn restrict_unwrapped(
     {
         inherit(set, cka::UNWRAP_TEMPLATE, imposed)?;
         set.set_flag(POSSIBLE_TRANSPORT_KEY, true);
+    }
+    Ok(())
+}
+
+/// Checks that `key` is not a restricted intermediate key. A wrapped key has no attributes, so
+/// unwrapping it again would remove the restrictions.
+///
+/// # Errors
+/// [`ErrorCode::KeyNotWrappable`] if it is one.
+pub(crate) fn check_wrappable(key: &Object) -> Result<(), ErrorCode> {
+    if key.flag(POSSIBLE_TRANSPORT_KEY) || key.flag(PSEUDORANDOM_KEY) {
+        return Err(ErrorCode::KeyNotWrappable);
     }
     Ok(())
 }

@@ -49,7 +49,7 @@ fn text(code: ErrorCode) -> &'static str {
         ErrorCode::KeyFunctionNotPermitted => "The attributes of the key do not allow this",
         ErrorCode::KeyUnextractable => "The key is not extractable",
         ErrorCode::KeyNotWrappable => {
-            "The key cannot be wrapped with this wrapping key: it requires a trusted key, or does not match the wrap template"
+            "The key cannot be wrapped with this wrapping key: it requires a trusted key, does not match the wrap template, or came from RSA-OAEP or HKDF's extract step under a protective template"
         }
         ErrorCode::KeySizeRange => "The mechanism does not support this key size",
         ErrorCode::KeyTypeInconsistent
