@@ -218,6 +218,18 @@ def test_the_temporary_key_of_rsa_with_aes_stays_bound(user: Session) -> None:
     assert len(user.run("Decrypt", mechanism(M.AES_ECB), user.new("UnwrapKey", *first_half), bytes(32))) == 32
 
 
+def test_the_temporary_key_of_rsa_with_aes_does_not_probe_for_zeros(user: Session) -> None:
+    template: Template = {A.DECRYPT: False, A.UNWRAP_TEMPLATE: HIDDEN}
+    public, private = user.pair(M.RSA_PKCS_KEY_PAIR_GEN, {A.MODULUS_BITS: 2048}, template)
+    oaep = structure(M.SHA_1, 1, 1, 0, 0)
+    probe: Template = {**secret(), A.UNWRAP_TEMPLATE: {A.VALUE_LEN: 31}}
+    for value in KEY, KEY[:31] + bytes(1):
+        wrapped = user.output("WrapKey", mechanism(0x1054, structure(256, oaep)), public, user.import_key(value))
+        temporary = user.new("UnwrapKey", mechanism(M.RSA_PKCS_OAEP, oaep), private, wrapped[:256], probe)
+        with fails(Rv.TEMPLATE_INCONSISTENT):
+            user.new("UnwrapKey", mechanism(M.AES_KEY_WRAP_PAD), temporary, wrapped[256:], GENERIC)
+
+
 def test_intermediate_keys_cannot_shed_their_restrictions_by_wrapping(token: Hsm, user: Session) -> None:
     imposed: Template = {A.SENSITIVE: True, A.WRAP_WITH_TRUSTED: True, A.EXTRACTABLE: True}
     kek = generate_kek(user, {A.UNWRAP: True, A.UNWRAP_TEMPLATE: imposed})

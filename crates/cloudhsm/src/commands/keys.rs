@@ -116,9 +116,12 @@ impl Hsm {
         let object_type = ObjectType::from_template(template)?;
         let mut set = template::complete(template, object_type, Origin::Unwrapped)?;
         locks::lock_denied_usages(&mut set, imposed);
-        // A length of the caller's choice would reveal whether a hidden key ends in zeros.
+        // A length of the caller's choice would reveal whether a hidden key ends in zeros. The
+        // user who unwrapped a transport key may have added one to its template.
+        let is_transport_key = source.object.flag(intermediate::POSSIBLE_TRANSPORT_KEY);
         let length = match imposed == Attributes::empty() {
             true => template.number(cka::VALUE_LEN),
+            false if is_transport_key => None,
             false => imposed.number(cka::VALUE_LEN),
         };
         let length = length.and_then(|length| usize::try_from(length).ok());

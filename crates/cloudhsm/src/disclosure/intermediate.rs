@@ -11,7 +11,7 @@ use crate::objects::template::merge;
 use crate::objects::{Object, locks};
 
 /// An internal flag: the key may be the temporary AES key of a `CKM_RSA_AES_KEY_WRAP` result.
-pub(super) const POSSIBLE_TRANSPORT_KEY: u32 = 0x8000_5307;
+pub(crate) const POSSIBLE_TRANSPORT_KEY: u32 = 0x8000_5307;
 /// An internal flag: the key is the result of HKDF's extract step under a protective template.
 const PSEUDORANDOM_KEY: u32 = 0x8000_5308;
 
