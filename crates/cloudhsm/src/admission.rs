@@ -67,7 +67,7 @@ impl Activity {
     }
 }
 
-/// Whether an admin needs this command to register a trust anchor or to disable mTLS enforcement.
+/// Whether an admin needs this command to replace a trust anchor or to disable mTLS enforcement.
 pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
     match request.command {
         api::Login::NUMBER => {
@@ -82,6 +82,7 @@ pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
         | api::ListUsers::NUMBER
         | api::ListTrustAnchors::NUMBER
         | api::AddTrustAnchor::NUMBER
+        | api::RemoveTrustAnchor::NUMBER
         | api::SetMtlsEnforcement::NUMBER => true,
         _ => false,
     }

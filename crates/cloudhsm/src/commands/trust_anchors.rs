@@ -54,8 +54,12 @@ impl Hsm {
         let certificate = pending.connection.certificate();
         self.change_trust_anchors(context, pending, |anchors| {
             let remaining = anchors.without(command.number)?;
+            let (certificate, now) = (certificate.as_deref(), self.clock.now());
+            // Expired anchors may occupy every slot that a renewed one could take.
+            let is_repair =
+                anchors.needs_repair(now) && remaining.admits_for_repair(certificate, now);
             // The admin's own connection proves that some client can still connect.
-            if !remaining.admits(certificate.as_deref(), self.clock.now()) {
+            if !is_repair && !remaining.admits(certificate, now) {
                 return Err(ErrorCode::ActionProhibited);
             }
             Ok((remaining, ()))

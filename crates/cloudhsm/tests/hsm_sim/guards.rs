@@ -247,3 +247,53 @@ fn an_expired_anchor_admits_only_its_repair() {
         );
     }
 }
+
+#[test]
+fn any_admin_can_replace_one_of_two_expired_anchors() {
+    let [ca_key, other_key, key] = [(); 3].map(|()| KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let renewed = params.self_signed(&ca_key).unwrap();
+    params.not_after = date_time_ymd(2027, 2, 1);
+    let expiring = [&ca_key, &other_key].map(|key| params.self_signed(key).unwrap());
+    let issued = CertificateParams::default()
+        .signed_by(&key, &Issuer::new(params, ca_key))
+        .unwrap();
+    let log_in = |cluster: &mut Cluster, name: &str| {
+        let identity = (
+            issued.der().clone(),
+            key.serialize_der().try_into().unwrap(),
+        );
+        let client = Client::open(cluster.hsm(0), Some(identity)).greet(&[]);
+        cluster.log_in_on(client, name)
+    };
+
+    let mut cluster = Cluster::with_users(1);
+    let admin = cluster.log_in("admin");
+    cluster.request(&admin, &create_user("admin9")).unwrap();
+    for anchor in &expiring {
+        let certificate = anchor.der();
+        cluster
+            .call(&admin, &api::AddTrustAnchor { certificate })
+            .unwrap();
+    }
+    let admin = log_in(&mut cluster, "admin");
+    cluster
+        .call(&admin, &api::SetMtlsEnforcement { is_required: true })
+        .unwrap();
+    cluster.clock.advance(365 * 86_400);
+
+    let admin = log_in(&mut cluster, "admin9");
+    let own = cluster.call(&admin, &api::RemoveTrustAnchor { number: 1 });
+    assert_eq!(own, Err(ErrorCode::ActionProhibited));
+    cluster
+        .call(&admin, &api::RemoveTrustAnchor { number: 2 })
+        .unwrap();
+    let certificate = renewed.der();
+    cluster
+        .call(&admin, &api::AddTrustAnchor { certificate })
+        .unwrap();
+    assert_eq!(
+        cluster.request(&admin, &create_user("dave")),
+        Ok(Vec::new())
+    );
+}
