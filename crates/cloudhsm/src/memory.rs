@@ -80,12 +80,13 @@ impl MemoryBudget {
     }
 
     /// Checks that a user may begin a multi-part operation, which must work in an HSM that is
-    /// full of objects.
+    /// full of objects. This fails before connections are rejected, so that one application's
+    /// operations cannot lock out the others.
     ///
     /// # Errors
-    /// [`ErrorCode::DeviceMemory`] if less than a quarter is free.
+    /// [`ErrorCode::DeviceMemory`] if less than two sevenths are free.
     pub(crate) fn check_for_operation(&self) -> Result<(), ErrorCode> {
-        self.check_reserve(self.total / 4)
+        self.check_reserve(self.total / 7 * 2)
     }
 
     /// Allocates a large buffer for a user.
@@ -158,12 +159,13 @@ mod tests {
             total: 1000,
             ..MemoryBudget::with(move || free)
         };
-        assert_eq!(budget(250).check_for_user(), Err(ErrorCode::DeviceMemory));
-        assert_eq!(budget(250).check_for_operation(), Ok(()));
+        assert_eq!(budget(284).check_for_user(), Err(ErrorCode::DeviceMemory));
+        assert_eq!(budget(284).check_for_operation(), Ok(()));
         assert_eq!(
-            budget(249).check_for_operation(),
+            budget(283).check_for_operation(),
             Err(ErrorCode::DeviceMemory)
         );
+        assert_eq!(budget(283).check_for_small_allocation(), Ok(()));
         assert!(budget(433).allocate(100).is_ok());
         assert_eq!(budget(432).allocate(100), Err(ErrorCode::DeviceMemory));
     }
