@@ -234,3 +234,17 @@ def test_only_one_version_is_the_latest(s3: Client, bucket: str) -> None:
     enable_versioning(s3, bucket)
     new = s3.put_object(Bucket=bucket, Key="k", Body=b"new")["VersionId"]
     assert [it["VersionId"] for it in s3.list_object_versions(Bucket=bucket)["Versions"] if it["IsLatest"]] == [new]
+
+
+def test_tagging_a_null_version_changes_no_other_object(s3: Client, bucket: str) -> None:
+    for key in ("folder/k", "k"):
+        s3.put_object(Bucket=bucket, Key=key, Body=key.encode(), Tagging="old=1")
+    enable_versioning(s3, bucket)
+    tagging = {"Tagging": {"TagSet": [{"Key": "new", "Value": "1"}]}}
+    for call, arguments in ((s3.put_object_tagging, tagging), (s3.delete_object_tagging, {})):
+        if buckets.IS_REMOTE:
+            refused(call, 400, "InvalidRequest", Bucket=bucket, Key="folder/k", **arguments)
+        else:
+            call(Bucket=bucket, Key="folder/k", **arguments)
+        assert read(s3, bucket, "k") == b"k"
+        assert attributes(s3, bucket, "k")["Tagging"] == "old=1"

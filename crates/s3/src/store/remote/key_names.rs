@@ -110,7 +110,8 @@ async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Resu
     Err(invalid(NESTED))
 }
 
-async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
+/// Returns whether the store treats keys as file paths, as SeaweedFS does.
+pub(super) async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
     if let Some(known) = inner.is_path_like.get() {
         return Ok(*known);
     }
