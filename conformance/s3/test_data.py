@@ -248,3 +248,24 @@ def test_tagging_a_null_version_changes_no_other_object(s3: Client, bucket: str)
             call(Bucket=bucket, Key="folder/k", **arguments)
         assert read(s3, bucket, "k") == b"k"
         assert attributes(s3, bucket, "k")["Tagging"] == "old=1"
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_write_is_current_while_versioning_is_suspended(s3: Client, bucket: str, is_deleted: bool) -> None:
+    enable_versioning(s3, bucket)
+    s3.put_object(Bucket=bucket, Key="source", Body=b"new")
+    for key in ("a/upload", "a/copy"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"old")
+        if is_deleted:
+            s3.delete_object(Bucket=bucket, Key=key)
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
+    wanted = {"ContentType": "a/b", "Tagging": "t=1"}
+    upload = {"Bucket": bucket, "Key": "a/upload"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload, **wanted)["UploadId"]
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"new")["ETag"]}
+    completed = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    replace = {"MetadataDirective": "REPLACE", "TaggingDirective": "REPLACE"}
+    copied = s3.copy_object(Bucket=bucket, Key="a/copy", CopySource=f"{bucket}/source", **replace, **wanted)
+    for key, result in (("a/upload", completed), ("a/copy", copied["CopyObjectResult"])):
+        assert read(s3, bucket, key, IfMatch=result["ETag"]) == b"new"
+        assert attributes(s3, bucket, key) == {**wanted, "Metadata": {}}

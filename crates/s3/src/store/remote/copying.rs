@@ -2,16 +2,17 @@
 //! with uploads.
 
 use http::{HeaderMap, Method};
+use strongroom_aws::s3::admission::Versioning;
 use strongroom_aws::time::parse_iso8601;
 
 use super::body::{empty_body, full_body};
 use super::cleanup::Cleanup;
 use super::client::header_map;
 use super::data::as_replaced;
-use super::response::{element, etag, header};
+use super::response::{element, etag, header, version_id};
 use super::target::Target;
-use super::{Inner, REQUEST_BYTES_MAX, attributes};
-use crate::store::{Attributes, Condition, NewObject, StoreError, WriteResult};
+use super::{Inner, REQUEST_BYTES_MAX, attributes, key_names};
+use crate::store::{Attributes, Condition, NULL_VERSION, NewObject, StoreError, WriteResult};
 use crate::xml::Xml;
 
 /// The source of a copy.
@@ -168,7 +169,51 @@ async fn copy_in_parts(
     }
     let written = assemble(inner, &upload, &parts, &new_object.condition).await?;
     abort.dismiss();
-    Ok(written)
+    make_current(inner, new_object, written).await
+}
+
+/// Makes the result of [`assemble`] the current version. While versioning is suspended, SeaweedFS
+/// 4.18 stores it behind the key's latest version or delete marker, but does not do so for a copy.
+pub(super) async fn make_current(
+    inner: &Inner,
+    new_object: &NewObject<'_>,
+    written: WriteResult,
+) -> Result<WriteResult, StoreError> {
+    let bucket = new_object.bucket;
+    let is_null = written
+        .version
+        .as_deref()
+        .is_none_or(|id| id == NULL_VERSION);
+    if !is_null
+        || bucket.versioning == Versioning::Never
+        || !key_names::is_path_like(inner, &bucket.name).await?
+    {
+        return Ok(written);
+    }
+    let target = Target::new(&bucket.name, new_object.key);
+    let current = inner.client.stat(&target).await?;
+    if current.is_some_and(|headers| version_id(&headers) == NULL_VERSION) {
+        return Ok(written);
+    }
+    // A copy onto itself must replace something. The tags are replaced with the same ones, so that
+    // the envelope stays with its content even if another gateway writes in between.
+    let source = target.with_version(Some(NULL_VERSION)).path();
+    let mut headers = header_map(&[
+        ("x-amz-copy-source", source.as_str()),
+        ("x-amz-tagging-directive", "REPLACE"),
+    ])?;
+    let mut stored = attributes::to_headers(&new_object.attributes, &Condition::default())?;
+    if let Some(tags) = stored.remove("x-amz-tagging") {
+        headers.insert("x-amz-tagging", tags);
+    }
+    let response = inner
+        .client
+        .send(Method::PUT, &target, headers, empty_body());
+    let (_, document) = response.await?.document().await?;
+    Ok(WriteResult {
+        etag: element(&document, "CopyObjectResult", "ETag")?,
+        ..written
+    })
 }
 
 /// Calls CreateMultipartUpload, and returns the upload ID.

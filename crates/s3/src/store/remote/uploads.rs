@@ -121,9 +121,10 @@ pub(super) async fn complete(
         &completion.new_object.condition,
     )
     .await?;
+    let written = copying::make_current(inner, &completion.new_object, written).await;
     parts::remove_folder(inner, upload).await;
     drop(guard);
-    Ok(written)
+    written
 }
 
 /// Returns a part number for the tail. It replaces no part, because the completion may still fail.
