@@ -269,3 +269,16 @@ def test_a_write_is_current_while_versioning_is_suspended(s3: Client, bucket: st
     for key, result in (("a/upload", completed), ("a/copy", copied["CopyObjectResult"])):
         assert read(s3, bucket, key, IfMatch=result["ETag"]) == b"new"
         assert attributes(s3, bucket, key) == {**wanted, "Metadata": {}}
+
+
+def test_a_hidden_null_version_is_not_listed_as_current(s3: Client, bucket: str) -> None:
+    for key in ("deleted", "kept", "replaced"):
+        s3.put_object(Bucket=bucket, Key=key, Body=b"old")
+    enable_versioning(s3, bucket)
+    s3.delete_object(Bucket=bucket, Key="deleted")
+    newer = s3.put_object(Bucket=bucket, Key="replaced", Body=b"newer")["VersionId"]
+    listed = s3.list_objects_v2(Bucket=bucket)["Contents"]
+    assert [(it["Key"], it["Size"]) for it in listed] == [("kept", 3), ("replaced", 5)]
+    pages = s3.get_paginator("list_object_versions").paginate(Bucket=bucket, PaginationConfig={"PageSize": 1})
+    latest = [(it["Key"], it["VersionId"]) for page in pages for it in page.get("Versions", []) if it["IsLatest"]]
+    assert latest == [("kept", "null"), ("replaced", newer)]

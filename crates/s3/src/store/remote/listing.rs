@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::s3::Code;
+use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::UnixMillis;
 
 use super::data::RemoteData;
@@ -13,7 +14,8 @@ use super::response::{etag, header, version_id};
 use super::target::Target;
 use super::{Inner, OWN_PREFIX, concurrently, key_names};
 use crate::store::{
-    Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker, StoreError,
+    Entry, ListOptions, ListedObject, ListedVersion, NULL_VERSION, PAGE_ENTRIES_MAX, Page,
+    PageMarker, StoreError,
 };
 
 /// Maximum number of requests that are sent to fill one page.
@@ -99,11 +101,32 @@ pub(super) async fn objects(
     inner: &Arc<Inner>,
     options: ListOptions,
 ) -> Result<Page<ListedObject>, StoreError> {
-    let convert = |row| {
-        let object = measure(Arc::clone(inner), options.bucket.clone(), row);
-        async move { object.await.map(Some) }
+    let may_be_deleted = lists_old_null_versions(inner, &options.bucket).await?;
+    let convert = |row: Row| {
+        let (inner, bucket) = (Arc::clone(inner), options.bucket.clone());
+        async move {
+            let target = Target::new(&bucket, &row.key);
+            // SeaweedFS cannot return a key that ends in a slash.
+            if may_be_deleted
+                && !row.key.ends_with('/')
+                && inner.client.stat(&target).await?.is_none()
+            {
+                return Ok(None);
+            }
+            measure(inner, bucket, row).await.map(Some)
+        }
     };
     page(inner, Kind::Objects, &options, String::new(), convert).await
+}
+
+/// Returns whether listings may show a null version as current although a later version or a delete
+/// marker hides it, as in SeaweedFS 4.18.
+async fn lists_old_null_versions(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
+    let has_versions = inner
+        .buckets
+        .get(bucket)
+        .is_some_and(|it| it.binding.versioning != Versioning::Never);
+    Ok(has_versions && key_names::is_path_like(inner, bucket).await?)
 }
 
 pub(super) async fn versions(
@@ -144,10 +167,14 @@ async fn keep_one_latest(
                 .push(version);
         }
     }
-    for (key, versions) in latest
-        .into_iter()
-        .filter(|(_, versions)| versions.len() > 1)
-    {
+    // The successor can be on another page.
+    let doubts_null = lists_old_null_versions(inner, bucket).await?;
+    for (key, versions) in latest {
+        let is_null = versions.iter().any(|it| it.version == NULL_VERSION);
+        let is_doubtful = doubts_null && is_null && !key.ends_with('/');
+        if versions.len() == 1 && !is_doubtful {
+            continue;
+        }
         let current = inner.client.stat(&Target::new(bucket, &key)).await?;
         let current = current.as_ref().map(version_id);
         for version in versions {
