@@ -125,16 +125,18 @@ pub(crate) async fn run(
         started = Server::start(options) => started?,
         () = &mut stop => return Ok(()),
     };
-    let operators = admin::bind(&service)?;
-    tokio::spawn(admin::serve(Arc::clone(&service), operators));
     if let Some(listener) = metrics {
         tokio::spawn(operators::serve(Arc::clone(&service), listener));
     }
-    let services = service_sockets::bind_all(&listen.services)?;
-    if let Err(error) = ready(addresses, &service) {
-        service.close().await;
-        return Err(error);
-    }
+    let bound = bind_sockets(&service, &listen.services);
+    let services = match bound.and_then(|sockets| ready(addresses, &service).map(|()| sockets)) {
+        Ok(sockets) => sockets,
+        Err(error) => {
+            // The start has already written audit records, which need a checkpoint.
+            service.close().await;
+            return Err(error);
+        }
+    };
     let listeners = Listeners {
         gateway: listen.gateway,
         public: listener,
@@ -146,6 +148,16 @@ pub(crate) async fn run(
     http::serve(Arc::clone(&service), listeners, stop).await;
     service.close().await;
     Ok(())
+}
+
+/// Serves the operators' socket, and returns the bound sockets of `services`.
+fn bind_sockets(
+    server: &Arc<Server>,
+    services: &[(String, PathBuf)],
+) -> Result<Vec<service_sockets::ServiceSocket>, Failed> {
+    let operators = admin::bind(server)?;
+    tokio::spawn(admin::serve(Arc::clone(server), operators));
+    Ok(service_sockets::bind_all(services)?)
 }
 
 /// Completes with the first SIGTERM or SIGINT from now on.

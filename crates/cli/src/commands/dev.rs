@@ -16,6 +16,7 @@ use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::key_process::Program;
 use strongroom_server::kms::Settings;
+use strongroom_server::operators::admin;
 use strongroom_server::server::{Options, Unsealing};
 use strongroom_server::state::AccountRule;
 use strongroom_server::threads::workers::Threads;
@@ -121,6 +122,8 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let development = Development::new(&env, faults.as_ref(), now)?;
     let development = development.with_seed(seed::read(&arguments.seed)?);
     check_encoding(arguments, data)?;
+    // Rejects a path that is too long before the folder is created.
+    admin::socket_path(data)?;
     ownership::warn_if_foreign(data);
     let folder = Folder::open_or_create(data, Kind::Dev)?;
     let key = key_file(&folder, &env)?;

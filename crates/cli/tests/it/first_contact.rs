@@ -270,3 +270,15 @@ fn dev_refuses_a_path_that_json_cannot_represent() {
     assert!(error.contains("not UTF-8"), "{error}");
     assert!(!data.exists());
 }
+
+#[test]
+fn dev_refuses_a_long_path_before_it_starts() {
+    let (folder, _) = scratch();
+    let data = folder.path().join("d".repeat(100));
+    let words = ["dev", "--listen", "0", "--data"].map(OsStr::new);
+    let error = program()
+        .run(words.into_iter().chain([data.as_os_str()]))
+        .failed();
+    assert!(error.contains("too long for a Unix socket"), "{error}");
+    assert!(!data.exists());
+}
