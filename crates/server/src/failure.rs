@@ -64,6 +64,11 @@ impl Failure {
 }
 
 impl Cause {
+    /// Returns whether the cause is load rather than a fault, so that the client is throttled.
+    pub(crate) fn is_overload(self) -> bool {
+        self.refusal().exception == Exception::from(KmsException::Throttling)
+    }
+
     fn refusal(self) -> Refusal {
         let internal = |text: &str| Refusal::new(KmsException::KmsInternal, text);
         match self {

@@ -334,7 +334,13 @@ pub(crate) fn log_failure(failure: &Failure, request_id: &str, operation: &str) 
         Failure::Stale(error) => Cause::KeyProcess(*error),
         Failure::Internal(cause) => *cause,
     };
-    tracing::error!(request_id, operation, %cause, "request failed");
+    // Metrics and the audit log report throttled calls, and a line for each would add to the load.
+    // A request without an operation has no audit record, so the log is its only trace.
+    if cause.is_overload() && !operation.is_empty() {
+        tracing::debug!(request_id, operation, %cause, "request throttled");
+    } else {
+        tracing::error!(request_id, operation, %cause, "request failed");
+    }
 }
 
 impl From<AuthFailure> for Unanswered {

@@ -26,3 +26,11 @@ fn what_passes_is_throttled_and_what_does_not_is_internal() {
         assert_eq!(told, exception, "{failure:?}");
     }
 }
+
+#[test]
+fn only_throttled_causes_count_as_overload() {
+    assert!(Cause::KeyProcess(CallError::Overloaded).is_overload());
+    assert!(Cause::Store(StoreError::Busy).is_overload());
+    assert!(!Cause::Store(StoreError::Full).is_overload());
+    assert!(!Cause::Audit.is_overload());
+}
