@@ -35,6 +35,7 @@ def test_seaweedfs_behind_the_gateway(tmp_path: pathlib.Path, site: Deployment) 
         "SSL_CERT_FILE": str(tmp_path / "s3.pem"),
         "STRONGROOM_S3_ENDPOINT": address,
         "STRONGROOM_S3_STORE": "remote",
+        "STRONGROOM_S3_SEAWEEDFS": store,
     }
     files = ["test_objects.py", "test_multipart.py", "test_encryption.py", "test_access.py", "test_buckets.py"]
     files += ["test_bad_input.py", "test_data.py", "test_versions.py"]

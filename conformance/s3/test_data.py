@@ -13,13 +13,10 @@ import histories
 import pytest
 from botocore.exceptions import ClientError
 from buckets import Client, read, refused
+from deployment import enable_versioning
 
 MIB = 1 << 20
 LONG_AGO = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
-
-
-def enable_versioning(s3: Client, bucket: str) -> None:
-    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
 
 
 def begin(s3: Client, bucket: str, key: str, **options: str) -> dict[str, str]:

@@ -1,11 +1,12 @@
 """Buckets that keep versions."""
 
 from buckets import Client, read, refused
+from deployment import enable_versioning
 
 
 def test_what_was_replaced_or_deleted_is_still_there(s3: Client, bucket: str) -> None:
     s3.put_object(Bucket=bucket, Key="k", Body=b"before")
-    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    enable_versioning(s3, bucket)
     first = s3.put_object(Bucket=bucket, Key="k", Body=b"first")["VersionId"]
     second = s3.put_object(Bucket=bucket, Key="k", Body=b"second")["VersionId"]
     deleted = s3.delete_object(Bucket=bucket, Key="k")

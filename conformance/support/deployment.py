@@ -43,6 +43,13 @@ def client(endpoint: str, keys: tuple[str, str] = ("test", "test"), ca: pathlib.
     )
 
 
+def enable_versioning(s3: Client, bucket: str) -> None:
+    """Enables versioning, and first in the SeaweedFS that `STRONGROOM_S3_SEAWEEDFS` names, if any."""
+    seaweedfs = os.environ.get("STRONGROOM_S3_SEAWEEDFS")
+    for one in [client(seaweedfs, STORE_KEYS), s3] if seaweedfs else [s3]:
+        one.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+
 @contextlib.contextmanager
 def slow_put(url: str, length: int) -> Iterator[http.client.HTTPConnection]:
     """Begins a presigned PUT, and yields once the gateway has admitted it and waits for the body."""
