@@ -277,3 +277,16 @@ def test_a_key_encrypts_only_what_it_may_decrypt(user: Session) -> None:
         with fails(Rv.MECHANISM_INVALID):
             user.run("Encrypt", how, key, KEY)
     assert user.run("Decrypt", KEY_WRAP, key, user.run("Encrypt", KEY_WRAP, key, KEY)) == KEY
+
+
+@pytest.mark.parametrize("is_token", [False, True])
+def test_oversized_templates_are_refused_without_losing_keys(user: Session, is_token: bool) -> None:
+    base = user.import_key(KEY, {**GENERIC, A.DERIVE_TEMPLATE: {**HIDDEN, A.LABEL: bytes(30_000)}})
+    large: Template = {A.TOKEN: is_token, A.LABEL: bytes(32_500)}
+    with fails(Rv.DEVICE_MEMORY):
+        user.pair(M.RSA_PKCS_KEY_PAIR_GEN, {**large, A.MODULUS_BITS: 2048}, large)
+    extract = mechanism(0x402A, structure(1, M.SHA256, 1, 0, 0, 0, b"info", 4))
+    with fails(Rv.DEVICE_MEMORY):
+        user.new("DeriveKey", extract, base, {**GENERIC, A.DERIVE_TEMPLATE: {A.ID: bytes(40_000)}})
+    # A restart of the HSM would have destroyed this session key.
+    user.new("DeriveKey", hkdf(), base, GENERIC)

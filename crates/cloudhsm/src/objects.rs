@@ -15,7 +15,7 @@ use strongroom_hsm_api::wire::{Field, Malformed, Reader};
 use attributes::is_secret;
 
 /// The maximum size of an object's attributes: a certificate of 32 KiB, plus names.
-const ATTRIBUTES_LENGTH_MAX: usize = 34 << 10;
+pub(crate) const ATTRIBUTES_LENGTH_MAX: usize = 34 << 10;
 /// The bit that is set in the handles of session objects only.
 const SESSION_BIT: u64 = 1 << 47;
 const FORMAT: u8 = 1;
@@ -65,6 +65,11 @@ impl Object {
             attributes,
             self.sealed_key.to_vec(),
         )
+    }
+
+    /// Returns the size of the attributes and the sealed key material.
+    pub(crate) fn size(&self) -> usize {
+        self.attributes.len() + self.sealed_key.len()
     }
 
     /// Returns all attributes except key material.
@@ -177,7 +182,7 @@ impl Object {
 
     /// Encodes the content of the stored record.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(self.attributes.len() + self.sealed_key.len() + 16);
+        let mut out = Vec::with_capacity(self.size() + 16);
         out.push(FORMAT);
         self.owner.write(&mut out);
         (&*self.attributes).write(&mut out);

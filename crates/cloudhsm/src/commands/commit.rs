@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use strongroom_hsm_api::control::RECORDS_LENGTH_MAX;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::frame::RequestFrame;
 use strongroom_hsm_api::wire::{Field, decode};
@@ -137,6 +138,10 @@ impl Hsm {
         R: for<'a> Field<'a> + Send + 'static,
     {
         self.budget.check(context.caller)?;
+        // Both keys of a pair must fit into one transaction and one reply.
+        if objects.iter().map(Object::size).sum::<usize>() > RECORDS_LENGTH_MAX {
+            return Err(ErrorCode::DeviceMemory);
+        }
         let (session_objects, token_objects): (Vec<_>, Vec<_>) = objects
             .into_iter()
             .map(Arc::new)

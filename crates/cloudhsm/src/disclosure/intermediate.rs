@@ -8,7 +8,7 @@ use strongroom_hsm_api::mechanism::{self as ckm, Family, Mechanism, Parameter};
 use super::chose_mechanisms;
 use crate::authorization::{Caller, check_mechanism};
 use crate::objects::template::merge;
-use crate::objects::{Object, locks};
+use crate::objects::{ATTRIBUTES_LENGTH_MAX, Object, locks};
 
 /// An internal flag: the key may be the temporary AES key of a `CKM_RSA_AES_KEY_WRAP` result.
 pub(crate) const POSSIBLE_TRANSPORT_KEY: u32 = 0x8000_5307;
@@ -105,7 +105,12 @@ pub(crate) fn check_wrappable(key: &Object) -> Result<(), ErrorCode> {
 /// Adds `imposed` to the template in attribute `number`.
 fn inherit(set: &mut AttributeSet, number: u32, imposed: Attributes<'_>) -> Result<(), ErrorCode> {
     let own = Attributes::from_encoded(set.get(number).unwrap_or_default());
-    set.set(number, merge(imposed, own)?);
+    let merged = merge(imposed, own)?;
+    // Two templates together can exceed the longest value that can be encoded.
+    if merged.len() > ATTRIBUTES_LENGTH_MAX {
+        return Err(ErrorCode::DeviceMemory);
+    }
+    set.set(number, merged);
     Ok(())
 }
 
