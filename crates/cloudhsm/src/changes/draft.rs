@@ -15,6 +15,9 @@ use super::{Change, Edit, Head, Inner, Transaction};
 /// with the head they make 256 writes, the limit of the service's store.
 const BATCH_MAX: usize = LIST_MAX / 3;
 
+/// The encoded size of an audit event without its three strings.
+const EVENT_HEADER_BYTES: usize = 32;
+
 /// A transaction under construction.
 pub(super) struct Draft<'r> {
     pub(super) transaction: Transaction,
@@ -117,7 +120,7 @@ impl<'r> Draft<'r> {
         created == 0 || self.records.object_count() + self.created_objects + created <= OBJECTS_MAX
     }
 
-    /// Adds `change`, or returns it if its records do not fit.
+    /// Adds `change`, or returns it if its records and audit event do not fit.
     fn add(&mut self, change: Change) -> Option<Change> {
         let sealed: Vec<Option<Vec<u8>>> = change
             .edits
@@ -127,7 +130,11 @@ impl<'r> Draft<'r> {
                 record.map(|record| record.seal(&self.keys.records, self.random))
             })
             .collect();
-        let length: usize = sealed.iter().flatten().map(|value| value.len() + 16).sum();
+        let record_bytes: usize = sealed.iter().flatten().map(|value| value.len() + 16).sum();
+        let event_bytes = change.event.as_ref().map_or(0, |event| {
+            EVENT_HEADER_BYTES + event.operation.len() + event.user.len() + event.subject.len()
+        });
+        let length = record_bytes + event_bytes;
         if self.bytes + length > RECORDS_LENGTH_MAX && !self.transaction.changes.is_empty() {
             return Some(change);
         }

@@ -1,8 +1,10 @@
-//! The limit on objects, which the simulator's clusters are too small to reach.
+//! The limits on objects and transactions, which the simulator's clusters are too small to reach.
 
 use strongroom_base::Secret;
 use strongroom_base::env::{SystemClock, SystemRandom};
-use strongroom_hsm_api::attribute::AttributeSet;
+use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
+use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, append_reply_with_status};
+use strongroom_hsm_api::wire::Field;
 
 use super::*;
 use crate::records::OBJECTS_MAX;
@@ -40,4 +42,35 @@ fn concurrent_creations_cannot_exceed_the_object_limit() {
     let outcomes: Vec<_> = outcomes.try_iter().collect();
     assert_eq!(outcomes, [Ok(()), Err(CommitError::Conflict)]);
     assert_eq!(records.read().unwrap().object_count(), OBJECTS_MAX);
+}
+
+#[test]
+fn a_transaction_fits_into_a_frame_with_its_audit_events() {
+    let records = RwLock::new(Records::default());
+    let keys = ClusterKeys::derive([0; 16], &Secret::zeroed()).unwrap();
+    let changes = CommitQueue::new(Head::default());
+    let mut set = AttributeSet::default();
+    set.set(cka::LABEL, vec![0_u8; 700]);
+    for handle in 1..=100 {
+        let object = Object::new(handle, 7, &set, Vec::new()).unwrap();
+        changes.submit(Change {
+            edits: vec![Edit::create(Record::Object(Arc::new(object)))],
+            reads: ReadSet::default(),
+            event: Some(AuditEvent {
+                operation: "CN_CREATE_OBJECT",
+                outcome: 0,
+                user: "a".repeat(31),
+                subject: String::new(),
+                object: handle,
+            }),
+            done: Box::new(|outcome| assert_eq!(outcome, Ok(()))),
+        });
+    }
+    while let Ok(Some(taken)) = changes.take(&records, &keys, &SystemClock, &SystemRandom) {
+        let mut frame = Vec::new();
+        append_reply_with_status(&mut frame, 1, 0, |out| taken.write(out));
+        assert!(frame.len() <= FRAME_LENGTH_MAX);
+        changes.confirm(taken.sequence, &records).unwrap();
+    }
+    assert_eq!(records.read().unwrap().object_count(), 100);
 }
