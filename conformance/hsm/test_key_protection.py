@@ -114,6 +114,17 @@ def test_a_derive_template_withholds_the_prf(user: Session, key_type: int, funct
         user.new("CopyObject", base, {A.ALLOWED_MECHANISMS: [number]})
 
 
+def test_a_derive_template_withholds_unwrapping_with_short_tags(user: Session) -> None:
+    wrapped = AESGCM(KEK).encrypt(b"chosen nonce", KEY, None)
+    short = gcm(b"chosen nonce", tag_bits=32)
+    base = user.import_key(KEK, {A.DERIVE_TEMPLATE: HIDDEN})
+    user.new("UnwrapKey", gcm(b"chosen nonce"), base, wrapped, secret())
+    with fails(Rv.MECHANISM_PARAM_INVALID):
+        user.new("UnwrapKey", short, base, wrapped[:-12], secret())
+    listed = user.import_key(KEK, {A.DERIVE_TEMPLATE: HIDDEN, A.ALLOWED_MECHANISMS: [M.AES_GCM]})
+    user.new("UnwrapKey", short, listed, wrapped[:-12], secret())
+
+
 def test_hidden_derived_keys_have_a_minimum_length(user: Session) -> None:
     public, private = user.pair(M.EC_KEY_PAIR_GEN, {A.EC_PARAMS: bytes.fromhex("06082a8648ce3d030107")}, {})
     aes = user.import_key(KEY, {A.DERIVE: True})

@@ -151,6 +151,15 @@ pub(crate) fn check_integrity(
     mechanism: &Mechanism,
     parameter: &Parameter<'_>,
 ) -> Result<(), ErrorCode> {
+    let has_short_tag = matches!(
+        parameter,
+        Parameter::Gcm { tag_bits, .. } | Parameter::GcmPrefixed { tag_bits, .. }
+            if *tag_bits < STRONG_TAG_BITS_MIN
+    );
+    // With a guessed tag, unwrapping decrypts under any IV, which evaluates the cipher of a KDF.
+    if has_short_tag && hides_derived_keys(key) && !names_mechanisms(key) {
+        return Err(ErrorCode::MechanismParamInvalid);
+    }
     if !key.has_template(cka::UNWRAP_TEMPLATE) {
         return Ok(());
     }
