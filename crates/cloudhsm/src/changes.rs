@@ -94,6 +94,12 @@ impl Edit {
         matches!(&self.record, Some(Record::Object(key)) if key.quorum(Service::KeyManagement) > 0)
     }
 
+    /// Whether the edit creates an object or enlarges one.
+    fn needs_memory(&self, records: &Records) -> bool {
+        let before = records.object(self.id).map_or(0, |object| object.size());
+        matches!(&self.record, Some(Record::Object(object)) if object.size() > before)
+    }
+
     fn creates_object(&self) -> bool {
         self.expected.is_none() && matches!(self.record, Some(Record::Object(_)))
     }

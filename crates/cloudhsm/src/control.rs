@@ -244,9 +244,7 @@ impl Hsm {
         let mut startup = self.startup();
         let loading = startup.loading.as_mut().ok_or(Code::Sealed)?;
         for stored in &command.records.0 {
-            let checked = self.budget.check_for_small_allocation();
-            let checked = checked.and_then(|()| self.budget.check_for_object());
-            checked.map_err(|_| Code::NoRoom)?;
+            self.budget.check_for_loading().map_err(|_| Code::NoRoom)?;
             let record = Record::open(&loading.keys.records, stored.id, stored.value);
             let record = record.map_err(|Unauthentic| Code::TokenRefused)?;
             let identity = identity(stored.value).ok_or(Code::TokenRefused)?;

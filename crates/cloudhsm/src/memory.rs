@@ -8,6 +8,14 @@ use crate::authorization::Caller;
 
 /// The reserve of ordinary memory. Object tables double in size when they are full.
 const ORDINARY_RESERVE_BYTES: usize = 64 << 20;
+/// The ordinary memory that loading leaves free. The objects of a full HSM reach into
+/// [`ORDINARY_RESERVE_BYTES`], so it could not start again if that applied.
+const LOADING_RESERVE_BYTES: usize = 1 << 20;
+
+/// Whether the ordinary memory of `heap` allows token objects to be added or enlarged.
+pub(crate) fn has_room_for_objects(heap: Option<&Heap>) -> bool {
+    heap.is_none_or(|heap| heap.free_ordinary_bytes() >= ORDINARY_RESERVE_BYTES)
+}
 
 /// Admits or rejects allocations according to the free memory.
 pub struct MemoryBudget {
@@ -45,16 +53,27 @@ impl MemoryBudget {
         self.heap
     }
 
-    /// Checks that another token object may be added.
+    /// Checks that a token object may be added or enlarged.
     ///
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if ordinary memory is low.
     pub(crate) fn check_for_object(&self) -> Result<(), ErrorCode> {
+        match has_room_for_objects(self.heap) {
+            true => Ok(()),
+            false => Err(ErrorCode::DeviceMemory),
+        }
+    }
+
+    /// Checks that a stored record may be loaded.
+    ///
+    /// # Errors
+    /// [`ErrorCode::DeviceMemory`] if the arena is low or ordinary memory is exhausted.
+    pub(crate) fn check_for_loading(&self) -> Result<(), ErrorCode> {
         match self.heap {
-            Some(heap) if heap.free_ordinary_bytes() < ORDINARY_RESERVE_BYTES => {
+            Some(heap) if heap.free_ordinary_bytes() < LOADING_RESERVE_BYTES => {
                 Err(ErrorCode::DeviceMemory)
             }
-            _ => Ok(()),
+            _ => self.check_for_small_allocation(),
         }
     }
 

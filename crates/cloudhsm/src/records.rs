@@ -11,6 +11,7 @@ use strongroom_hsm_api::application::{Role, Service};
 use strongroom_hsm_api::attribute::Attributes;
 use strongroom_hsm_api::error::ErrorCode;
 
+use crate::memory::has_room_for_objects;
 use crate::objects::index::Index;
 use crate::objects::{Object, is_key};
 use crate::policies::Policies;
@@ -197,6 +198,11 @@ impl Records {
 
     pub(crate) fn object_count(&self) -> usize {
         self.objects.len()
+    }
+
+    /// Whether memory allows objects to be added or enlarged.
+    pub(crate) fn has_room(&self) -> bool {
+        has_room_for_objects(self.heap)
     }
 
     pub(crate) fn key_count(&self) -> usize {

@@ -112,6 +112,11 @@ impl<'r> Draft<'r> {
     }
 
     fn has_capacity_for(&self, change: &Change) -> bool {
+        // Memory is taken on commit, so all queued changes may have passed their own check.
+        let needs_memory = |edit: &Edit| edit.needs_memory(self.records);
+        if !self.records.has_room() && change.edits.iter().any(needs_memory) {
+            return false;
+        }
         let created = change
             .edits
             .iter()

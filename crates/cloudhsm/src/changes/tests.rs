@@ -2,6 +2,7 @@
 
 use strongroom_base::Secret;
 use strongroom_base::env::{SystemClock, SystemRandom};
+use strongroom_hsm::arena::{Arena, Heap};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet};
 use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, append_reply_with_status};
 use strongroom_hsm_api::wire::Field;
@@ -73,4 +74,24 @@ fn a_transaction_fits_into_a_frame_with_its_audit_events() {
         changes.confirm(taken.sequence, &records).unwrap();
     }
     assert_eq!(records.read().unwrap().object_count(), 100);
+}
+
+#[test]
+fn queued_changes_cannot_use_the_memory_reserve() {
+    static FULL: Heap = Heap::new();
+    let ordinary = Arena::ordinary(32 << 20).unwrap();
+    FULL.add_ordinary(ordinary).unwrap();
+    let records = RwLock::new(Records::new(Some(&FULL)));
+    let keys = ClusterKeys::derive([0; 16], &Secret::zeroed()).unwrap();
+    let changes = CommitQueue::new(Head::default());
+    let object = Object::new(1, 7, &AttributeSet::default(), vec![0; 100]).unwrap();
+    changes.submit(Change {
+        edits: vec![Edit::create(Record::Object(Arc::new(object)))],
+        reads: ReadSet::default(),
+        event: None,
+        done: Box::new(|outcome| assert_eq!(outcome, Err(CommitError::Conflict))),
+    });
+    let taken = changes.take(&records, &keys, &SystemClock, &SystemRandom);
+    assert!(matches!(taken, Ok(None)));
+    assert_eq!(changes.backlog(), 0);
 }

@@ -118,6 +118,9 @@ impl Hsm {
             }
             return Ok(());
         }
+        if changed.size() > base.size() {
+            self.budget.check_for_object()?;
+        }
         let records = context.state.records();
         let edits = vec![Edit::replace(&records, base, Some(changed))];
         drop(records);

@@ -75,6 +75,8 @@ pub(crate) struct Disk {
     sequence: u64,
     /// The duration of each commit.
     pub(crate) latency: Duration,
+    /// The heap of the HSMs that start from this state, instead of [`HEAP`].
+    pub(crate) heap: Option<&'static Heap>,
 }
 
 /// The control sockets of all HSMs in a cluster.
@@ -125,7 +127,7 @@ fn start_member(shared_disk: Arc<Mutex<Disk>>, members: Members) -> Result<Harne
     let hsm: &'static HsmProcess = Box::leak(Box::new(HsmProcess::begin(
         sockets,
         setup(Box::new(Memory)),
-        &HEAP,
+        disk.heap.unwrap_or(&HEAP),
     )));
     for lane in 0..4 {
         std::thread::spawn(move || hsm.run_lane(lane, || {}));

@@ -2,9 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use strongroom_hsm::arena::{Arena, Heap};
 use strongroom_hsm_api::Code;
-use strongroom_hsm_api::application::{DestroyObject, Encrypt, FindObjects};
-use strongroom_hsm_api::attribute::{self as cka, Attributes};
+use strongroom_hsm_api::application::{
+    CopyObject, DestroyObject, Encrypt, FindObjects, SetAttributes,
+};
+use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_client::Hsm;
@@ -36,6 +39,36 @@ fn keys_are_the_same_after_a_restart() {
     let disk = harness.disk.lock().unwrap().clone();
     let again = start(disk).unwrap();
     assert_eq!(encrypt(&again.application("alice"), key), before);
+}
+
+#[test]
+fn a_full_hsm_starts_and_its_objects_cannot_grow() {
+    static FULL: Heap = Heap::new();
+    let ordinary = Arena::ordinary(32 << 20).unwrap();
+    FULL.add_ordinary(ordinary).unwrap();
+    let harness = Harness::with_users();
+    let alice = harness.application("alice");
+    let object = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    let before = encrypt(&alice, object);
+    let mut disk = harness.disk.lock().unwrap().clone();
+    disk.heap = Some(&FULL);
+    let again = start(disk).unwrap();
+    let alice = again.application("alice");
+    assert_eq!(encrypt(&alice, object), before);
+
+    let set_label = |length: usize| {
+        let mut set = AttributeSet::default();
+        set.set(cka::LABEL, vec![b'a'; length]);
+        let encoded = set.encode();
+        let template = Attributes::from_encoded(&encoded);
+        alice.call(&SetAttributes { object, template }).map(drop)
+    };
+    assert_eq!(error_code(set_label(1000)), ErrorCode::DeviceMemory);
+    assert_eq!(set_label(0), Ok(()));
+    let template = Attributes::empty();
+    let copied = alice.call(&CopyObject { object, template }).map(drop);
+    assert_eq!(error_code(copied), ErrorCode::DeviceMemory);
+    assert_eq!(alice.call(&DestroyObject { object }), Ok(()));
 }
 
 #[test]
