@@ -20,7 +20,7 @@ use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 use crate::configuration::{Cluster, Trust};
 
 /// The size of a frame's length prefix.
-const PREFIX_BYTES: usize = size_of::<u32>();
+pub(crate) const PREFIX_BYTES: usize = size_of::<u32>();
 
 /// Builds the TLS configuration that all channels to one cluster share.
 pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {

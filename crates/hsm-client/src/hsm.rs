@@ -12,10 +12,11 @@ use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Instant, Secret};
 use strongroom_hsm_api::application::{self as api, Command, Role, is_key_command, is_retryable};
 use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
-use strongroom_hsm_api::frame::{ReplyFrame, append_request};
+use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, ReplyFrame, append_request};
 use strongroom_hsm_api::wire::{Field, decode};
 
 use crate::certificate;
+use crate::channel::PREFIX_BYTES;
 use crate::connection::{Connection, Disconnect};
 use crate::diagnosis;
 use crate::endpoints;
@@ -147,6 +148,10 @@ impl Hsm {
             self.check_availability()?;
         }
         let request = encode_request(command);
+        // The HSM would close the connection, and the last one takes the session objects with it.
+        if request.expose().len() > PREFIX_BYTES + FRAME_LENGTH_MAX {
+            return Err(ErrorCode::DeviceMemory.into());
+        }
         for _ in 0..ATTEMPTS_MAX {
             let mut connection = self.connection()?;
             match connection.round_trip(request.expose()) {

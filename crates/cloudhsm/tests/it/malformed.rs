@@ -4,12 +4,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_hsm_api::application as api;
 use strongroom_hsm_api::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 use strongroom_hsm_api::table::Command;
 use strongroom_hsm_api::wire::{Field, Malformed, Reader, encode};
 use strongroom_hsm_client::{ClientError, Hsm};
 
-use crate::harness::{Harness, Template, generate_aes};
+use crate::harness::{Harness, Template, error_code, generate_aes};
 
 /// A command with an arbitrary body and reply.
 struct Raw<const NUMBER: u8>(Vec<u8>);
@@ -121,6 +123,16 @@ fn malformed_commands_cause_no_panic() {
     );
     assert!(!PANICKED.load(Ordering::Relaxed));
     assert_eq!(hsm.greet().unwrap().state.name, "alice");
+}
+
+#[test]
+fn an_oversized_command_leaves_session_keys_intact() {
+    let harness = Harness::with_users();
+    let hsm = harness.application("alice");
+    let object = generate_aes(&hsm, Template::new().flag(cka::TOKEN, false)).handle;
+    let oversized = Raw::<{ api::GenerateKeyPair::NUMBER }>(vec![0; FRAME_LENGTH_MAX]);
+    assert_eq!(error_code(hsm.call(&oversized)), ErrorCode::DeviceMemory);
+    assert!(hsm.call(&api::GetObject { object }).is_ok());
 }
 
 #[test]
