@@ -1,12 +1,14 @@
 """Long random histories of four S3 clients, on a folder and on SeaweedFS. `SEED` selects one."""
 
+import contextlib
 import os
 from collections.abc import Iterator
 
 import histories
 import pytest
-from buckets import Client, refused
-from deployment import Deployment, client
+from botocore.exceptions import ClientError
+from buckets import Client, read, refused
+from deployment import STORE_KEYS, Deployment, client
 
 SEEDS = [int(os.environ["SEED"])] if "SEED" in os.environ else range(10)
 # The gateway refuses to enable versioning on SeaweedFS.
@@ -26,8 +28,13 @@ def folder(site: Deployment) -> Client:
 
 
 @pytest.fixture(scope="module")
-def seaweedfs(site: Deployment) -> Client:
-    return client(site.gateway(*site.store_options(site.seaweedfs()[1]))[1])
+def store_endpoint(site: Deployment) -> str:
+    return site.seaweedfs()[1]
+
+
+@pytest.fixture(scope="module")
+def seaweedfs(site: Deployment, store_endpoint: str) -> Client:
+    return client(site.gateway(*site.store_options(store_endpoint))[1])
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -48,3 +55,17 @@ def test_seaweedfs_needs_an_operator_to_enable_versioning(seaweedfs: Client, is_
     enable = {"Bucket": bucket, "VersioningConfiguration": {"Status": "Enabled"}}
     refused(seaweedfs.put_bucket_versioning, 501, "NotImplemented", ".*in the store itself.", **enable)
     assert seaweedfs.get_bucket_versioning(Bucket=bucket).get("Status") != "Enabled"
+
+
+def test_a_missing_binding_does_not_disable_the_checks_for_seaweedfs(site: Deployment, store_endpoint: str) -> None:
+    # A new gateway has not yet probed the store.
+    s3 = client(site.gateway(*site.store_options(store_endpoint))[1])
+    for bucket in ("unbound", "bound"):
+        s3.create_bucket(Bucket=bucket)
+    client(store_endpoint, STORE_KEYS).delete_object(Bucket="unbound", Key=".strongroom/bucket")
+    # The gateway refuses this write if its cached binding has expired.
+    with contextlib.suppress(ClientError):
+        s3.put_object(Bucket="unbound", Key="a/b")
+    s3.put_object(Bucket="bound", Key="a", Body=b"kept")
+    refused(s3.put_object, 400, "InvalidRequest", Bucket="bound", Key="a/b")
+    assert read(s3, "bound", "a") == b"kept"

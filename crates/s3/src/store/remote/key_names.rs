@@ -115,12 +115,21 @@ pub(super) async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, St
     if let Some(known) = inner.is_path_like.get() {
         return Ok(*known);
     }
-    let probe = Target::new(bucket, &BINDING_KEY.replace('/', "//"));
-    let (status, _) = inner.client.head(&probe).await?;
+    // The probe respells the binding's key, so it proves nothing if the binding cannot be read.
+    // The result applies to all buckets, and only `true` is safe to assume.
+    if !is_readable(inner, bucket, BINDING_KEY).await? {
+        return Ok(true);
+    }
+    let is_found = is_readable(inner, bucket, &BINDING_KEY.replace('/', "//")).await?;
+    Ok(*inner.is_path_like.get_or_init(|| is_found))
+}
+
+async fn is_readable(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
+    let (status, _) = inner.client.head(&Target::new(bucket, key)).await?;
     if status.is_server_error() {
         return Err(from_response(status, &[]));
     }
-    Ok(*inner.is_path_like.get_or_init(|| status.is_success()))
+    Ok(status.is_success())
 }
 
 /// Returns whether an object, rather than a directory, has this key. A directory has no length.
