@@ -69,3 +69,16 @@ def test_a_missing_binding_does_not_disable_the_checks_for_seaweedfs(site: Deplo
     s3.put_object(Bucket="bound", Key="a", Body=b"kept")
     refused(s3.put_object, 400, "InvalidRequest", Bucket="bound", Key="a/b")
     assert read(s3, "bound", "a") == b"kept"
+
+
+def test_suspending_leaves_a_seaweedfs_bucket_unversioned(seaweedfs: Client, store_endpoint: str) -> None:
+    bucket, tags = "suspended", [{"Key": "a", "Value": "b"}]
+    seaweedfs.create_bucket(Bucket=bucket)
+    for key in ("folder/k", "k"):
+        seaweedfs.put_object(Bucket=bucket, Key=key, Body=key.encode())
+    seaweedfs.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
+    assert seaweedfs.get_bucket_versioning(Bucket=bucket)["Status"] == "Suspended"
+    assert "Status" not in client(store_endpoint, STORE_KEYS).get_bucket_versioning(Bucket=bucket)
+    seaweedfs.put_object_tagging(Bucket=bucket, Key="folder/k", Tagging={"TagSet": tags})
+    assert seaweedfs.get_object_tagging(Bucket=bucket, Key="folder/k")["TagSet"] == tags
+    assert read(seaweedfs, bucket, "k") == b"k"

@@ -328,6 +328,9 @@ pub(super) async fn set_versioning(
     if versioning == Versioning::Enabled && bucket.versioning != Versioning::Enabled {
         require_reliable_versions(inner, &bucket.name).await?;
     }
+    if versioning == Versioning::Suspended && must_stay_unversioned(inner, &bucket.name).await? {
+        return commit.await;
+    }
     let changed = async {
         forward_versioning(inner, bucket, versioning).await?;
         commit.await
@@ -350,6 +353,18 @@ async fn require_reliable_versions(inner: &Arc<Inner>, name: &str) -> Result<(),
         "Versioning in the backing store differs from S3's, and can bring back deleted objects. \
          To accept that, an operator must first enable versioning in the store itself.",
     )))
+}
+
+/// Returns whether this is a SeaweedFS bucket that never had versioning. Suspending versioning
+/// there would bring the same deviations as enabling it, and cannot be undone.
+async fn must_stay_unversioned(inner: &Inner, name: &str) -> Result<bool, StoreError> {
+    if !key_names::is_path_like(inner, name).await? {
+        return Ok(false);
+    }
+    match versioning(inner, name).await {
+        Err(StoreError::Denied) => Ok(false),
+        state => Ok(state? == Versioning::Never),
+    }
 }
 
 async fn forward_versioning(
