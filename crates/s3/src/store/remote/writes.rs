@@ -242,7 +242,7 @@ async fn check_null_tagging(inner: &Inner, bucket: &Bucket, key: &str) -> Result
     Err(StoreError::Client(Error::new(
         Code::InvalidRequest,
         "The backing store cannot change the tags of a null version whose key contains a slash. \
-         Copy the object onto itself with the new tags.",
+         Copy the object onto itself with the new tags, and specify the source version `null`.",
     )))
 }
 
