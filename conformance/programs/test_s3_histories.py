@@ -62,10 +62,15 @@ def test_a_missing_binding_does_not_disable_the_checks_for_seaweedfs(site: Deplo
     s3 = client(site.gateway(*site.store_options(store_endpoint))[1])
     for bucket in ("unbound", "bound"):
         s3.create_bucket(Bucket=bucket)
-    client(store_endpoint, STORE_KEYS).delete_object(Bucket="unbound", Key=".strongroom/bucket")
+    store = client(store_endpoint, STORE_KEYS)
+    etag = s3.put_object(Bucket="unbound", Key="k")["ETag"]
+    store.delete_object(Bucket="unbound", Key=".strongroom/bucket")
     # The gateway refuses this write if its cached binding has expired.
     with contextlib.suppress(ClientError):
         s3.put_object(Bucket="unbound", Key="a/b")
+    with pytest.raises(ClientError):
+        s3.delete_object(Bucket="unbound", Key="/k")
+    assert store.head_object(Bucket="unbound", Key="k")["ETag"] == etag
     s3.put_object(Bucket="bound", Key="a", Body=b"kept")
     refused(s3.put_object, 400, "InvalidRequest", Bucket="bound", Key="a/b")
     assert read(s3, "bound", "a") == b"kept"

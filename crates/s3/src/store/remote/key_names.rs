@@ -7,7 +7,7 @@ use http::StatusCode;
 use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::errors::from_response;
+use super::errors::{failed, from_response};
 use super::query::{Kind, Query};
 use super::response::is_directory;
 use super::target::Target;
@@ -27,6 +27,11 @@ const SEGMENT_BYTES_MAX: usize = 255;
 
 /// Fails if a write to `key` would change another key in the store.
 pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
+    if !spelling_probes(key).is_empty() && !is_readable(inner, bucket, BINDING_KEY).await? {
+        return Err(failed(
+            &"a key cannot be checked without the bucket's binding",
+        ));
+    }
     check_spelling(inner, bucket, key).await?;
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
         return Ok(());
