@@ -11,10 +11,11 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use strongroom_base::Env;
-use strongroom_s3::http::{Listener, TlsAcceptor, serve};
+use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
 use strongroom_s3::store::Store;
 use strongroom_s3::store::folder::Folder;
 use strongroom_s3::{Gateway, Options, Service};
+use strongroom_server::http::places;
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::server::gateway_health::HEARTBEAT_INTERVAL;
@@ -27,6 +28,9 @@ use tracing::Level;
 use self::location::{Backend, Location, read_credentials};
 use crate::output::Standard;
 use crate::{Failed, input, server};
+
+/// A descriptor for each connection, and as many for files and connections to the store.
+const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -85,6 +89,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             .ok_or("--service is required")?,
     };
     server::start_logging(arguments.log_format, Level::INFO);
+    if let Some(limit) = places::raise(OPEN_FILES).filter(|limit| *limit < OPEN_FILES) {
+        tracing::warn!(
+            limit,
+            needed = OPEN_FILES,
+            "the limit on open files is too low for all connections; raise it (ulimit -n, LimitNOFILE)"
+        );
+    }
     server::block_on(start(arguments, service, Env::system()))
 }
 

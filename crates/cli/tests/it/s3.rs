@@ -207,6 +207,18 @@ fn a_gateway_can_have_an_address_of_its_own() {
 }
 
 #[test]
+fn a_gateway_raises_its_limit_on_open_files() {
+    let (folder, _) = scratch();
+    let script = "ulimit -Sn 256 && ulimit -Hn 512 && exec \"$0\" \"$@\"";
+    let words = "s3 --service absent.sock --listen 127.0.0.1:0 --until-input-ends --folder objects";
+    let mut command = Command::new("sh");
+    command.args(["-c", script, env!("CARGO_BIN_EXE_strongroom")]);
+    command.args(words.split(' ')).current_dir(folder.path());
+    let log = String::from_utf8(command.output().unwrap().stderr).unwrap();
+    assert!(log.contains("limit=512"), "{log}");
+}
+
+#[test]
 fn a_socket_that_others_could_reach_is_not_served() {
     let folder = scratch().0;
     let open = folder.path().join("open");

@@ -86,7 +86,7 @@ fn semaphore(places: usize) -> Arc<Semaphore> {
 }
 
 /// Has this process be allowed to open `needed` files, if it can. Tells how many it may open.
-fn raise(needed: u64) -> Option<u64> {
+pub fn raise(needed: u64) -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
     if limit.current.is_none_or(|current| current >= needed) {
         return limit.current;
