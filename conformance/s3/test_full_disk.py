@@ -86,7 +86,7 @@ def test_a_disk_that_fills_during_an_upload_loses_nothing(server: Server) -> Non
     s3.create_bucket(Bucket="small")
     s3.put_object(Bucket="small", Key="kept", Body=b"before")
     put = {"Bucket": "small", "Key": "large"}
-    buckets.refused(s3.put_object, 503, "ServiceUnavailable", "There is no room.*", **put, Body=Body(server))
+    buckets.refused(s3.put_object, 503, "ServiceUnavailable", "The object store is full.*", **put, Body=Body(server))
     assert [one["Key"] for one in s3.list_objects_v2(Bucket="small")["Contents"]] == ["kept"]
     assert buckets.read(s3, "small", "kept") == b"before"
     # What there was of it is gone, and with room everything goes on.
