@@ -14,7 +14,16 @@ const LOADING_RESERVE_BYTES: usize = 1 << 20;
 
 /// Whether the ordinary memory of `heap` allows token objects to be added or enlarged.
 pub(crate) fn has_room_for_objects(heap: Option<&Heap>) -> bool {
-    heap.is_none_or(|heap| heap.free_ordinary_bytes() >= ORDINARY_RESERVE_BYTES)
+    heap.is_none_or(|heap| {
+        let unfragmented = heap.unfragmented_ordinary_bytes();
+        usable_bytes(heap.free_ordinary_bytes(), unfragmented) >= ORDINARY_RESERVE_BYTES
+    })
+}
+
+/// Returns how much of the `free` memory counts. Large allocations need contiguous pages, so gaps
+/// count for at most a third.
+fn usable_bytes(free: usize, unfragmented: usize) -> usize {
+    free.min((unfragmented / 2).saturating_mul(3))
 }
 
 /// Admits or rejects allocations according to the free memory.
@@ -31,11 +40,7 @@ impl MemoryBudget {
     pub fn new(heap: &'static Heap) -> Self {
         Self {
             heap: Some(heap),
-            // Large allocations need contiguous pages, so gaps count for at most a third.
-            ..Self::with(|| {
-                heap.free_bytes()
-                    .min((heap.unfragmented_bytes() / 2).saturating_mul(3))
-            })
+            ..Self::with(|| usable_bytes(heap.free_bytes(), heap.unfragmented_bytes()))
         }
     }
 
@@ -171,6 +176,14 @@ mod tests {
     use strongroom_hsm_api::application::Role;
 
     use super::*;
+
+    #[test]
+    fn gaps_alone_do_not_make_up_the_ordinary_reserve() {
+        let reserve = ORDINARY_RESERVE_BYTES;
+        assert!(usable_bytes(8 * reserve, reserve / 2) < reserve);
+        // Deleting objects from a full HSM makes room for new ones.
+        assert_eq!(usable_bytes(reserve, reserve / 4 * 3), reserve);
+    }
 
     #[test]
     fn operations_begin_when_objects_no_longer_fit() {

@@ -89,6 +89,12 @@ impl Heap {
         self.ordinary.get().map_or(usize::MAX, Space::free_bytes)
     }
 
+    /// Returns the free ordinary memory that is guaranteed to serve allocations of up to 256 KiB.
+    pub fn unfragmented_ordinary_bytes(&self) -> usize {
+        let ordinary = self.ordinary.get();
+        ordinary.map_or(usize::MAX, Space::unfragmented_bytes)
+    }
+
     /// Allocates for a key process, in the best memory that is left.
     fn allocate(&self, arena: &Space, layout: Layout) -> *mut u8 {
         if let Some(ordinary) = self.ordinary.get().filter(|_| IS_ORDINARY.get()) {

@@ -274,6 +274,26 @@ fn a_heap_enters_one_arena_only() {
 }
 
 #[test]
+fn gaps_do_not_count_as_unfragmented_ordinary_memory() {
+    let heap = heap();
+    assert_eq!(heap.unfragmented_ordinary_bytes(), usize::MAX);
+    heap.add_ordinary(Arena::ordinary(ARENA_BYTES_MIN).unwrap())
+        .unwrap();
+    assert!(heap.unfragmented_ordinary_bytes() > 0);
+    let small = layout(8 * PAGE_BYTES, 8);
+    let blocks: Vec<_> = std::iter::repeat_with(|| heap.in_ordinary(|| allocate(&heap, small)))
+        .take_while(|start| !start.is_null())
+        .collect();
+    for start in blocks.into_iter().step_by(2) {
+        release(&heap, start, small);
+    }
+    assert!(heap.free_ordinary_bytes() > ARENA_BYTES_MIN / 3);
+    assert_eq!(heap.unfragmented_ordinary_bytes(), 0);
+    let large = layout(17 * PAGE_BYTES, 8);
+    assert!(heap.in_ordinary(|| allocate(&heap, large)).is_null());
+}
+
+#[test]
 fn what_is_no_secret_lies_in_ordinary_memory_if_it_is_said_so() {
     let heap = heap();
     let usual = layout(100, 8);
