@@ -1,6 +1,7 @@
 //! Applications: the state that all connections of one client program share. They have one login
 //! and the same session objects, which last until the final connection closes.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -345,6 +346,23 @@ impl Applications {
             };
         application.connections.fetch_add(1, Ordering::Relaxed);
         application
+    }
+
+    /// Destroys the session objects and operations of one application after another while
+    /// `is_memory_low`, starting with the one whose objects are largest.
+    pub(crate) fn release_memory(&self, mut is_memory_low: impl FnMut() -> bool) {
+        let mut all = self.all();
+        all.sort_by_cached_key(|application| {
+            let objects = application.objects();
+            Reverse(objects.values().map(|object| object.size()).sum::<usize>())
+        });
+        for application in all {
+            if !is_memory_low() {
+                break;
+            }
+            application.objects().clear();
+            application.operations.clear();
+        }
     }
 
     /// Counts applications, connections and session keys.

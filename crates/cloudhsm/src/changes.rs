@@ -262,7 +262,8 @@ impl CommitQueue {
     }
 
     /// Applies a transaction that another HSM of the cluster committed. If this HSM has an
-    /// unsettled transaction, its changes are queued again.
+    /// unsettled transaction, its changes are queued again. Returns whether the transaction wrote
+    /// an object that stays in the arena.
     ///
     /// # Errors
     /// [`Code::AnchorRefused`] if the transaction does not follow the current head, and
@@ -272,7 +273,7 @@ impl CommitQueue {
         changes: &api::Apply<'_>,
         records: &RwLock<Records>,
         keys: &ClusterKeys,
-    ) -> Result<(), Code> {
+    ) -> Result<bool, Code> {
         let opened = changes.records.0.iter().map(|stored| {
             let record = Record::open(&keys.records, stored.id, stored.value).ok()?;
             Some((record, identity(stored.value)?))
@@ -301,7 +302,11 @@ impl CommitQueue {
         for id in &changes.deleted.0 {
             records.remove(*id);
         }
+        let mut uses_arena = false;
         for (record, identity) in opened {
+            if let Record::Object(object) = &record {
+                uses_arena |= object.has_confidential_attributes();
+            }
             records.put(record, identity);
         }
         inner.head = head;
@@ -310,7 +315,7 @@ impl CommitQueue {
         }
         drop((records, inner));
         self.submitted.notify_one();
-        Ok(())
+        Ok(uses_arena)
     }
 
     /// Blocks until there are changes, or a transaction is unsettled.

@@ -77,10 +77,7 @@ impl Hsm {
             }
             api::LoadRecords::NUMBER => run(request, out, |command| self.load_records(&command)),
             api::Serve::NUMBER => run(request, out, |command| self.serve(&command)),
-            api::Apply::NUMBER => run(request, out, |command: api::Apply<'_>| {
-                let state = self.require_state()?;
-                state.changes.apply(&command, &state.records, &state.keys)
-            }),
+            api::Apply::NUMBER => run(request, out, |command| self.apply(&command)),
             api::GetUsage::NUMBER => run(request, out, |api::GetUsage {}| {
                 let state = self.require_state()?;
                 Ok(usage(state))
@@ -115,6 +112,19 @@ impl Hsm {
         state
             .changes
             .take(&state.records, &state.keys, clock, random)
+    }
+
+    /// Applies another HSM's transaction. That HSM checked only its own arena, and a stored
+    /// transaction cannot be refused, so cached keys and then session state make room for the next.
+    fn apply(&self, command: &api::Apply<'_>) -> Outcome<()> {
+        let state = self.require_state()?;
+        let uses_arena = state.changes.apply(command, &state.records, &state.keys)?;
+        let is_memory_low = || self.budget.check_for_buffer().is_err();
+        if uses_arena && is_memory_low() {
+            state.vault.clear();
+            state.applications.release_memory(is_memory_low);
+        }
+        Ok(())
     }
 
     fn require_state(&self) -> Outcome<&ClusterState> {

@@ -28,6 +28,11 @@ impl Vault {
         }
     }
 
+    /// Empties the cache. Keys are unsealed again on their next use.
+    pub(crate) fn clear(&self) {
+        self.cache.clear();
+    }
+
     /// Seals `material` and binds it to the object `handle`.
     pub(crate) fn seal(
         key: &SealingKey,

@@ -41,6 +41,24 @@ fn a_command_that_began_before_a_logout_adds_nothing_after_it() {
 }
 
 #[test]
+fn the_largest_application_releases_its_memory_first() {
+    let applications = Applications::default();
+    let all = [10, 1000, 100].map(|bytes| {
+        let application = applications.join(None, |_| None, &SystemRandom);
+        let object = Object::new(1, 7, &AttributeSet::default(), vec![0; bytes]).unwrap();
+        application.add_objects(&[Arc::new(object)]).unwrap();
+        application
+    });
+    let kept = || all.each_ref().map(|one| one.object(1).is_some());
+    applications.release_memory(|| false);
+    assert_eq!(kept(), [true, true, true]);
+    applications.release_memory(|| kept() == [true, true, true]);
+    assert_eq!(kept(), [true, false, true]);
+    applications.release_memory(|| true);
+    assert_eq!(kept(), [false, false, false]);
+}
+
+#[test]
 fn joining_reads_the_records_without_holding_the_applications_lock() {
     let applications = Applications::default();
     let ticket = Ticket {

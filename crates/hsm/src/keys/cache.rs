@@ -76,6 +76,11 @@ impl<K: Weigh> KeyCache<K> {
             .map(|entry| Arc::clone(&entry.key))
     }
 
+    /// Removes all keys.
+    pub fn clear(&self) {
+        self.entries.clear();
+    }
+
     /// Keeps `key`, which came in `token`; others may have to go.
     pub fn insert(&self, salt: [u8; SALT_LENGTH], token: &[u8], key: &Arc<K>) {
         self.entries.insert(
