@@ -344,3 +344,12 @@ def test_an_object_under_a_key_that_the_store_normalizes_stays_readable(site: Si
     assert read(site.s3, name, "a//b") == b"mine"
     s3.copy_object(Bucket=name, Key="a//c", CopySource=f"{name}/a//b")
     refused(site.s3.head_object, 404, "404", Bucket=name, Key="a//c")
+
+
+def test_an_unusual_prefix_is_not_listed_without_a_binding(site: Site, name: str) -> None:
+    site.s3.put_object(Bucket=name, Key="/secret/k", Body=b"x")
+    assert site.s3.list_objects_v2(Bucket=name, Prefix="/secret/")["KeyCount"] == 1
+    site.proxy.responses[f"HEAD /{name}/{BINDING}"] = (404, b"")
+    for call in (site.s3.list_objects_v2, site.s3.list_object_versions, site.s3.list_multipart_uploads):
+        refused(call, 503, "ServiceUnavailable", Bucket=name, Prefix="/secret/", Delimiter="/")
+    assert site.s3.list_objects_v2(Bucket=name)["KeyCount"] == 1

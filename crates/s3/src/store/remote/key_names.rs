@@ -27,11 +27,7 @@ const SEGMENT_BYTES_MAX: usize = 255;
 
 /// Fails if a write to `key` would change another key in the store.
 pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
-    if !spelling_probes(key).is_empty() && !is_readable(inner, bucket, BINDING_KEY).await? {
-        return Err(failed(
-            &"a key cannot be checked without the bucket's binding",
-        ));
-    }
+    require_binding(inner, bucket, key).await?;
     check_spelling(inner, bucket, key).await?;
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
         return Ok(());
@@ -148,6 +144,16 @@ fn is_reserved(key: &str) -> bool {
     key.starts_with(".uploads/") || key.contains(".versions/")
 }
 
+/// Fails if `key` needs [`spelling_probes`], which find nothing without a readable binding.
+async fn require_binding(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
+    if spelling_probes(key).is_empty() || is_readable(inner, bucket, BINDING_KEY).await? {
+        return Ok(());
+    }
+    Err(failed(
+        &"a key or prefix cannot be checked without the bucket's binding",
+    ))
+}
+
 async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     match finds_any(inner, bucket, &spelling_probes(key)).await? {
         true => Err(invalid(ALIASED)),
@@ -207,7 +213,9 @@ pub(super) async fn is_aliased_prefix(
     prefix: &str,
 ) -> Result<bool, StoreError> {
     // The last segment of a prefix is incomplete: `a/.` matches `a/.profile`.
-    finds_any(inner, bucket, &spelling_probes(&format!("{prefix}x"))).await
+    let key = format!("{prefix}x");
+    require_binding(inner, bucket, &key).await?;
+    finds_any(inner, bucket, &spelling_probes(&key)).await
 }
 
 /// Fails if the store would resolve a key or prefix to something other than a client's object in
