@@ -353,3 +353,12 @@ def test_an_unusual_prefix_is_not_listed_without_a_binding(site: Site, name: str
     for call in (site.s3.list_objects_v2, site.s3.list_object_versions, site.s3.list_multipart_uploads):
         refused(call, 503, "ServiceUnavailable", Bucket=name, Prefix="/secret/", Delimiter="/")
     assert site.s3.list_objects_v2(Bucket=name)["KeyCount"] == 1
+
+
+@pytest.mark.parametrize("status", [403, 429])
+def test_a_refused_probe_does_not_classify_the_store(site: Site, name: str, status: int) -> None:
+    gateway, probe = site.new_gateway(), "HEAD .*strongroom//bucket"
+    site.proxy.responses[probe] = (status, b"")
+    gateway.put_object(Bucket=name, Key="a/b")
+    site.proxy.responses[probe] = (200, b"")
+    refused(gateway.put_object, 400, "InvalidRequest", Bucket=name, Key=".uploads/k")

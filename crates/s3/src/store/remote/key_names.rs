@@ -121,8 +121,13 @@ pub(super) async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, St
     if !is_readable(inner, bucket, BINDING_KEY).await? {
         return Ok(true);
     }
-    let is_found = is_readable(inner, bucket, &BINDING_KEY.replace('/', "//")).await?;
-    Ok(*inner.is_path_like.get_or_init(|| is_found))
+    let probe = Target::new(bucket, &BINDING_KEY.replace('/', "//"));
+    match inner.client.head(&probe).await?.0 {
+        // Throttling or a change of credentials says nothing about the key.
+        StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS => Ok(true),
+        status if status.is_server_error() => Err(from_response(status, &[])),
+        status => Ok(*inner.is_path_like.get_or_init(|| status.is_success())),
+    }
 }
 
 async fn is_readable(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
