@@ -266,9 +266,10 @@ impl Application {
         lock(&self.objects)
     }
 
-    /// Returns the login status with a fresh ticket.
+    /// Returns the login status with a fresh ticket from the cluster `issuer`.
     pub(crate) fn describe(
         &self,
+        issuer: &str,
         key: &SealingKey,
         random: &dyn Random,
         now: UnixMillis,
@@ -279,6 +280,7 @@ impl Application {
             user: login.as_ref().map_or(0, |login| login.id),
             generation: login.as_ref().map_or(0, |login| login.generation),
             issued: now.0,
+            issuer: issuer.to_owned(),
         };
         api::LoginStatus {
             ticket: Secret::new(ticket.seal(key, random)),

@@ -303,7 +303,17 @@ impl Hsm {
         }
         let now = self.clock.now();
         let ticket = Ticket::open(&state.keys.tickets, command.ticket, now);
-        let find = |id| state.records().user(id).cloned();
+        let is_from_clone = ticket
+            .as_ref()
+            .is_some_and(|ticket| ticket.is_from_clone_of(&state.label));
+        let find = |id: u32| -> Option<_> {
+            let user = state.records().user(id).cloned()?;
+            // A clone has verified the password, but its MFA keys and lockouts are its own.
+            match is_from_clone && (user.requires_mfa() || user.is_locked()) {
+                true => None,
+                false => Some(user),
+            }
+        };
         let joined = state.applications.join(ticket, find, &*self.random);
         if let Err(joined) = connection.attach(joined) {
             // A repeated Greet leaves the connection with its first application.
@@ -321,7 +331,7 @@ impl Hsm {
             is_for_development: state.is_for_development,
             is_activated,
             certificate: state.certificate.clone(),
-            state: application.describe(&state.keys.tickets, &*self.random, now),
+            state: application.describe(&state.label, &state.keys.tickets, &*self.random, now),
         })
     }
 

@@ -8,7 +8,9 @@ use crate::sealing::SealingKey;
 
 /// The lifetime of a ticket in milliseconds: 12 hours.
 const TICKET_MILLIS_MAX: i64 = 12 * 60 * 60 * 1000;
-const TICKET_FORMAT: u8 = 1;
+const TICKET_FORMAT: u8 = 2;
+/// The format without an issuer, which applications hold across an upgrade.
+const FORMAT_WITHOUT_ISSUER: u8 = 1;
 const TICKET_AAD: &[u8] = b"ticket";
 
 /// The credential with which a connection joins an application.
@@ -18,6 +20,8 @@ pub(crate) struct Ticket {
     pub(crate) user: u32,
     pub(crate) generation: u32,
     pub(crate) issued: i64,
+    /// The id of the cluster that issued the ticket, or empty if it is unknown.
+    pub(crate) issuer: String,
 }
 
 impl Ticket {
@@ -27,11 +31,13 @@ impl Ticket {
         self.user.write(&mut out);
         self.generation.write(&mut out);
         self.issued.write(&mut out);
+        self.issuer.write(&mut out);
         key.seal(random, TICKET_AAD, &out)
     }
 
-    /// Opens a ticket, or returns `None` if this cluster did not issue it. An expired ticket still
-    /// joins its application, which may stay connected for longer, but does not restore a login.
+    /// Opens a ticket, or returns `None` if neither this cluster nor a clone issued it. An expired
+    /// ticket still joins its application, which may stay connected for longer, but does not
+    /// restore a login.
     pub(crate) fn open(key: &SealingKey, sealed: &[u8], now: UnixMillis) -> Option<Self> {
         let opened = key.open(TICKET_AAD, sealed);
         let bytes = opened.map_err(|Unauthentic| ()).ok()?;
@@ -44,18 +50,43 @@ impl Ticket {
         Some(ticket)
     }
 
+    /// Whether a cluster other than `cluster` issued the ticket.
+    pub(crate) fn is_from_clone_of(&self, cluster: &str) -> bool {
+        !self.issuer.is_empty() && self.issuer != cluster
+    }
+
     fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut reader = Reader::new(bytes);
-        if reader.field::<u8>()? != TICKET_FORMAT {
-            return Err(Malformed);
-        }
+        let format = reader.field::<u8>()?;
         let ticket = Self {
             application: reader.field()?,
             user: reader.field()?,
             generation: reader.field()?,
             issued: reader.field()?,
+            issuer: match format {
+                TICKET_FORMAT => reader.field()?,
+                FORMAT_WITHOUT_ISSUER => String::new(),
+                _ => return Err(Malformed),
+            },
         };
         reader.end()?;
         Ok(ticket)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ticket_without_an_issuer_keeps_its_login() {
+        let mut bytes = vec![FORMAT_WITHOUT_ISSUER];
+        bytes.extend([3_u8; 16]);
+        7_u32.write(&mut bytes);
+        9_u32.write(&mut bytes);
+        11_i64.write(&mut bytes);
+        let ticket = Ticket::read(&bytes).unwrap();
+        assert_eq!((ticket.user, ticket.generation, ticket.issued), (7, 9, 11));
+        assert!(!ticket.is_from_clone_of("cluster-1"));
     }
 }

@@ -66,6 +66,7 @@ fn joining_reads_the_records_without_holding_the_applications_lock() {
         user: 7,
         generation: 1,
         issued: 0,
+        issuer: String::new(),
     };
     let mut was_unlocked = false;
     let find = |_| {

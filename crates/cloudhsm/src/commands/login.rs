@@ -279,7 +279,7 @@ impl Hsm {
     fn login_status(&self, application: &Application) -> Result<api::LoginStatus, ErrorCode> {
         let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
         let (tickets, now) = (&state.keys.tickets, self.clock.now());
-        Ok(application.describe(tickets, &*self.random, now))
+        Ok(application.describe(&state.label, tickets, &*self.random, now))
     }
 
     /// Audits a failed attempt, and then replies.

@@ -250,7 +250,8 @@ impl Hsm {
         // The client cannot know whether a password change or a restart has ended its login.
         context.application.log_out(context.epoch);
         let (tickets, now) = (&context.state.keys.tickets, self.clock.now());
-        Ok(context.application.describe(tickets, &*self.random, now))
+        let (application, issuer) = (context.application, &context.state.label);
+        Ok(application.describe(issuer, tickets, &*self.random, now))
     }
 }
 

@@ -30,6 +30,8 @@ pub(crate) struct Disk {
     pub(crate) head: Vec<u8>,
     pub(crate) sequence: u64,
     pub(crate) zeroized: Vec<usize>,
+    /// Whether this is a restored copy, which has another cluster id.
+    pub(crate) is_clone: bool,
 }
 
 /// A fault that affects one commit.
@@ -80,7 +82,10 @@ impl Cluster {
         control(&hsm, &api::Unseal { secret: &secret });
         let open = api::OpenCluster {
             seal: &disk.seal,
-            label: b"simulated",
+            label: match disk.is_clone {
+                true => b"clone".as_slice(),
+                false => b"simulated".as_slice(),
+            },
             is_for_development: false,
         };
         let opened = control(&hsm, &open);

@@ -97,6 +97,19 @@ impl Cluster {
         set_mfa_key(name, &SIGNING_KEY.public_spki(), &sign(&digest))
     }
 
+    /// Requires MFA for the later logins of `name`.
+    pub(crate) fn enable_mfa(&mut self, client: &Client, name: &str) {
+        let digest = self.call(client, &api::NewChallenge {}).unwrap().digest;
+        let request = frame(&api::SetMfaKey {
+            role: role(name),
+            name: name.as_bytes(),
+            public: &SIGNING_KEY.public_spki(),
+            is_for_login: true,
+            signature: &sign(&digest),
+        });
+        self.request(client, &request).unwrap();
+    }
+
     pub(crate) fn approve(&mut self, client: &Client, service: Service, key: u64, by: &[&str]) {
         let data = &self
             .call(client, &api::NewToken { service, key })

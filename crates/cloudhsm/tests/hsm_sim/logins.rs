@@ -6,9 +6,9 @@ use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
 use crate::client::frame;
-use crate::cluster::{Cluster, Fault};
+use crate::cluster::{Cluster, Disk, Fault};
 use crate::env::for_each_seed;
-use crate::fixture::{WRONG, begin, forbid_encryption, reset_password, token_key, update};
+use crate::fixture::{WRONG, begin, forbid_encryption, login, reset_password, token_key, update};
 use crate::harness::{PASSWORD, Template};
 
 #[test]
@@ -115,6 +115,31 @@ fn an_expired_ticket_joins_a_connected_application_but_restores_no_login() {
         let client = cluster.connect_to(hsm, &alice.ticket);
         assert_eq!(cluster.token_state(&client, "").name, user);
     }
+}
+
+#[test]
+fn a_ticket_from_a_clone_bypasses_neither_mfa_nor_a_lockout() {
+    let mut cluster = Cluster::with_users(1);
+    let backup = Disk {
+        is_clone: true,
+        ..cluster.disk.clone()
+    };
+    let mut restored = Cluster::start(2, backup);
+    let alice = cluster.log_in_on(cluster.connect_to(0, &[]), "alice");
+    cluster.enable_mfa(&alice, "alice");
+    let anonymous = cluster.connect();
+    for _ in 0..api::ATTEMPTS_MAX {
+        let attempt = cluster.request(&anonymous, &login("bob", WRONG));
+        assert_eq!(attempt, Err(ErrorCode::PinIncorrect));
+    }
+    for (name, expected) in [("alice", ""), ("bob", ""), ("carol", "carol")] {
+        let there = restored.log_in(name);
+        let here = cluster.connect_to(0, &there.ticket);
+        assert_eq!(cluster.token_state(&here, "").name, expected, "{name}");
+    }
+    // The cluster's own ticket restores the login on another HSM.
+    let elsewhere = cluster.connect_to(1, &alice.ticket);
+    assert_eq!(cluster.token_state(&elsewhere, "").name, "alice");
 }
 
 #[test]
