@@ -350,10 +350,16 @@ impl Applications {
         application
     }
 
-    /// Destroys the session objects and operations of one application after another while
-    /// `is_memory_low`, starting with the one whose objects are largest.
+    /// Frees memory while `is_memory_low`: first operations, which can be repeated, and then the
+    /// session objects of one application after another, starting with the largest.
     pub(crate) fn release_memory(&self, mut is_memory_low: impl FnMut() -> bool) {
         let mut all = self.all();
+        for application in &all {
+            if !is_memory_low() {
+                return;
+            }
+            application.operations.clear();
+        }
         all.sort_by_cached_key(|application| {
             let objects = application.objects();
             Reverse(objects.values().map(|object| object.size()).sum::<usize>())
@@ -363,7 +369,6 @@ impl Applications {
                 break;
             }
             application.objects().clear();
-            application.operations.clear();
         }
     }
 

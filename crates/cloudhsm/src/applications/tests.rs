@@ -52,6 +52,13 @@ fn the_largest_application_releases_its_memory_first() {
     let kept = || all.each_ref().map(|one| one.object(1).is_some());
     applications.release_memory(|| false);
     assert_eq!(kept(), [true, true, true]);
+    // Ending the operations of all three is enough.
+    let mut checks = 0;
+    applications.release_memory(|| {
+        checks += 1;
+        checks <= all.len()
+    });
+    assert_eq!(kept(), [true, true, true]);
     applications.release_memory(|| kept() == [true, true, true]);
     assert_eq!(kept(), [true, false, true]);
     applications.release_memory(|| true);
