@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use http::StatusCode;
+use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
 use super::cleanup::{Cleanup, STAGED_PREFIX};
@@ -41,6 +42,40 @@ pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Resul
         && exists(inner, bucket, stem).await?
     {
         return Err(invalid(NESTED));
+    }
+    Ok(())
+}
+
+/// Fails if the store may resolve `version` as a path. SeaweedFS appends it to a file name, so
+/// `/../../a` names another object, even in another bucket. S3's own IDs can contain slashes.
+pub(super) async fn check_version(
+    inner: &Inner,
+    bucket: &str,
+    version: Option<&str>,
+) -> Result<(), StoreError> {
+    let Some(version) = version.filter(|id| id.contains(['/', '\\'])) else {
+        return Ok(());
+    };
+    if version.split(['/', '\\']).any(|it| it == "..") || is_path_like(inner, bucket).await? {
+        let message = "The version ID is invalid. Use one that ListObjectVersions returns.";
+        let error = Error::new(Code::InvalidArgument, message);
+        return Err(StoreError::Client(error));
+    }
+    Ok(())
+}
+
+/// Fails if the store would later replace an object at `key` with a directory of its own.
+pub(super) async fn check_reserved_name(
+    inner: &Inner,
+    bucket: &Bucket,
+    key: &str,
+) -> Result<(), StoreError> {
+    let has_versions = bucket.versioning != Versioning::Never;
+    let is_taken = key == ".uploads" || (has_versions && key.ends_with(".versions"));
+    if is_taken && is_path_like(inner, &bucket.name).await? {
+        return Err(invalid(
+            "The backing store reserves this name for uploads or versions. Use another key.",
+        ));
     }
     Ok(())
 }

@@ -45,10 +45,14 @@ where
             query.marker = None
         }
         // Such a marker excludes nothing, and SeaweedFS rejects it in a listing of uploads.
-        PageMarker::Key(key) if *key < options.prefix => {}
+        PageMarker::Key(key) | PageMarker::Prefix(key) if *key < options.prefix => {}
+        // No key with the prefix follows such a marker, and SeaweedFS would list its directory.
+        PageMarker::Key(key) | PageMarker::Prefix(key) if !key.starts_with(&options.prefix) => {
+            query.marker = None
+        }
         // S3 API, ListObjects: a marker that is a common prefix skips all keys under that prefix.
         PageMarker::Key(key) | PageMarker::Prefix(key) => {
-            query.marker = Some((key.clone(), id_after))
+            query.marker = Some((store_marker(inner, kind, options, key).await?, id_after))
         }
         PageMarker::Start => {}
     }
@@ -81,6 +85,26 @@ where
         next: next.map(PageMarker::Key),
         next_id: next_id.filter(|id| !id.is_empty()),
     })
+}
+
+/// Returns the marker to send for `key`. For a marker inside a common prefix, SeaweedFS also lists
+/// the directories below that prefix, so it gets the common prefix instead.
+async fn store_marker(
+    inner: &Inner,
+    kind: Kind,
+    options: &ListOptions,
+    key: &str,
+) -> Result<String, StoreError> {
+    let rest = key.strip_prefix(options.prefix.as_str());
+    if kind == Kind::Objects
+        && options.delimiter == "/"
+        && let Some((directory, inside)) = rest.and_then(|rest| rest.split_once('/'))
+        && !inside.is_empty()
+        && key_names::is_path_like(inner, &options.bucket).await?
+    {
+        return Ok(format!("{}{directory}/", options.prefix));
+    }
+    Ok(key.to_owned())
 }
 
 /// Returns whether a common prefix covers only the gateway's own keys.

@@ -24,6 +24,7 @@ pub(super) async fn find(
     if key.starts_with(OWN_PREFIX) {
         return Ok(Lookup::Missing);
     }
+    key_names::check_version(inner, bucket, version).await?;
     key_names::check_read(inner, bucket, key).await?;
     if !key_names::may_be_alias(inner, bucket, key).await? {
         return resolve(inner, bucket, key, version).await;

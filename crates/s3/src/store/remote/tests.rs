@@ -1,20 +1,25 @@
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
+use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::{Env, Secret};
 use strongroom_client::Credentials;
 use strongroom_workers::Workers;
-use tokio::net::TcpListener;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
 
-use super::{Remote, RemoteOptions};
+use super::{Remote, RemoteOptions, writes};
 use crate::Gateway;
 use crate::Options;
 use crate::Service;
 use crate::http::{Listener, serve};
-use crate::store::contract::{Subject, all};
+use crate::store::contract::{Subject, all, bucket};
 use crate::store::folder::Folder;
-use crate::store::{Store, StoreError};
+use crate::store::{
+    Attributes, Condition, DeleteCondition, DeleteRequest, ListOptions, NewObject, PageMarker,
+    Store, StoreError,
+};
 
 #[allow(dead_code, reason = "the integration tests use the rest of the mock")]
 #[path = "../../../tests/it/service.rs"]
@@ -74,4 +79,113 @@ async fn an_unreachable_or_unresponsive_store_fails() {
     drop(listener);
     let unreachable = remote(address).find("orders", "a", None).await;
     assert!(matches!(unreachable, Err(StoreError::Failed(_))));
+}
+
+/// The request lines that a mock store has received.
+type Requests = Arc<Mutex<Vec<String>>>;
+
+/// Starts a store that finds the binding under any spelling, as SeaweedFS does, and lists nothing.
+async fn path_like_store() -> (Remote, Requests) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let store = remote(listener.local_addr().unwrap());
+    let requests = Requests::default();
+    let received = Arc::clone(&requests);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(respond(stream, Arc::clone(&received)));
+        }
+    });
+    (store, requests)
+}
+
+async fn respond(mut stream: TcpStream, requests: Requests) {
+    let (reader, mut writer) = stream.split();
+    let mut lines = BufReader::new(reader).lines();
+    while let Ok(Some(request)) = lines.next_line().await {
+        while let Ok(Some(header)) = lines.next_line().await {
+            if header.is_empty() {
+                break;
+            }
+        }
+        let body = if request.starts_with("GET") {
+            "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+        } else {
+            ""
+        };
+        requests.lock().unwrap().push(request);
+        let length = body.len();
+        let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{body}");
+        writer.write_all(response.as_bytes()).await.unwrap();
+    }
+}
+
+fn refusal<T>(result: Result<T, StoreError>) -> Option<Code> {
+    match result {
+        Err(StoreError::Client(error)) => Some(error.code),
+        _ => None,
+    }
+}
+
+#[tokio::test]
+async fn a_version_id_does_not_reach_the_store_as_a_path() {
+    let (store, requests) = path_like_store().await;
+    let orders = bucket("orders", Versioning::Enabled);
+    for version in ["/../../../other/a", "1/", "1/.", "1\\"] {
+        let found = store.find("orders", "a", Some(version)).await;
+        assert_eq!(refusal(found), Some(Code::InvalidArgument), "{version}");
+        let deletion = DeleteRequest {
+            bucket: &orders,
+            key: "a",
+            version: Some(version),
+            marker: String::new(),
+            condition: DeleteCondition::default(),
+        };
+        let deleted = store.delete(deletion).await;
+        assert_eq!(refusal(deleted), Some(Code::InvalidArgument), "{version}");
+    }
+    let requests = requests.lock().unwrap();
+    assert!(!requests.iter().any(|it| it.contains("versionId")));
+}
+
+#[tokio::test]
+async fn a_marker_does_not_make_the_store_list_another_directory() {
+    let (store, requests) = path_like_store().await;
+    for marker in ["secret/a", "pub/inner/a"] {
+        let options = ListOptions {
+            bucket: "orders".to_owned(),
+            prefix: "pub/".to_owned(),
+            delimiter: "/".to_owned(),
+            after: PageMarker::Key(marker.to_owned()),
+            max: 10,
+        };
+        store.list(options).await.unwrap();
+    }
+    let mut listings = requests.lock().unwrap().clone();
+    listings.retain(|it| it.starts_with("GET"));
+    assert_eq!(listings.len(), 1, "{listings:?}");
+    assert!(
+        listings[0].contains("marker=pub%2Finner%2F "),
+        "{listings:?}"
+    );
+}
+
+#[tokio::test]
+async fn an_object_cannot_take_the_name_of_a_directory_of_the_store() {
+    let (store, _) = path_like_store().await;
+    for (key, versioning) in [
+        (".uploads", Versioning::Never),
+        ("a.versions", Versioning::Suspended),
+    ] {
+        let orders = bucket("orders", versioning);
+        let new_object = NewObject {
+            bucket: &orders,
+            key,
+            version: String::new(),
+            attributes: Attributes::default(),
+            size: 0,
+            condition: Condition::default(),
+        };
+        let prepared = writes::prepare(&store.0, &new_object).await;
+        assert_eq!(refusal(prepared), Some(Code::InvalidRequest), "{key}");
+    }
 }

@@ -44,6 +44,7 @@ pub(super) async fn prepare(
     inner: &Arc<Inner>,
     new_object: &NewObject<'_>,
 ) -> Result<Guard, StoreError> {
+    key_names::check_reserved_name(inner, new_object.bucket, new_object.key).await?;
     let guard = lock(inner, new_object.bucket, new_object.key).await?;
     key_names::check_ancestors(inner, new_object).await?;
     require_tagging(inner, new_object.bucket, &new_object.attributes).await?;
@@ -250,6 +251,7 @@ pub(super) async fn delete(
     inner: &Arc<Inner>,
     deletion: DeleteRequest<'_>,
 ) -> Result<DeleteResult, StoreError> {
+    key_names::check_version(inner, &deletion.bucket.name, deletion.version).await?;
     let _guard = lock(inner, deletion.bucket, deletion.key).await?;
     let target = Target::new(&deletion.bucket.name, deletion.key).with_version(deletion.version);
     let absent = DeleteResult {
