@@ -64,6 +64,15 @@ where
         }
         let Rows { mut rows, prefixes } = query.next_page(inner).await?;
         rows.retain(|row| row.key.starts_with(&options.prefix) && !row.key.starts_with(OWN_PREFIX));
+        let is_prefix_only = matches!(rows.as_slice(), [row] if row.key == options.prefix);
+        if kind == Kind::Objects
+            && max == 1
+            && is_prefix_only
+            && !query.has_more()
+            && has_keys_in_directory(inner, options).await?
+        {
+            query.marker = Some((options.prefix.clone(), String::new()));
+        }
         let tasks: Vec<F> = rows.into_iter().map(&convert).collect();
         let converted = concurrently(tasks).await?;
         entries.extend(converted.into_iter().flatten().map(Entry::Item));
@@ -87,22 +96,39 @@ where
     })
 }
 
-/// Returns the marker to send for `key`. For a marker inside a common prefix, SeaweedFS also lists
-/// the directories below that prefix, so it gets the common prefix instead.
+/// Returns whether keys follow the object that the prefix names. SeaweedFS reports a page of one
+/// key as the last if that key is the listed directory itself.
+async fn has_keys_in_directory(inner: &Inner, options: &ListOptions) -> Result<bool, StoreError> {
+    if !options.prefix.ends_with('/') || !key_names::is_path_like(inner, &options.bucket).await? {
+        return Ok(false);
+    }
+    let mut query = Query::new(Kind::Objects, &options.bucket, &options.prefix);
+    query.max = 2;
+    Ok(query.next_page(inner).await?.rows.len() > 1)
+}
+
+/// Returns the marker to send for `key`, avoiding two that SeaweedFS misreads.
 async fn store_marker(
     inner: &Inner,
     kind: Kind,
     options: &ListOptions,
     key: &str,
 ) -> Result<String, StoreError> {
+    if kind != Kind::Objects || options.delimiter != "/" {
+        return Ok(key.to_owned());
+    }
     let rest = key.strip_prefix(options.prefix.as_str());
-    if kind == Kind::Objects
-        && options.delimiter == "/"
-        && let Some((directory, inside)) = rest.and_then(|rest| rest.split_once('/'))
-        && !inside.is_empty()
-        && key_names::is_path_like(inner, &options.bucket).await?
-    {
-        return Ok(format!("{}{directory}/", options.prefix));
+    let marker = match rest.and_then(|rest| rest.split_once('/')) {
+        // For a marker inside a common prefix, it also lists the directories below that prefix.
+        Some((directory, inside)) if !inside.is_empty() => {
+            format!("{}{directory}/", options.prefix)
+        }
+        // It takes the listed directory itself for a common prefix, and skips all of its keys.
+        None if key == options.prefix && key.ends_with('/') => format!("{key}\x01"),
+        _ => return Ok(key.to_owned()),
+    };
+    if key_names::is_path_like(inner, &options.bucket).await? {
+        return Ok(marker);
     }
     Ok(key.to_owned())
 }

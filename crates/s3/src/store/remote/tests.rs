@@ -9,7 +9,8 @@ use strongroom_workers::Workers;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{Remote, RemoteOptions, writes};
+use super::query::{Kind, Row};
+use super::{Remote, RemoteOptions, listing, writes};
 use crate::Gateway;
 use crate::Options;
 use crate::Service;
@@ -84,7 +85,8 @@ async fn an_unreachable_or_unresponsive_store_fails() {
 /// The request lines that a mock store has received.
 type Requests = Arc<Mutex<Vec<String>>>;
 
-/// Starts a store that finds the binding under any spelling, as SeaweedFS does, and lists nothing.
+/// Starts a store that finds the binding under any spelling, as SeaweedFS does. It lists keys only
+/// for the prefix `full/`, and never reports a truncated listing.
 async fn path_like_store() -> (Remote, Requests) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let store = remote(listener.local_addr().unwrap());
@@ -107,7 +109,12 @@ async fn respond(mut stream: TcpStream, requests: Requests) {
                 break;
             }
         }
-        let body = if request.starts_with("GET") {
+        let body = if request.contains("max-keys=1&prefix=full%2F") {
+            "<ListBucketResult><Contents><Key>full/</Key></Contents></ListBucketResult>"
+        } else if request.contains("prefix=full%2F") {
+            "<ListBucketResult><Contents><Key>full/</Key></Contents>\
+             <Contents><Key>full/a</Key></Contents></ListBucketResult>"
+        } else if request.starts_with("GET") {
             "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
         } else {
             ""
@@ -167,6 +174,41 @@ async fn a_marker_does_not_make_the_store_list_another_directory() {
         listings[0].contains("marker=pub%2Finner%2F "),
         "{listings:?}"
     );
+}
+
+#[tokio::test]
+async fn a_marker_that_equals_the_prefix_does_not_skip_the_directory() {
+    let (store, requests) = path_like_store().await;
+    let options = ListOptions {
+        bucket: "orders".to_owned(),
+        prefix: "pub/".to_owned(),
+        delimiter: "/".to_owned(),
+        after: PageMarker::Key("pub/".to_owned()),
+        max: 10,
+    };
+    store.list(options).await.unwrap();
+    let requests = requests.lock().unwrap();
+    assert!(
+        requests.iter().any(|it| it.contains("marker=pub%2F%01 ")),
+        "{requests:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_page_with_only_the_directory_is_not_the_last() {
+    let (store, _) = path_like_store().await;
+    let options = ListOptions {
+        bucket: "orders".to_owned(),
+        prefix: "full/".to_owned(),
+        delimiter: String::new(),
+        after: PageMarker::Start,
+        max: 1,
+    };
+    let convert = |row: Row| std::future::ready(Ok::<_, StoreError>(Some(row.key)));
+    let page = listing::page(&store.0, Kind::Objects, &options, String::new(), convert);
+    let page = page.await.unwrap();
+    assert_eq!(page.entries.len(), 1);
+    assert!(matches!(page.next, Some(PageMarker::Key(key)) if key == "full/"));
 }
 
 #[tokio::test]
