@@ -279,3 +279,16 @@ def test_a_hidden_null_version_is_not_listed_as_current(s3: Client, bucket: str)
     pages = s3.get_paginator("list_object_versions").paginate(Bucket=bucket, PaginationConfig={"PageSize": 1})
     latest = [(it["Key"], it["VersionId"]) for page in pages for it in page.get("Versions", []) if it["IsLatest"]]
     assert latest == [("kept", "null"), ("replaced", newer)]
+
+
+@pytest.mark.parametrize("parent", ["", "x/"])
+@pytest.mark.parametrize("size", [1, 2, 3])
+def test_paging_with_a_partial_name_lists_everything_once(s3: Client, bucket: str, parent: str, size: int) -> None:
+    keys = [parent + key for key in ("logs/1", "logs/2", "logs/3", "logs2/a", "logs3/a", "logs4")]
+    for key in (*keys, parent + "log/a", parent + "logt/a"):
+        s3.put_object(Bucket=bucket, Key=key)
+    folders = [parent + name for name in ("logs/", "logs2/", "logs3/", "logs4")]
+    for delimiter, expected in (("", keys), ("/", folders)):
+        options = {"Prefix": parent + "logs", "Delimiter": delimiter, "PaginationConfig": {"PageSize": size}}
+        pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, **options)
+        assert sorted(filter(None, pages.search("[Contents[].Key, CommonPrefixes[].Prefix][]"))) == expected

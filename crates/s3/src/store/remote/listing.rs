@@ -62,7 +62,13 @@ where
         if query.max == 0 || !query.has_more() {
             break;
         }
+        query.prefix = store_prefix(inner, kind, options, query.marker.as_ref()).await?;
         let Rows { mut rows, prefixes } = query.next_page(inner).await?;
+        if query.prefix != options.prefix
+            && rows.iter().any(|row| !row.key.starts_with(&options.prefix))
+        {
+            query.marker = None;
+        }
         rows.retain(|row| row.key.starts_with(&options.prefix) && !row.key.starts_with(OWN_PREFIX));
         let is_prefix_only = matches!(rows.as_slice(), [row] if row.key == options.prefix);
         if kind == Kind::Objects
@@ -94,6 +100,27 @@ where
         next: next.map(PageMarker::Key),
         next_id: next_id.filter(|id| !id.is_empty()),
     })
+}
+
+/// Returns the prefix to send. From a marker inside `logs/`, SeaweedFS ends a listing of the prefix
+/// `logs` with that directory and omits `logs2/`, so it gets the prefix without its last character.
+async fn store_prefix<'o>(
+    inner: &Inner,
+    kind: Kind,
+    options: &'o ListOptions,
+    marker: Option<&(String, String)>,
+) -> Result<&'o str, StoreError> {
+    let prefix = options.prefix.as_str();
+    let rest = marker.and_then(|(key, _)| key.strip_prefix(prefix));
+    if kind == Kind::Objects
+        && options.delimiter.is_empty()
+        && rest.is_some_and(|rest| rest.starts_with('/'))
+        && let Some(shorter) = prefix.strip_suffix(|last| last != '/')
+        && key_names::is_path_like(inner, &options.bucket).await?
+    {
+        return Ok(shorter);
+    }
+    Ok(prefix)
 }
 
 /// Returns whether keys follow the object that the prefix names. SeaweedFS reports a page of one

@@ -42,7 +42,7 @@ pub(super) struct Rows {
 pub(super) struct Query<'q> {
     kind: Kind,
     bucket: &'q str,
-    prefix: &'q str,
+    pub(super) prefix: &'q str,
     pub(super) delimiter: &'q str,
     pub(super) max: usize,
     /// The key and ID after which the next page begins; `None` after the last page.
@@ -74,7 +74,12 @@ impl<'q> Query<'q> {
             .client
             .call(Method::GET, &self.target(&marker))
             .await?;
-        let (rows, next) = read(self.kind, &document)?;
+        let (rows, mut next) = read(self.kind, &document)?;
+        if let (Some(next), Some(last)) = (&mut next, rows.prefixes.last())
+            && self.is_misspelled(&next.0, last)
+        {
+            next.0.clone_from(last);
+        }
         if next
             .as_ref()
             .is_some_and(|next| *next == marker || next.0.is_empty())
@@ -83,6 +88,15 @@ impl<'q> Query<'q> {
         }
         self.marker = next;
         Ok(rows)
+    }
+
+    /// Returns whether `marker` is SeaweedFS's spelling of the common prefix `last`. It takes the
+    /// listing's prefix for a directory, and so writes `d/d1/` for `d1/`.
+    fn is_misspelled(&self, marker: &str, last: &str) -> bool {
+        let parent = self.prefix.trim_end_matches(|it| it != '/');
+        let name = marker.strip_prefix(self.prefix);
+        let name = name.and_then(|rest| rest.strip_prefix('/'));
+        parent != self.prefix && name.is_some() && name == last.strip_prefix(parent)
     }
 
     /// Returns whether the listing has any key that is not the gateway's own.
