@@ -14,6 +14,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use serde_json::json;
 use strongroom_base::hex;
+use strongroom_testkit::with_own_secret_memory;
 use tempfile::TempDir;
 
 use crate::client::{Account, Connection, Http, answered};
@@ -86,7 +87,7 @@ fn production() -> Production {
     let passphrase = hex::encode(random::<16>().expose());
     let account = init(folder.path(), TLS_CONFIG, &passphrase);
     let secret_file = folder.path().join("passphrase");
-    let server = Server::serve(folder);
+    let server = with_own_secret_memory(|| Server::serve(folder));
     run(Command::new(PROGRAM)
         .arg("unseal")
         .arg("--data")
