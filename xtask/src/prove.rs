@@ -7,16 +7,24 @@ use crate::bench;
 use crate::bugs;
 use crate::campaign;
 use crate::conform;
+use crate::count::Count;
 use crate::counts::Proof;
 use crate::fuzz;
 use crate::package;
 use crate::parts::{Part, run_all};
 use crate::release;
+use crate::run::{cargo, run_and_keep};
 use crate::sim;
 use crate::tools;
 
 /// After this time nothing goes on.
 const MINUTES_MAX: u64 = 180;
+
+/// Tests that try only a sample of their cases unless `STRONGROOM_EXHAUSTIVE` is set.
+const SAMPLED_TESTS: &[&str] = &[
+    "log::tests::mutations::",
+    "damage::a_changed_byte_of_the_file_is_noticed_or_changes_no_answer",
+];
 
 const PARTS: &[Part] = &[
     Part {
@@ -58,6 +66,11 @@ const PARTS: &[Part] = &[
         run: || conform::run_long().map(Proof::from),
     },
     Part {
+        name: "exhaustive corruption tests",
+        minutes_max: Some(20),
+        run: run_sampled_tests_in_full,
+    },
+    Part {
         name: "campaigns",
         minutes_max: Some(30),
         run: campaign::run_all,
@@ -87,4 +100,14 @@ const PARTS: &[Part] = &[
 /// Runs all of it.
 pub(crate) fn prove() -> Outcome<()> {
     run_all(PARTS, Some(MINUTES_MAX))
+}
+
+fn run_sampled_tests_in_full() -> Outcome<Proof> {
+    let mut command = cargo();
+    command.args(["test", "--locked", "--tests"]);
+    command.args(["--package", "strongroom-audit"]);
+    command.args(["--package", "strongroom-store"]);
+    command.arg("--").args(SAMPLED_TESTS);
+    let (printed, succeeded) = run_and_keep(command.env("STRONGROOM_EXHAUSTIVE", "1"))?;
+    Ok(Count::of_suite(&printed, succeeded).into())
 }

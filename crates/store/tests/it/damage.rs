@@ -24,6 +24,11 @@ const CHANGED_BYTES: usize = 12;
 const STRIDE: usize = 199;
 const LOG_STRIDE: usize = 769;
 const THREADS: usize = 2;
+const FILE_HEADER_BYTES: usize = 100;
+/// One in so many of the offsets outside headers is tried, unless the variable below is set.
+const SAMPLE_EVERY: usize = 7;
+/// Set by `cargo xtask prove`.
+const EXHAUSTIVE_VARIABLE: &str = "STRONGROOM_EXHAUSTIVE";
 // The first byte of a page, https://www.sqlite.org/fileformat2.html §1.6.
 const INNER_INDEX_PAGE: u8 = 2;
 const INNER_TABLE_PAGE: u8 = 5;
@@ -127,10 +132,15 @@ fn is_shared(file: &[u8], page: usize) -> bool {
 }
 
 fn offsets(file: &[u8]) -> Vec<usize> {
+    let is_exhaustive = std::env::var_os(EXHAUSTIVE_VARIABLE).is_some();
     (0..file.len())
         .filter(|offset| {
             let within = offset % PAGE_BYTES;
             *offset < PAGE_BYTES || within < HEADER_BYTES || offset % STRIDE == 0
+        })
+        .filter(|offset| {
+            let in_header = *offset < FILE_HEADER_BYTES || offset % PAGE_BYTES < CHANGED_BYTES;
+            is_exhaustive || in_header || offset % SAMPLE_EVERY == 0
         })
         .collect()
 }

@@ -1,4 +1,5 @@
 //! Every single-record mutation of a log of a thousand records is caught and located.
+//! `cargo xtask prove` mutates every record; other runs mutate a fixed sample.
 
 use super::{BOOT, Fault, Log, WRITER, event_id, payload, raw, record, verify};
 use crate::log::{Chain, Checkpoint, CheckpointFault, Header, PayloadKind, What};
@@ -6,6 +7,10 @@ use crate::log::{Chain, Checkpoint, CheckpointFault, Header, PayloadKind, What};
 const RECORDS: u64 = 1000;
 const SIGNED_EVERY: u64 = 50;
 const SEGMENT_RECORDS: u64 = 250;
+/// Coprime with the other intervals, so that the sample has every position between two checkpoints.
+const SAMPLE_EVERY: u64 = 13;
+/// If set, every record is mutated.
+const EXHAUSTIVE_VARIABLE: &str = "STRONGROOM_EXHAUSTIVE";
 
 /// What may be done to a record.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -28,6 +33,18 @@ const MUTATIONS: [Mutation; 7] = [
     Mutation::Duplicate,
     Mutation::Insert,
 ];
+
+/// The records to mutate. The sample includes both neighbours of every checkpoint, and thereby the
+/// first and last record of every segment.
+fn chosen_records() -> Vec<u64> {
+    let is_exhaustive = std::env::var_os(EXHAUSTIVE_VARIABLE).is_some();
+    let is_chosen = |number: &u64| {
+        is_exhaustive
+            || number.is_multiple_of(SAMPLE_EVERY)
+            || [0, SIGNED_EVERY - 1].contains(&(number % SIGNED_EVERY))
+    };
+    (0..RECORDS).filter(is_chosen).collect()
+}
 
 /// Where record `number` stands: segment and frame.
 fn place(log: &Log, number: u64) -> (usize, usize) {
@@ -87,8 +104,9 @@ fn offset(frames: &[Vec<u8>], frame: usize) -> u64 {
 fn what_is_changed_without_remaking_the_checks_is_found_where_it_is() {
     let log = Log::of(RECORDS, SIGNED_EVERY, SEGMENT_RECORDS);
     assert_eq!(log.verify().unwrap().records, RECORDS);
-    let mut caught = 0;
-    for number in 0..RECORDS {
+    let (mut chosen, mut caught) = (0, 0);
+    for number in chosen_records() {
+        chosen += 1;
         for mutation in MUTATIONS {
             let Some(segments) = mutate(&log, number, mutation) else {
                 continue;
@@ -98,7 +116,7 @@ fn what_is_changed_without_remaking_the_checks_is_found_where_it_is() {
             caught += 1;
         }
     }
-    assert_eq!(caught, 7 * RECORDS - RECORDS / SIGNED_EVERY);
+    assert_eq!(caught, 7 * chosen - RECORDS / SIGNED_EVERY);
     println!("{caught} mutations without remade checks, all found where they are");
 }
 
@@ -158,8 +176,9 @@ pub(super) fn remade(segments: &[Vec<Vec<u8>>]) -> Vec<Vec<u8>> {
 fn what_is_changed_with_all_checks_remade_is_found_at_the_next_checkpoint() {
     let log = Log::of(RECORDS, SIGNED_EVERY, SEGMENT_RECORDS);
     assert_eq!(remade(&log.segments), log.bytes());
-    let mut caught = 0;
-    for number in 0..RECORDS {
+    let (mut chosen, mut caught) = (0, 0);
+    for number in chosen_records() {
+        chosen += 1;
         for mutation in [
             Mutation::Replace,
             Mutation::Drop,
@@ -195,7 +214,7 @@ fn what_is_changed_with_all_checks_remade_is_found_at_the_next_checkpoint() {
             caught += 1;
         }
     }
-    assert_eq!(caught, 5 * RECORDS - RECORDS / SIGNED_EVERY - 1);
+    assert_eq!(caught, 5 * chosen - RECORDS / SIGNED_EVERY - 1);
     println!("{caught} mutations with remade checks, all found between two checkpoints");
 }
 
@@ -229,7 +248,7 @@ fn a_log_cut_after_any_frame_is_caught_by_a_checkpoint_that_was_kept() {
     let kept = log.signed();
     assert_eq!((kept.sequence, kept.boot), (RECORDS, BOOT));
     assert!(verify(&log.bytes(), &log.spki(), std::slice::from_ref(&kept)).is_ok());
-    for left in 0..RECORDS {
+    for left in chosen_records() {
         let (segment, frame) = place(&log, left);
         let mut segments = log.segments[..=segment].to_vec();
         segments[segment].truncate(frame);
