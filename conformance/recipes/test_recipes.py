@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 
+import aws_cli
 import pytest
 import yaml
 
@@ -20,7 +21,7 @@ def path(tmp_path_factory):
     """A PATH with the binary under test, the AWS CLI and Python of these suites."""
     folder = tmp_path_factory.mktemp("bin")
     (folder / "strongroom").symlink_to(os.environ["STRONGROOM"])
-    return os.pathsep.join([str(folder), str(pathlib.Path(sys.executable).parent), os.environ["PATH"]])
+    return os.pathsep.join([str(folder), str(aws_cli.AWS.parent), str(pathlib.Path(sys.executable).parent), os.environ["PATH"]])
 
 
 @pytest.fixture
@@ -61,8 +62,7 @@ def test_javascript(run, tmp_path):
 @pytest.mark.timeout(SECONDS_MAX)
 def test_rust(run, tmp_path):
     target = pathlib.Path(os.environ["STRONGROOM"]).parents[1] / "recipes"
-    # It compiles for minutes, beside other suites whose servers make keys in threads that give way.
-    command = ("nice", "cargo", "test", "--locked", "--target-dir", target)
+    command = ("cargo", "test", "--locked", "--target-dir", target)
     assert b"1 passed" in run(*command, folder=copied("rust", tmp_path))
 
 

@@ -6,13 +6,13 @@ import functools
 import json
 import os
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
+import aws_forkserver
 import botocore
 
-AWS = Path(sys.executable).with_name("aws")
+AWS = aws_forkserver.start(os.environ)
 SECONDS_MAX = 120
 # What the pinned CLI's own copy of the model lacks. It takes these from boto3's, as `aws configure add-model` would
 # have it: from the home directory.

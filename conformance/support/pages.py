@@ -12,6 +12,8 @@ import sys
 import textwrap
 from collections.abc import Iterator
 
+import aws_forkserver
+
 ROOT = pathlib.Path(__file__).parents[2]
 # What the commands leave running ends with them, at once: some programs take half a minute to end when they are asked.
 END_JOBS = "trap '{ jobs -p | xargs -r kill -KILL; wait; } 2> /dev/null || true' EXIT"
@@ -20,6 +22,8 @@ NOWHERE = "http://127.0.0.1:9"
 # What only the root of the account may do with the key of `user_of_key`, whoever runs the other commands.
 AS_ROOT = "AWS_ACCESS_KEY_ID=$ROOT AWS_SECRET_ACCESS_KEY=test"
 DISABLE = f'{AS_ROOT} aws kms disable-key --key-id "$KEY"'
+
+_reservations = contextlib.ExitStack()
 
 
 def blocks(page: str, language: str = "sh") -> list[str]:
@@ -50,8 +54,21 @@ def development(commands: str) -> str:
 
 def free_ports(count: int, span: int = 0) -> list[int]:
     """Ports that nobody has, and neither the ones that lie `span` above them."""
-    free = (port for port in range(20_000, 30_000) if is_free(port) and is_free(port + span))
+    free = (port for port in range(20_000, 30_000) if all(map(reserve, {port, port + span})))
     return list(itertools.islice(free, count))
+
+
+def reserve(port: int) -> bool:
+    """Keeps concurrent suites from choosing a port until this process ends. Returns False if it is taken."""
+    reservation = _reservations.enter_context(socket.socket(socket.AF_UNIX))
+    try:
+        reservation.bind(f"\0strongroom-test-port-{port}")
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        reservation.close()
+        return False
+    return True
 
 
 def is_free(port: int) -> bool:
@@ -85,6 +102,8 @@ class Shell:
             "HTTPS_PROXY": NOWHERE,
             "NO_PROXY": "127.0.0.1",
         }
+        aws = aws_forkserver.start(self.environment)
+        self.environment["PATH"] = os.pathsep.join([str(aws.parent), self.environment["PATH"]])
 
     def run(self, *commands: str, **variables: str) -> str:
         """What the commands print, each of which must succeed. `variables` are added to their environment."""
