@@ -8,7 +8,8 @@ use crate::Outcome;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
-use crate::run::{cargo, run, run_and_keep};
+use crate::queue::{Job, job};
+use crate::run::{cargo, run, run_and_keep, run_beside};
 use crate::server::SERVER;
 use crate::silence::{self, RUST_TEST_MAX};
 use crate::tools::install_strace;
@@ -71,7 +72,7 @@ pub(crate) fn campaign(name: &str, words: &[&str]) -> Outcome<()> {
         .filter(|(known, _)| name == "all" || name == *known);
     let mut done = Proof::default();
     for (_, test) in chosen {
-        done.add(run_one(test, time, seed)?);
+        done.add(run_one(test, time, seed, run_and_keep)?);
     }
     if done.tests == Count::default() {
         return Err(format!("there is no campaign {name}"));
@@ -90,29 +91,22 @@ pub(crate) fn soak(words: &[&str]) -> Outcome<()> {
         if left.is_zero() || done.tests.failed > 0 {
             break;
         }
-        done.add(run_one(test, left.min(SOAK_TURN), None)?);
+        done.add(run_one(test, left.min(SOAK_TURN), None, run_and_keep)?);
     }
     closing(&done)
 }
 
-/// Runs those that every change must pass.
-pub(crate) fn run_for_a_change() -> Outcome<Proof> {
+/// Returns a job for each campaign that every change must pass.
+pub(crate) fn jobs_for_a_change() -> impl Iterator<Item = Job<'static>> {
     let chosen = CAMPAIGNS.iter().filter(|(name, _)| is_for_a_change(name));
-    run_each(chosen, CHANGE_TIME)
+    chosen.map(|(name, test)| job(name, || run_one(test, CHANGE_TIME, Some(SEED), run_beside)))
 }
 
 /// Runs every campaign, longer than for a change.
 pub(crate) fn run_all() -> Outcome<Proof> {
-    run_each(CAMPAIGNS.iter(), PROOF_TIME)
-}
-
-fn run_each<'c>(
-    chosen: impl Iterator<Item = &'c (&'c str, &'c str)>,
-    time: Duration,
-) -> Outcome<Proof> {
     let mut done = Proof::default();
-    for (_, test) in chosen {
-        done.add(run_one(test, time, Some(SEED))?);
+    for (_, test) in CAMPAIGNS {
+        done.add(run_one(test, PROOF_TIME, Some(SEED), run_and_keep)?);
     }
     Ok(done)
 }
@@ -132,7 +126,12 @@ pub(crate) fn exists(name: &str) -> bool {
     CAMPAIGNS.iter().any(|(known, _)| *known == name)
 }
 
-fn run_one(test: &str, time: Duration, seed: Option<u64>) -> Outcome<Proof> {
+fn run_one(
+    test: &str,
+    time: Duration,
+    seed: Option<u64>,
+    runner: fn(&mut Command) -> Outcome<(String, bool)>,
+) -> Outcome<Proof> {
     install_strace()?;
     run(cargo().args(TEST_BINARY).arg("--no-run"))?;
     let mut command = command(test, time);
@@ -141,7 +140,7 @@ fn run_one(test: &str, time: Duration, seed: Option<u64>) -> Outcome<Proof> {
     }
     // A campaign checks its results after its time is over, which takes longer the longer it ran.
     let limit = time.saturating_mul(2).saturating_add(RUST_TEST_MAX);
-    let (printed, succeeded) = silence::at_most(limit, || run_and_keep(&mut command))?;
+    let (printed, succeeded) = silence::at_most(limit, || runner(&mut command))?;
     Proof::of_campaign(&printed, succeeded)
 }
 

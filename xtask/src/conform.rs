@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use crate::Outcome;
 use crate::count::Count;
-use crate::lanes;
-use crate::python::environment;
-use crate::run::{cargo, exists, root, run, run_and_keep, run_beside, target};
+use crate::python::{environment, install};
+use crate::queue::{self, Job};
+use crate::run::{cargo, exists, root, run, run_and_keep, run_beside, run_buffered, target};
 use crate::server::{Server, build, build_tools};
 use crate::silence;
 use crate::tools;
@@ -26,16 +26,16 @@ const SIGN: &str = "strongroom-sign";
 
 /// The suites, in the order in which `all` begins them, the longest first, and the folder of the Python ones.
 const SUITES: &[(&str, Client)] = &[
-    ("cli", Client::Python("cli")),
-    ("recipes", Client::Recipes),
     ("boto3", Client::Python("python")),
+    ("recipes", Client::Recipes),
     ("s3", Client::Python("s3")),
+    ("hsm", Client::Python("hsm")),
+    ("cli", Client::Python("cli")),
+    ("cloudhsm", Client::Python("cloudhsm")),
+    ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
+    ("encryption-sdk", Client::Python("encryption_sdk")),
     ("policy", Client::Twin),
     ("javascript", Client::Node),
-    ("encryption-sdk", Client::Python("encryption_sdk")),
-    ("hsm", Client::Python("hsm")),
-    ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
-    ("cloudhsm", Client::Python("cloudhsm")),
 ];
 
 /// Folders of `conformance/` that are suites of their own and take too long for every change: every operation in every state for
@@ -49,6 +49,12 @@ const LONG: &[(&str, &str)] = &[
 /// Races of HSMs against a real server, which `cloudhsm` runs for a few rounds only.
 const RACES: (&str, Client) = ("cloudhsm-races", Client::Races);
 const RACE_ROUNDS: &str = "200";
+
+/// Cargo's settings for `recipes/rust`. Debug information would only make its build longer.
+const RECIPE_PROFILE: [(&str, &str); 2] = [
+    ("CARGO_PROFILE_DEV_DEBUG", "false"),
+    ("CARGO_INCREMENTAL", "0"),
+];
 
 /// How suites are run.
 #[derive(Clone, Copy)]
@@ -67,8 +73,7 @@ const BY_HAND: Way = Way {
     run: run_and_keep,
     decisions: 1_000_000,
 };
-/// For every change: against what the Rust tests were built with, and two at a time, since a client in Python or Node keeps one
-/// processor busy.
+/// For every change: against what the Rust tests were built with, several at a time.
 const FOR_A_CHANGE: Way = Way {
     build: build_debug,
     run: run_beside,
@@ -101,7 +106,7 @@ pub(crate) fn conform(name: &str) -> Outcome<()> {
     let mut suites = SUITES.iter().copied().chain(long).chain([RACES]);
     let total = match suites.find(|(known, _)| *known == name) {
         Some((name, client)) => run_suite(name, client, BY_HAND, &(BY_HAND.build)()?),
-        None if name == "all" => run_beside_each_other()?,
+        None if name == "all" => queue::run_tests(jobs_for_a_change()?)?.tests,
         None => return Err(format!("there is no suite {name}")),
     };
     println!("{} passed, {} failed", total.passed, total.failed);
@@ -118,13 +123,12 @@ pub(crate) fn compare_evaluators() -> Outcome<Count> {
     Ok(run_suite("policy", Client::Twin, BY_HAND, &programs))
 }
 
-/// Runs the suites that take too long for every change, two at a time.
+/// Runs the suites that take too long for every change.
 pub(crate) fn run_long() -> Outcome<Count> {
-    let programs = (FOR_PROOF.build)()?;
     let suites = LONG
         .iter()
         .map(|(name, folder)| (*name, Client::Python(folder)));
-    run_suites(suites.chain([RACES]), FOR_PROOF, &programs)
+    Ok(queue::run_tests(jobs(suites.chain([RACES]), FOR_PROOF)?)?.tests)
 }
 
 /// Whether the test file at `path` belongs to one of those.
@@ -133,24 +137,31 @@ pub(crate) fn is_long(path: &str) -> bool {
     folders.any(|folder| root().join(path).starts_with(folder))
 }
 
-/// Runs every suite, two at a time, and returns the totals.
-pub(crate) fn run_beside_each_other() -> Outcome<Count> {
-    let programs = (FOR_A_CHANGE.build)()?;
-    run_suites(SUITES.iter().copied(), FOR_A_CHANGE, &programs)
+/// Builds the programs, and returns a job for each suite that every change must pass.
+pub(crate) fn jobs_for_a_change() -> Outcome<Vec<Job<'static>>> {
+    jobs(SUITES.iter().copied(), FOR_A_CHANGE)
 }
 
-/// Runs `suites` beside each other; whatever keeps one from running counts as its failure.
-fn run_suites(
+/// Compiles the dependencies of `recipes/rust` for its test, on processors that are otherwise idle.
+pub(crate) fn build_rust_recipe() -> Outcome<()> {
+    let mut command = Command::new("nice");
+    command.arg(cargo().get_program()).envs(RECIPE_PROFILE);
+    command.args(["test", "--locked", "--no-run", "--quiet", "--target-dir"]);
+    command.arg(target()?.join("recipes"));
+    run_buffered(command.current_dir(root().join("recipes/rust")))
+}
+
+/// Builds the programs, and returns a job for each of `suites`.
+fn jobs(
     suites: impl Iterator<Item = (&'static str, Client)>,
     way: Way,
-    programs: &Path,
-) -> Outcome<Count> {
-    let run = |_, (name, client)| run_suite(name, client, way, programs);
-    let mut total = Count::default();
-    for count in lanes::run_beside_each_other(suites, run)? {
-        total.add(count);
-    }
-    Ok(total)
+) -> Outcome<Vec<Job<'static>>> {
+    let programs = (way.build)()?;
+    let job = |(name, client)| -> Job<'static> {
+        let programs = programs.clone();
+        Box::new(move || run_suite(name, client, way, &programs).into())
+    };
+    Ok(suites.map(job).collect())
 }
 
 /// The server and the evaluator as they are shipped.
@@ -201,6 +212,7 @@ fn run_client(name: &str, client: Client, way: Way, programs: &Path) -> Outcome<
 fn command(client: Client) -> Outcome<Command> {
     match client {
         Client::Python("programs") => {
+            install(&python_programs()?, &folder_of("programs/requirements.txt"))?;
             let mut path = tools::install_seaweedfs()?.into_os_string();
             path.push(":");
             path.push(std::env::var_os("PATH").unwrap_or_default());
@@ -211,7 +223,9 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python(folder) => pytest(folder),
         Client::Recipes => {
             install_node_packages()?;
-            pytest("recipes")
+            let mut command = pytest("recipes")?;
+            command.envs(RECIPE_PROFILE);
+            Ok(command)
         }
         Client::Races => {
             let mut command = pytest("cloudhsm/test_races.py")?;
@@ -260,7 +274,7 @@ pub(crate) fn python_programs() -> Outcome<PathBuf> {
 }
 
 /// Installs them once: while a suite uses them, another must not replace them.
-fn install_node_packages() -> Outcome<()> {
+pub(crate) fn install_node_packages() -> Outcome<()> {
     static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
     INSTALLED.get_or_init(replace_node_packages).clone()
 }
@@ -273,7 +287,9 @@ fn replace_node_packages() -> Outcome<()> {
         return Err("Node is missing: install nodejs 20 or newer and npm".to_owned());
     }
     let folder = folder_of("javascript");
-    run(Command::new("npm")
-        .args(["ci", "--no-audit", "--no-fund"])
-        .current_dir(folder))
+    run_buffered(
+        Command::new("npm")
+            .args(["ci", "--no-audit", "--no-fund"])
+            .current_dir(folder),
+    )
 }

@@ -14,6 +14,15 @@ pub(crate) fn run_beside_each_other<T: Send, R: Send>(
     items: impl IntoIterator<Item = T>,
     work: impl Fn(usize, T) -> R + Sync,
 ) -> Outcome<Vec<R>> {
+    run_in_lanes(LANES, items, work)
+}
+
+/// As [`run_beside_each_other`], with `count` lanes.
+pub(crate) fn run_in_lanes<T: Send, R: Send>(
+    count: usize,
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(usize, T) -> R + Sync,
+) -> Outcome<Vec<R>> {
     let left = Mutex::new(items.into_iter().collect::<Vec<_>>().into_iter());
     let next = || left.lock().unwrap_or_else(PoisonError::into_inner).next();
     let run_some = |lane| {
@@ -24,7 +33,7 @@ pub(crate) fn run_beside_each_other<T: Send, R: Send>(
         done
     };
     thread::scope(|scope| {
-        let lanes: Vec<_> = (0..LANES)
+        let lanes: Vec<_> = (0..count)
             .map(|lane| scope.spawn(move || run_some(lane)))
             .collect();
         let mut all = Vec::new();

@@ -23,6 +23,7 @@ mod package;
 mod parts;
 mod prove;
 mod python;
+mod queue;
 mod release;
 mod run;
 mod server;

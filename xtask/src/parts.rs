@@ -26,14 +26,7 @@ pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
     let (mut all, mut summary) = (Proof::default(), Vec::new());
     for part in parts {
         println!("=== {}", part.name);
-        let begun = Instant::now();
-        let proof = run(part, stop);
-        let Count { passed, failed, .. } = proof.tests;
-        let seconds = begun.elapsed().as_secs();
-        let line = format!(
-            "{}: {passed} passed, {failed} failed, {seconds} s",
-            part.name
-        );
+        let (proof, line) = run(part, stop);
         println!("=== {line}");
         summary.push(line);
         all.add(proof);
@@ -41,26 +34,34 @@ pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
     close(&summary, &all)
 }
 
-/// What came of a part: one that could not do its work counts as one failure.
-fn run(part: &Part, stop: Option<Instant>) -> Proof {
-    if stop.is_some_and(|stop| Instant::now() >= stop) {
-        return failure(part, "left out, there was no time");
-    }
-    let own_stop = part.minutes_max.and_then(after_minutes);
-    let outcome = match own_stop.into_iter().chain(stop).min() {
-        Some(stop) => limit::until(stop, part.run),
-        None => (part.run)(),
-    };
-    match outcome {
-        Ok(proof) => proof,
-        Err(reason) => failure(part, &reason),
-    }
+/// Runs `work`, and returns its result with a line that gives its totals and duration. An error
+/// counts as one failed test.
+pub(crate) fn timed(name: &str, work: impl FnOnce() -> Outcome<Proof>) -> (Proof, String) {
+    let begun = Instant::now();
+    let proof = work().unwrap_or_else(|reason| failure(name, &reason));
+    let Count { passed, failed, .. } = proof.tests;
+    let seconds = begun.elapsed().as_secs();
+    let line = format!("{name}: {passed} passed, {failed} failed, {seconds} s");
+    (proof, line)
 }
 
-fn failure(part: &Part, reason: &str) -> Proof {
+fn run(part: &Part, stop: Option<Instant>) -> (Proof, String) {
+    timed(part.name, || {
+        if stop.is_some_and(|stop| Instant::now() >= stop) {
+            return Err("left out, there was no time".to_owned());
+        }
+        let own_stop = part.minutes_max.and_then(after_minutes);
+        match own_stop.into_iter().chain(stop).min() {
+            Some(stop) => limit::until(stop, part.run),
+            None => (part.run)(),
+        }
+    })
+}
+
+fn failure(name: &str, reason: &str) -> Proof {
     eprintln!("{reason}");
     Count {
-        failures: vec![format!("{}: {reason}", part.name)],
+        failures: vec![format!("{name}: {reason}")],
         ..Count::new(0, 1)
     }
     .into()
@@ -117,7 +118,7 @@ mod tests {
                 vec!["passes: left out, there was no time"],
             ),
         ] {
-            let tests = run(&part, Some(stop)).tests;
+            let tests = run(&part, Some(stop)).0.tests;
             assert_eq!(
                 (tests.passed, tests.failures),
                 (passed, failures.iter().map(ToString::to_string).collect())

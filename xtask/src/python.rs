@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Outcome;
-use crate::run::{exists, files_of_git, root, run};
+use crate::run::{exists, files_of_git, root, run, run_buffered};
 
 /// Files that are older than the checks.
 const UNCHECKED: &str = ".ci/unlinted-python.txt";
 const SETTINGS: &str = "conformance/pyproject.toml";
+/// Packages that are not worth compiling to bytecode. mypy runs as native code.
+const RARELY_IMPORTED: &str = "/site-packages/(mypyc?|pygments/lexers)/";
 
 /// The environment in `folder` with the packages of `list`, made anew by the first of `pythons` that can whenever the list
 /// has changed; its folder of programs.
@@ -28,31 +30,21 @@ pub(crate) fn environment(folder: &Path, list: &Path, pythons: &[&str]) -> Outco
     run(Command::new(python)
         .args(["-m", "venv", "--clear"])
         .arg(folder))?;
+    install(&programs, list)?;
+    // Each client starts many times, and Python may be set not to cache bytecode.
     run(Command::new(programs.join("python"))
-        .args([
-            "-m",
-            "pip",
-            "install",
-            "--quiet",
-            "--disable-pip-version-check",
-            "--no-compile",
-            "--requirement",
-        ])
-        .arg(list))?;
-    // Each client starts many times. Ansible's collections are most of what is installed, and hardly any of them is used.
-    run(Command::new(programs.join("python"))
-        .args([
-            "-m",
-            "compileall",
-            "-q",
-            "-j",
-            "0",
-            "-x",
-            "ansible_collections",
-        ])
+        .args(["-m", "compileall", "-q", "-j", "0", "-x", RARELY_IMPORTED])
         .arg(folder.join("lib")))?;
     fs::write(&stamp, wanted).map_err(|error| format!("{}: {error}", stamp.display()))?;
     Ok(programs)
+}
+
+/// Adds the packages of `list` to the environment whose programs are in `programs`.
+pub(crate) fn install(programs: &Path, list: &Path) -> Outcome<()> {
+    run(Command::new(programs.join("python"))
+        .args(["-m", "pip", "install", "--quiet", "--no-compile"])
+        .args(["--disable-pip-version-check", "--requirement"])
+        .arg(list))
 }
 
 /// Lints, formats and type-checks all Python files but the old ones, with the programs of `environment`.
@@ -74,7 +66,7 @@ pub(crate) fn lint(environment: &Path) -> Outcome<()> {
         };
         let mut checking = Command::new(environment.join(program));
         checking.args(options).arg(SETTINGS).args(&files);
-        run(checking.current_dir(root()))?;
+        run_buffered(checking.current_dir(root()))?;
     }
     Ok(())
 }

@@ -88,6 +88,14 @@ pub(crate) fn run_beside(command: &mut Command) -> Outcome<(String, bool)> {
     Ok((text, succeeded))
 }
 
+/// As [`run`], but prints the output when the command has ended.
+pub(crate) fn run_buffered(command: &mut Command) -> Outcome<()> {
+    match run_beside(command)? {
+        (_, true) => Ok(()),
+        (_, false) => Err(format!("{} failed", shown(command))),
+    }
+}
+
 /// Runs `command`, copies its output to `out` and `errors`, and kills what it leaves running.
 fn keep(
     command: &mut Command,

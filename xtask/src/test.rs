@@ -1,7 +1,4 @@
-//! What every change must pass: `.ci/run` runs it, in the order in which failures are cheapest. What takes longer is in `prove`.
-
-use std::num::NonZero;
-use std::thread;
+//! What every change must pass; `.ci/run` runs it. What takes longer is in `prove`.
 
 use crate::Outcome;
 use crate::campaign;
@@ -11,6 +8,7 @@ use crate::counts::Proof;
 use crate::options::Options;
 use crate::parts::{Part, run_all};
 use crate::python;
+use crate::queue::{self, Job, job};
 use crate::run::{cargo, exists, run, run_and_keep};
 use crate::silence::{self, RUST_TEST_MAX};
 use crate::tidy;
@@ -18,31 +16,32 @@ use crate::tools;
 
 const PARTS: &[Part] = &[
     Part {
-        name: "packages",
+        name: "build and lints",
         minutes_max: None,
-        run: || tools::install_for_tests().map(|()| Proof::default()),
+        run: prepare,
     },
     Part {
-        name: "format, lints, tidy",
+        name: "tests that measure time",
         minutes_max: None,
-        run: || lint().map(|()| Proof::default()),
+        run: || run_rust_tests(MEASURING_TIME),
     },
     Part {
         name: "tests",
         minutes_max: None,
-        run: || run_tests().map(Proof::from),
-    },
-    Part {
-        name: "clients",
-        minutes_max: None,
-        run: || conform::run_beside_each_other().map(Proof::from),
-    },
-    Part {
-        name: "campaigns",
-        minutes_max: None,
-        run: campaign::run_for_a_change,
+        run: run_tests,
     },
 ];
+
+/// Rust tests that call `scratch_alone`, whose lock does not keep client suites from running.
+const MEASURING_TIME: &[&str] = &[
+    "audit_verify::a_strict_server_answers_and_its_log_is_signed_to_the_last_record",
+    "kill::the_key_process_is_killed_and_comes_back",
+    "kill::the_service_is_killed_and_nothing_acknowledged_is_lost",
+    "starting::clients_that_keep_connections_do_not_keep_the_server",
+];
+
+/// A named step that runs no tests.
+type Step = (&'static str, fn() -> Outcome<()>);
 
 /// Runs all of it, for as long as it takes unless `--minutes N` sets a limit.
 pub(crate) fn test(words: &[&str]) -> Outcome<()> {
@@ -50,48 +49,71 @@ pub(crate) fn test(words: &[&str]) -> Outcome<()> {
     run_all(PARTS, options.number("--minutes")?)
 }
 
-fn lint() -> Outcome<()> {
-    let python = thread::scope(|scope| {
-        // It waits for the network while the compiler works.
-        let python = scope.spawn(conform::python_programs);
-        run(cargo().args(["fmt", "--all", "--check"]))?;
-        run(cargo().args([
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--locked",
-            "--",
-            "-D",
-            "warnings",
-        ]))?;
-        python
-            .join()
-            .map_err(|_| "the installation of Python's packages ended")?
-    })?;
-    python::lint(&python)?;
+/// Installs packages and checks Python code while the compiler works.
+fn prepare() -> Outcome<Proof> {
+    queue::run_together(vec![
+        in_order(&[
+            ("format, clippy, tidy", lint_rust),
+            ("Rust build", build_tests),
+        ]),
+        in_order(&[
+            ("system packages", tools::install_for_tests),
+            ("Python packages", || conform::python_programs().map(drop)),
+            (
+                "Python lints",
+                || python::lint(&conform::python_programs()?),
+            ),
+            ("Node packages", conform::install_node_packages),
+        ]),
+        in_order(&[("Rust recipe build", conform::build_rust_recipe)]),
+    ])
+}
+
+/// Returns a job that runs all `steps`, even after one of them has failed.
+fn in_order(steps: &[Step]) -> Job<'_> {
+    Box::new(move || {
+        let mut total = Proof::default();
+        for (name, step) in steps {
+            total.add(job(name, || step().map(|()| Proof::default()))());
+        }
+        total
+    })
+}
+
+fn lint_rust() -> Outcome<()> {
+    run(cargo().args(["fmt", "--all", "--check"]))?;
+    let clippy = ["clippy", "--workspace", "--all-targets", "--locked"];
+    run(cargo().args(clippy).args(["--", "-D", "warnings"]))?;
     tidy::tidy()
 }
 
-/// The tests of the workspace but the campaigns, which run later and for longer. One that fails is run once more, so that
-/// nothing but a fault that stays fails a change; one that passes then is named at the end nevertheless.
-fn run_tests() -> Outcome<Count> {
-    // Compiling has no limit.
-    run(cargo().args(["test", "--workspace", "--locked", "--no-run"]))?;
+fn build_tests() -> Outcome<()> {
+    run(cargo().args(["test", "--workspace", "--locked", "--no-run"]))
+}
+
+/// Runs the Rust tests, client suites and campaigns from one queue. Campaigns run for a fixed time,
+/// so they come last, when they get the largest share of the processors.
+fn run_tests() -> Outcome<Proof> {
+    let elsewhere = campaign::tests().chain(MEASURING_TIME.iter().copied());
+    let filter: Vec<_> = elsewhere.flat_map(|name| ["--skip", name]).collect();
+    let mut jobs = vec![job("Rust tests", move || run_rust_tests(&filter))];
+    jobs.extend(conform::jobs_for_a_change()?);
+    jobs.extend(campaign::jobs_for_a_change());
+    queue::run_tests(jobs)
+}
+
+/// Runs the tests of the workspace that `filter` selects. nextest retries a failed test once, and
+/// reports it as flaky if the retry passes.
+fn run_rust_tests(filter: &[&str]) -> Outcome<Proof> {
     let mut command = cargo();
     if exists(cargo().args(["nextest", "--version"])) {
-        let campaigns: Vec<_> = campaign::tests()
-            .map(|name| format!("test(={name})"))
-            .collect();
-        command.args(["nextest", "run", "--workspace", "--locked"]);
-        command.args(["--no-fail-fast", "--retries", "1"]);
-        // One more than there are processors: many tests wait for a while.
-        let processors = thread::available_parallelism().map_or(1, NonZero::get);
-        command.args(["--test-threads", &(processors + 1).to_string()]);
-        command.args(["-E", &format!("not ({})", campaigns.join(" | "))]);
+        command.args(["nextest", "run", "--retries", "1"]);
+        command.args(["--test-threads", &queue::concurrency().to_string()]);
     } else {
-        command.args(["test", "--workspace", "--locked", "--no-fail-fast", "--"]);
-        command.args(campaign::tests().flat_map(|name| ["--skip", name]));
+        command.arg("test");
     }
+    command.args(["--workspace", "--locked", "--no-fail-fast", "--"]);
+    command.args(filter);
     let (output, succeeded) = silence::at_most(RUST_TEST_MAX, || run_and_keep(&mut command))?;
-    Ok(Count::of_suite(&output, succeeded))
+    Ok(Count::of_suite(&output, succeeded).into())
 }

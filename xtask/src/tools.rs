@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::Outcome;
-use crate::run::{exists, output, run, target};
+use crate::run::{exists, output, run, run_buffered, target};
 
 /// A program, and the package of Debian that has it.
 struct Tool {
@@ -154,8 +154,8 @@ fn install(tools: &[Tool]) -> Outcome<()> {
         // Some packages bring a service, which tests start by themselves: systemd does not start it now.
         installing.env("SYSTEMD_OFFLINE", "1");
         installing.args(["install", "--yes", "--no-install-recommends"]);
-        run(Command::new("apt-get").args(["update", "--quiet"]))?;
-        run(installing.args(packages))?;
+        run_buffered(Command::new("apt-get").args(["update", "--quiet"]))?;
+        run_buffered(installing.args(packages))?;
     }
     let absent: Vec<&str> = absent
         .into_iter()
