@@ -10,10 +10,10 @@ mod client;
 mod copying;
 mod data;
 mod errors;
-mod key_names;
 mod listing;
 mod lookup;
 mod parts;
+mod path_like;
 mod query;
 mod response;
 mod target;
@@ -32,6 +32,7 @@ use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
 
 use self::client::Client;
+use self::path_like::key_names;
 pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,

@@ -17,7 +17,7 @@ use super::errors::{failed, from_response, is_unavailable, is_unsupported, unsup
 use super::query::{Kind, Query};
 use super::response::{parse, version_id};
 use super::target::Target;
-use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, key_names};
+use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, path_like};
 use crate::store::{Binding, NULL_VERSION, StoreError, StoreFuture};
 use crate::xml::Xml;
 
@@ -326,9 +326,11 @@ pub(super) async fn set_versioning(
     let _no_writes = inner.locks.exclusive(&bucket.name).await;
     verify(inner, bucket).await?;
     if versioning == Versioning::Enabled && bucket.versioning != Versioning::Enabled {
-        require_reliable_versions(inner, &bucket.name).await?;
+        path_like::versioning::require_reliable_versions(inner, &bucket.name).await?;
     }
-    if versioning == Versioning::Suspended && must_stay_unversioned(inner, &bucket.name).await? {
+    if versioning == Versioning::Suspended
+        && path_like::versioning::must_stay_unversioned(inner, &bucket.name).await?
+    {
         return commit.await;
     }
     let changed = async {
@@ -340,31 +342,6 @@ pub(super) async fn set_versioning(
         forward_versioning(inner, bucket, Versioning::Enabled).await?;
     }
     changed
-}
-
-/// Fails for SeaweedFS, unless an operator has accepted its deviations by enabling versioning in
-/// the store. In version 4.18, for example, deleting a version can bring back a deleted object.
-async fn require_reliable_versions(inner: &Arc<Inner>, name: &str) -> Result<(), StoreError> {
-    if !key_names::is_path_like(inner, name).await? || creates_versions(inner, name).await? {
-        return Ok(());
-    }
-    Err(StoreError::Client(Error::new(
-        Code::NotImplemented,
-        "Versioning in the backing store differs from S3's, and can bring back deleted objects. \
-         To accept that, an operator must first enable versioning in the store itself.",
-    )))
-}
-
-/// Returns whether this is a SeaweedFS bucket that never had versioning. Suspending versioning
-/// there would bring the same deviations as enabling it, and cannot be undone.
-async fn must_stay_unversioned(inner: &Inner, name: &str) -> Result<bool, StoreError> {
-    if !key_names::is_path_like(inner, name).await? {
-        return Ok(false);
-    }
-    match versioning(inner, name).await {
-        Err(StoreError::Denied) => Ok(false),
-        state => Ok(state? == Versioning::Never),
-    }
 }
 
 async fn forward_versioning(

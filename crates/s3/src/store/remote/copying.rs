@@ -11,7 +11,7 @@ use super::client::header_map;
 use super::data::as_replaced;
 use super::response::{element, etag, header, version_id};
 use super::target::Target;
-use super::{Inner, REQUEST_BYTES_MAX, attributes, key_names};
+use super::{Inner, REQUEST_BYTES_MAX, attributes, path_like};
 use crate::store::{Attributes, Condition, NULL_VERSION, NewObject, StoreError, WriteResult};
 use crate::xml::Xml;
 
@@ -186,7 +186,7 @@ pub(super) async fn make_current(
         .is_none_or(|id| id == NULL_VERSION);
     if !is_null
         || bucket.versioning == Versioning::Never
-        || !key_names::is_path_like(inner, &bucket.name).await?
+        || !path_like::is_path_like(inner, &bucket.name).await?
     {
         return Ok(written);
     }

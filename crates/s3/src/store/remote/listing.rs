@@ -1,21 +1,18 @@
 //! Listings of a remote store, without the gateway's own objects and with plaintext sizes. They
 //! keep the store's order and markers, because not every store sorts keys by their bytes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use strongroom_aws::s3::Code;
-use strongroom_aws::s3::admission::Versioning;
 use strongroom_base::UnixMillis;
 
 use super::data::RemoteData;
 use super::query::{Kind, Query, Row, Rows};
-use super::response::{etag, header, version_id};
+use super::response::{etag, header};
 use super::target::Target;
-use super::{Inner, OWN_PREFIX, concurrently, key_names};
+use super::{Inner, OWN_PREFIX, concurrently, key_names, path_like};
 use crate::store::{
-    Entry, ListOptions, ListedObject, ListedVersion, NULL_VERSION, PAGE_ENTRIES_MAX, Page,
-    PageMarker, StoreError,
+    Entry, ListOptions, ListedObject, ListedVersion, PAGE_ENTRIES_MAX, Page, PageMarker, StoreError,
 };
 
 /// Maximum number of requests that are sent to fill one page.
@@ -116,7 +113,7 @@ async fn store_prefix<'o>(
         && options.delimiter.is_empty()
         && rest.is_some_and(|rest| rest.starts_with('/'))
         && let Some(shorter) = prefix.strip_suffix(|last| last != '/')
-        && key_names::is_path_like(inner, &options.bucket).await?
+        && path_like::is_path_like(inner, &options.bucket).await?
     {
         return Ok(shorter);
     }
@@ -126,7 +123,7 @@ async fn store_prefix<'o>(
 /// Returns whether keys follow the object that the prefix names. SeaweedFS reports a page of one
 /// key as the last if that key is the listed directory itself.
 async fn has_keys_in_directory(inner: &Inner, options: &ListOptions) -> Result<bool, StoreError> {
-    if !options.prefix.ends_with('/') || !key_names::is_path_like(inner, &options.bucket).await? {
+    if !options.prefix.ends_with('/') || !path_like::is_path_like(inner, &options.bucket).await? {
         return Ok(false);
     }
     let mut query = Query::new(Kind::Objects, &options.bucket, &options.prefix);
@@ -154,7 +151,7 @@ async fn store_marker(
         None if key == options.prefix && key.ends_with('/') => format!("{key}\x01"),
         _ => return Ok(key.to_owned()),
     };
-    if key_names::is_path_like(inner, &options.bucket).await? {
+    if path_like::is_path_like(inner, &options.bucket).await? {
         return Ok(marker);
     }
     Ok(key.to_owned())
@@ -178,7 +175,8 @@ pub(super) async fn objects(
     inner: &Arc<Inner>,
     options: ListOptions,
 ) -> Result<Page<ListedObject>, StoreError> {
-    let may_be_deleted = lists_old_null_versions(inner, &options.bucket).await?;
+    let may_be_deleted =
+        path_like::versioning::lists_old_null_versions(inner, &options.bucket).await?;
     let convert = |row: Row| {
         let (inner, bucket) = (Arc::clone(inner), options.bucket.clone());
         async move {
@@ -194,16 +192,6 @@ pub(super) async fn objects(
         }
     };
     page(inner, Kind::Objects, &options, String::new(), convert).await
-}
-
-/// Returns whether listings may show a null version as current although a later version or a delete
-/// marker hides it, as in SeaweedFS 4.18.
-async fn lists_old_null_versions(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
-    let has_versions = inner
-        .buckets
-        .get(bucket)
-        .is_some_and(|it| it.binding.versioning != Versioning::Never);
-    Ok(has_versions && key_names::is_path_like(inner, bucket).await?)
 }
 
 pub(super) async fn versions(
@@ -223,44 +211,8 @@ pub(super) async fn versions(
         }
     };
     let mut page = page(inner, Kind::Versions, &options, version_after, convert).await?;
-    keep_one_latest(inner, &options.bucket, &mut page).await?;
+    path_like::versioning::keep_one_latest(inner, &options.bucket, &mut page).await?;
     Ok(page)
-}
-
-/// SeaweedFS may flag an object from before versioning as the latest, along with its successor.
-async fn keep_one_latest(
-    inner: &Inner,
-    bucket: &str,
-    page: &mut Page<ListedVersion>,
-) -> Result<(), StoreError> {
-    let mut latest: BTreeMap<String, Vec<&mut ListedVersion>> = BTreeMap::new();
-    for entry in &mut page.entries {
-        if let Entry::Item(version) = entry
-            && version.is_latest
-        {
-            latest
-                .entry(version.object.key.clone())
-                .or_default()
-                .push(version);
-        }
-    }
-    // The successor can be on another page.
-    let doubts_null = lists_old_null_versions(inner, bucket).await?;
-    for (key, versions) in latest {
-        let is_null = versions.iter().any(|it| it.version == NULL_VERSION);
-        let is_doubtful = doubts_null && is_null && !key.ends_with('/');
-        if versions.len() == 1 && !is_doubtful {
-            continue;
-        }
-        let current = inner.client.stat(&Target::new(bucket, &key)).await?;
-        let current = current.as_ref().map(version_id);
-        for version in versions {
-            version.is_latest = current
-                .as_ref()
-                .map_or(version.is_marker, |id| *id == version.version);
-        }
-    }
-    Ok(())
 }
 
 /// Converts a row, replacing its stored length with the plaintext size.

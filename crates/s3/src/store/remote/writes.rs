@@ -17,7 +17,7 @@ use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
 use super::{
     BINDING_KEY, BUFFERED_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names,
-    lookup,
+    lookup, path_like,
 };
 use crate::object::{content_bytes, stored_bytes};
 use crate::store::{
@@ -214,7 +214,7 @@ pub(super) async fn set_tags(
     let _guard = lock(inner, bucket, key).await?;
     let is_versioned = stored.version != NULL_VERSION || bucket.versioning != Versioning::Never;
     if stored.version == NULL_VERSION {
-        check_null_tagging(inner, bucket, key).await?;
+        path_like::versioning::check_null_tagging(inner, bucket, key).await?;
     }
     let target =
         Target::new(&bucket.name, key).with_version(is_versioned.then_some(&stored.version));
@@ -224,27 +224,6 @@ pub(super) async fn set_tags(
         .client
         .put_document(&target, attributes::write_tags(&tags).into())
         .await
-}
-
-/// Fails if tagging the null version of `key` could destroy another object. In a bucket with
-/// versioning, SeaweedFS 4.18 writes the updated entry of `a/b` over the object `b`.
-async fn check_null_tagging(inner: &Inner, bucket: &Bucket, key: &str) -> Result<(), StoreError> {
-    if !key.contains('/') || !key_names::is_path_like(inner, &bucket.name).await? {
-        return Ok(());
-    }
-    // The store's state can differ from the server's, for example after a restore.
-    let versioning = match buckets::versioning(inner, &bucket.name).await {
-        Err(StoreError::Denied) => bucket.versioning,
-        versioning => versioning?,
-    };
-    if versioning == Versioning::Never {
-        return Ok(());
-    }
-    Err(StoreError::Client(Error::new(
-        Code::InvalidRequest,
-        "The backing store cannot change the tags of a null version whose key contains a slash. \
-         Copy the object onto itself with the new tags, and specify the source version `null`.",
-    )))
 }
 
 pub(super) async fn delete(

@@ -7,12 +7,13 @@ use http::StatusCode;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
-use super::cleanup::{Cleanup, STAGED_PREFIX};
-use super::errors::{failed, from_response};
-use super::query::{Kind, Query};
-use super::response::is_directory;
-use super::target::Target;
-use super::{BINDING_KEY, Inner, OWN_PREFIX};
+use super::{is_path_like, is_readable};
+use crate::store::remote::cleanup::{Cleanup, STAGED_PREFIX};
+use crate::store::remote::errors::{failed, from_response};
+use crate::store::remote::query::{Kind, Query};
+use crate::store::remote::response::is_directory;
+use crate::store::remote::target::Target;
+use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX};
 use crate::store::{NewObject, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
@@ -27,7 +28,11 @@ const LONG_SEGMENT: &str =
 const SEGMENT_BYTES_MAX: usize = 255;
 
 /// Fails if a write to `key` would change another key in the store.
-pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
+pub(in crate::store::remote) async fn check_write(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+) -> Result<(), StoreError> {
     require_binding(inner, bucket, key).await?;
     check_spelling(inner, bucket, key).await?;
     if !key.contains('/') || !is_path_like(inner, bucket).await? {
@@ -48,7 +53,7 @@ pub(super) async fn check_write(inner: &Inner, bucket: &str, key: &str) -> Resul
 
 /// Fails if the store may resolve `version` as a path. SeaweedFS appends it to a file name, so
 /// `/../../a` names another object, even in another bucket. S3's own IDs can contain slashes.
-pub(super) async fn check_version(
+pub(in crate::store::remote) async fn check_version(
     inner: &Inner,
     bucket: &str,
     version: Option<&str>,
@@ -65,7 +70,7 @@ pub(super) async fn check_version(
 }
 
 /// Fails if the store would later replace an object at `key` with a directory of its own.
-pub(super) async fn check_reserved_name(
+pub(in crate::store::remote) async fn check_reserved_name(
     inner: &Inner,
     bucket: &Bucket,
     key: &str,
@@ -81,7 +86,7 @@ pub(super) async fn check_reserved_name(
 }
 
 /// Fails if the store would lose the object `a` by turning it into the directory of `a/b`.
-pub(super) async fn check_ancestors(
+pub(in crate::store::remote) async fn check_ancestors(
     inner: &Arc<Inner>,
     new_object: &NewObject<'_>,
 ) -> Result<(), StoreError> {
@@ -97,7 +102,7 @@ pub(super) async fn check_ancestors(
 
 /// Turns a failed write into a final error if its key cannot be a file name. SeaweedFS reports
 /// that as an internal error, which clients would retry.
-pub(super) async fn explain_failure<T>(
+pub(in crate::store::remote) async fn explain_failure<T>(
     inner: &Inner,
     bucket: &str,
     key: &str,
@@ -146,33 +151,6 @@ async fn require_nesting(inner: &Arc<Inner>, bucket: &str, unique: &str) -> Resu
     Err(invalid(NESTED))
 }
 
-/// Returns whether the store treats keys as file paths, as SeaweedFS does.
-pub(super) async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
-    if let Some(known) = inner.is_path_like.get() {
-        return Ok(*known);
-    }
-    // The probe respells the binding's key, so it proves nothing if the binding cannot be read.
-    // The result applies to all buckets, and only `true` is safe to assume.
-    if !is_readable(inner, bucket, BINDING_KEY).await? {
-        return Ok(true);
-    }
-    let probe = Target::new(bucket, &BINDING_KEY.replace('/', "//"));
-    match inner.client.head(&probe).await?.0 {
-        // Throttling or a change of credentials says nothing about the key.
-        StatusCode::FORBIDDEN | StatusCode::TOO_MANY_REQUESTS => Ok(true),
-        status if status.is_server_error() => Err(from_response(status, &[])),
-        status => Ok(*inner.is_path_like.get_or_init(|| status.is_success())),
-    }
-}
-
-async fn is_readable(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
-    let (status, _) = inner.client.head(&Target::new(bucket, key)).await?;
-    if status.is_server_error() {
-        return Err(from_response(status, &[]));
-    }
-    Ok(status.is_success())
-}
-
 /// Returns whether an object, rather than a directory, has this key. A directory has no length.
 async fn exists(inner: &Inner, bucket: &str, key: &str) -> Result<bool, StoreError> {
     let headers = inner.client.stat(&Target::new(bucket, key)).await?;
@@ -202,7 +180,7 @@ async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), St
 }
 
 /// Returns whether the store may resolve `key` to the object of another key.
-pub(super) async fn may_be_alias(
+pub(in crate::store::remote) async fn may_be_alias(
     inner: &Inner,
     bucket: &str,
     key: &str,
@@ -247,7 +225,7 @@ async fn finds_any(inner: &Inner, bucket: &str, probes: &[String]) -> Result<boo
 }
 
 /// Returns whether the store may list another directory than the one that `prefix` names.
-pub(super) async fn is_aliased_prefix(
+pub(in crate::store::remote) async fn is_aliased_prefix(
     inner: &Inner,
     bucket: &str,
     prefix: &str,
@@ -260,7 +238,11 @@ pub(super) async fn is_aliased_prefix(
 
 /// Fails if the store would resolve a key or prefix to something other than a client's object in
 /// this bucket. Objects that were stored under an alias stay readable.
-pub(super) async fn check_read(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
+pub(in crate::store::remote) async fn check_read(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+) -> Result<(), StoreError> {
     let mut depth = 0_usize;
     for segment in key.split(['/', '\\']) {
         match segment {
