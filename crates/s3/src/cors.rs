@@ -3,9 +3,7 @@
 
 use std::sync::Arc;
 
-use http::header::{
-    ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, HOST, ORIGIN, VARY,
-};
+use http::header::{ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, ORIGIN, VARY};
 use http::{HeaderValue, Method, Request, StatusCode};
 use strongroom_aws::s3::admission::{CorsMatch, MatchCors};
 use strongroom_aws::s3::{Address, Code, Error};
@@ -27,14 +25,15 @@ pub(crate) async fn handle(
     request: Request<Incoming>,
     peer: Peer,
 ) -> Reply {
-    let query = parse(&request, &gateway.domains);
+    let in_host = host_bucket(request.headers(), &gateway.domains);
+    let query = parse(&request, in_host.as_deref());
     let matched = match &query {
         Some(query) => gateway.service.call(query).await.map(Some),
         None => Ok(None),
     };
     let mut reply = match request.method() == Method::OPTIONS {
         true => preflight(&matched, request.uri().path()),
-        false => dispatch::handle(gateway, request, peer).await,
+        false => dispatch::handle(gateway, request, peer, in_host).await,
     };
     if let Ok(Some(CorsMatch::Allowed(headers))) = matched {
         for (name, value) in headers {
@@ -61,7 +60,7 @@ fn preflight(matched: &Result<Option<CorsMatch>, Error>, path: &str) -> Reply {
 }
 
 /// Returns `None` unless `request` is a well-formed cross-origin request.
-fn parse(request: &Request<Incoming>, domains: &[String]) -> Option<MatchCors> {
+fn parse(request: &Request<Incoming>, in_host: Option<&str>) -> Option<MatchCors> {
     let header = |name| request.headers().get(name)?.to_str().ok();
     let origin = header(ORIGIN)?;
     // As on AWS, the announced method takes precedence even outside a preflight.
@@ -79,8 +78,7 @@ fn parse(request: &Request<Incoming>, domains: &[String]) -> Option<MatchCors> {
                 .map(str::to_ascii_lowercase),
         );
     }
-    let in_host = host_bucket(header(HOST).unwrap_or_default(), domains);
-    let address = Address::parse(request.uri().path(), in_host.as_deref()).ok()?;
+    let address = Address::parse(request.uri().path(), in_host).ok()?;
     (headers.len() <= REQUESTED_HEADERS_MAX).then(|| MatchCors {
         bucket: address.bucket.unwrap_or_default(),
         origin: origin.to_owned(),

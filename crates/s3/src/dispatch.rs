@@ -17,13 +17,14 @@ use crate::gateway::Gateway;
 use crate::operations;
 use crate::outcome::OutcomeGuard;
 use crate::reply::{self, Reply};
-use crate::request::{Ids, PEER_HEADER, Peer, Request, host_bucket};
+use crate::request::{Ids, PEER_HEADER, Peer, Request};
 
 /// Handles one request, and turns any error into an S3 error response.
 pub(crate) async fn handle(
     gateway: &Arc<Gateway>,
     request: http::Request<Incoming>,
     peer: Peer,
+    host_bucket: Option<String>,
 ) -> Reply {
     let (parts, body) = request.into_parts();
     let ids = Ids {
@@ -42,7 +43,7 @@ pub(crate) async fn handle(
         }
         return rejection;
     }
-    let reply = match Request::parse(&parts, peer, &gateway.domains, &ids) {
+    let reply = match Request::parse(&parts, peer, host_bucket.clone(), &ids) {
         Ok(request) => execute(gateway, &request, body).await,
         Err(error) => {
             drop(body);
@@ -57,7 +58,7 @@ pub(crate) async fn handle(
     let mut reply = match reply {
         Ok(reply) => reply,
         Err(error) => {
-            let error = with_region(gateway, error, &parts).await;
+            let error = with_region(gateway, error, parts.uri.path(), host_bucket.as_deref()).await;
             let resource = percent_decode(parts.uri.path());
             let resource = resource.unwrap_or_default();
             reply::error(&error, &resource, &ids)
@@ -76,7 +77,12 @@ pub(crate) async fn handle(
 }
 
 /// Adds the bucket's Region to an error that occurred before admission.
-async fn with_region(gateway: &Gateway, error: Error, parts: &http::request::Parts) -> Error {
+async fn with_region(
+    gateway: &Gateway,
+    error: Error,
+    path: &str,
+    host_bucket: Option<&str>,
+) -> Error {
     if error.region.is_some()
         || matches!(
             error.code,
@@ -85,12 +91,7 @@ async fn with_region(gateway: &Gateway, error: Error, parts: &http::request::Par
     {
         return error;
     }
-    let host = parts
-        .headers
-        .get(http::header::HOST)
-        .and_then(|host| host.to_str().ok());
-    let in_host = host_bucket(host.unwrap_or_default(), &gateway.domains);
-    let address = Address::parse(parts.uri.path(), in_host.as_deref()).unwrap_or_default();
+    let address = Address::parse(path, host_bucket).unwrap_or_default();
     let Some(bucket) = address.bucket else {
         return error;
     };

@@ -14,7 +14,7 @@ use crate::body::{BodyStream, Declared, FormData, Sender, chunked};
 use crate::checksum::Algorithm;
 use crate::keys::{COPY_SOURCE, CustomerKey, OBJECT};
 use crate::operations::{completion, delete, range, reseal};
-use crate::request::{Ids, Peer, Request};
+use crate::request::{Ids, Peer, Request, host_bucket};
 use crate::xml::{self, Xml};
 
 /// Names and values.
@@ -22,7 +22,8 @@ pub type Pairs = Vec<(String, String)>;
 
 /// Parses a request and its headers, and returns the head that the service would receive.
 pub fn request(parts: &http::request::Parts, peer: Peer) -> Result<Head, Error> {
-    let request = Request::parse(parts, peer, &["localhost".to_owned()], &Ids::default())?;
+    let in_host = host_bucket(&parts.headers, &["localhost".to_owned()]);
+    let request = Request::parse(parts, peer, in_host, &Ids::default())?;
     CustomerKey::from_request(&request, OBJECT)?;
     CustomerKey::from_request(&request, COPY_SOURCE)?;
     range::parse(&request.header("range").unwrap_or_default(), 1000)?;

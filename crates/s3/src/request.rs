@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use http::HeaderMap;
 use http::header::HOST;
 use http::request::Parts;
 use strongroom_aws::s3::admission::{Head, TlsVersion};
@@ -17,7 +18,7 @@ use crate::object::ObjectName;
 use crate::outcome::Progress;
 
 /// S3 User Guide, "Naming objects".
-const KEY_BYTES_MAX: usize = 1024;
+pub(crate) const KEY_BYTES_MAX: usize = 1024;
 /// The prefix of the headers that a local front end sets. They are never passed to the service.
 const FRONT_END_PREFIX: &str = "x-strongroom-";
 /// The header in which a front end sends its client's IP address.
@@ -57,11 +58,11 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// Parses a request. Subdomains of `domains` name buckets.
+    /// Parses a request. `host_bucket` is the result of [`host_bucket`].
     pub(crate) fn parse(
         parts: &Parts,
         peer: Peer,
-        domains: &[String],
+        host_bucket: Option<String>,
         ids: &Ids,
     ) -> Result<Self, Error> {
         let target = parts.uri.path_and_query();
@@ -75,7 +76,6 @@ impl Request {
                     latin1(value.as_bytes()).into_owned(),
                 )
             });
-        let host = parts.headers.get(HOST).and_then(|host| host.to_str().ok());
         let head = Head {
             method: parts.method.as_str().to_owned(),
             target: target.map_or("/", |target| target.as_str()).to_owned(),
@@ -84,7 +84,7 @@ impl Request {
             is_secure: peer.is_secure,
             tls_version: peer.tls_version,
             form: None,
-            host_bucket: host_bucket(host.unwrap_or_default(), domains),
+            host_bucket,
         };
         Self::from_head(head, ids, Arc::default())
     }
@@ -211,8 +211,9 @@ pub(crate) fn invalid_argument(message: &str, name: &str, value: &str) -> Error 
     Error::invalid_argument(message, name, value)
 }
 
-/// Extracts the bucket from a host of the form `BUCKET.DOMAIN:PORT`.
-pub(crate) fn host_bucket(host: &str, domains: &[String]) -> Option<String> {
+/// Extracts the bucket from a Host header of the form `BUCKET.DOMAIN:PORT`.
+pub(crate) fn host_bucket(headers: &HeaderMap, domains: &[String]) -> Option<String> {
+    let host = headers.get(HOST)?.to_str().ok()?;
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
         _ => host,
@@ -246,7 +247,7 @@ mod tests {
     use http::request::Parts;
     use strongroom_aws::s3::{Code, Operation};
 
-    use super::{Ids, Peer, Request};
+    use super::{Ids, Peer, Request, host_bucket};
 
     const PEER: Peer = Peer {
         address: std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST),
@@ -264,12 +265,9 @@ mod tests {
 
     fn read(method: &str, target: &str, headers: &[(&str, &str)]) -> Result<Request, Code> {
         let domains = ["s3.example.com".to_owned()];
-        let request = Request::parse(
-            &parts(method, target, headers),
-            PEER,
-            &domains,
-            &Ids::default(),
-        );
+        let parts = parts(method, target, headers);
+        let in_host = host_bucket(&parts.headers, &domains);
+        let request = Request::parse(&parts, PEER, in_host, &Ids::default());
         request.map_err(|error| error.code)
     }
 
