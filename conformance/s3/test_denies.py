@@ -160,6 +160,9 @@ def test_a_new_key_is_a_condition_of_update_object_encryption(s3: Client, accoun
     s3.put_object(Bucket=bucket, Key="k", ServerSideEncryption="aws:kms")
     foreign = {"SSEKMS": {"KMSKeyArn": new_key(fresh_account())}}
     refused(s3.update_object_encryption, 400, "InvalidRequest", Bucket=bucket, Key="k", ObjectEncryption=foreign)
+    for name in ("", "alias/a", f"arn:aws:kms:us-east-1:{account}:alias/a"):
+        no_key = {"SSEKMS": {"KMSKeyArn": name}}
+        refused(s3.update_object_encryption, 400, "MalformedXML", Bucket=bucket, Key="k", ObjectEncryption=no_key)
     approved, other = ({"SSEKMS": {"KMSKeyArn": new_key(account)}} for _ in range(2))
     deny(
         s3,

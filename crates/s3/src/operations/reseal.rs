@@ -69,7 +69,7 @@ async fn reseal(
     Ok(reply::empty(StatusCode::OK))
 }
 
-/// Parses the KMS key ARN and the `BucketKeyEnabled` flag.
+/// Parses the KMS key ARN and the `BucketKeyEnabled` flag. The service validates the ARN.
 pub(crate) fn parse(document: &[u8]) -> Result<(String, bool), Error> {
     let (mut key, mut is_bucket_key) = (None, None);
     xml::read(document, |path, text| match path {
@@ -78,12 +78,8 @@ pub(crate) fn parse(document: &[u8]) -> Result<(String, bool), Error> {
         "ObjectEncryption/SSE-KMS/BucketKeyEnabled" => set_once(&mut is_bucket_key, boolean(&text)),
         _ => Err(Code::MalformedXml.into()),
     })?;
-    let (key, is_bucket_key) = (key.unwrap_or_default(), is_bucket_key.unwrap_or_default());
-    let resource = key
-        .strip_prefix("arn:")
-        .and_then(|arn| arn.splitn(5, ':').nth(4));
-    match resource.is_some_and(|resource| resource.starts_with("key/")) {
-        true => Ok((key, is_bucket_key)),
-        false => Err(Code::MalformedXml.into()),
-    }
+    Ok((
+        key.ok_or(Code::MalformedXml)?,
+        is_bucket_key.unwrap_or_default(),
+    ))
 }

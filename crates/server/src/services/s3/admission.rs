@@ -9,6 +9,7 @@ use strongroom_aws::s3::admission::{
 use strongroom_aws::s3::input::Acl;
 use strongroom_aws::s3::{Code, Error, Operation, Request};
 use strongroom_base::id::Region;
+use strongroom_policy::ArnParts;
 
 use super::authentication::Authentication;
 use super::buckets::DEFAULT_REGION;
@@ -265,9 +266,12 @@ async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
     match &request.admission.details {
         Details::Upload { state, .. } => check_bucket_key(request, request.bucket, state).await,
         Details::KeyChange { from, to } if request.admission.object.is_some() => {
+            let arn = ArnParts::parse(&to.id).ok();
+            let arn = arn.filter(|arn| arn.resource.starts_with("key/"));
+            let arn = arn.ok_or(Code::MalformedXml)?;
             object_encryption::require_sigv4(request.auth)?;
             // S3 API, UpdateObjectEncryption: a key of another account requires AWS Organizations.
-            if to.id.split(':').nth(4) != Some(request.bucket.record.account.as_str()) {
+            if arn.account != request.bucket.record.account.as_str() {
                 let message = "The KMS key must belong to the account that owns the bucket.";
                 return Err(Error::new(Code::InvalidRequest, message));
             }

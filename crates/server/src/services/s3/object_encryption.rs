@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use strongroom_aws::s3::admission::{Encryption, Head, KmsKey};
 use strongroom_aws::s3::{Code, Error, Request};
 use strongroom_aws::text::s3 as text;
+use strongroom_policy::ArnParts;
 
 use super::authentication::{Authentication, SignatureVersion};
 use super::object_request::ObjectRequest;
@@ -105,10 +106,8 @@ pub(super) fn choose(object: &ObjectRequest<'_>) -> Result<Encryption, Error> {
 /// Returns the key that the object must be encrypted under: the one that policies saw, or the
 /// current target of the bucket's default.
 fn pinned_key(request: &ObjectRequest<'_>, name: &str) -> Option<String> {
-    let resource = name
-        .strip_prefix("arn:")
-        .and_then(|arn| arn.splitn(5, ':').nth(4));
-    if resource.unwrap_or(name).starts_with(managed_keys::PREFIX) {
+    let resource = ArnParts::parse(name).map_or(name, |arn| arn.resource);
+    if resource.starts_with(managed_keys::PREFIX) {
         return None;
     }
     Some(
