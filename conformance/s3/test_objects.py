@@ -60,8 +60,7 @@ def test_every_name_is_a_name(s3: Client, bucket: str) -> None:
         assert read(s3, bucket, name) == name.encode(), name
     pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, PaginationConfig={"PageSize": 4})
     found = [entry["Key"] for page in pages for entry in page.get("Contents", [])]
-    # The order is that of the store.
-    assert set(found) == set(names) if buckets.IS_REMOTE else found == sorted(names, key=str.encode)
+    assert found == sorted(names, key=str.encode)
     for name in names:
         s3.delete_object(Bucket=bucket, Key=name)
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0

@@ -20,6 +20,16 @@ pub struct ListOptions {
     pub max: usize,
 }
 
+impl ListOptions {
+    /// Returns the common prefix that `key` is grouped under, if any.
+    pub(super) fn common_prefix<'k>(&self, key: &'k str) -> Option<&'k str> {
+        let rest = key.get(self.prefix.len()..)?;
+        let delimiter = Some(self.delimiter.as_str()).filter(|delimiter| !delimiter.is_empty())?;
+        let length = rest.find(delimiter)?.checked_add(delimiter.len())?;
+        key.get(..self.prefix.len().checked_add(length)?)
+    }
+}
+
 /// The position after which a page begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum PageMarker {

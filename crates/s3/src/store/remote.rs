@@ -16,6 +16,7 @@ mod parts;
 mod path_like;
 mod query;
 mod response;
+mod scan;
 mod target;
 mod uploads;
 mod writes;

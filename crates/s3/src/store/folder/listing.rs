@@ -261,7 +261,7 @@ fn page<T: Item>(
             }
             ended_in_prefix = false;
             from = item.next_position();
-            if let Some(prefix) = common_prefix(options, item.key()) {
+            if let Some(prefix) = options.common_prefix(item.key()) {
                 from = Position::at(prefix_end(prefix));
                 next = Some(PageMarker::Prefix(prefix.to_owned()));
                 next_id = None;
@@ -289,14 +289,6 @@ fn page<T: Item>(
         next: None,
         next_id: None,
     })
-}
-
-/// Returns the common prefix that `key` is grouped under, if any.
-fn common_prefix<'k>(options: &ListOptions, key: &'k str) -> Option<&'k str> {
-    let rest = key.get(options.prefix.len()..)?;
-    let delimiter = Some(options.delimiter.as_str()).filter(|delimiter| !delimiter.is_empty())?;
-    let length = rest.find(delimiter)?.checked_add(delimiter.len())?;
-    key.get(..options.prefix.len().checked_add(length)?)
 }
 
 /// Returns the smallest key greater than `key`.

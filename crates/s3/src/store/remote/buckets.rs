@@ -14,8 +14,9 @@ use tracing::warn;
 
 use super::body::empty_body;
 use super::errors::{failed, from_response, is_unavailable, is_unsupported, unsupported};
-use super::query::{Kind, Query};
+use super::query::Kind;
 use super::response::{parse, version_id};
+use super::scan::{self, Scan};
 use super::target::Target;
 use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, path_like};
 use crate::store::{Binding, NULL_VERSION, StoreError, StoreFuture};
@@ -199,12 +200,12 @@ pub(super) async fn create(
         }
         Err(error) => {
             // Another gateway may have created the same bucket at the same time.
-            if Query::new(Kind::Objects, name, "")
-                .next_page(inner)
+            let is_bound = inner
+                .client
+                .stat(&Target::new(name, BINDING_KEY))
                 .await?
-                .rows
-                .is_empty()
-            {
+                .is_some();
+            if !is_bound && !scan::has_client_keys(inner, Kind::Objects, name, "").await? {
                 inner.client.call(Method::DELETE, &target).await?;
             }
             Err(error)
@@ -263,12 +264,9 @@ pub(super) async fn delete(
 
 /// Returns the kind of listing that shows everything in the bucket. This check cannot be left to
 /// the store: SeaweedFS deletes buckets with their contents.
-async fn require_empty(inner: &Inner, bucket: &Bucket) -> Result<Kind, StoreError> {
+async fn require_empty(inner: &Arc<Inner>, bucket: &Bucket) -> Result<Kind, StoreError> {
     for kind in [Kind::Objects, Kind::Versions] {
-        match Query::new(kind, &bucket.name, "")
-            .has_client_keys(inner)
-            .await
-        {
+        match scan::has_client_keys(inner, kind, &bucket.name, "").await {
             Ok(true) => return Err(StoreError::NotEmpty),
             Ok(false) => {}
             Err(StoreError::Denied)
@@ -282,23 +280,27 @@ async fn require_empty(inner: &Inner, bucket: &Bucket) -> Result<Kind, StoreErro
             Err(error) => return Err(error),
         }
     }
-    Ok(Kind::Versions)
+    match path_like::versioning::has_garbled_versions(inner, &bucket.name).await? {
+        true => Err(StoreError::NotEmpty),
+        false => Ok(Kind::Versions),
+    }
 }
 
 /// Removes the uploads, the gateway's own objects, and then the bucket.
-async fn purge(inner: &Inner, bucket: &Bucket) -> Result<(), StoreError> {
+async fn purge(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), StoreError> {
     let objects = require_empty(inner, bucket).await?;
     for (kind, prefix, id) in [
         (Kind::Uploads, "", "uploadId"),
         (objects, OWN_PREFIX, "versionId"),
     ] {
-        let mut query = Query::new(kind, &bucket.name, prefix);
-        while query.has_more() {
-            let page = match query.next_page(inner).await {
-                Err(error) if kind == Kind::Uploads && is_unavailable(&error) => break,
-                page => page?,
+        let mut scan = Scan::new(inner, kind, &bucket.name, prefix).await?;
+        loop {
+            let rows = match scan.next_rows().await {
+                Err(error) if kind == Kind::Uploads && is_unavailable(&error) => None,
+                rows => rows?,
             };
-            for row in page.rows {
+            let Some(rows) = rows else { break };
+            for row in rows {
                 let target = Target::new(&bucket.name, &row.key);
                 let target = if kind == Kind::Objects {
                     target

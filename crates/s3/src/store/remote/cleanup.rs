@@ -7,8 +7,9 @@ use std::time::Duration;
 use http::Method;
 use tracing::warn;
 
-use super::query::{Kind, Query};
+use super::query::Kind;
 use super::response::header;
+use super::scan::Scan;
 use super::target::Target;
 use super::{Inner, OWN_PREFIX, concurrently};
 use crate::store::{StoreError, StoreFuture, Upload};
@@ -105,10 +106,10 @@ pub(super) async fn remove_all(
     bucket: String,
     prefix: String,
 ) -> Result<(), StoreError> {
-    let mut query = Query::new(Kind::Objects, &bucket, &prefix);
-    while query.has_more() {
+    let mut scan = Scan::new(&inner, Kind::Objects, &bucket, &prefix).await?;
+    while let Some(rows) = scan.next_rows().await? {
         let mut tasks = Vec::new();
-        for row in query.next_page(&inner).await?.rows {
+        for row in rows {
             if row.key.starts_with(&prefix) {
                 tasks.push(remove(Arc::clone(&inner), Target::new(&bucket, &row.key)));
             }
@@ -124,10 +125,10 @@ pub(super) async fn sweep(inner: Arc<Inner>, bucket: String) -> Result<(), Store
         .now()
         .seconds()
         .saturating_sub(ABANDONED_AFTER_SECONDS);
-    let mut query = Query::new(Kind::Objects, &bucket, OWN_PREFIX);
+    let mut scan = Scan::new(&inner, Kind::Objects, &bucket, OWN_PREFIX).await?;
     let mut checked = String::new();
-    while query.has_more() {
-        for row in query.next_page(&inner).await?.rows {
+    while let Some(rows) = scan.next_rows().await? {
+        for row in rows {
             if row.modified.is_none_or(|time| time.seconds() > cutoff) {
                 continue;
             }

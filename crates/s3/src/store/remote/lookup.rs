@@ -11,7 +11,7 @@ use super::errors::{failed, from_response, is_unavailable, is_unsupported};
 use super::query::{Kind, Query};
 use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
-use super::{Inner, OWN_PREFIX, attributes, key_names};
+use super::{Inner, OWN_PREFIX, attributes, key_names, path_like};
 use crate::store::{Attributes, Lookup, NULL_VERSION, StoreError, StoredObject};
 use crate::time::parse_http_date;
 
@@ -150,7 +150,11 @@ async fn find_marker(
     {
         return Ok(Lookup::Missing);
     }
-    let mut query = Query::new(Kind::Versions, bucket, key);
+    let prefix = match path_like::is_path_like(inner, bucket).await? {
+        true => path_like::versions_directory(key),
+        false => key.to_owned(),
+    };
+    let mut query = Query::new(Kind::Versions, bucket, &prefix);
     if version.is_none() {
         query.max = 1;
     }

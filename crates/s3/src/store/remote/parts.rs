@@ -17,10 +17,11 @@ use strongroom_crypto::digest::sha256;
 use super::body::{buffer, full_body};
 use super::cleanup::{self, RECORD, UPLOADS_PREFIX};
 use super::errors::failed;
-use super::query::{Kind, Query, Row};
+use super::query::{Kind, Row};
 use super::response::{etag, parse};
+use super::scan::Scan;
 use super::target::Target;
-use super::{BUFFERED_BYTES_MAX, Inner, writes};
+use super::{BUFFERED_BYTES_MAX, Inner, path_like, writes};
 use crate::object::content_bytes;
 use crate::store::{SealedStream, StoreError, StoredPart, Upload};
 
@@ -50,7 +51,11 @@ pub(super) fn target(upload: &Upload) -> Target {
 /// any character.
 fn receipt(number: u16, etag: &str) -> String {
     let digest = sha256(&[etag.as_bytes()]);
-    format!("receipt-{number:05}.{}", URL_SAFE_NO_PAD.encode(digest))
+    receipt_prefix(number) + &URL_SAFE_NO_PAD.encode(digest)
+}
+
+fn receipt_prefix(number: u16) -> String {
+    format!("receipt-{number:05}.")
 }
 
 /// Fails if the upload was completed or aborted, which SeaweedFS does not report itself.
@@ -73,6 +78,7 @@ pub(super) async fn put(
         true => held(upload, number),
         false => target(upload).with("partNumber", number),
     };
+    let replaced = replaced_receipts(inner, upload, number).await?;
     let (client, headers) = (&inner.client, HeaderMap::new());
     let response = match length <= BUFFERED_BYTES_MAX {
         true => {
@@ -95,6 +101,9 @@ pub(super) async fn put(
         URL_SAFE_NO_PAD.encode(&checksum)
     );
     client.put_document(&own(upload, &name), Vec::new()).await?;
+    for target in replaced.into_iter().filter(|it| *it != own(upload, &name)) {
+        cleanup::remove(Arc::clone(inner), target).await?;
+    }
     if !is_held {
         // An earlier part with this number may have been short.
         cleanup::remove(Arc::clone(inner), held(upload, number)).await?;
@@ -113,6 +122,24 @@ pub(super) async fn put(
     })
 }
 
+/// Returns the receipts that a new part must remove, because SeaweedFS keeps listing replaced parts.
+/// They are read before the part is sent, so that concurrent uploads cannot remove each other's.
+async fn replaced_receipts(
+    inner: &Arc<Inner>,
+    upload: &Upload,
+    number: u16,
+) -> Result<Vec<Target>, StoreError> {
+    let mut receipts = Vec::new();
+    if path_like::is_path_like(inner, &upload.bucket).await? {
+        let prefix = folder(&upload.key, &upload.id) + &receipt_prefix(number);
+        let mut scan = Scan::new(inner, Kind::Objects, &upload.bucket, &prefix).await?;
+        while let Some(rows) = scan.next_rows().await? {
+            receipts.extend(rows.iter().map(|row| Target::new(&upload.bucket, &row.key)));
+        }
+    }
+    Ok(receipts)
+}
+
 /// Removes the folder of a finished upload. The record goes first, so that late parts notice.
 pub(super) async fn remove_folder(inner: &Arc<Inner>, upload: &Upload) {
     let record = cleanup::remove(Arc::clone(inner), own(upload, RECORD));
@@ -129,7 +156,7 @@ pub(super) async fn remove_folder(inner: &Arc<Inner>, upload: &Upload) {
 }
 
 pub(super) async fn list(
-    inner: &Inner,
+    inner: &Arc<Inner>,
     upload: &Upload,
     after: u16,
     max: usize,
@@ -137,9 +164,9 @@ pub(super) async fn list(
     require_active(inner, upload).await?;
     let mut rows = in_store(inner, upload, after).await?;
     let (folder, mut receipts) = (folder(&upload.key, &upload.id), HashMap::new());
-    let mut query = Query::new(Kind::Objects, &upload.bucket, &folder);
-    while query.has_more() {
-        for row in query.next_page(inner).await?.rows {
+    let mut scan = Scan::new(inner, Kind::Objects, &upload.bucket, &folder).await?;
+    while let Some(listed) = scan.next_rows().await? {
+        for row in listed {
             let name = row.key.strip_prefix(&folder).unwrap_or_default();
             if let Some((receipt, checksum)) = name.rsplit_once('.') {
                 let checksum = URL_SAFE_NO_PAD.decode(checksum);

@@ -1,14 +1,52 @@
-//! Support for stores that treat keys as file paths, as SeaweedFS does.
+//! Support for stores that treat keys as file paths, as SeaweedFS does: their detection, the keys
+//! and versioning operations that they cannot take, and listings in S3's order.
 
+mod directory;
 pub(super) mod key_names;
+mod uploads;
 pub(super) mod versioning;
+mod walk;
+
+use std::sync::Arc;
 
 use http::StatusCode;
 
+pub(super) use self::directory::versions_directory;
+pub(super) use self::uploads::Uploads;
+pub(super) use self::walk::Walk;
 use super::errors::from_response;
+use super::query::{Kind, Row};
 use super::target::Target;
 use super::{BINDING_KEY, Inner};
-use crate::store::StoreError;
+use crate::store::{Entry, ListOptions, Page, PageMarker, StoreError};
+
+/// Lists one page. The result is also correct for a store that is only assumed to be path-like.
+pub(super) async fn list(
+    inner: &Arc<Inner>,
+    kind: Kind,
+    options: &ListOptions,
+    id_after: &str,
+) -> Result<Page<Row>, StoreError> {
+    if kind == Kind::Uploads {
+        return uploads::page(inner, options, id_after).await;
+    }
+    let walk = Walk::new(inner, kind, options, id_after).await?;
+    walk.page().await
+}
+
+/// Builds a page whose successor, if it has one, begins after the last entry.
+fn page(entries: Vec<Entry<Row>>, has_more: bool) -> Page<Row> {
+    let (next, next_id) = match entries.last().filter(|_| has_more) {
+        Some(Entry::Item(row)) => (Some(PageMarker::Key(row.key.clone())), Some(row.id.clone())),
+        Some(Entry::Prefix(prefix)) => (Some(PageMarker::Prefix(prefix.clone())), None),
+        None => (None, None),
+    };
+    Page {
+        entries,
+        next,
+        next_id: next_id.filter(|id| !id.is_empty()),
+    }
+}
 
 /// Returns whether the store treats keys as file paths, as SeaweedFS does.
 pub(super) async fn is_path_like(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {

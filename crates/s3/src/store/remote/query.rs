@@ -5,10 +5,10 @@ use strongroom_aws::s3::address::percent_decode;
 use strongroom_aws::time::parse_iso8601;
 use strongroom_base::UnixMillis;
 
+use super::Inner;
 use super::errors::failed;
 use super::response::parse;
 use super::target::Target;
-use super::{Inner, OWN_PREFIX};
 use crate::store::{PAGE_ENTRIES_MAX, StoreError};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub(super) struct Rows {
 pub(super) struct Query<'q> {
     kind: Kind,
     bucket: &'q str,
-    pub(super) prefix: &'q str,
+    prefix: &'q str,
     pub(super) delimiter: &'q str,
     pub(super) max: usize,
     /// The key and ID after which the next page begins; `None` after the last page.
@@ -70,15 +70,12 @@ impl<'q> Query<'q> {
         let Some(marker) = self.marker.take() else {
             return Ok(Rows::default());
         };
-        let document = inner
-            .client
-            .call(Method::GET, &self.target(&marker))
-            .await?;
-        let (rows, mut next) = read(self.kind, &document)?;
-        if let (Some(next), Some(last)) = (&mut next, rows.prefixes.last())
-            && self.is_misspelled(&next.0, last)
+        let (rows, mut next) = fetch(inner, self.kind, &self.target(&marker)).await?;
+        // S3 API, ListObjects: without a delimiter, the last key is the next marker.
+        if let (Some((key, _)), Some(last)) = (&mut next, rows.rows.last())
+            && key.is_empty()
         {
-            next.0.clone_from(last);
+            key.clone_from(&last.key);
         }
         if next
             .as_ref()
@@ -88,26 +85,6 @@ impl<'q> Query<'q> {
         }
         self.marker = next;
         Ok(rows)
-    }
-
-    /// Returns whether `marker` is SeaweedFS's spelling of the common prefix `last`. It takes the
-    /// listing's prefix for a directory, and so writes `d/d1/` for `d1/`.
-    fn is_misspelled(&self, marker: &str, last: &str) -> bool {
-        let parent = self.prefix.trim_end_matches(|it| it != '/');
-        let name = marker.strip_prefix(self.prefix);
-        let name = name.and_then(|rest| rest.strip_prefix('/'));
-        parent != self.prefix && name.is_some() && name == last.strip_prefix(parent)
-    }
-
-    /// Returns whether the listing has any key that is not the gateway's own.
-    pub(super) async fn has_client_keys(mut self, inner: &Inner) -> Result<bool, StoreError> {
-        while self.has_more() {
-            let rows = self.next_page(inner).await?.rows;
-            if rows.iter().any(|row| !row.key.starts_with(OWN_PREFIX)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     fn target(&self, (key, id): &(String, String)) -> Target {
@@ -122,7 +99,7 @@ impl<'q> Query<'q> {
                 "key-marker",
                 Some("version-id-marker"),
             ),
-            // SeaweedFS confirms URL encoding of uploads without applying it.
+            // Some stores confirm URL encoding of uploads without applying it.
             Kind::Uploads => (
                 bucket.with("uploads", "").with("max-uploads", self.max),
                 "key-marker",
@@ -141,8 +118,13 @@ impl<'q> Query<'q> {
     }
 }
 
-/// Parses a page, and returns the marker of the next one.
-fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>), StoreError> {
+/// Requests a page. If it is truncated, also returns the store's markers, which may be empty.
+pub(super) async fn fetch(
+    inner: &Inner,
+    kind: Kind,
+    target: &Target,
+) -> Result<(Rows, Option<(String, String)>), StoreError> {
+    let document = inner.client.call(Method::GET, target).await?;
     let root = match kind {
         Kind::Objects => "ListBucketResult",
         Kind::Versions => "ListVersionsResult",
@@ -151,7 +133,7 @@ fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>),
     let (mut page, mut row) = (Rows::default(), Row::default());
     let (mut key, mut id) = (String::new(), String::new());
     let (mut is_truncated, mut is_encoded) = (false, false);
-    parse(document, root, |path, text| {
+    parse(&document, root, |path, text| {
         match path.split_once('/').unwrap_or((path, "")) {
             ("IsTruncated", _) => is_truncated = text == "true",
             ("EncodingType", _) => is_encoded = text == "url",
@@ -171,7 +153,7 @@ fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>),
             _ => {}
         }
     })?;
-    // SeaweedFS does not encode NextMarker, so a marker that names a listed entry stays as it is.
+    // Some stores do not encode NextMarker, so a marker that names a listed entry stays as it is.
     let mut is_marker_plain = !is_encoded;
     if is_encoded {
         for name in page
@@ -185,11 +167,7 @@ fn read(kind: Kind, document: &[u8]) -> Result<(Rows, Option<(String, String)>),
             is_marker_plain = (is_marker_plain || *name == key) && !is_marker;
         }
     }
-    let key = match page.rows.last() {
-        Some(last) if key.is_empty() => last.key.clone(),
-        _ if is_marker_plain => key,
-        _ => decode(&key),
-    };
+    let key = if is_marker_plain { key } else { decode(&key) };
     Ok((page, is_truncated.then_some((key, id))))
 }
 

@@ -18,8 +18,8 @@ use crate::http::{Listener, serve};
 use crate::store::contract::{Subject, all, bucket};
 use crate::store::folder::Folder;
 use crate::store::{
-    Attributes, Condition, DeleteCondition, DeleteRequest, ListOptions, NewObject, PageMarker,
-    Store, StoreError,
+    Attributes, Condition, DeleteCondition, DeleteRequest, Entry, ListOptions, NewObject, Page,
+    PageMarker, Store, StoreError,
 };
 
 #[allow(dead_code, reason = "the integration tests use the rest of the mock")]
@@ -109,7 +109,9 @@ async fn respond(mut stream: TcpStream, requests: Requests) {
                 break;
             }
         }
-        let body = if request.contains("max-keys=1&prefix=full%2F") {
+        let body = if request.contains("?versioning") {
+            "<VersioningConfiguration></VersioningConfiguration>"
+        } else if request.contains("max-keys=1&prefix=full%2F") {
             "<ListBucketResult><Contents><Key>full/</Key></Contents></ListBucketResult>"
         } else if request.contains("prefix=full%2F") {
             "<ListBucketResult><Contents><Key>full/</Key></Contents>\
@@ -137,7 +139,7 @@ fn refusal<T>(result: Result<T, StoreError>) -> Option<Code> {
 async fn a_version_id_does_not_reach_the_store_as_a_path() {
     let (store, requests) = path_like_store().await;
     let orders = bucket("orders", Versioning::Enabled);
-    for version in ["/../../../other/a", "1/", "1/.", "1\\"] {
+    for version in ["/../../../other/a", "1/", "1/.", "1\\", "1\0"] {
         let found = store.find("orders", "a", Some(version)).await;
         assert_eq!(refusal(found), Some(Code::InvalidArgument), "{version}");
         let deletion = DeleteRequest {
@@ -154,61 +156,55 @@ async fn a_version_id_does_not_reach_the_store_as_a_path() {
     assert!(!requests.iter().any(|it| it.contains("versionId")));
 }
 
+/// Lists a page of one entry with the delimiter `/`.
+async fn list_keys(store: &Remote, prefix: &str, marker: &str) -> Page<String> {
+    let options = ListOptions {
+        bucket: "orders".to_owned(),
+        prefix: prefix.to_owned(),
+        delimiter: "/".to_owned(),
+        after: PageMarker::Key(marker.to_owned()),
+        max: 1,
+    };
+    let convert = |row: Row| std::future::ready(Ok::<_, StoreError>(Some(row.key)));
+    let page = listing::page(&store.0, Kind::Objects, &options, String::new(), convert);
+    page.await.unwrap()
+}
+
 #[tokio::test]
 async fn a_marker_does_not_make_the_store_list_another_directory() {
     let (store, requests) = path_like_store().await;
-    for marker in ["secret/a", "pub/inner/a"] {
-        let options = ListOptions {
-            bucket: "orders".to_owned(),
-            prefix: "pub/".to_owned(),
-            delimiter: "/".to_owned(),
-            after: PageMarker::Key(marker.to_owned()),
-            max: 10,
-        };
-        store.list(options).await.unwrap();
+    for marker in [
+        "secret/a",
+        "pub/../secret/a",
+        "pub//a",
+        "pub/.uploads/a",
+        "pub/.uploads/",
+    ] {
+        list_keys(&store, "pub/", marker).await;
     }
     let mut listings = requests.lock().unwrap().clone();
-    listings.retain(|it| it.starts_with("GET"));
-    assert_eq!(listings.len(), 1, "{listings:?}");
-    assert!(
-        listings[0].contains("marker=pub%2Finner%2F "),
-        "{listings:?}"
-    );
+    listings.retain(|it| it.contains("prefix="));
+    assert!(!listings.is_empty());
+    for listing in listings {
+        let (_, marker) = listing.split_once("&start-after=pub%2F").unwrap();
+        assert!(listing.contains("prefix=pub%2F&"), "{listing}");
+        assert!(!marker.contains("%2F"), "{listing}");
+    }
 }
 
 #[tokio::test]
 async fn a_marker_that_equals_the_prefix_does_not_skip_the_directory() {
-    let (store, requests) = path_like_store().await;
-    let options = ListOptions {
-        bucket: "orders".to_owned(),
-        prefix: "pub/".to_owned(),
-        delimiter: "/".to_owned(),
-        after: PageMarker::Key("pub/".to_owned()),
-        max: 10,
-    };
-    store.list(options).await.unwrap();
-    let requests = requests.lock().unwrap();
-    assert!(
-        requests.iter().any(|it| it.contains("marker=pub%2F%01 ")),
-        "{requests:?}"
-    );
+    let (store, _) = path_like_store().await;
+    let page = list_keys(&store, "full/", "full/").await;
+    assert_eq!(page.entries, [Entry::Item("full/a".to_owned())]);
 }
 
 #[tokio::test]
 async fn a_page_with_only_the_directory_is_not_the_last() {
     let (store, _) = path_like_store().await;
-    let options = ListOptions {
-        bucket: "orders".to_owned(),
-        prefix: "full/".to_owned(),
-        delimiter: String::new(),
-        after: PageMarker::Start,
-        max: 1,
-    };
-    let convert = |row: Row| std::future::ready(Ok::<_, StoreError>(Some(row.key)));
-    let page = listing::page(&store.0, Kind::Objects, &options, String::new(), convert);
-    let page = page.await.unwrap();
-    assert_eq!(page.entries.len(), 1);
-    assert!(matches!(page.next, Some(PageMarker::Key(key)) if key == "full/"));
+    let page = list_keys(&store, "full/", "").await;
+    assert_eq!(page.entries, [Entry::Item("full/".to_owned())]);
+    assert_eq!(page.next, Some(PageMarker::Key("full/".to_owned())));
 }
 
 #[tokio::test]
@@ -216,7 +212,11 @@ async fn an_object_cannot_take_the_name_of_a_directory_of_the_store() {
     let (store, _) = path_like_store().await;
     for (key, versioning) in [
         (".uploads", Versioning::Never),
+        (".strongroom", Versioning::Never),
+        ("a/.uploads/b", Versioning::Never),
         ("a.versions", Versioning::Suspended),
+        (".uploads2/a", Versioning::Enabled),
+        ("a\u{1}", Versioning::Enabled),
     ] {
         let orders = bucket("orders", versioning);
         let new_object = NewObject {

@@ -27,6 +27,8 @@ pub(super) async fn create(
     bucket: &Bucket,
     mut upload: Upload,
 ) -> Result<Upload, StoreError> {
+    key_names::check_reserved_name(inner, bucket, &upload.key).await?;
+    key_names::check_folder_write(inner, &bucket.name, &upload.key, None).await?;
     let _guard = buckets::enter(inner, bucket).await?;
     key_names::check_write(inner, &bucket.name, &upload.key).await?;
     writes::require_tagging(inner, bucket, &upload.attributes).await?;
@@ -88,6 +90,7 @@ pub(super) async fn complete(
     upload: &Upload,
     completion: Completion<'_>,
 ) -> Result<WriteResult, StoreError> {
+    key_names::check_folder_write(inner, &upload.bucket, &upload.key, None).await?;
     let guard = writes::prepare(inner, &completion.new_object).await?;
     parts::require_active(inner, upload).await?;
     let (last, before) = completion
@@ -128,7 +131,7 @@ pub(super) async fn complete(
 }
 
 /// Returns a part number for the tail. It replaces no part, because the completion may still fail.
-async fn free_number(inner: &Inner, upload: &Upload, last: u16) -> Result<u16, StoreError> {
+async fn free_number(inner: &Arc<Inner>, upload: &Upload, last: u16) -> Result<u16, StoreError> {
     let later = parts::list(inner, upload, last, usize::from(NUMBER_MAX)).await?;
     let is_free = |number: &u16| {
         later

@@ -46,7 +46,13 @@ pub(super) async fn prepare(
 ) -> Result<Guard, StoreError> {
     key_names::check_reserved_name(inner, new_object.bucket, new_object.key).await?;
     let guard = lock(inner, new_object.bucket, new_object.key).await?;
-    key_names::check_ancestors(inner, new_object).await?;
+    key_names::check_ancestors(
+        inner,
+        new_object.bucket,
+        new_object.key,
+        &new_object.version,
+    )
+    .await?;
     require_tagging(inner, new_object.bucket, &new_object.attributes).await?;
     if new_object.condition != Condition::default() {
         let current = inner
@@ -97,6 +103,8 @@ pub(super) async fn put(
     stream: &mut dyn SealedStream,
 ) -> Result<WriteResult, StoreError> {
     let length = request_length(new_object.size)?;
+    key_names::check_folder_write(inner, &new_object.bucket.name, new_object.key, Some(length))
+        .await?;
     if length > BUFFERED_BYTES_MAX {
         return put_staged(inner, new_object, length, stream).await;
     }
@@ -148,6 +156,7 @@ pub(super) async fn copy(
     new_object: NewObject<'_>,
     from: &StoredObject,
 ) -> Result<WriteResult, StoreError> {
+    key_names::check_folder_write(inner, &new_object.bucket.name, new_object.key, None).await?;
     let _guard = prepare(inner, &new_object).await?;
     copying::copy(inner, &new_object, &copy_source(from)?).await
 }
@@ -237,6 +246,9 @@ pub(super) async fn delete(
         version: deletion.version.map(str::to_owned),
         is_marker: false,
     };
+    if !key_names::check_deletion(inner, &deletion).await? {
+        return deletion.condition.check(None).map(|()| absent);
+    }
     if let Some(version) = deletion.version {
         // A store that ignores the version ID would delete the current object.
         let (status, headers) = inner.client.head(&target).await?;

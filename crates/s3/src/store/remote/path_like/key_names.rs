@@ -7,23 +7,31 @@ use http::StatusCode;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
+use super::directory::{folder_object, versions_directory};
+use super::versioning::may_have_versions;
 use super::{is_path_like, is_readable};
 use crate::store::remote::cleanup::{Cleanup, STAGED_PREFIX};
 use crate::store::remote::errors::{failed, from_response};
-use crate::store::remote::query::{Kind, Query};
 use crate::store::remote::response::is_directory;
 use crate::store::remote::target::Target;
-use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX};
-use crate::store::{NewObject, StoreError};
+use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX, buckets};
+use crate::store::{DeleteRequest, NULL_VERSION, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
     backslashes, leading or repeated slashes, and the segments '.' and '..'.";
 const NESTED: &str = "The backing store cannot keep this key, because the part before a slash is \
     the key of another object. Use another key.";
 const DIRECTORY: &str = "The backing store cannot keep this key, because other keys begin with it \
-    and a slash. Use another key.";
-const LONG_SEGMENT: &str =
-    "The backing store allows at most 255 bytes between the slashes of a key.";
+    and a slash, or did so recently. Use another key.";
+const LONG_SEGMENT: &str = "The backing store allows at most 255 bytes between the slashes of a \
+    key, and with versioning 246 bytes after the last one.";
+const LARGE_FOLDER: &str = "The backing store can keep a key that ends with a slash only as a \
+    folder object. Use PutObject with an empty body, or another key.";
+const VERSIONED_FOLDER: &str = "The backing store keeps no versions of a key that ends with a \
+    slash. Delete that key with the version ID 'null'.";
+const UNCHECKED: &str = "a key or prefix cannot be checked without the bucket's binding";
+/// The largest body that SeaweedFS keeps in a directory's entry.
+const FOLDER_BYTES_MAX: u64 = 1024;
 /// SeaweedFS's default limit on a file name.
 const SEGMENT_BYTES_MAX: usize = 255;
 
@@ -43,11 +51,6 @@ pub(in crate::store::remote) async fn check_write(
             "The backing store reserves '.uploads/' and '.versions/' in keys.",
         ));
     }
-    if let Some(stem) = key.strip_suffix('/')
-        && exists(inner, bucket, stem).await?
-    {
-        return Err(invalid(NESTED));
-    }
     Ok(())
 }
 
@@ -58,10 +61,11 @@ pub(in crate::store::remote) async fn check_version(
     bucket: &str,
     version: Option<&str>,
 ) -> Result<(), StoreError> {
-    let Some(version) = version.filter(|id| id.contains(['/', '\\'])) else {
-        return Ok(());
-    };
-    if version.split(['/', '\\']).any(|it| it == "..") || is_path_like(inner, bucket).await? {
+    let version = version.unwrap_or_default();
+    if version.contains(char::is_control)
+        || version.split(['/', '\\']).any(|it| it == "..")
+        || version.contains(['/', '\\']) && is_path_like(inner, bucket).await?
+    {
         let message = "The version ID is invalid. Use one that ListObjectVersions returns.";
         let error = Error::new(Code::InvalidArgument, message);
         return Err(StoreError::Client(error));
@@ -69,33 +73,130 @@ pub(in crate::store::remote) async fn check_version(
     Ok(())
 }
 
-/// Fails if the store would later replace an object at `key` with a directory of its own.
+/// Fails if the store would replace an object at `key` with a directory, or could not list it.
 pub(in crate::store::remote) async fn check_reserved_name(
     inner: &Inner,
     bucket: &Bucket,
     key: &str,
 ) -> Result<(), StoreError> {
     let has_versions = bucket.versioning != Versioning::Never;
-    let is_taken = key == ".uploads" || (has_versions && key.ends_with(".versions"));
-    if is_taken && is_path_like(inner, &bucket.name).await? {
-        return Err(invalid(
-            "The backing store reserves this name for uploads or versions. Use another key.",
-        ));
+    let message = if key == ".uploads"
+        || OWN_PREFIX.strip_suffix('/') == Some(key)
+        || is_hidden(key)
+        || has_versions && key.ends_with(".versions")
+        || has_versions && key.split('/').any(|name| name.starts_with(".uploads"))
+    {
+        "The backing store reserves this name for its own data. Use another key."
+    } else if has_versions && !key.chars().all(is_xml_character) {
+        "The backing store cannot list the versions of a key with control characters. \
+         Use another key."
+    } else {
+        return Ok(());
+    };
+    match is_path_like(inner, &bucket.name).await? {
+        true => Err(invalid(message)),
+        false => Ok(()),
+    }
+}
+
+/// XML 1.0, "Characters". SeaweedFS replaces all others, and does not URL-encode version listings.
+fn is_xml_character(character: char) -> bool {
+    matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
+}
+
+/// Fails for a key that ends with a slash, unless it is written with one PUT of `length` bytes that
+/// fit into a directory's entry. SeaweedFS would otherwise store `a/` over the object `a/a`.
+pub(in crate::store::remote) async fn check_folder_write(
+    inner: &Inner,
+    bucket: &str,
+    key: &str,
+    length: Option<u64>,
+) -> Result<(), StoreError> {
+    let Some(stem) = key.strip_suffix('/') else {
+        return Ok(());
+    };
+    if !is_path_like(inner, bucket).await? {
+        return Ok(());
+    }
+    if length.is_none_or(|length| length > FOLDER_BYTES_MAX) {
+        return Err(invalid(LARGE_FOLDER));
+    }
+    check_write(inner, bucket, key).await?;
+    if exists(inner, bucket, stem).await? {
+        return Err(invalid(NESTED));
     }
     Ok(())
 }
 
-/// Fails if the store would lose the object `a` by turning it into the directory of `a/b`.
+/// Fails if a deletion would damage another key. Returns whether it must be sent to the store,
+/// which does not distinguish the null version of `a` from the folder object `a/`.
+pub(in crate::store::remote) async fn check_deletion(
+    inner: &Arc<Inner>,
+    deletion: &DeleteRequest<'_>,
+) -> Result<bool, StoreError> {
+    let (bucket, key) = (deletion.bucket.name.as_str(), deletion.key);
+    if deletion.version.is_some_and(|id| id != NULL_VERSION) || !is_path_like(inner, bucket).await?
+    {
+        return Ok(true);
+    }
+    let is_folder = key.ends_with('/');
+    let directory = format!("{}/", key.strip_suffix('/').unwrap_or(key));
+    if is_folder && folder_object(inner, bucket, key).await?.is_none() {
+        return Ok(false);
+    }
+    if deletion.version.is_some() || !may_have_versions(inner, bucket).await? {
+        if is_folder {
+            return Ok(true);
+        }
+        // An empty directory must stay too. SeaweedFS removes it after a delay, even if an object
+        // has taken its name by then.
+        let stored = inner.client.stat(&Target::new(bucket, &directory)).await?;
+        if stored.is_none() {
+            return Ok(true);
+        }
+        let target = Target::new(bucket, key).with_version(deletion.version);
+        let headers = inner.client.stat(&target).await?;
+        return Ok(headers.is_some_and(|headers| !is_directory(&headers)));
+    }
+    // The store writes a delete marker, and also removes the null version unless versioning is
+    // enabled.
+    check_reserved_name(inner, deletion.bucket, key).await?;
+    check_ancestors(inner, deletion.bucket, key, &deletion.marker).await?;
+    let has_folder = is_folder || folder_object(inner, bucket, &directory).await?.is_some();
+    if has_folder && is_folder == buckets::creates_versions(inner, bucket).await? {
+        return Err(invalid(VERSIONED_FOLDER));
+    }
+    Ok(true)
+}
+
+/// Fails if the store would lose the object `a` by turning it into the directory of `a/b`. `unique`
+/// names the temporary objects of a probe.
 pub(in crate::store::remote) async fn check_ancestors(
     inner: &Arc<Inner>,
-    new_object: &NewObject<'_>,
+    bucket: &Bucket,
+    mut key: &str,
+    unique: &str,
 ) -> Result<(), StoreError> {
-    let (bucket, mut key) = (new_object.bucket.name.as_str(), new_object.key);
+    let name = bucket.name.as_str();
+    if !key.contains('/') || !is_path_like(inner, name).await? {
+        return Ok(());
+    }
     while let Some((ancestor, _)) = key.rsplit_once('/') {
-        if is_path_like(inner, bucket).await? && exists(inner, bucket, ancestor).await? {
-            return require_nesting(inner, bucket, &new_object.version).await;
-        }
         key = ancestor;
+        if bucket.versioning == Versioning::Never {
+            if !exists(inner, name, ancestor).await? {
+                continue;
+            }
+            if !may_have_versions(inner, name).await? {
+                return require_nesting(inner, name, unique).await;
+            }
+        }
+        // Only the null version is a file with the key's name, and a probe cannot create one.
+        let null = Target::new(name, ancestor).with_version(Some(NULL_VERSION));
+        let headers = inner.client.stat(&null).await?;
+        if headers.is_some_and(|headers| !is_directory(&headers)) {
+            return Err(invalid(NESTED));
+        }
     }
     Ok(())
 }
@@ -112,18 +213,18 @@ pub(in crate::store::remote) async fn explain_failure<T>(
     if !matches!(result, Err(StoreError::Failed(_))) || !is_path_like(inner, bucket).await? {
         return result;
     }
-    if key
-        .split('/')
-        .any(|segment| segment.len() > SEGMENT_BYTES_MAX)
+    let is_long = |path: &str| path.split('/').any(|name| name.len() > SEGMENT_BYTES_MAX);
+    if is_long(key) || is_long(&versions_directory(key)) && may_have_versions(inner, bucket).await?
     {
         return Err(invalid(LONG_SEGMENT));
     }
-    let directory = format!("{key}/");
-    match Query::new(Kind::Objects, bucket, &directory)
-        .has_client_keys(inner)
+    // A directory outlives its last key for a while.
+    match inner
+        .client
+        .stat(&Target::new(bucket, &format!("{key}/")))
         .await
     {
-        Ok(true) => Err(invalid(DIRECTORY)),
+        Ok(Some(_)) if !key.ends_with('/') => Err(invalid(DIRECTORY)),
         _ => result,
     }
 }
@@ -162,14 +263,17 @@ fn is_reserved(key: &str) -> bool {
     key.starts_with(".uploads/") || key.contains(".versions/")
 }
 
+/// Returns whether `key` is below a directory that SeaweedFS hides from listings at any depth.
+fn is_hidden(key: &str) -> bool {
+    is_reserved(key) || key.contains("/.uploads/")
+}
+
 /// Fails if `key` needs [`spelling_probes`], which find nothing without a readable binding.
 async fn require_binding(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
     if spelling_probes(key).is_empty() || is_readable(inner, bucket, BINDING_KEY).await? {
         return Ok(());
     }
-    Err(failed(
-        &"a key or prefix cannot be checked without the bucket's binding",
-    ))
+    Err(failed(&UNCHECKED))
 }
 
 async fn check_spelling(inner: &Inner, bucket: &str, key: &str) -> Result<(), StoreError> {
@@ -234,6 +338,22 @@ pub(in crate::store::remote) async fn is_aliased_prefix(
     let key = format!("{prefix}x");
     require_binding(inner, bucket, &key).await?;
     finds_any(inner, bucket, &spelling_probes(&key)).await
+}
+
+/// Returns whether a listing of `directory` shows the keys below it, and not those of another
+/// directory or the store's own files.
+pub(super) async fn is_listable(
+    inner: &Inner,
+    bucket: &str,
+    directory: &str,
+) -> Result<bool, StoreError> {
+    if !is_hidden(directory) {
+        return Ok(!is_aliased_prefix(inner, bucket, directory).await?);
+    }
+    match inner.is_path_like.get() {
+        Some(is_path_like) => Ok(!is_path_like),
+        None => Err(failed(&UNCHECKED)),
+    }
 }
 
 /// Fails if the store would resolve a key or prefix to something other than a client's object in

@@ -7,6 +7,7 @@ use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
 use super::is_path_like;
+use crate::store::remote::query::{Kind, Query};
 use crate::store::remote::response::version_id;
 use crate::store::remote::target::Target;
 use crate::store::remote::{Inner, buckets};
@@ -86,7 +87,8 @@ pub(in crate::store::remote) async fn keep_one_latest(
         }
     }
     // The successor can be on another page.
-    let doubts_null = lists_old_null_versions(inner, bucket).await?;
+    let doubts_null =
+        is_path_like(inner, bucket).await? && may_have_versions(inner, bucket).await?;
     for (key, versions) in latest {
         let is_null = versions.iter().any(|it| it.version == NULL_VERSION);
         let is_doubtful = doubts_null && is_null && !key.ends_with('/');
@@ -104,15 +106,29 @@ pub(in crate::store::remote) async fn keep_one_latest(
     Ok(())
 }
 
-/// Returns whether listings may show a null version as current although a later version or a delete
-/// marker hides it, as in SeaweedFS 4.18.
-pub(in crate::store::remote) async fn lists_old_null_versions(
+/// Returns whether the store's bucket may have versions. An operator can enable versioning there
+/// without the server.
+pub(super) async fn may_have_versions(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
+    match buckets::versioning(inner, bucket).await {
+        Err(StoreError::Denied) => Ok(true),
+        state => Ok(state? != Versioning::Never),
+    }
+}
+
+/// Returns whether a bucket that lists as empty has versions all the same. SeaweedFS replaces
+/// control characters in ListObjectVersions, so a walk cannot enter directories that have them.
+pub(in crate::store::remote) async fn has_garbled_versions(
     inner: &Inner,
     bucket: &str,
 ) -> Result<bool, StoreError> {
-    let has_versions = inner
-        .buckets
-        .get(bucket)
-        .is_some_and(|it| it.binding.versioning != Versioning::Never);
-    Ok(has_versions && is_path_like(inner, bucket).await?)
+    if !is_path_like(inner, bucket).await? || !may_have_versions(inner, bucket).await? {
+        return Ok(false);
+    }
+    let page = Query::new(Kind::Versions, bucket, "")
+        .next_page(inner)
+        .await?;
+    Ok(page
+        .rows
+        .iter()
+        .any(|row| row.key.contains(char::REPLACEMENT_CHARACTER)))
 }
