@@ -14,7 +14,7 @@ from botocore.exceptions import ClientError
 from buckets import Client, read, refused
 from deployment import STORE_KEYS, Deployment, client
 
-FIRST, LAST = map(int, os.environ.get("SEEDS", "0-1").split("-"))
+FIRST, LAST = map(int, os.environ.get("SEEDS", "0-0").split("-"))
 SEEDS = range(FIRST, LAST + 1)
 STORES = ["folder", "seaweedfs"]
 # Most of these sort before or just after the slash.

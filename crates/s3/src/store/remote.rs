@@ -10,6 +10,7 @@ mod client;
 mod copying;
 mod data;
 mod errors;
+mod leftovers;
 mod listing;
 mod lookup;
 mod parts;
@@ -19,6 +20,7 @@ mod response;
 mod scan;
 mod target;
 mod uploads;
+mod versioning_state;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -143,7 +145,7 @@ impl Remote {
     /// # Errors
     /// If the bucket does not exist or cannot be read.
     pub async fn versioning(&self, bucket: &str) -> Result<Versioning, StoreError> {
-        buckets::versioning(&self.0, bucket).await
+        versioning_state::read(&self.0, bucket).await
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{HeaderMap, Method, StatusCode};
+use http::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
@@ -12,14 +12,13 @@ use strongroom_base::Instant;
 use tokio::sync::OwnedRwLockReadGuard;
 use tracing::warn;
 
-use super::body::empty_body;
 use super::errors::{failed, from_response, is_unavailable, is_unsupported, unsupported};
 use super::query::Kind;
-use super::response::{parse, version_id};
+use super::response::parse;
 use super::scan::{self, Scan};
 use super::target::Target;
-use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, path_like};
-use crate::store::{Binding, NULL_VERSION, StoreError, StoreFuture};
+use super::{BINDING_KEY, Inner, OWN_PREFIX, cleanup, leftovers, path_like, versioning_state};
+use crate::store::{Binding, StoreError, StoreFuture};
 use crate::xml::Xml;
 
 /// The Region whose buckets have no location constraint.
@@ -119,7 +118,7 @@ fn remember(inner: &Arc<Inner>, bucket: &Bucket, versioning: Versioning) {
     let swept = inner.buckets.get(&bucket.name).map(|cached| cached.swept);
     let swept = swept.filter(|swept| read.since(*swept) < SWEEP_INTERVAL);
     if swept.is_none() {
-        tokio::spawn(cleanup::logged(cleanup::sweep(
+        tokio::spawn(cleanup::logged(leftovers::sweep(
             Arc::clone(inner),
             bucket.name.clone(),
         )));
@@ -368,7 +367,7 @@ async fn forward_versioning(
         Err(error) if is_unavailable(&error) => {}
         sent => sent?,
     }
-    if creates_versions(inner, &bucket.name).await? != is_enabled {
+    if versioning_state::creates_versions(inner, &bucket.name).await? != is_enabled {
         return Err(unsupported(
             "this change of versioning, or the gateway may not make it",
         ));
@@ -376,39 +375,6 @@ async fn forward_versioning(
     write_binding(inner, bucket, options).await?;
     remember(inner, bucket, options);
     Ok(())
-}
-
-/// Returns whether writes get version IDs. If GetBucketVersioning is denied, this probes with a
-/// temporary object.
-pub(super) async fn creates_versions(inner: &Arc<Inner>, name: &str) -> Result<bool, StoreError> {
-    match versioning(inner, name).await {
-        Err(StoreError::Denied) => {}
-        state => return Ok(state? == Versioning::Enabled),
-    }
-    let probe = Target::new(name, &format!("{}probe", cleanup::STAGED_PREFIX));
-    let response = inner
-        .client
-        .send(Method::PUT, &probe, HeaderMap::new(), empty_body());
-    let (headers, _) = response.await?.document().await?;
-    cleanup::Cleanup::for_object(inner, &probe).run().await;
-    Ok(version_id(&headers) != NULL_VERSION)
-}
-
-pub(super) async fn versioning(inner: &Inner, name: &str) -> Result<Versioning, StoreError> {
-    let target = Target::new(name, "").with("versioning", "");
-    let mut versioning = Versioning::Never;
-    let document = match inner.client.call(Method::GET, &target).await {
-        Err(error) if is_unsupported(&error) => return Ok(versioning),
-        document => document?,
-    };
-    parse(&document, "VersioningConfiguration", |path, text| {
-        match (path, text.as_str()) {
-            ("Status", "Enabled") => versioning = Versioning::Enabled,
-            ("Status", "Suspended") => versioning = Versioning::Suspended,
-            _ => {}
-        }
-    })?;
-    Ok(versioning)
 }
 
 pub(super) async fn names(inner: &Inner) -> Result<Vec<String>, StoreError> {

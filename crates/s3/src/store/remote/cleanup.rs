@@ -1,5 +1,5 @@
-//! Removes the gateway's temporary objects from a remote store: after a request, after its
-//! cancellation, and after a crash. Nothing here touches a client's object.
+//! Removes the gateway's temporary objects from a remote store: after a request, and after its
+//! cancellation. Nothing here touches a client's object.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,11 +7,9 @@ use std::time::Duration;
 use http::Method;
 use tracing::warn;
 
-use super::query::Kind;
+use super::Inner;
 use super::response::header;
-use super::scan::Scan;
 use super::target::Target;
-use super::{Inner, OWN_PREFIX, concurrently};
 use crate::store::{StoreError, StoreFuture, Upload};
 
 /// The prefix for bodies that are not verified yet.
@@ -20,8 +18,6 @@ pub(super) const STAGED_PREFIX: &str = ".strongroom/staged/";
 pub(super) const UPLOADS_PREFIX: &str = ".strongroom/uploads/";
 /// The name of an upload's record in its folder.
 pub(super) const RECORD: &str = "upload";
-/// No request lasts this long, so an older temporary object is abandoned.
-const ABANDONED_AFTER_SECONDS: i64 = 6 * 60 * 60;
 /// How long a response waits for its cleanup, which then continues in the background.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long the store may take to finish an interrupted PUT.
@@ -100,55 +96,6 @@ pub(super) async fn remove(inner: Arc<Inner>, target: Target) -> Result<(), Stor
     Ok(())
 }
 
-/// Removes all objects below one of the gateway's own prefixes.
-pub(super) async fn remove_all(
-    inner: Arc<Inner>,
-    bucket: String,
-    prefix: String,
-) -> Result<(), StoreError> {
-    let mut scan = Scan::new(&inner, Kind::Objects, &bucket, &prefix).await?;
-    while let Some(rows) = scan.next_rows().await? {
-        let mut tasks = Vec::new();
-        for row in rows {
-            if row.key.starts_with(&prefix) {
-                tasks.push(remove(Arc::clone(&inner), Target::new(&bucket, &row.key)));
-            }
-        }
-        concurrently(tasks).await?;
-    }
-    Ok(())
-}
-
-/// Removes the leftovers of killed gateways, and of uploads that the store has expired.
-pub(super) async fn sweep(inner: Arc<Inner>, bucket: String) -> Result<(), StoreError> {
-    let cutoff = inner
-        .now()
-        .seconds()
-        .saturating_sub(ABANDONED_AFTER_SECONDS);
-    let mut scan = Scan::new(&inner, Kind::Objects, &bucket, OWN_PREFIX).await?;
-    let mut checked = String::new();
-    while let Some(rows) = scan.next_rows().await? {
-        for row in rows {
-            if row.modified.is_none_or(|time| time.seconds() > cutoff) {
-                continue;
-            }
-            let folder = row.key.trim_end_matches(|it| it != '/');
-            if folder.starts_with(STAGED_PREFIX) {
-                remove(Arc::clone(&inner), Target::new(&bucket, &row.key)).await?;
-            } else if folder > UPLOADS_PREFIX
-                && folder.starts_with(UPLOADS_PREFIX)
-                && folder != checked
-            {
-                checked = folder.to_owned();
-                if !is_active(&inner, &bucket, folder).await? {
-                    remove_all(Arc::clone(&inner), bucket.clone(), checked.clone()).await?;
-                }
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Reads the record in an upload's folder.
 pub(super) async fn read_record(
     inner: &Inner,
@@ -159,20 +106,5 @@ pub(super) async fn read_record(
     match inner.client.call(Method::GET, &target).await {
         Err(StoreError::NoSuchObject | StoreError::NoSuchBucket) => Err(StoreError::NoSuchUpload),
         record => minicbor::decode(&record?).map_err(|_| StoreError::Corrupt("an upload's record")),
-    }
-}
-
-async fn is_active(inner: &Inner, bucket: &str, folder: &str) -> Result<bool, StoreError> {
-    let listed = async {
-        let upload = read_record(inner, bucket, folder).await?;
-        let target = Target::new(bucket, &upload.key).with("uploadId", &upload.id);
-        inner
-            .client
-            .call(Method::GET, &target.with("max-parts", 1))
-            .await
-    };
-    match listed.await {
-        Err(StoreError::NoSuchUpload) => Ok(false),
-        listed => listed.map(|_| true),
     }
 }

@@ -21,7 +21,7 @@ use super::query::{Kind, Row};
 use super::response::{etag, parse};
 use super::scan::Scan;
 use super::target::Target;
-use super::{BUFFERED_BYTES_MAX, Inner, path_like, writes};
+use super::{BUFFERED_BYTES_MAX, Inner, leftovers, path_like, writes};
 use crate::object::content_bytes;
 use crate::store::{SealedStream, StoreError, StoredPart, Upload};
 
@@ -143,7 +143,7 @@ async fn replaced_receipts(
 /// Removes the folder of a finished upload. The record goes first, so that late parts notice.
 pub(super) async fn remove_folder(inner: &Arc<Inner>, upload: &Upload) {
     let record = cleanup::remove(Arc::clone(inner), own(upload, RECORD));
-    let rest = cleanup::remove_all(
+    let rest = leftovers::remove_all(
         Arc::clone(inner),
         upload.bucket.clone(),
         folder(&upload.key, &upload.id),

@@ -17,7 +17,7 @@ use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
 use super::{
     BINDING_KEY, BUFFERED_BYTES_MAX, Inner, REQUEST_BYTES_MAX, attributes, buckets, key_names,
-    lookup, path_like,
+    lookup, path_like, versioning_state,
 };
 use crate::object::{content_bytes, stored_bytes};
 use crate::store::{
@@ -186,7 +186,7 @@ pub(super) async fn reseal(
     let current = inner.client.stat(&target).await?;
     if stored.version != NULL_VERSION
         || current.is_none_or(|headers| version_id(&headers) != NULL_VERSION)
-        || buckets::creates_versions(inner, &bucket.name).await?
+        || versioning_state::creates_versions(inner, &bucket.name).await?
     {
         return Err(StoreError::Client(Error::new(
             Code::InvalidRequest,

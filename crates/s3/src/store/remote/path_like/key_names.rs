@@ -10,11 +10,12 @@ use strongroom_aws::s3::{Code, Error};
 use super::directory::{folder_object, versions_directory};
 use super::versioning::may_have_versions;
 use super::{is_path_like, is_readable};
+use crate::object::stored_bytes;
 use crate::store::remote::cleanup::{Cleanup, STAGED_PREFIX};
 use crate::store::remote::errors::{failed, from_response};
 use crate::store::remote::response::is_directory;
 use crate::store::remote::target::Target;
-use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX, buckets};
+use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX, versioning_state};
 use crate::store::{DeleteRequest, NULL_VERSION, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
@@ -30,8 +31,6 @@ const LARGE_FOLDER: &str = "The backing store can keep a key that ends with a sl
 const VERSIONED_FOLDER: &str = "The backing store keeps no versions of a key that ends with a \
     slash. Delete that key with the version ID 'null'.";
 const UNCHECKED: &str = "a key or prefix cannot be checked without the bucket's binding";
-/// The largest body that SeaweedFS keeps in a directory's entry.
-const FOLDER_BYTES_MAX: u64 = 1024;
 /// SeaweedFS's default limit on a file name.
 const SEGMENT_BYTES_MAX: usize = 255;
 
@@ -104,8 +103,8 @@ fn is_xml_character(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
 }
 
-/// Fails for a key that ends with a slash, unless it is written with one PUT of `length` bytes that
-/// fit into a directory's entry. SeaweedFS would otherwise store `a/` over the object `a/a`.
+/// Fails for a key that ends with a slash, unless `length` is that of a PUT without content.
+/// SeaweedFS cannot return such a key, and stores a copy or large body for `a/` over `a/a`.
 pub(in crate::store::remote) async fn check_folder_write(
     inner: &Inner,
     bucket: &str,
@@ -118,7 +117,7 @@ pub(in crate::store::remote) async fn check_folder_write(
     if !is_path_like(inner, bucket).await? {
         return Ok(());
     }
-    if length.is_none_or(|length| length > FOLDER_BYTES_MAX) {
+    if length.is_none_or(|length| length > stored_bytes(0)) {
         return Err(invalid(LARGE_FOLDER));
     }
     check_write(inner, bucket, key).await?;
@@ -163,7 +162,7 @@ pub(in crate::store::remote) async fn check_deletion(
     check_reserved_name(inner, deletion.bucket, key).await?;
     check_ancestors(inner, deletion.bucket, key, &deletion.marker).await?;
     let has_folder = is_folder || folder_object(inner, bucket, &directory).await?.is_some();
-    if has_folder && is_folder == buckets::creates_versions(inner, bucket).await? {
+    if has_folder && is_folder == versioning_state::creates_versions(inner, bucket).await? {
         return Err(invalid(VERSIONED_FOLDER));
     }
     Ok(true)

@@ -10,7 +10,7 @@ use super::is_path_like;
 use crate::store::remote::query::{Kind, Query};
 use crate::store::remote::response::version_id;
 use crate::store::remote::target::Target;
-use crate::store::remote::{Inner, buckets};
+use crate::store::remote::{Inner, versioning_state};
 use crate::store::{Entry, ListedVersion, NULL_VERSION, Page, StoreError};
 
 /// Fails for SeaweedFS, unless an operator has accepted its deviations by enabling versioning in
@@ -19,7 +19,7 @@ pub(in crate::store::remote) async fn require_reliable_versions(
     inner: &Arc<Inner>,
     name: &str,
 ) -> Result<(), StoreError> {
-    if !is_path_like(inner, name).await? || buckets::creates_versions(inner, name).await? {
+    if !is_path_like(inner, name).await? || versioning_state::creates_versions(inner, name).await? {
         return Ok(());
     }
     Err(StoreError::Client(Error::new(
@@ -38,7 +38,7 @@ pub(in crate::store::remote) async fn must_stay_unversioned(
     if !is_path_like(inner, name).await? {
         return Ok(false);
     }
-    match buckets::versioning(inner, name).await {
+    match versioning_state::read(inner, name).await {
         Err(StoreError::Denied) => Ok(false),
         state => Ok(state? == Versioning::Never),
     }
@@ -55,7 +55,7 @@ pub(in crate::store::remote) async fn check_null_tagging(
         return Ok(());
     }
     // The store's state can differ from the server's, for example after a restore.
-    let versioning = match buckets::versioning(inner, &bucket.name).await {
+    let versioning = match versioning_state::read(inner, &bucket.name).await {
         Err(StoreError::Denied) => bucket.versioning,
         versioning => versioning?,
     };
@@ -109,7 +109,7 @@ pub(in crate::store::remote) async fn keep_one_latest(
 /// Returns whether the store's bucket may have versions. An operator can enable versioning there
 /// without the server.
 pub(super) async fn may_have_versions(inner: &Inner, bucket: &str) -> Result<bool, StoreError> {
-    match buckets::versioning(inner, bucket).await {
+    match versioning_state::read(inner, bucket).await {
         Err(StoreError::Denied) => Ok(true),
         state => Ok(state? != Versioning::Never),
     }
