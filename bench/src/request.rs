@@ -71,8 +71,8 @@ pub enum Call {
     Kms(String, String),
     /// An operation of this API with its body, signed.
     Aws(Api, String, String),
-    /// A POST of a body to a path, not signed.
-    Raw(String, String),
+    /// An unsigned POST: path, additional headers as `NAME: VALUE`, and body.
+    Raw(String, Vec<String>, String),
     /// A request for an object: method, path and body, signed.
     Object(Method, String, String),
 }
@@ -83,7 +83,7 @@ impl Signer {
         match call {
             Call::Kms(action, body) => self.signed(&KMS, action, body),
             Call::Aws(api, action, body) => self.signed(api, action, body),
-            Call::Raw(path, body) => Ok(raw(&self.host, path, body)),
+            Call::Raw(path, headers, body) => Ok(raw(&self.host, path, headers, body)),
             Call::Object(method, path, body) => {
                 let mut bytes = self.object(method, path, body.len() as u64)?;
                 bytes.extend_from_slice(body.as_bytes());
@@ -164,10 +164,11 @@ fn write_headers(headers: &HeaderMap, bytes: &mut Vec<u8>) {
     }
 }
 
-fn raw(host: &str, path: &str, body: &str) -> Vec<u8> {
+fn raw(host: &str, path: &str, headers: &[String], body: &str) -> Vec<u8> {
     let length = body.len();
+    let headers: String = headers.iter().flat_map(|line| [line, "\r\n"]).collect();
     format!(
-        "POST {path} HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
+        "POST {path} HTTP/1.1\r\nhost: {host}\r\n{headers}content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
     )
     .into_bytes()
 }

@@ -78,7 +78,7 @@ pub fn call_each(endpoint: &Endpoint, signer: &Signer, calls: &[Call]) -> Outcom
     let call = |number| {
         let call: Option<&Call> = calls.get(number);
         call.cloned()
-            .unwrap_or_else(|| Call::Raw(String::new(), String::new()))
+            .unwrap_or_else(|| Call::Raw(String::new(), Vec::new(), String::new()))
     };
     call_all(endpoint, signer, calls.len(), call, |_| Some(String::new())).map(drop)
 }

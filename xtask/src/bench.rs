@@ -9,6 +9,7 @@ mod lab;
 mod lists;
 mod load;
 mod micro;
+mod openbao;
 mod peers;
 mod pkcs11;
 mod profiled;
@@ -73,6 +74,7 @@ const ROWS: &[Row] = &[
     Row::always("growth", lists::growth),
     Row::always("tls", tls::measure),
     Row::always("peers", peers::measure),
+    Row::always("openbao", openbao::measure),
     Row::always("s3", s3::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),

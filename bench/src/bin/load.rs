@@ -51,6 +51,9 @@ struct Arguments {
     /// Instead of a KMS: the path that the body is posted to, not signed
     #[arg(long, requires = "body")]
     path: Option<String>,
+    /// A header to send with --path, as NAME: VALUE. Can be repeated
+    #[arg(long, requires = "path")]
+    header: Vec<String>,
     /// Instead of a KMS: an object, /BUCKET/KEY, that is read, or written if there is a body. ${number} in it is replaced
     #[arg(long, conflicts_with = "path")]
     object: Option<String>,
@@ -208,7 +211,8 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
     };
     let expect = arguments.expect.as_deref().unwrap_or_default();
     if let (Some(path), Some(body)) = (&arguments.path, &body) {
-        return Ok(load(vec![Call::Raw(path.clone(), body.clone())], expect));
+        let call = Call::Raw(path.clone(), arguments.header.clone(), body.clone());
+        return Ok(load(vec![call], expect));
     }
     if let Some(path) = &arguments.object {
         let method = body.as_ref().map_or(Method::GET, |_| Method::PUT);

@@ -1,5 +1,5 @@
 //! The shipped binary, compiled for what servers do: a first build counts how often each branch is taken while it works, and the
-//! compiler lays out a second one by what was counted, the linker by what was called after what. Two whole builds; on two cores, half an hour.
+//! compiler lays out a second one by what was counted, the linker by what was called after what. It takes two whole builds.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,11 @@ use std::rc::Rc;
 use super::finding::{Finding, Goal};
 use super::lab::{Lab, build_measuring, start_program};
 use super::load::{CPU, Load, RATE};
-use super::symmetric::{of_base, side_by_side};
+use super::openbao;
+use super::symmetric::{self, of_base, side_by_side};
 use crate::Outcome;
 use crate::run::{build_with_flags, output, run, target};
-use crate::server::{building, empty};
+use crate::server::{DIST, building, empty};
 
 const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
@@ -50,6 +51,8 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
             findings.push(of_base(what, &profiled, &usual, figure, Goal::Nothing)?);
         }
     }
+    findings.extend(symmetric::compare(lab, &profiled)?);
+    findings.extend(openbao::compare(lab, &profiled)?);
     Ok(findings)
 }
 
@@ -65,11 +68,11 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let counting = format!("-Cprofile-generate={}/%c%p", counts.display());
     let relocated = "-Cllvm-args=-runtime-counter-relocation";
     let counting = [counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER];
-    let counter = build_in(&folder.join("counting"), &counting, &mut building(&[]))?;
+    let counter = build_in(&folder.join("counting"), &counting, &mut building(DIST))?;
     work(&counter, &folder)?;
     merge(&counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
-    let mut ordered = building(&[]);
+    let mut ordered = building(DIST);
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
         ordered.arg(in_order(&profile));
     }
@@ -89,7 +92,7 @@ fn in_order(profile: &Path) -> String {
 /// Has `building` build everything with `flags`, and returns the server.
 fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<PathBuf> {
     let built = build_with_flags(building, flags, folder)?;
-    Ok(built.join("release").join("strongroom"))
+    Ok(built.join(DIST).join("strongroom"))
 }
 
 fn work(server: &Path, folder: &Path) -> Outcome<()> {

@@ -14,10 +14,16 @@ const OPEN_LOOP_CONNECTIONS: u64 = 64;
 
 /// Rate and CPU of symmetric operations, of the bound's.
 pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let server = lab.server()?;
+    compare(lab, &server)
+}
+
+/// The same for any build of the server.
+pub(super) fn compare(lab: &mut Lab, server: &Rc<Subject>) -> Outcome<Vec<Finding>> {
     let goals = (Goal::AtLeast(0.65), Goal::AtMost(1.8));
     let mut findings = Vec::new();
     for connections in CONNECTIONS {
-        findings.extend(against_hello(lab, &OPERATIONS, connections, goals)?);
+        findings.extend(against_hello(lab, server, &OPERATIONS, connections, goals)?);
     }
     Ok(findings)
 }
@@ -25,21 +31,23 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
 /// Encrypt alone, held to what it must never fall below.
 pub(crate) fn floor(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let goals = (Goal::NeverBelow(0.45), Goal::NeverAbove(2.4));
-    against_hello(lab, &["Encrypt"], 16, goals)
+    let server = lab.server()?;
+    against_hello(lab, &server, &["Encrypt"], 16, goals)
 }
 
 fn against_hello(
     lab: &mut Lab,
+    server: &Rc<Subject>,
     operations: &[&'static str],
     connections: u64,
     (rate, cpu): (Goal, Goal),
 ) -> Outcome<Vec<Finding>> {
-    let (hello, server) = (lab.hello()?, lab.server()?);
+    let hello = lab.hello()?;
     let bound = Variant::new("hello", &hello, Load::new("Encrypt", connections));
     let ours = operations
         .iter()
         .copied()
-        .map(|operation| Variant::new(operation, &server, Load::new(operation, connections)));
+        .map(|operation| Variant::new(operation, server, Load::new(operation, connections)));
     let variants: Vec<Variant> = std::iter::once(bound).chain(ours).collect();
     let series = lab.in_turns(&variants)?;
     let (bound, ours) = series.split_first().ok_or("nothing was run")?;
