@@ -83,7 +83,11 @@ fn old_signatures_are_renewed() {
 
 #[test]
 fn a_raw_request_is_not_signed() {
-    let call = Call::Raw("/x".to_owned(), vec!["token: t".to_owned()], "[1]".to_owned());
+    let call = Call::Raw(
+        "/x".to_owned(),
+        vec!["token: t".to_owned()],
+        "[1]".to_owned(),
+    );
     let bytes = signer().bytes(&call).unwrap();
     assert!(bytes.starts_with(b"POST /x HTTP/1.1\r\nhost: 127.0.0.1:8080\r\n"));
     let (headers, body) = taken_apart(&bytes);

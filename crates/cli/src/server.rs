@@ -145,7 +145,7 @@ pub(crate) async fn run(
         connections_max: listen.connections_max,
         origins: listen.origins,
     };
-    http::serve(Arc::clone(&service), listeners, stop).await;
+    http::serve(Arc::clone(&service), listeners, Box::pin(stop)).await;
     service.close().await;
     Ok(())
 }

@@ -20,7 +20,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::TlsVersion;
-use strongroom_workers::Workers;
+use strongroom_workers::{BoxFuture, Workers};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
@@ -76,11 +76,21 @@ struct Shared {
 }
 
 /// Serves `listener` on `workers` until `stop` completes, then shuts down gracefully.
-pub async fn serve(
+#[inline(never)]
+pub fn serve(
     gateway: Arc<Gateway>,
     listener: Listener,
     workers: Workers,
-    stop: impl Future<Output = ()>,
+    stop: BoxFuture<'_, ()>,
+) -> BoxFuture<'_, ()> {
+    Box::pin(accept_until(gateway, listener, workers, stop))
+}
+
+async fn accept_until(
+    gateway: Arc<Gateway>,
+    listener: Listener,
+    workers: Workers,
+    mut stop: BoxFuture<'_, ()>,
 ) {
     let shared = Arc::new(Shared {
         gateway,
@@ -89,7 +99,6 @@ pub async fn serve(
     });
     // Every connection holds a receiver, so the channel closes when the last connection ends.
     let (stopping, _) = watch::channel(());
-    let mut stop = pin!(stop);
     let mut eviction = tokio::time::interval(EVICTION_INTERVAL);
     loop {
         let accepted = tokio::select! {

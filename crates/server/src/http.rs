@@ -28,6 +28,7 @@ use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
+use strongroom_workers::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
 use tokio::sync::watch;
@@ -93,7 +94,16 @@ pub struct Listeners {
 }
 
 /// Serves connections of `listeners` until `stop` completes, then lets requests under way finish.
-pub async fn serve(server: Arc<Server>, listeners: Listeners, stop: impl Future<Output = ()>) {
+#[inline(never)]
+pub fn serve(
+    server: Arc<Server>,
+    listeners: Listeners,
+    stop: BoxFuture<'_, ()>,
+) -> BoxFuture<'_, ()> {
+    Box::pin(accept_until(server, listeners, stop))
+}
+
+async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFuture<'_, ()>) {
     let Listeners {
         public: listener,
         tls,
@@ -124,7 +134,6 @@ pub async fn serve(server: Arc<Server>, listeners: Listeners, stop: impl Future<
         let shared = Arc::clone(&shared);
         tokio::spawn(serve_socket(shared, socket, places, stopping.subscribe()));
     }
-    tokio::pin!(stop);
     loop {
         tokio::select! {
             accepted = accept_for_worker(&listener) => match accepted {

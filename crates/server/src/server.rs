@@ -25,6 +25,7 @@ use strongroom_hsm_api::status::{Phase, Status};
 use strongroom_store::{
     Engine, Folder, FolderError, OpenError, SealedStore, Sqlite, SqliteOptions,
 };
+use strongroom_workers::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Notify};
 use tokio::task::JoinHandle;
@@ -205,7 +206,12 @@ pub struct Server {
 impl Server {
     /// Opens the store and the audit log, and starts the first key process; with automatic unsealing
     /// the service is open when this returns.
-    pub async fn start(options: Options) -> Result<Arc<Self>, StartError> {
+    #[inline(never)]
+    pub fn start(options: Options) -> BoxFuture<'static, Result<Arc<Self>, StartError>> {
+        Box::pin(Self::start_with(options))
+    }
+
+    async fn start_with(options: Options) -> Result<Arc<Self>, StartError> {
         // Both take longer than opening the store, and need nothing of it.
         let key_processes = Ahead::start(options.program, sockets_for(&options.workers));
         let key_processes = key_processes.map_err(StartError::KeyProcess)?;

@@ -18,7 +18,8 @@ pub(crate) mod s3;
 pub(crate) mod sts;
 
 /// Every service with the tables of its operations, in the order of documents. A service that is not in this list does not exist.
-const SERVICES: &[(&Service, &[&[Row]])] = &[
+// As a constant, it would have every operation compiled again in each crate that inlines a reader.
+static SERVICES: &[(&Service, &[&[Row]])] = &[
     (&kms::SERVICE, &[kms::OPERATIONS]),
     (&sts::SERVICE, &[sts::OPERATIONS]),
     (&iam::SERVICE, iam::TABLES),

@@ -3,12 +3,20 @@
 
 use std::cell::Cell;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::watch;
+
+/// The future of a large entry point, such as a server's accept loop.
+///
+/// The compiler generates an `async fn`, and every future that it awaits, again in each crate that
+/// polls it. An `#[inline(never)]` function that returns this type is compiled once, in its own
+/// crate and at that crate's optimization level.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 thread_local! {
     static NUMBER: Cell<usize> = const { Cell::new(0) };

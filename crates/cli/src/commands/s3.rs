@@ -132,7 +132,13 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
         tokio::spawn(send_heartbeats(service.to_owned()));
     }
     let threads = Threads::start(processors(), || {})?;
-    serve(Arc::new(gateway), listener, threads.workers(), stop).await;
+    serve(
+        Arc::new(gateway),
+        listener,
+        threads.workers(),
+        Box::pin(stop),
+    )
+    .await;
     Ok(())
 }
 

@@ -62,7 +62,7 @@ impl TestGateway {
             Arc::new(gateway),
             listener,
             Workers::default(),
-            std::future::pending(),
+            Box::pin(std::future::pending()),
         ));
         Self {
             folder,

@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use strongroom_workers::BoxFuture;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::http::metrics;
@@ -31,7 +32,12 @@ const TEXT: &str = "text/plain; charset=utf-8";
 const JSON: &str = "application/json";
 
 /// Answers `/metrics`, `/health` and `/ready` until the server ends.
-pub async fn serve(server: Arc<Server>, listener: TcpListener) {
+#[inline(never)]
+pub fn serve(server: Arc<Server>, listener: TcpListener) -> BoxFuture<'static, ()> {
+    Box::pin(accept_all(server, listener))
+}
+
+async fn accept_all(server: Arc<Server>, listener: TcpListener) {
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx);
     serve_each(CONNECTIONS_MAX, accept, |stream| {
         let conversation = converse(Arc::clone(&server), stream);

@@ -15,6 +15,7 @@ use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, SealKind};
 use strongroom_store::Cursor;
+use strongroom_workers::BoxFuture;
 use tokio::io::{
     AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader,
 };
@@ -394,7 +395,12 @@ pub fn socket_path(data: &std::path::Path) -> io::Result<PathBuf> {
 }
 
 /// Answers operators until the server ends.
-pub async fn serve(server: Arc<Server>, listener: UnixListener) {
+#[inline(never)]
+pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, ()> {
+    Box::pin(accept_all(server, listener))
+}
+
+async fn accept_all(server: Arc<Server>, listener: UnixListener) {
     let accept = |cx: &mut Context<'_>| listener.poll_accept(cx);
     serve_each(CONNECTIONS_MAX, accept, |stream| {
         let server = Arc::clone(&server);

@@ -61,7 +61,7 @@ async fn a_remote_store_satisfies_the_contract() {
         Arc::new(gateway),
         listener,
         Workers::default(),
-        std::future::pending(),
+        Box::pin(std::future::pending()),
     ));
     all(&Subject {
         store: Arc::new(remote(address)),
