@@ -18,6 +18,21 @@ const fn digit(nibble: u8) -> u8 {
     }
 }
 
+/// The value of every lower-case digit, and `u8::MAX` for every other byte.
+const VALUES: [u8; 256] = {
+    let mut values = [0; 256];
+    let (mut rest, mut byte) = (values.as_mut_slice(), 0_u8);
+    while let [value, after @ ..] = rest {
+        *value = match byte {
+            b'0'..=b'9' => byte - b'0',
+            b'a'..=b'f' => byte - b'a' + 10,
+            _ => u8::MAX,
+        };
+        (rest, byte) = (after, byte.wrapping_add(1));
+    }
+    values
+};
+
 /// `bytes` as lower-case hexadecimal, two digits a byte.
 pub fn encode(bytes: &[u8]) -> String {
     let mut text = Vec::with_capacity(bytes.len().saturating_mul(2));
@@ -57,16 +72,14 @@ pub(crate) fn digits(byte: u8) -> [u8; 2] {
 }
 
 /// The byte that two lower-case digits spell.
+#[inline]
 pub(crate) fn lower_pair(pair: &[u8]) -> Option<u8> {
-    let nibble = |digit: u8| match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
+    let [high, low] = pair else {
+        return None;
     };
-    match pair {
-        [high, low] => Some(nibble(*high)? << 4 | nibble(*low)?),
-        _ => None,
-    }
+    let high = *VALUES.get(usize::from(*high))?;
+    let low = *VALUES.get(usize::from(*low))?;
+    ((high | low) < 16).then_some(high << 4 | low)
 }
 
 /// The bytes that `text` spells in hexadecimal of either case, or `None` when it spells none.

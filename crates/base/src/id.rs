@@ -90,11 +90,11 @@ impl FromStr for Region {
     type Err = InvalidId;
 
     fn from_str(name: &str) -> Result<Self, InvalidId> {
-        let mut parts = name.rsplit('-');
+        let mut parts = name.as_bytes().rsplit(|byte| *byte == b'-');
         let number = parts.next().unwrap_or_default();
-        let is_word = |word: &str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_lowercase());
+        let is_word = |word: &[u8]| !word.is_empty() && word.iter().all(u8::is_ascii_lowercase);
         let is_valid = !number.is_empty()
-            && number.bytes().all(|byte| byte.is_ascii_digit())
+            && number.iter().all(u8::is_ascii_digit)
             && (2..=3).contains(&parts.clone().count())
             && parts.all(is_word);
         let mut text = [0; Self::LENGTH_MAX];

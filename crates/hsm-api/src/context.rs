@@ -7,7 +7,9 @@ use crate::wire::Field;
 pub fn canonical<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
     let mut sorted: Vec<(&str, &str)> = pairs.collect();
     sorted.sort_unstable();
-    let mut out = Vec::new();
+    let lengths = sorted.iter().map(|(key, value)| key.len() + value.len());
+    let prefixes = 2 * size_of::<u32>() * sorted.len();
+    let mut out = Vec::with_capacity(prefixes + lengths.sum::<usize>());
     for text in sorted.into_iter().flat_map(|(key, value)| [key, value]) {
         u32::try_from(text.len())
             .unwrap_or(u32::MAX)

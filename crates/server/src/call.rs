@@ -23,6 +23,7 @@ use crate::storage::managed_keys::service_endpoint;
 use crate::storage::records::{DenialRecord, GrantId};
 use crate::storage::repository::Changes;
 
+mod address;
 mod identity;
 
 pub(crate) use identity::audit_identity;
@@ -53,7 +54,7 @@ impl Source {
     pub(crate) fn recorded_address(&self) -> String {
         match &self.via {
             Some(via) => via.principal.clone(),
-            None => self.address.to_string(),
+            None => address::to_text(self.address),
         }
     }
 }

@@ -259,8 +259,6 @@ async fn serve_connection<S>(
         .max_buf_size(HEADER_BYTES_READ_MAX)
         // Some clients look for `Content-Length` with these capitals, MongoDB's drivers among them.
         .title_case_headers(true)
-        // What the gateway of S3 answers keeps its own; to look at each request's costs time where there is none.
-        .preserve_header_case(shared.gateway.is_some())
         // Replies are written from where they lie, so that no plaintext stays behind in a buffer.
         .writev(true);
     builder

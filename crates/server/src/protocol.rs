@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::{AsHeaderName, CONTENT_TYPE, HOST, REFERER, USER_AGENT};
-use http::{HeaderMap, Method, StatusCode, Uri};
+use http::{HeaderMap, HeaderName, Method, StatusCode, Uri};
 use strongroom_audit::Tls;
 use strongroom_aws::cbor;
 use strongroom_aws::error::{self, Exception, KmsException, Origin, Refusal};
@@ -37,7 +37,9 @@ use callers::Sent;
 pub(crate) use callers::authenticate;
 
 const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
-const TARGET_HEADER: &str = "x-amz-target";
+// A look-up by `HeaderName` does not parse the name again, as one by string does.
+static TARGET_HEADER: HeaderName = HeaderName::from_static("x-amz-target");
+static PROTOCOL_HEADER: HeaderName = HeaderName::from_static(cbor::PROTOCOL_HEADER);
 /// Where a denied call has the message that STS decodes for administrators (DecodeAuthorizationMessage).
 const DENIAL_HEADER: &str = "x-strongroom-encoded-authorization-message";
 
@@ -416,7 +418,7 @@ fn parse_json(request: &Request) -> Result<Parsed<'_>, Unanswered> {
         // Another type is another protocol, which has no operations here.
         false => Json::Null,
     };
-    let target = header(headers, TARGET_HEADER).and_then(named_by_target);
+    let target = header(headers, &TARGET_HEADER).and_then(named_by_target);
     let target = target.filter(|(service, _)| is_json(service));
     let (service, operation) = target.unwrap_or((&services::kms::SERVICE, ""));
     Ok(Parsed::Json {
@@ -435,7 +437,7 @@ fn unreadable(body: NotJson) -> Unanswered {
 
 /// Returns whether the X-Amz-Target header names a service that this server provides.
 pub(crate) fn has_known_target(headers: &HeaderMap) -> bool {
-    header(headers, TARGET_HEADER)
+    header(headers, &TARGET_HEADER)
         .and_then(named_by_target)
         .is_some()
 }
@@ -493,8 +495,10 @@ fn source(request: &Request) -> Result<Source, AuthFailure> {
     };
     // Treating a header with non-ASCII bytes as absent would bypass a Deny on its condition key.
     let text = |name| {
-        let value = request.headers.get(name)?;
-        Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
+        let bytes = request.headers.get(name)?.as_bytes();
+        // Validation is several times faster than lossy conversion.
+        let valid = str::from_utf8(bytes).map(str::to_owned);
+        Some(valid.unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned()))
     };
     let referer = text(REFERER).map(|referer| ("aws:referer", referer));
     Ok(Source {
@@ -536,13 +540,13 @@ impl Protocol {
     /// CBOR says so, a form without a target is Query; all else is JSON, and refused as such if it is not.
     fn of(request: &Request) -> Self {
         let headers = &request.headers;
-        if header(headers, cbor::PROTOCOL_HEADER) == Some(cbor::PROTOCOL) {
+        if header(headers, &PROTOCOL_HEADER) == Some(cbor::PROTOCOL) {
             return Self::Cbor;
         }
         let content_type = header(headers, CONTENT_TYPE).unwrap_or_default();
         let is_form = content_type.starts_with(FORM_CONTENT_TYPE)
             || request.uri.query().is_some_and(query::is_form);
-        if is_form && !headers.contains_key(TARGET_HEADER) {
+        if is_form && !headers.contains_key(&TARGET_HEADER) {
             Self::Query
         } else {
             Self::Json

@@ -3,6 +3,9 @@
 use super::{ALGORITHM, AuthFailure};
 use crate::text::auth as text;
 
+/// SDKs sign at most this many headers of an API call.
+const SIGNED_HEADERS_USUAL: usize = 12;
+
 /// The header taken apart. Nothing in it has been checked against the request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Authorization<'a> {
@@ -28,7 +31,7 @@ pub(super) struct Credential<'a> {
 
 /// Takes the header apart. Another scheme than AWS's is no token at all.
 pub(super) fn parse(header: &str) -> Result<Authorization<'_>, AuthFailure> {
-    let (algorithm, parameters) = header.split_once(' ').unwrap_or((header, ""));
+    let (algorithm, parameters) = split_once(header, b' ').unwrap_or((header, ""));
     if !algorithm.starts_with("AWS4-") {
         return Err(AuthFailure::MissingToken);
     }
@@ -47,7 +50,7 @@ pub(super) fn parse(header: &str) -> Result<Authorization<'_>, AuthFailure> {
     };
     Ok(Authorization {
         credential: parse_credential(credential)?,
-        signed_headers: signed_headers.split(';').collect(),
+        signed_headers: header_names(signed_headers),
         signature,
     })
 }
@@ -62,10 +65,9 @@ struct Parameters<'a> {
 impl<'a> Parameters<'a> {
     fn parse(list: &'a str, header: &str) -> Result<Self, AuthFailure> {
         let mut parameters = Self::default();
-        let parts = list.split(',').map(|part| part.trim_matches(' '));
+        let parts = split(list, b',').map(|part| part.trim_matches(' '));
         for part in parts.filter(|part| !part.is_empty()) {
-            let (name, value) = part
-                .split_once('=')
+            let (name, value) = split_once(part, b'=')
                 .ok_or_else(|| AuthFailure::Incomplete(text::missing_equal_sign(part, header)))?;
             parameters
                 .set(name, value)
@@ -101,11 +103,11 @@ impl<'a> Parameters<'a> {
 /// Takes `keyid/date/region/service/term` apart.
 pub(super) fn parse_credential(credential: &str) -> Result<Credential<'_>, AuthFailure> {
     let malformed = || AuthFailure::Incomplete(text::malformed_credential(credential));
-    let (access_key_id, scope) = credential.split_once('/').ok_or_else(malformed)?;
+    let (access_key_id, scope) = split_once(credential, b'/').ok_or_else(malformed)?;
     if access_key_id.is_empty() {
         return Err(malformed());
     }
-    let mut parts = scope.split('/');
+    let mut parts = split(scope, b'/');
     let mut next = || parts.next().filter(|part| !part.is_empty());
     let parsed = Credential {
         text: credential,
@@ -120,4 +122,27 @@ pub(super) fn parse_credential(credential: &str) -> Result<Credential<'_>, AuthF
         None => Ok(parsed),
         Some(_) => Err(malformed()),
     }
+}
+
+fn header_names(list: &str) -> Vec<&str> {
+    let mut names = Vec::with_capacity(SIGNED_HEADERS_USUAL);
+    names.extend(split(list, b';'));
+    names
+}
+
+/// `str::split_once` for an ASCII separator, with a vectorized search.
+fn split_once(text: &str, separator: u8) -> Option<(&str, &str)> {
+    let at = memchr::memchr(separator, text.as_bytes())?;
+    Some((text.get(..at)?, text.get(at + 1..)?))
+}
+
+/// `str::split` for an ASCII separator, with a vectorized search.
+fn split(text: &str, separator: u8) -> impl Iterator<Item = &str> {
+    let mut rest = Some(text);
+    std::iter::from_fn(move || {
+        let text = rest?;
+        let parts = split_once(text, separator);
+        rest = parts.map(|(_, after)| after);
+        Some(parts.map_or(text, |(field, _)| field))
+    })
 }

@@ -182,12 +182,25 @@ fn append_value(request: &Request<'_>, name: &str, out: &mut Vec<u8>) -> Option<
 }
 
 fn append_collapsed(value: &[u8], out: &mut Vec<u8>) {
-    if !value.contains(&b' ') && !value.contains(&b'\t') {
+    if is_collapsed(value) {
         out.extend_from_slice(value);
         return;
     }
     let words = value.split(|byte| matches!(byte, b' ' | b'\t'));
     append_joined(words.filter(|word| !word.is_empty()), b' ', out);
+}
+
+/// Returns whether `value` has no tab, and no space at either end or next to another one. The folds
+/// never stop early, so that they are vectorized.
+fn is_collapsed(value: &[u8]) -> bool {
+    let has_tab = value
+        .iter()
+        .fold(false, |found, byte| found | (*byte == b'\t'));
+    let pairs = value.iter().zip(value.get(1..).unwrap_or_default());
+    let has_run = pairs.fold(false, |found, (one, next)| {
+        found | ((*one == b' ') & (*next == b' '))
+    });
+    !has_tab && !has_run && !value.starts_with(b" ") && !value.ends_with(b" ")
 }
 
 fn append_joined<'p>(parts: impl Iterator<Item = &'p [u8]>, between: u8, out: &mut Vec<u8>) {

@@ -54,6 +54,15 @@ fn header_values_are_trimmed_collapsed_and_joined() {
 }
 
 #[test]
+fn each_kind_of_extra_whitespace_is_removed() {
+    let expected = canonical("/", &[("a", "x y")]);
+    assert!(expected.contains("\na:x y\n"), "{expected}");
+    for value in [" x y", "x y ", "x  y", "x\ty", "\tx y", "x \t y"] {
+        assert_eq!(canonical("/", &[("a", value)]), expected, "{value:?}");
+    }
+}
+
+#[test]
 fn a_signed_header_must_be_there() {
     let request = Request {
         method: &Method::GET,

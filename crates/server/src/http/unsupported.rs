@@ -18,14 +18,14 @@ use crate::{protocol, services};
 /// Returns the error response if `request` is signed for a service that is not provided here.
 pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Response<Full<Bytes>>> {
     let (uri, headers) = (request.uri(), request.headers());
+    // A call to a provided API with the wrong scope gets AWS's signature error instead.
+    if protocol::has_known_target(headers) || uri.path().starts_with(controls::PREFIX) {
+        return None;
+    }
     let name = unsupported::signing_name(uri, headers)?;
     let is_provided = name != S3
         && services::service(|service| service.name.eq_ignore_ascii_case(name)).is_some();
-    // A call to a provided API with the wrong scope gets AWS's signature error instead.
-    if is_provided
-        || protocol::has_known_target(headers)
-        || uri.path().starts_with(controls::PREFIX)
-    {
+    if is_provided {
         return None;
     }
     let request_id = uuid(&*server.env.random);
