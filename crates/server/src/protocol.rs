@@ -170,7 +170,8 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         && **principal == *s3::PRINCIPAL
         && request.uri.path().starts_with(messages::PREFIX)
     {
-        return answer_gateway(kms.as_deref(), &request, request_id).await;
+        // Boxed, so that it does not enlarge the future of every API call.
+        return Box::pin(answer_gateway(kms.as_deref(), &request, request_id)).await;
     }
     let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;
     reply(server, &form, answer, request_id)

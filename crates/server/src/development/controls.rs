@@ -79,7 +79,14 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Option<Reply> 
     let development = Development::of(server.hooks())?;
     let name = request.uri.path().strip_prefix(PREFIX)?;
     let request_id = uuid(&*server.env.random);
-    let answer = answer_named(server, development, (request, name), &request_id).await;
+    // Boxed, because every request allocates, copies and wipes the future that contains this one.
+    let answer = Box::pin(answer_named(
+        server,
+        development,
+        (request, name),
+        &request_id,
+    ))
+    .await;
     Some(protocol::reply(
         server,
         &ReplyForm::JSON,

@@ -192,7 +192,7 @@ impl Signers {
             claim.verify(&key).map_err(refused)?;
         } else {
             state.metrics.note_miss(CacheName::SigningKeys);
-            let key = signing_key(state, &owner, claim).await?;
+            let key = Box::pin(signing_key(state, &owner, claim)).await?;
             claim.verify(&key).map_err(refused)?;
             let credential = claim.credential.into();
             self.keys.0.insert(credential, Arc::new(key));
