@@ -303,6 +303,36 @@ def test_a_deletion_leaves_a_directory_of_the_same_name(clients: dict[str, Clien
     bucket.check_listing("list_objects_v2", [("a/", ""), ("a/b", "")], 10)
 
 
+@pytest.mark.parametrize("version", ["null", "x", "0" * 32])
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_deleting_a_version_spares_the_key_with_or_without_a_slash(
+    clients: dict[str, Client], is_versioned: bool, version: str
+) -> None:
+    bucket = Bucket(clients, "seaweedfs", f"slash-{version}", int(is_versioned))
+    keys = ["a", "b/", "c/a", "c/b/"]
+    for key in keys:
+        bucket.put(key)
+    if is_versioned:
+        bucket.enable_versioning()
+    for key in ("a/", "b", "c/a/", "c/b"):
+        bucket.s3.delete_object(Bucket=bucket.name, Key=key, VersionId=version)
+    bucket.check_listing("list_objects_v2", [(key, "") for key in keys], 10)
+
+
+def test_deleting_a_nested_folder_object_spares_its_namesake(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "namesake", 0)
+    keys = ["a/b/", "a/b/c", "b/"]
+    for key in keys:
+        bucket.put(key)
+    bucket.enable_versioning()
+    null = {"Bucket": bucket.name, "VersionId": "null"}
+    refused(bucket.s3.delete_object, 400, "InvalidRequest", **null, Key="a/b/")
+    bucket.check_listing("list_objects_v2", [(key, "") for key in keys], 10)
+    for key in ("a/b/c", "a/b/"):
+        bucket.s3.delete_object(**null, Key=key)
+    bucket.check_listing("list_objects_v2", [("b/", "")], 10)
+
+
 def test_a_version_that_seaweedfs_garbles_keeps_its_bucket(clients: dict[str, Client]) -> None:
     bucket = Bucket(clients, "seaweedfs", "garbled", 0)
     bucket.put("\x01/a")

@@ -397,6 +397,24 @@ pub(super) async fn folder_object(
     Ok(rows.into_iter().find(|row| row.key == directory))
 }
 
+/// Returns whether a directory has entries, including delete markers and emptied directories.
+pub(super) async fn has_entries(
+    inner: &Inner,
+    bucket: &str,
+    directory: &str,
+) -> Result<bool, StoreError> {
+    let objects = objects_target(bucket, directory, WINDOW_MIN);
+    let versions = listing_target(bucket, directory, WINDOW_MIN).with("versions", "");
+    for (kind, target) in [(Kind::Objects, objects), (Kind::Versions, versions)] {
+        let (Rows { rows, prefixes }, _) = query::fetch(inner, kind, &target).await?;
+        let mut keys = rows.iter().map(|row| &row.key).chain(&prefixes);
+        if keys.any(|key| key != directory) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Looks up a key, because SeaweedFS also lists a null version that a later version hides.
 async fn current_version(scope: &Scope, key: String) -> Result<Option<Node>, StoreError> {
     let target = Target::new(&scope.bucket, &key);

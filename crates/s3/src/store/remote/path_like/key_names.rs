@@ -7,7 +7,7 @@ use http::StatusCode;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
-use super::directory::{folder_object, versions_directory};
+use super::directory::{folder_object, has_entries, versions_directory};
 use super::versioning::may_have_versions;
 use super::{is_path_like, is_readable};
 use crate::object::stored_bytes;
@@ -30,6 +30,8 @@ const LARGE_FOLDER: &str = "The backing store can keep a key that ends with a sl
     folder object. Use PutObject with an empty body, or another key.";
 const VERSIONED_FOLDER: &str = "The backing store keeps no versions of a key that ends with a \
     slash. Delete that key with the version ID 'null'.";
+const OCCUPIED_FOLDER: &str = "The backing store cannot delete this folder object while keys or \
+    versions are below it, or were recently. Delete those first, and wait a minute.";
 const UNCHECKED: &str = "a key or prefix cannot be checked without the bucket's binding";
 /// SeaweedFS's default limit on a file name.
 const SEGMENT_BYTES_MAX: usize = 255;
@@ -134,14 +136,30 @@ pub(in crate::store::remote) async fn check_deletion(
     deletion: &DeleteRequest<'_>,
 ) -> Result<bool, StoreError> {
     let (bucket, key) = (deletion.bucket.name.as_str(), deletion.key);
-    if deletion.version.is_some_and(|id| id != NULL_VERSION) || !is_path_like(inner, bucket).await?
-    {
+    if !is_path_like(inner, bucket).await? {
         return Ok(true);
     }
     let is_folder = key.ends_with('/');
+    if deletion.version.is_some_and(|id| id != NULL_VERSION) {
+        // Without versioning, no such version exists, but the store would ignore the ID.
+        return match versioning_state::read(inner, bucket).await {
+            Err(StoreError::Denied) => {
+                Ok(!is_folder && deletion.bucket.versioning != Versioning::Never)
+            }
+            state => Ok(state? != Versioning::Never),
+        };
+    }
     let directory = format!("{}/", key.strip_suffix('/').unwrap_or(key));
     if is_folder && folder_object(inner, bucket, key).await?.is_none() {
         return Ok(false);
+    }
+    // With versioning, the store applies the deletion of a non-empty `a/b/` to `b/`.
+    if is_folder
+        && key.trim_end_matches('/').contains('/')
+        && may_have_versions(inner, bucket).await?
+        && has_entries(inner, bucket, key).await?
+    {
+        return Err(invalid(OCCUPIED_FOLDER));
     }
     if deletion.version.is_some() || !may_have_versions(inner, bucket).await? {
         if is_folder {
