@@ -16,8 +16,6 @@ use crate::run::{cargo, root, run, target};
 const START_SECONDS_MAX: u64 = 60;
 /// The package of the server.
 pub(crate) const SERVER: &str = "strongroom";
-/// The Cargo profile of the profile-guided build, which packages contain.
-pub(crate) const DIST: &str = "dist";
 /// The file name of the PKCS#11 library.
 pub(crate) const LIBRARY: &str = "libstrongroom_pkcs11.so";
 /// How the shipped binary is linked. Other crates need not know, so they are built once for this and for all else.
@@ -138,16 +136,21 @@ impl Drop for Server {
     }
 }
 
-/// Builds the static release binary, which the suites run against, too.
+/// Builds the binary as it is shipped, which the suites run against, too.
 pub(crate) fn build() -> Outcome<()> {
-    run(&mut building("release"))
+    build_with(&[])
 }
 
-/// Returns the command that builds the static binary with a Cargo profile.
-pub(crate) fn building(profile: &str) -> Command {
+/// The same with more arguments for cargo, such as features.
+pub(crate) fn build_with(more: &[&str]) -> Outcome<()> {
+    run(&mut building(more))
+}
+
+/// The command that does so.
+pub(crate) fn building(more: &[&str]) -> Command {
+    let shipped = ["--release", "--locked", "--package", SERVER];
     let mut command = cargo();
-    command.args(["rustc", "--profile", profile]);
-    command.args(["--locked", "--package", SERVER]);
+    command.arg("rustc").args(shipped).args(more);
     command.arg("--").args(SHIPPED);
     command
 }

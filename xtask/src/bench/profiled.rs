@@ -13,7 +13,7 @@ use super::openbao;
 use super::symmetric::{self, of_base, side_by_side};
 use crate::Outcome;
 use crate::run::{build_with_flags, output, run, target};
-use crate::server::{DIST, building, empty};
+use crate::server::{building, empty};
 
 const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
@@ -68,11 +68,11 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let counting = format!("-Cprofile-generate={}/%c%p", counts.display());
     let relocated = "-Cllvm-args=-runtime-counter-relocation";
     let counting = [counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER];
-    let counter = build_in(&folder.join("counting"), &counting, &mut building(DIST))?;
+    let counter = build_in(&folder.join("counting"), &counting, &mut building(&[]))?;
     work(&counter, &folder)?;
     merge(&counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
-    let mut ordered = building(DIST);
+    let mut ordered = building(&[]);
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
         ordered.arg(in_order(&profile));
     }
@@ -92,7 +92,7 @@ fn in_order(profile: &Path) -> String {
 /// Has `building` build everything with `flags`, and returns the server.
 fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<PathBuf> {
     let built = build_with_flags(building, flags, folder)?;
-    Ok(built.join(DIST).join("strongroom"))
+    Ok(built.join("release").join("strongroom"))
 }
 
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
