@@ -1,4 +1,4 @@
-//! What every change must pass; `.ci/run` runs it. What takes longer is in `prove`.
+//! The lints and tests that every change must pass. `.ci/run` runs them; `prove` has the slow ones.
 
 use crate::Outcome;
 use crate::campaign;

@@ -497,7 +497,7 @@ fn source(request: &Request) -> Result<Source, AuthFailure> {
     // Treating a header with non-ASCII bytes as absent would bypass a Deny on its condition key.
     let text = |name| {
         let bytes = request.headers.get(name)?.as_bytes();
-        // Validation is several times faster than lossy conversion.
+        // Validation has a fast path for ASCII, which lossy conversion lacks.
         let valid = str::from_utf8(bytes).map(str::to_owned);
         Some(valid.unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned()))
     };

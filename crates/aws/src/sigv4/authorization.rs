@@ -3,7 +3,7 @@
 use super::{ALGORITHM, AuthFailure};
 use crate::text::auth as text;
 
-/// SDKs sign at most this many headers of an API call.
+/// The initial capacity of the list of signed headers, which is not a limit.
 const SIGNED_HEADERS_USUAL: usize = 12;
 
 /// The header taken apart. Nothing in it has been checked against the request.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 /// The length of `255.255.255.255`.
 const IPV4_LENGTH_MAX: usize = 15;
 
-/// Returns the same text as `Display`, which takes five times as long for an IPv4 address.
+/// Returns the same text as `Display`, without its formatting machinery for an IPv4 address.
 pub(super) fn to_text(address: IpAddr) -> String {
     let IpAddr::V4(address) = address else {
         return address.to_string();
