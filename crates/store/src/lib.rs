@@ -7,6 +7,7 @@ mod engine;
 mod folder;
 mod memory;
 mod sealed;
+mod shared;
 mod sqlite;
 
 pub use anchor::{Anchor, Measured, Root, STATEMENT_BYTES_MAX, Statement};
@@ -26,6 +27,10 @@ pub use memory::Memory;
 pub use sealed::{
     COMPONENTS_MAX, Cursor, EachPage, Name, RECORD_BYTES_MAX, Record, RecordPage, SealedStore,
     StoreKeys, Table, Transaction,
+};
+pub use shared::{
+    Feed, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit, SharedError,
+    SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
 };
 pub use sqlite::{
     FREE_BYTES_RESERVE, Inventory, OpenError, Row, Snapshot, Sqlite, SqliteOptions, make_store,
