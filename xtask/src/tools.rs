@@ -61,6 +61,9 @@ const FOR_TESTS: &[Tool] = &[
     tool(&["jq", "--version"], "jq", "jq"),
     tool(&["chromium", "--version"], "chromium", "Chromium"),
     STRACE,
+    ETCD,
+    tool(&["etcdctl", "version"], "etcd-client", "etcdctl"),
+    tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy"),
 ];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
@@ -84,6 +87,7 @@ const OPENSC: Tool = tool(
 const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "systemd");
 const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
 const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
+const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
 const VALGRIND: Tool = tool(
     &["valgrind", "--version"],

@@ -1,0 +1,228 @@
+//! Why a call to one member failed, and what the operator is told about it.
+
+use std::fmt;
+
+use strongroom_store::{SHARED_WRITES_MAX, SharedError};
+
+use crate::location::Member;
+
+// gRPC status codes.
+const INVALID_ARGUMENT: u32 = 3;
+const PERMISSION_DENIED: u32 = 7;
+const OUT_OF_RANGE: u32 = 11;
+const UNIMPLEMENTED: u32 = 12;
+const UNAUTHENTICATED: u32 = 16;
+
+/// How much of a peer's message is repeated in an error.
+const QUOTED_CHARACTERS_MAX: usize = 200;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    Unreachable(String),
+    Timeout,
+    /// Another call caused a failover.
+    Superseded,
+    Disconnected(String),
+    /// The member reported a transient error.
+    Interrupted(String),
+    NoLeader,
+    /// A certificate or key file cannot be used.
+    Credentials(String),
+    Handshake(String),
+    /// The member closed a new TLS connection, which is how TLS 1.3 rejects a client certificate.
+    ClosedAfterHandshake,
+    /// The peer closed a new plain connection, or did not respond in HTTP/2.
+    ClosedAfterConnect,
+    NotEtcd,
+    OtherCluster,
+    Denied,
+    TooManyOperations,
+    RequestTooLarge,
+    ResponseTooLarge,
+    Invalid(String),
+    Full,
+    Compacted,
+}
+
+impl Failure {
+    /// Interprets a gRPC status other than OK. etcd's own client also distinguishes errors by their
+    /// message (`api/v3rpc/rpctypes/error.go`).
+    pub(crate) fn from_status(code: u32, message: &str) -> Self {
+        let says = |text| message.contains(text);
+        match code {
+            OUT_OF_RANGE => Self::Compacted,
+            PERMISSION_DENIED | UNAUTHENTICATED => Self::Denied,
+            UNIMPLEMENTED => Self::NotEtcd,
+            _ if says("database space exceeded") => Self::Full,
+            _ if says("no leader") => Self::NoLeader,
+            _ if says("user name is empty") => Self::Denied,
+            _ if says("too many operations") => Self::TooManyOperations,
+            _ if says("request is too large") || says("received message larger") => {
+                Self::RequestTooLarge
+            }
+            INVALID_ARGUMENT => Self::Invalid(quote(message)),
+            _ => Self::Interrupted(quote(message)),
+        }
+    }
+
+    /// Whether every member would answer the same, so that trying another is pointless.
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(
+            self,
+            Self::Full | Self::Compacted | Self::ResponseTooLarge | Self::Invalid(_)
+        )
+    }
+
+    /// Whether the member is down or cut off, as opposed to misconfigured.
+    pub(crate) fn is_outage(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable(_)
+                | Self::Timeout
+                | Self::Disconnected(_)
+                | Self::Interrupted(_)
+                | Self::NoLeader
+        )
+    }
+
+    fn remedy(&self) -> &'static str {
+        match self {
+            Self::Unreachable(_)
+            | Self::Timeout
+            | Self::Superseded
+            | Self::Disconnected(_)
+            | Self::Interrupted(_) => {
+                "check that etcd runs at this address and that `etcdctl endpoint health` succeeds"
+            }
+            Self::NoLeader => "start or reconnect a majority of etcd's members",
+            Self::Credentials(_) => "replace the file that [cluster.etcd] names",
+            Self::Handshake(_) => {
+                "check that etcd serves TLS with a current certificate for this host, issued by `ca` in [cluster.etcd]"
+            }
+            Self::ClosedAfterHandshake => {
+                "check that etcd's --trusted-ca-file issued `certificate` in [cluster.etcd] for client authentication"
+            }
+            Self::ClosedAfterConnect => {
+                "use etcd's client port, and set `ca`, `certificate` and `key` in [cluster.etcd] if it serves TLS"
+            }
+            Self::NotEtcd | Self::ResponseTooLarge | Self::Invalid(_) | Self::Compacted => {
+                "use the client port of etcd 3.4 or later"
+            }
+            Self::OtherCluster => {
+                "list only members of one etcd cluster, and restart the node if you replaced the cluster"
+            }
+            Self::Denied => {
+                "grant the etcd user that the certificate's common name identifies `readwrite` on the prefix"
+            }
+            Self::TooManyOperations => "start every member with --max-txn-ops=512",
+            Self::RequestTooLarge => "start every member with --max-request-bytes=1572864 or more",
+            Self::Full => {
+                "raise --quota-backend-bytes or run `etcdctl compact` and `etcdctl defrag`, then run `etcdctl alarm disarm`"
+            }
+        }
+    }
+
+    fn error(&self, text: String) -> SharedError {
+        match self {
+            Self::Unreachable(_)
+            | Self::Timeout
+            | Self::Superseded
+            | Self::Disconnected(_)
+            | Self::Interrupted(_)
+            | Self::NoLeader
+            | Self::NotEtcd
+            | Self::ResponseTooLarge => SharedError::Unavailable(text),
+            Self::Credentials(_)
+            | Self::Handshake(_)
+            | Self::ClosedAfterHandshake
+            | Self::ClosedAfterConnect
+            | Self::OtherCluster
+            | Self::Denied
+            | Self::TooManyOperations
+            | Self::RequestTooLarge
+            | Self::Invalid(_) => SharedError::Rejected(text),
+            Self::Full => SharedError::Full(text),
+            Self::Compacted => SharedError::Compacted,
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unreachable(cause) => write!(out, "is unreachable: {cause}"),
+            Self::Timeout => out.write_str("did not respond in time"),
+            Self::Superseded => out.write_str("failed another call"),
+            Self::Disconnected(cause) => write!(out, "closed the connection: {cause}"),
+            Self::Interrupted(cause) => write!(out, "did not complete the call: {cause}"),
+            Self::NoLeader => out.write_str("has no quorum"),
+            Self::Credentials(cause) => write!(out, "cannot be used: {cause}"),
+            Self::Handshake(cause) => write!(out, "failed the TLS handshake: {cause}"),
+            Self::ClosedAfterHandshake => {
+                out.write_str("closed the connection after the TLS handshake")
+            }
+            Self::ClosedAfterConnect => out.write_str("does not accept plain gRPC"),
+            Self::NotEtcd => out.write_str("does not serve the etcd v3 API"),
+            Self::OtherCluster => out.write_str("belongs to another etcd cluster"),
+            Self::Denied => out.write_str("denied access"),
+            Self::TooManyOperations => write!(
+                out,
+                "rejects transactions of {SHARED_WRITES_MAX} operations"
+            ),
+            Self::RequestTooLarge => out.write_str("rejected a request as too large"),
+            Self::ResponseTooLarge => out.write_str("sent a response that is too large"),
+            Self::Invalid(cause) => write!(out, "rejected the call: {cause}"),
+            Self::Full => out.write_str("is full"),
+            Self::Compacted => out.write_str("does not have the requested revision"),
+        }
+    }
+}
+
+/// The failures of one call, in the order in which the members were tried.
+#[derive(Debug, Default)]
+pub(crate) struct Failures(Vec<(Member, Failure)>);
+
+impl Failures {
+    pub(crate) fn of(member: &Member, failure: Failure) -> Self {
+        Self(vec![(member.clone(), failure)])
+    }
+
+    pub(crate) fn push(&mut self, member: &Member, failure: Failure) {
+        self.0.push((member.clone(), failure));
+    }
+
+    pub(crate) fn last(&self) -> Option<&Failure> {
+        self.0.last().map(|(_, failure)| failure)
+    }
+}
+
+impl fmt::Display for Failures {
+    /// Members that failed in the same way share one sentence.
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let groups = self.0.chunk_by(|one, next| one.1 == next.1);
+        let sentences = groups.filter_map(|group| {
+            let (_, failure) = group.first()?;
+            let members: Vec<String> = group.iter().map(|(one, _)| one.to_string()).collect();
+            let (members, remedy) = (members.join(", "), failure.remedy());
+            Some(format!("etcd at {members} {failure}; {remedy}"))
+        });
+        out.write_str(&sentences.collect::<Vec<_>>().join(". "))
+    }
+}
+
+impl From<Failures> for SharedError {
+    /// The last failure decides, because a transaction reaches at most the last member.
+    fn from(failures: Failures) -> Self {
+        let text = failures.to_string();
+        match failures.last() {
+            Some(failure) => failure.error(text),
+            None => Self::Unavailable(text),
+        }
+    }
+}
+
+/// Makes a peer's text safe for a log line.
+pub(crate) fn quote(text: &str) -> String {
+    let printable = text.chars().filter(|character| !character.is_control());
+    printable.take(QUOTED_CHARACTERS_MAX).collect()
+}

@@ -1,0 +1,73 @@
+//! The contract of `SharedStore`, against real etcd processes on loopback.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::indexing_slicing,
+    clippy::panic,
+    reason = "a test's fixture fails by panicking"
+)]
+
+mod cluster;
+mod failover;
+mod misconfiguration;
+mod tls;
+mod transactions;
+
+use std::time::Duration;
+
+use strongroom_store::{
+    Feed, Revision, SharedCommit, SharedError, SharedStore, SharedTransaction, SharedWrite,
+};
+use strongroom_store_etcd::Etcd;
+
+const DEADLINE: Duration = Duration::from_secs(120);
+
+fn put(key: &str, value: impl AsRef<[u8]>) -> SharedWrite {
+    (key.into(), Some(value.as_ref().to_vec()))
+}
+
+fn transaction(guard: &str, guard_revision: Revision, writes: &[SharedWrite]) -> SharedTransaction {
+    SharedTransaction {
+        guard: guard.into(),
+        guard_revision,
+        writes: writes.to_vec(),
+    }
+}
+
+/// Commits `writes` with a guard that always holds.
+async fn try_write(etcd: &Etcd, writes: &[SharedWrite]) -> Result<Revision, SharedError> {
+    let outcome = etcd.commit(&transaction("unwritten", 0, writes)).await;
+    outcome.map(Option::unwrap)
+}
+
+async fn write(etcd: &Etcd, writes: &[SharedWrite]) -> Revision {
+    try_write(etcd, writes).await.unwrap()
+}
+
+async fn next(feed: &mut dyn Feed) -> Result<SharedCommit, SharedError> {
+    let next = tokio::time::timeout(DEADLINE, feed.next());
+    next.await.expect("the feed delivers or ends")
+}
+
+/// Repeats `call` until it succeeds.
+async fn eventually<T>(mut call: impl AsyncFnMut() -> Result<T, SharedError>) -> T {
+    let deadline = tokio::time::Instant::now() + DEADLINE;
+    loop {
+        match call().await {
+            Ok(value) => return value,
+            Err(error) => assert!(tokio::time::Instant::now() < deadline, "{error}"),
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[track_caller]
+fn assert_rejected<T: std::fmt::Debug>(outcome: Result<T, SharedError>, expected: &[&str]) {
+    let Err(SharedError::Rejected(message)) = &outcome else {
+        panic!("not rejected: {outcome:?}");
+    };
+    for text in expected {
+        assert!(message.contains(text), "{message}");
+    }
+}
