@@ -52,11 +52,8 @@ const FOR_TESTS: &[Tool] = &[
         "default-jdk-headless",
         "a Java development kit, 17 or newer",
     ),
-    tool(
-        &["/sbin/cryptsetup", "--version"],
-        "cryptsetup-bin",
-        "cryptsetup",
-    ),
+    CRYPTSETUP,
+    tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
     tool(&["curl", "--version"], "curl", "curl"),
     tool(&["jq", "--version"], "jq", "jq"),
     tool(&["chromium", "--version"], "chromium", "Chromium"),
@@ -83,6 +80,11 @@ const OPENSC: Tool = tool(
     &["opensc-tool", "--info"],
     "opensc",
     "pkcs11-tool of OpenSC",
+);
+const CRYPTSETUP: Tool = tool(
+    &["/sbin/cryptsetup", "--version"],
+    "cryptsetup-bin",
+    "cryptsetup",
 );
 const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "systemd");
 const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
@@ -127,7 +129,7 @@ pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
 
 /// Makes sure of what the check of the Debian package needs.
 pub(crate) fn install_for_package() -> Outcome<()> {
-    install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD])
+    install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD, CRYPTSETUP])
 }
 
 /// Makes sure of strace, by which the campaigns record what a server does to its disk and let calls fail.

@@ -1,0 +1,361 @@
+"""Tests strongroom-volume and docs/operations/volumes.md with cryptsetup, on image files and their loop devices.
+
+The contents of volumes are checked with a separate XTS implementation, so most tests need no device mapper.
+"""
+
+import base64
+import contextlib
+import hashlib
+import json
+import os
+import pathlib
+import random
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+import boto3
+import pytest
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from pages import NOWHERE, ROOT, Shell, block, blocks, process_group
+
+PAGE = "docs/operations/volumes.md"
+SCRIPT = ROOT / "packaging/volume/strongroom_volume.py"
+UNIT = ROOT / "packaging/volume/strongroom-volume@.service"
+MIB = 1 << 20
+HEADER = 16 * MIB
+CONTENT = random.Random(0).randbytes(MIB // 2) + bytes(MIB // 2)
+
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="cryptsetup reencrypt and losetup need root")
+needs_loop = pytest.mark.skipif(not os.access("/dev/loop-control", os.W_OK), reason="needs loop devices")
+# cryptsetup creates /dev/mapper/control even if the kernel has no device mapper.
+needs_mapper = pytest.mark.skipif(
+    "device-mapper" not in pathlib.Path("/proc/misc").read_text() or not os.access("/dev/mapper/control", os.W_OK),
+    reason="needs the device mapper",
+)
+
+
+class Machine(Shell):
+    """A shell with strongroom-volume, a KMS key, and the unencrypted disk `plain`."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        super().__init__(folder)
+        (folder / "programs/strongroom-volume").symlink_to(SCRIPT)
+        (folder / "temporary").mkdir()
+        (folder / "plain").write_bytes(CONTENT)
+        self.environment["TMPDIR"] = str(folder / "temporary")
+        self.kms = self.client("us-east-1")
+        self.key = self.environment["KEY"] = self.kms.create_key()["KeyMetadata"]["Arn"]
+
+    def client(self, region: str) -> Any:  # noqa: ANN401
+        account = self.environment["AWS_ACCESS_KEY_ID"]
+        return boto3.client("kms", region, aws_access_key_id=account, aws_secret_access_key="test")
+
+    def fails(self, arguments: str, **variables: str) -> str:
+        printed = self.run(f"if strongroom-volume {arguments}; then exit 1; fi", **variables)
+        assert "Traceback" not in printed
+        return printed
+
+    def blank(self, name: str, size: int = HEADER + MIB) -> pathlib.Path:
+        with (self.folder / name).open("wb") as file:
+            file.truncate(size)
+        return self.folder / name
+
+    def encrypted(self, name: str) -> None:
+        self.blank(name)
+        self.run(f'strongroom-volume encrypt plain {name} --key "$KEY"')
+
+    def digest(self, name: str) -> bytes:
+        return hashlib.sha256((self.folder / name).read_bytes()).digest()
+
+    def metadata(self, name: str) -> dict[str, Any]:
+        return dict(json.loads(self.run(f"cryptsetup luksDump --dump-json-metadata {name}")))
+
+    def passphrase(self, name: str) -> str:
+        [token] = self.metadata(name)["tokens"].values()
+        context = {"strongroom:volume": self.run(f"cryptsetup luksUUID {name}").strip()}
+        kms = self.client(token["key"].split(":")[3])
+        reply = kms.decrypt(CiphertextBlob=base64.b64decode(token["ciphertext"]), EncryptionContext=context)
+        return base64.b64encode(reply["Plaintext"]).decode()
+
+    def volume_key(self, name: str) -> bytes:
+        dump = f'printf %s "$PASSPHRASE" | cryptsetup luksDump -q --dump-volume-key --key-file - {name}'
+        return bytes.fromhex(self.run(dump, PASSPHRASE=self.passphrase(name)).split("MK dump:")[1])
+
+    def plaintext(self, name: str) -> bytes:
+        [segment] = self.metadata(name)["segments"].values()
+        assert segment["encryption"] == "aes-xts-plain64"
+        data, size = (self.folder / name).read_bytes()[int(segment["offset"]) :], segment["sector_size"]
+        aes = algorithms.AES(self.volume_key(name))
+        return b"".join(
+            Cipher(aes, modes.XTS((at // 512).to_bytes(16, "little"))).decryptor().update(data[at : at + size])
+            for at in range(0, len(data), size)
+        )
+
+    def intercept(self, program: str, script: str) -> pathlib.Path:
+        """Runs `script` in place of a program, which it can call as `$real`."""
+        real = shutil.which(program, path=self.environment["PATH"])
+        wrapper = self.folder / "programs" / program
+        wrapper.write_text(f"#!/bin/bash\nreal={real}\n{script}\n")
+        wrapper.chmod(0o755)
+        return wrapper
+
+    @contextlib.contextmanager
+    def loop_device(self, name: str) -> Iterator[str]:
+        device = self.run(f"losetup --find --show {name}").strip()
+        try:
+            yield device
+        finally:
+            self.run(f"losetup --detach {device}")
+
+
+@pytest.fixture
+def machine(tmp_path: pathlib.Path) -> Machine:
+    return Machine(tmp_path)
+
+
+@needs_root
+def test_the_guide(machine: Machine) -> None:
+    commands = [text for text in blocks(PAGE) if "/dev/mapper" not in text]
+    script = "\n".join(commands).replace("/etc/strongroom", "etc")
+    recover = "cryptsetup open --test-passphrase --key-file recovery-key data.img"
+    typed = 'echo "$(cat recovery-key)" | cryptsetup open --test-passphrase data.img'
+    *_, key, new = machine.run(script, recover, typed, 'echo "$KEY"; echo "$NEW"').splitlines()
+    assert machine.plaintext("copy.img") == (machine.folder / "plain.img").read_bytes()
+    assert machine.metadata("encrypted.img")["tokens"]["0"]["key"] == new
+
+    # The machine's user opens its own volume, but no other one under the same key.
+    configuration = machine.folder / "etc/volumes/data.conf"
+    assert configuration.stat().st_mode & 0o777 == 0o600
+    settings = dict(line.split("=", 1) for line in configuration.read_text().splitlines())
+    machine.blank("other")
+    machine.run(f"strongroom-volume create other --key {key}")
+    assert "AccessDeniedException" in machine.fails("check other", **settings)
+
+    # The unit waits while the key is disabled, and opens the volume once it is enabled.
+    assert f"x-systemd.requires={UNIT.name.replace('@', '@data')}" in block(PAGE, "/srv/data", "fstab")
+    [start] = re.findall(r"^ExecStart=/usr/sbin/(.*)$", UNIT.read_text(), re.MULTILINE)
+    command = shlex.split(start.replace("%i", "data").replace("${DEVICE}", shlex.quote(settings["DEVICE"])))
+    machine.intercept(
+        "cryptsetup", '[[ $2 = open ]] || exec $real "$@"\n$real --test-passphrase "$@" && echo "${@: -1}" > mapped'
+    )
+    machine.kms.disable_key(KeyId=key)
+    environment = {"PATH": machine.environment["PATH"], **settings}
+    with process_group() as group:
+        unit = subprocess.Popen(
+            command, cwd=machine.folder, env=environment, stderr=subprocess.PIPE, text=True, process_group=group
+        )
+        assert unit.stderr
+        assert "DisabledException" in unit.stderr.readline()
+        assert not (machine.folder / "mapped").exists()
+        machine.kms.enable_key(KeyId=key)
+        unit.communicate()
+    assert unit.returncode == 0
+    assert (machine.folder / "mapped").read_text() == "data\n"
+
+
+@needs_mapper
+def test_the_kernel_maps_a_volume(machine: Machine) -> None:
+    name = f"strongroom-test-{os.getpid()}"
+    machine.encrypted("volume")
+    machine.kms.disable_key(KeyId=machine.key)
+    assert "DisabledException" in machine.fails(f"open volume {name}")
+    assert not pathlib.Path("/dev/mapper", name).exists()
+    machine.kms.enable_key(KeyId=machine.key)
+    machine.run(f"strongroom-volume open volume {name}")
+    try:
+        assert pathlib.Path("/dev/mapper", name).read_bytes() == CONTENT
+        assert "in use" in machine.fails('create volume --erase --key "$KEY"')
+    finally:
+        machine.run(f"cryptsetup close {name}")
+    machine.blank("data.img", 32 * MIB)
+    machine.run('strongroom-volume create data.img --key "$KEY"')
+    machine.run(re.sub(r"\bdata$", name, block(PAGE, "mkfs.ext4 /dev/mapper"), flags=re.MULTILINE))
+    assert machine.plaintext("data.img")[1080:1082] == b"\x53\xef", "the magic number of ext4"
+
+
+@needs_root
+def test_a_copy_shares_no_key_with_its_original(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.run("strongroom-volume add-recovery-key volume > recovery", "cryptsetup config --label data volume")
+    before = machine.digest("volume")
+    remote = machine.client("eu-west-1").create_key()["KeyMetadata"]["Arn"]
+    machine.blank("copy", HEADER + 2 * MIB)
+    uuid = machine.run(f"strongroom-volume copy volume copy --key {remote}").strip()
+
+    assert machine.digest("volume") == before
+    assert machine.plaintext("copy")[:MIB] == CONTENT
+    assert json.loads(machine.run("strongroom-volume show copy")) == {"uuid": uuid, "key": remote}
+    assert machine.run("cryptsetup luksUUID volume").strip() != uuid
+    assert machine.volume_key("copy") != machine.volume_key("volume")
+    assert machine.passphrase("copy") != machine.passphrase("volume")
+    assert len(machine.metadata("copy")["keyslots"]) == 1
+    assert "(no label)" in machine.run("cryptsetup luksDump copy")
+
+    machine.kms.disable_key(KeyId=machine.key)
+    assert "DisabledException" in machine.fails("check volume")
+    machine.run("strongroom-volume check copy", "cryptsetup open --test-passphrase --key-file recovery volume")
+
+
+def test_changing_the_key_keeps_the_data_key(machine: Machine) -> None:
+    machine.encrypted("volume")
+    passphrase, before = machine.passphrase("volume"), machine.digest("volume")
+    remote = machine.client("eu-west-1").create_key()["KeyMetadata"]["Arn"]
+    assert "use `copy`" in machine.fails(f"change-key volume --key {remote}")
+    assert "NotFoundException" in machine.fails("change-key volume --key alias/new")
+    assert machine.digest("volume") == before
+
+    machine.kms.create_alias(AliasName="alias/new", TargetKeyId=machine.kms.create_key()["KeyMetadata"]["Arn"])
+    machine.run("strongroom-volume change-key volume --key alias/new")
+    machine.kms.disable_key(KeyId=machine.key)
+    machine.run("strongroom-volume check volume")
+    assert machine.passphrase("volume") == passphrase
+    assert machine.plaintext("volume") == CONTENT
+
+
+@needs_root
+@pytest.mark.parametrize(
+    ("command", "program", "step", "number"),
+    [
+        ("copy volume", "cryptsetup", "reencrypt", signal.SIGKILL),
+        ("copy volume", "cryptsetup", "import", signal.SIGTERM),
+        ("encrypt plain", "qemu-img", "convert", signal.SIGKILL),
+    ],
+)
+def test_an_interrupted_copy_leaves_the_original_intact(
+    machine: Machine, command: str, program: str, step: str, number: int
+) -> None:
+    machine.encrypted("volume")
+    before = machine.digest("volume"), machine.digest("plain")
+    target = machine.blank("target")
+    wrapper = machine.intercept(program, f'$real "$@" || exit\n[[ " $* " != *" {step} "* ]] || kill -{number} $PPID')
+    machine.fails(f'{command} target --key "$KEY"')
+    wrapper.unlink()
+
+    assert (machine.digest("volume"), machine.digest("plain")) == before
+    assert CONTENT[:32] not in target.read_bytes()
+    assert machine.run("cryptsetup luksUUID volume").strip().encode() not in target.read_bytes()
+    assert "incomplete copy" in machine.fails("check target")
+    assert number == signal.SIGKILL or not any((machine.folder / "temporary").iterdir())
+    machine.run(f'strongroom-volume {command} target --key "$KEY" --erase')
+    assert machine.plaintext("target") == CONTENT
+
+
+@needs_root
+def test_a_paused_reencryption_is_not_a_copy(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.blank("target")
+    machine.intercept("cryptsetup", '[[ $2 = reencrypt ]] && exec $real --init-only "$@"\nexec $real "$@"')
+    assert "interrupted" in machine.fails('copy volume target --key "$KEY"')
+    assert "incomplete copy" in machine.fails("check target")
+
+
+def test_data_is_overwritten_only_on_request(machine: Machine) -> None:
+    machine.encrypted("volume")
+    for command, offset in [("create", 0), ("encrypt plain", 9 * MIB + 1), ("copy volume", HEADER + MIB - 1)]:
+        with machine.blank("target").open("r+b") as target:
+            target.seek(offset)
+            target.write(b"\x01")
+        before = machine.digest("target")
+        assert "holds data" in machine.fails(f'{command} target --key "$KEY"')
+        assert machine.digest("target") == before
+
+    machine.run("mkfs.ext4 -q target", 'strongroom-volume create target --key "$KEY" --erase')
+    assert set(machine.run("wipefs --noheadings --output TYPE target").split()) == {"crypto_LUKS"}
+
+
+def test_bad_input_changes_nothing(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.blank("small", HEADER)
+    machine.blank("odd", HEADER + MIB + 1)
+    machine.run("ln volume link", "mkfifo fifo", "cp volume target")
+    before = [machine.digest(name) for name in ("volume", "target")]
+    for arguments, message in [
+        ('copy volume link --erase --key "$KEY"', "must be different"),
+        ('copy plain target --erase --key "$KEY"', "not a LUKS2 volume"),
+        ('encrypt volume target --erase --key "$KEY"', "already a LUKS volume"),
+        ('encrypt plain small --key "$KEY"', f"needs at least {HEADER + MIB}"),
+        ('create odd --key "$KEY"', "multiple of 512"),
+        ('create missing --key "$KEY"', "does not exist"),
+        ('create fifo --key "$KEY"', "neither a block device"),
+        ("create target --erase --key alias/missing", "NotFoundException"),
+        ("open volume ../name", "use at most 127"),
+    ]:
+        assert message in machine.fails(arguments)
+    create = 'create target --erase --key "$KEY"'
+    assert "Could not connect" in machine.fails(create, AWS_ENDPOINT_URL=NOWHERE, AWS_MAX_ATTEMPTS="1")
+    assert "set AWS_ENDPOINT_URL" in machine.fails(create, AWS_ENDPOINT_URL="", AWS_ENDPOINT_URL_KMS="")
+    assert "locked by another" in machine.run(f"if flock target strongroom-volume {create}; then exit 1; fi")
+    assert [machine.digest(name) for name in ("volume", "target")] == before
+
+
+def test_a_token_opens_only_its_own_volume(machine: Machine) -> None:
+    machine.encrypted("volume")
+    token = machine.metadata("volume")["tokens"]["0"]
+    assert token.keys() == {"type", "keyslots", "version", "key", "volume", "ciphertext"}
+    assert (token["type"], token["version"], token["key"]) == ("strongroom-kms", 1, machine.key)
+    other = "00000000-0000-4000-8000-000000000000"
+    machine.run(f"cryptsetup luksUUID -q --uuid {other} volume")
+    for change, message in [
+        ({}, f"belongs to volume {token['volume']}"),
+        ({"volume": other}, "InvalidCiphertextException"),
+        ({"version": 2}, "unknown version"),
+        ({"ciphertext": "?"}, "is invalid"),
+        ({"key": 7}, "is invalid"),
+    ]:
+        machine.run(
+            'echo "$TOKEN" | cryptsetup token import --token-id 0 --token-replace volume',
+            TOKEN=json.dumps(token | change),
+        )
+        assert message in machine.fails("check volume")
+
+
+@needs_root
+@needs_loop
+def test_block_devices(machine: Machine) -> None:
+    machine.blank("first")
+    machine.blank("second")
+    with machine.loop_device("first") as first, machine.loop_device("second") as second:
+        machine.run(f'strongroom-volume encrypt plain {first} --key "$KEY"')
+        machine.run(f'strongroom-volume copy {first} {second} --key "$KEY"')
+        assert "holds data" in machine.fails(f'create {second} --key "$KEY"')
+        assert f"in use by {first}" in machine.fails('create first --erase --key "$KEY"')
+        assert f"in use by {first}" in machine.fails("open first twice")
+        with machine.loop_device("first") as alias:
+            assert f"in use by {alias}" in machine.fails(f'copy {first} {alias} --erase --key "$KEY"')
+        # A mount claims its device in the same way.
+        with os.fdopen(os.open(first, os.O_RDONLY | os.O_EXCL)):
+            assert "unmount" in machine.fails(f'create {first} --erase --key "$KEY"')
+            assert "unmount" in machine.fails(f'copy {first} {second} --erase --key "$KEY"')
+    assert machine.plaintext("first") == machine.plaintext("second") == CONTENT
+
+
+@needs_root
+def test_keys_are_written_only_to_pipes(machine: Machine) -> None:
+    machine.blank("volume")
+    machine.blank("-copy, 1:")
+    commands = """
+        strongroom-volume encrypt plain volume --key "$KEY"
+        strongroom-volume copy --key "$KEY" -- volume '-copy, 1:'
+        strongroom-volume change-key volume --key "$KEY"
+    """
+    calls = "execve,write,writev,pwrite64,pwritev,pwritev2,sendto,sendmsg"
+    strace = f"strace -f --seccomp-bpf -v -y -xx -s 4096 -e trace={calls} -o trace"
+    printed = machine.run(f'{strace} bash -ec "$COMMANDS"', "mv ./-copy* copy", COMMANDS=commands)
+    trace = (machine.folder / "trace").read_text().splitlines()
+
+    def escaped(data: bytes) -> str:
+        return "".join(f"\\x{byte:02x}" for byte in data)
+
+    for name in ("volume", "copy"):
+        passphrase = machine.passphrase(name)
+        assert passphrase not in printed
+        lines = [line for line in trace if escaped(passphrase.encode()) in line]
+        assert lines
+        assert all(re.match(rf"\d+ +write\(\d+<{re.escape(escaped(b'pipe:'))}", line) for line in lines)
+        for key in (base64.b64decode(passphrase), machine.volume_key(name)):
+            assert escaped(key) not in "".join(trace)

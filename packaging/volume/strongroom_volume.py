@@ -1,0 +1,711 @@
+#!/usr/bin/env python3
+"""Manages LUKS2 volumes whose passphrase is a KMS data key.
+
+The encrypted data key is a token in the volume's header. The plaintext reaches other programs only through pipes.
+A source is opened read-only, and a target receives its token only after all its data is durable.
+"""
+
+import argparse
+import base64
+import contextlib
+import ctypes
+import dataclasses
+import errno
+import fcntl
+import json
+import os
+import re
+import resource
+import secrets
+import shutil
+import signal
+import stat
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+try:
+    import botocore.config
+    import botocore.exceptions
+    import botocore.session
+except ImportError:
+    sys.exit("strongroom-volume: botocore is missing; install python3-botocore")
+
+TOKEN_TYPE = "strongroom-kms"
+TOKEN_VERSION = 1
+CONTEXT_KEY = "strongroom:volume"
+
+SECTOR_BYTES = 512
+HEADER_BYTES = 16 << 20
+CHUNK_BYTES = 4 << 20
+ZEROS = bytes(CHUNK_BYTES)
+
+KMS_TIMEOUT_SECONDS = 10
+RETRY_SECONDS_MAX = 30
+# udev locks a disk briefly whenever it probes it.
+LOCK_SECONDS_MAX = 2
+
+# Every passphrase is random and has at least 192 bits, so slow key derivation would add nothing.
+FAST_PBKDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
+CIPHER = ("--cipher", "aes-xts-plain64", "--key-size", "512")
+PACKAGES = {"cryptsetup": "cryptsetup-bin", "losetup": "mount", "qemu-img": "qemu-utils", "wipefs": "util-linux"}
+
+
+class VolumeError(Exception):
+    """A failure whose message tells the user its cause."""
+
+
+class UnavailableError(VolumeError):
+    """A missing device or a failed KMS call, which `open --wait` retries."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Secret:
+    """A program argument that is replaced by `prefix` and the path of a pipe that contains `value`."""
+
+    value: bytes = dataclasses.field(repr=False)
+    prefix: str = ""
+
+
+@dataclasses.dataclass(frozen=True)
+class Token:
+    """An encrypted data key, with the KMS key's ARN and the UUID of the volume that it is bound to."""
+
+    key: str
+    volume: str
+    ciphertext: bytes
+
+    @property
+    def context(self) -> dict[str, str]:
+        return {CONTEXT_KEY: self.volume}
+
+
+@dataclasses.dataclass(frozen=True)
+class Volume:
+    """A device, or a header file, that has a token."""
+
+    path: Path
+    token: Token
+    token_id: str
+    keyslot: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Device:
+    """An open and locked block device or image file."""
+
+    path: Path
+    descriptor: int
+    size: int
+
+
+# Commands
+
+
+def create(device: Path, key: str, erase: bool) -> None:
+    with opened_target(device, HEADER_BYTES + SECTOR_BYTES, erase=erase) as target, header_file() as header:
+        token, passphrase = generate_data_key(key)
+        format_header(header, target, "luks2", token, passphrase)
+        add_token(header, token, passphrase)
+        with claimed(target):
+            wipe(target)
+            write_header(target, header)
+    print(token.volume)
+
+
+def encrypt(source: Path, device: Path, key: str, erase: bool) -> None:
+    require_programs("qemu-img")
+    with opened_source(source, device) as plain, header_file() as header:
+        if os.pread(plain.descriptor, 6, 0) == b"LUKS\xba\xbe":
+            raise VolumeError(f"{source} is already a LUKS volume; use `copy`")
+        with opened_target(device, HEADER_BYTES + plain.size, erase=erase) as target:
+            token, passphrase = generate_data_key(key)
+            # `cryptsetup reencrypt --encrypt` would need the plaintext on the target first. qemu-img encrypts as it
+            # copies, but supports only LUKS1, so the header is converted afterwards.
+            format_header(header, target, "luks1", token, passphrase)
+            with claimed(target):
+                wipe(target)
+                write_header(target, header)
+                copy_encrypting(plain, target, passphrase)
+                cryptsetup("convert", "--type", "luks2", header)
+                add_token(header, token, passphrase)
+                write_header(target, header)
+    print(token.volume)
+
+
+def copy(source: Path, device: Path, key: str, erase: bool) -> None:
+    with opened_source(source, device) as original, header_file() as header:
+        volume = read_volume(source)
+        offset, sector_bytes = data_layout(source)
+        with opened_target(device, original.size, erase=erase) as target:
+            if (target.size - offset) % sector_bytes:
+                raise VolumeError(f"the size of {device} must be a multiple of {sector_bytes} bytes, as in {source}")
+            if sector_bytes < logical_sector_bytes(target):
+                raise VolumeError(f"{device} has larger sectors than {source}; use a disk with 512-byte sectors")
+            if os.geteuid():
+                raise VolumeError("`cryptsetup reencrypt` needs root; run this command as root")
+            token, passphrase = generate_data_key(key)
+            # The header stays detached until the end. Otherwise an incomplete copy would have the original's UUID,
+            # and could be opened in its place.
+            keyslot = derive_header(header, volume, token, passphrase)
+            with claimed(target):
+                wipe(target)
+                copy_bytes(original, target, offset)
+            replace_volume_key(header, target, keyslot, passphrase)
+            add_token(header, token, passphrase)
+            with claimed(target):
+                write_header(target, header)
+    print(token.volume)
+
+
+def open_volume(device: Path, name: str, wait: bool) -> None:
+    volume, passphrase = wait_for_passphrase(device) if wait else read_passphrase(device)
+    # cryptsetup refuses a block device that is in use, but would map an image file twice.
+    if device.is_file():
+        with locked(device, os.O_RDONLY, fcntl.LOCK_EX) as image:
+            refuse_loop_devices(image)
+    cryptsetup("open", "--type", "luks2", "--key-slot", volume.keyslot, "--key-file", passphrase, "--", device, name)
+
+
+def check(device: Path) -> None:
+    verify_passphrase(*read_passphrase(device))
+
+
+def show(device: Path) -> None:
+    token = read_volume(device).token
+    print(json.dumps({"uuid": token.volume, "key": token.key}))
+
+
+def change_key(device: Path, key: str) -> None:
+    volume = read_volume(device)
+    old, region = volume.token, region_of(volume.token.key)
+    if key.startswith("arn:") and region_of(key) != region:
+        raise VolumeError(f"the key of {device} is in {region}; use `copy` to change the Region")
+    reply = call_kms(
+        region,
+        "re_encrypt",
+        CiphertextBlob=old.ciphertext,
+        SourceKeyId=old.key,
+        SourceEncryptionContext=old.context,
+        DestinationKeyId=key,
+        DestinationEncryptionContext=old.context,
+    )
+    new = Token(reply["KeyId"], old.volume, reply["CiphertextBlob"])
+    verify_passphrase(volume, decrypt_data_key(new))
+    write_token(device, new, volume.keyslot, "--token-id", volume.token_id, "--token-replace")
+
+
+def add_recovery_key(device: Path) -> None:
+    _, passphrase = read_passphrase(device)
+    recovery_key = "-".join(secrets.token_hex(3) for _ in range(8))
+    cryptsetup("luksAddKey", *FAST_PBKDF, "--key-file", passphrase, device, Secret(recovery_key.encode()))
+    # Without a line break, the saved output works both as a key file and when typed.
+    print(recovery_key, end="\n" if sys.stdout.isatty() else "", flush=True)
+
+
+# KMS
+
+
+def generate_data_key(key: str) -> tuple[Token, Secret]:
+    """Returns the token and passphrase of a new volume. Calling Decrypt proves that the caller can open it later."""
+    volume = str(uuid.uuid4())
+    reply = call_kms(
+        region_of(key),
+        "generate_data_key_without_plaintext",
+        KeyId=key,
+        KeySpec="AES_256",
+        EncryptionContext={CONTEXT_KEY: volume},
+    )
+    token = Token(reply["KeyId"], volume, reply["CiphertextBlob"])
+    return token, decrypt_data_key(token)
+
+
+def decrypt_data_key(token: Token) -> Secret:
+    """Returns the passphrase: the data key in Base64, because qemu-img accepts only text."""
+    reply = call_kms(
+        region_of(token.key),
+        "decrypt",
+        KeyId=token.key,
+        CiphertextBlob=token.ciphertext,
+        EncryptionContext=token.context,
+    )
+    return Secret(base64.b64encode(reply["Plaintext"]))
+
+
+def read_passphrase(device: Path) -> tuple[Volume, Secret]:
+    volume = read_volume(device)
+    return volume, decrypt_data_key(volume.token)
+
+
+def wait_for_passphrase(device: Path) -> tuple[Volume, Secret]:
+    seconds = 1
+    while True:
+        try:
+            return read_passphrase(device)
+        except UnavailableError as error:
+            report(f"{error}; retrying in {seconds} s")
+        time.sleep(seconds)
+        seconds = min(2 * seconds, RETRY_SECONDS_MAX)
+
+
+def region_of(key: str) -> str:
+    if arn := re.match(r"arn:[^:]+:kms:([^:]+):", key):
+        return arn[1]
+    return setting("AWS_REGION", "AWS_DEFAULT_REGION")
+
+
+def setting(*names: str) -> str:
+    for name in names:
+        if value := os.environ.get(name):
+            return value
+    raise VolumeError(f"set {' or '.join(names)}")
+
+
+def call_kms(region: str, operation: str, **parameters: object) -> dict[str, Any]:
+    # Debian 12's botocore ignores these variables, and would send the request to AWS.
+    endpoint = setting("AWS_ENDPOINT_URL_KMS", "AWS_ENDPOINT_URL")
+    config = botocore.config.Config(
+        connect_timeout=KMS_TIMEOUT_SECONDS, read_timeout=KMS_TIMEOUT_SECONDS, retries={"mode": "standard"}
+    )
+    errors = botocore.exceptions
+    try:
+        client = botocore.session.get_session().create_client("kms", region, endpoint_url=endpoint, config=config)
+        return dict(getattr(client, operation)(**parameters))
+    except (errors.ClientError, errors.ConnectionError, errors.HTTPClientError) as error:
+        raise UnavailableError(error) from None
+    except errors.NoCredentialsError:
+        raise VolumeError("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE") from None
+    except (errors.BotoCoreError, ValueError) as error:
+        raise VolumeError(error) from None
+
+
+# LUKS headers
+
+
+def read_metadata(path: Path) -> dict[str, Any]:
+    return dict(json.loads(cryptsetup("luksDump", "--dump-json-metadata", path)))
+
+
+def read_volume(path: Path) -> Volume:
+    if not path.exists():
+        raise UnavailableError(f"{path} does not exist")
+    tokens = read_metadata(path)["tokens"] if is_luks2(path) else {}
+    found = [(token_id, fields) for token_id, fields in tokens.items() if fields["type"] == TOKEN_TYPE]
+    if not found:
+        raise VolumeError(f"{path} is not a LUKS2 volume with a KMS token, or is an incomplete copy")
+    try:
+        [(token_id, fields)] = found
+        if fields["version"] != TOKEN_VERSION:
+            raise VolumeError(f"the KMS token of {path} has an unknown version; upgrade Strongroom")
+        [keyslot] = fields["keyslots"]
+        key, volume = printable(fields["key"]), str(uuid.UUID(printable(fields["volume"])))
+        token = Token(key, volume, base64.b64decode(fields["ciphertext"], validate=True))
+    except (KeyError, TypeError, ValueError):
+        raise VolumeError(f"the KMS token of {path} is invalid; restore a backup of the header") from None
+    if cryptsetup("luksUUID", path).strip() != volume:
+        raise VolumeError(f"the KMS token of {path} belongs to volume {volume}; restore that UUID with cryptsetup")
+    return Volume(path, token, token_id, keyslot)
+
+
+def printable(value: object) -> str:
+    if not isinstance(value, str) or not value.isprintable():
+        raise ValueError
+    return value
+
+
+def is_luks2(path: Path) -> bool:
+    # cryptsetup reports an unreadable device, and any other format, in the same way.
+    os.close(open_device(path, os.O_RDONLY))
+    try:
+        cryptsetup("isLuks", "--type", "luks2", path)
+    except VolumeError:
+        return False
+    return True
+
+
+def data_layout(path: Path) -> tuple[int, int]:
+    """Returns the data offset and the sector size, in bytes, of a volume that can be copied."""
+    metadata = read_metadata(path)
+    if is_reencrypting(metadata):
+        raise VolumeError(f"{path} is being re-encrypted; complete that with `cryptsetup reencrypt`")
+    segment, *others = metadata["segments"].values()
+    if others or segment["size"] != "dynamic" or "integrity" in segment or segment["offset"] == "0":
+        raise VolumeError(f"{path} has a detached header, a fixed size or integrity protection, and cannot be copied")
+    return int(segment["offset"]), segment["sector_size"]
+
+
+def is_reencrypting(metadata: dict[str, Any]) -> bool:
+    return any(keyslot["type"] == "reencrypt" for keyslot in metadata["keyslots"].values())
+
+
+@contextlib.contextmanager
+def header_file() -> Iterator[Path]:
+    """Yields the path for a detached header, which holds only encrypted keys."""
+    with tempfile.TemporaryDirectory(prefix="strongroom-volume-") as folder:
+        yield Path(folder) / "header"
+
+
+def format_header(header: Path, target: Device, version: str, token: Token, passphrase: Secret) -> None:
+    with header.open("xb") as file:
+        file.truncate(HEADER_BYTES)
+    layout = ("--type", version, "--uuid", token.volume, "--offset", str(HEADER_BYTES // SECTOR_BYTES))
+    cryptsetup("luksFormat", *layout, *CIPHER, *FAST_PBKDF, "--key-file", passphrase, "--header", header, target.path)
+
+
+def derive_header(header: Path, original: Volume, token: Token, passphrase: Secret) -> str:
+    """Copies a header without its identity and tokens. Returns the number of a new keyslot for `passphrase`."""
+    old_passphrase = decrypt_data_key(original.token)
+    cryptsetup("luksHeaderBackup", "--header-backup-file", header, original.path)
+    header.chmod(0o600)
+    metadata = read_metadata(header)
+    for token_id in metadata["tokens"]:
+        cryptsetup("token", "remove", "--token-id", token_id, header)
+    for keyslot in metadata["keyslots"].keys() - {original.keyslot}:
+        cryptsetup("luksKillSlot", header, keyslot)
+    cryptsetup("luksChangeKey", *FAST_PBKDF, "--key-file", old_passphrase, header, passphrase)
+    cryptsetup("luksUUID", "--uuid", token.volume, header)
+    cryptsetup("config", "--label", "", "--subsystem", "", header)
+    return only_keyslot(header)
+
+
+def only_keyslot(header: Path) -> str:
+    [keyslot] = read_metadata(header)["keyslots"]
+    return str(keyslot)
+
+
+def add_token(header: Path, token: Token, passphrase: Secret) -> None:
+    write_token(header, token, only_keyslot(header))
+    verify_passphrase(read_volume(header), passphrase)
+
+
+def write_token(path: Path, token: Token, keyslot: str, *options: str) -> None:
+    fields = {
+        "type": TOKEN_TYPE,
+        "keyslots": [keyslot],
+        "version": TOKEN_VERSION,
+        "key": token.key,
+        "volume": token.volume,
+        "ciphertext": base64.b64encode(token.ciphertext).decode(),
+    }
+    cryptsetup("token", "import", *options, "--json-file", Secret(json.dumps(fields).encode()), path)
+
+
+def verify_passphrase(volume: Volume, passphrase: Secret) -> None:
+    cryptsetup("open", "--test-passphrase", "--key-slot", volume.keyslot, "--key-file", passphrase, volume.path)
+
+
+# Devices
+
+
+@contextlib.contextmanager
+def opened_source(path: Path, target: Path) -> Iterator[Device]:
+    if path.exists() and target.exists() and path.samefile(target):
+        raise VolumeError("the source and the target must be different devices")
+    with locked(path, os.O_RDONLY, fcntl.LOCK_SH) as source, claimed(source):
+        if not source.size:
+            raise VolumeError(f"{path} is empty")
+        yield source
+
+
+@contextlib.contextmanager
+def opened_target(path: Path, size_min: int, *, erase: bool) -> Iterator[Device]:
+    if not path.exists():
+        raise VolumeError(f"{path} does not exist; name a disk, or create an image file of at least {size_min} bytes")
+    with locked(path, os.O_RDWR, fcntl.LOCK_EX) as target:
+        with claimed(target):
+            if target.size < size_min:
+                raise VolumeError(f"{path} has {target.size} bytes, but needs at least {size_min}")
+            if not erase and not is_blank(target):
+                raise VolumeError(f"{path} holds data; pass --erase to overwrite it")
+        yield target
+
+
+def open_device(path: Path, mode: int) -> int:
+    kind = path.stat().st_mode
+    if not stat.S_ISREG(kind) and not stat.S_ISBLK(kind):
+        raise VolumeError(f"{path} is neither a block device nor a regular file")
+    return os.open(path, mode)
+
+
+@contextlib.contextmanager
+def locked(path: Path, mode: int, lock: int) -> Iterator[Device]:
+    """Opens a device and keeps concurrent runs of this program from writing to it."""
+    descriptor = open_device(path, mode)
+    try:
+        deadline = time.monotonic() + LOCK_SECONDS_MAX
+        while not try_lock(descriptor, lock):
+            if time.monotonic() > deadline:
+                raise VolumeError(f"{path} is locked by another program")
+            time.sleep(0.1)
+        size = os.lseek(descriptor, 0, os.SEEK_END)
+        if size % SECTOR_BYTES:
+            raise VolumeError(f"the size of {path} must be a multiple of {SECTOR_BYTES} bytes")
+        yield Device(path, descriptor, size)
+    finally:
+        os.close(descriptor)
+
+
+def try_lock(descriptor: int, lock: int) -> bool:
+    try:
+        fcntl.flock(descriptor, lock | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+@contextlib.contextmanager
+def claimed(device: Device) -> Iterator[None]:
+    """Fails if the device is in use, and keeps a block device from being mounted or mapped meanwhile."""
+    refuse_loop_devices(device)
+    try:
+        # open(2): without O_CREAT, O_EXCL claims a block device. Linux ignores it for regular files.
+        claim = os.open(f"/dev/fd/{device.descriptor}", os.O_RDONLY | os.O_EXCL)
+    except OSError as error:
+        if error.errno == errno.EBUSY:
+            raise VolumeError(f"{device.path} is in use; unmount or close it first") from None
+        raise
+    try:
+        yield
+    finally:
+        os.close(claim)
+
+
+def refuse_loop_devices(device: Device) -> None:
+    """Fails if a loop device shares the device's storage. Loop devices make no claim, so O_EXCL misses them."""
+    paths: list[str | Path] = [device.path]
+    if backing_file := block_attribute(device, "loop/backing_file"):
+        paths.append(backing_file)
+    listing = ("--list", "--noheadings", "--output", "NAME", "--associated")
+    loops = {loop for path in paths for loop in run("losetup", *listing, path).split()}
+    if others := sorted(loops - {str(device.path.resolve())}):
+        raise VolumeError(f"{device.path} is in use by {', '.join(others)}; close or detach it first")
+
+
+def block_attribute(device: Device, name: str) -> str | None:
+    number = os.fstat(device.descriptor).st_rdev
+    path = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/{name}")
+    return os.fsdecode(path.read_bytes()).removesuffix("\n") if path.exists() else None
+
+
+def logical_sector_bytes(device: Device) -> int:
+    # A partition has the queue of its disk.
+    size = block_attribute(device, "queue/logical_block_size") or block_attribute(device, "../queue/logical_block_size")
+    return int(size or SECTOR_BYTES)
+
+
+def is_blank(device: Device) -> bool:
+    """Reads the whole device, because raw databases and volumes with detached headers have no signature."""
+    is_file = stat.S_ISREG(os.fstat(device.descriptor).st_mode)
+    if not is_file:
+        report(f"checking that {device.path} contains only zeros; --erase skips this check")
+    offset = 0
+    while offset < device.size:
+        if is_file and (offset := skip_hole(device, offset)) == device.size:
+            break
+        chunk = read_chunk(device, offset)
+        if chunk != ZEROS[: len(chunk)]:
+            return False
+        offset += len(chunk)
+    return True
+
+
+def skip_hole(device: Device, offset: int) -> int:
+    try:
+        return os.lseek(device.descriptor, offset, os.SEEK_DATA)
+    except OSError as error:
+        if error.errno == errno.ENXIO:
+            return device.size
+        raise
+
+
+def read_chunk(device: Device, offset: int) -> bytes:
+    if chunk := os.pread(device.descriptor, min(CHUNK_BYTES, device.size - offset), offset):
+        return chunk
+    raise VolumeError(f"{device.path} shrank while it was being read")
+
+
+def write_all(target: Device, data: bytes, offset: int) -> None:
+    written = 0
+    while written < len(data):
+        written += os.pwrite(target.descriptor, memoryview(data)[written:], offset + written)
+
+
+def wipe(target: Device) -> None:
+    """Removes old headers and signatures, including those that GPT and RAID keep at the end of a disk."""
+    run("wipefs", "--all", "--force", "--lock=no", target.path)
+    write_all(target, bytes(min(HEADER_BYTES, target.size)), 0)
+    os.fsync(target.descriptor)
+
+
+def write_header(target: Device, header: Path) -> None:
+    os.fsync(target.descriptor)
+    write_all(target, header.read_bytes(), 0)
+    os.fsync(target.descriptor)
+
+
+def copy_bytes(source: Device, target: Device, offset: int) -> None:
+    while offset < source.size:
+        chunk = read_chunk(source, offset)
+        write_all(target, chunk, offset)
+        offset += len(chunk)
+    os.fsync(target.descriptor)
+
+
+def copy_encrypting(source: Device, target: Device, passphrase: Secret) -> None:
+    # qemu-img would interpret commas and colons in the real paths.
+    secret = Secret(passphrase.value, prefix="secret,id=passphrase,file=")
+    output = f"driver=luks,key-secret=passphrase,file.filename=/dev/fd/{target.descriptor}"
+    options = ("-n", "-S", "0", "-f", "raw", "--object", secret, "--target-image-opts")
+    run("qemu-img", "convert", *options, f"/dev/fd/{source.descriptor}", output, devices=(source, target))
+
+
+def replace_volume_key(header: Path, target: Device, keyslot: str, passphrase: Secret) -> None:
+    # An interrupted copy is discarded, so it needs no journal.
+    options = ("--force-offline-reencrypt", "--resilience", "none", *FAST_PBKDF, "--key-slot", keyslot)
+    cryptsetup("reencrypt", *options, "--key-file", passphrase, "--header", header, target.path, devices=(target,))
+    # cryptsetup can report success when a signal pauses it.
+    if is_reencrypting(read_metadata(header)):
+        raise VolumeError(f"the copy was interrupted; repeat it with --erase to overwrite {target.path}")
+
+
+# Processes
+
+
+def cryptsetup(*arguments: str | Path | Secret, devices: tuple[Device, ...] = ()) -> str:
+    return run("cryptsetup", "--batch-mode", *arguments, devices=devices)
+
+
+def run(program: str, *arguments: str | Path | Secret, devices: tuple[Device, ...] = ()) -> str:
+    """Returns a program's output. It inherits `devices`, which therefore stay locked even if this process is killed."""
+    command, descriptors = [program], [device.descriptor for device in devices]
+    with contextlib.ExitStack() as pipes:
+        for argument in arguments:
+            if isinstance(argument, Secret):
+                descriptors.append(pipes.enter_context(pipe_with(argument.value)))
+                command.append(f"{argument.prefix}/dev/fd/{descriptors[-1]}")
+            else:
+                command.append(str(argument))
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+        result = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, pass_fds=descriptors, env=environment, check=False
+        )
+    if result.returncode:
+        message = result.stderr.decode(errors="replace").strip() or f"exit status {result.returncode}"
+        raise VolumeError(f"{program} failed: {message}")
+    return result.stdout.decode(errors="replace")
+
+
+@contextlib.contextmanager
+def pipe_with(value: bytes) -> Iterator[int]:
+    """Yields the read end of a pipe that contains `value`, which must fit into the pipe's buffer."""
+    reader, writer = os.pipe()
+    try:
+        with os.fdopen(writer, "wb") as file:
+            file.write(value)
+        yield reader
+    finally:
+        os.close(reader)
+
+
+def require_programs(*programs: str) -> None:
+    for program in programs:
+        if not shutil.which(program):
+            raise VolumeError(f"{program} is missing; install {PACKAGES[program]}")
+
+
+def protect_memory() -> None:
+    """Keeps data keys out of core dumps and, where the limit on locked memory allows it, out of swap."""
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    current_future_on_fault = 1 | 2 | 4
+    with contextlib.suppress(ValueError):
+        resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+    # Under a finite limit, locking future pages would make allocations fail.
+    is_unlimited = resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] == resource.RLIM_INFINITY or has_ipc_lock()
+    if not is_unlimited or ctypes.CDLL(None).mlockall(current_future_on_fault):
+        report("warning: cannot lock memory, so keys may reach swap; run as root")
+
+
+def has_ipc_lock() -> bool:
+    cap_ipc_lock = 1 << 14
+    [capabilities] = re.findall(r"^CapEff:\s*(\w+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
+    return bool(int(capabilities, 16) & cap_ipc_lock)
+
+
+def report(message: str) -> None:
+    print(f"strongroom-volume: {message}", file=sys.stderr)
+
+
+# Command line
+
+
+def device_path(text: str) -> Path:
+    if not text:
+        raise argparse.ArgumentTypeError("the path is empty")
+    # Other programs cannot mistake an absolute path for an option.
+    return Path(text).absolute()
+
+
+def mapping_name(text: str) -> str:
+    if not re.fullmatch(r"\w[\w.-]{0,126}", text, re.ASCII):
+        raise argparse.ArgumentTypeError("use at most 127 letters, digits, dots, hyphens and underscores")
+    return text
+
+
+def parser() -> argparse.ArgumentParser:
+    root = argparse.ArgumentParser(
+        prog="strongroom-volume",
+        description="Manages LUKS2 volumes under KMS keys.",
+        epilog="Set AWS_ENDPOINT_URL and AWS credentials. A key ARN selects the Region; otherwise AWS_REGION does.",
+    )
+    commands = root.add_subparsers(required=True, metavar="COMMAND")
+    arguments: dict[str, dict[str, Any]] = {
+        "source": {"type": device_path, "help": "the block device or raw image file to read"},
+        "device": {"type": device_path, "help": "the volume's block device or raw image file"},
+        "name": {"type": mapping_name, "help": "the name to create in /dev/mapper"},
+        "--key": {"required": True, "help": "the ID, ARN or alias of a symmetric KMS key"},
+        "--erase": {"action": "store_true", "help": "overwrite the device even if it holds data"},
+        "--wait": {"action": "store_true", "help": "retry until the device exists and KMS decrypts its key"},
+    }
+    for name, function, names, summary in [
+        ("create", create, "device --key --erase", "create an empty volume and print its UUID"),
+        ("open", open_volume, "device name --wait", "map a volume to /dev/mapper/NAME"),
+        ("check", check, "device", "verify that KMS unlocks a volume, without mapping it"),
+        ("show", show, "device", "print a volume's UUID and KMS key as JSON"),
+        ("encrypt", encrypt, "source device --key --erase", "copy an unencrypted disk to a new volume"),
+        ("copy", copy, "source device --key --erase", "copy a volume under a new volume key and any KMS key"),
+        ("change-key", change_key, "device --key", "re-encrypt a volume's data key under another KMS key"),
+        ("add-recovery-key", add_recovery_key, "device", "add and print a passphrase that works without KMS"),
+    ]:
+        command = commands.add_parser(name, help=summary, description=summary, allow_abbrev=False)
+        command.set_defaults(function=function)
+        for argument in names.split():
+            command.add_argument(argument, **arguments[argument])
+    return root
+
+
+def main() -> int:
+    arguments = vars(parser().parse_args())
+    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), "/usr/sbin", "/sbin"])
+    os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+    # An exception also ends the running program and removes the detached header.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        protect_memory()
+        require_programs("cryptsetup", "losetup", "wipefs")
+        arguments.pop("function")(**arguments)
+    except (VolumeError, OSError) as error:
+        report(str(error))
+        return 1
+    except KeyboardInterrupt:
+        report("interrupted")
+        return 130
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
