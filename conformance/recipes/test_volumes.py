@@ -11,9 +11,9 @@ import os
 import pathlib
 import random
 import re
-import shlex
 import shutil
 import signal
+import string
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -28,6 +28,7 @@ SCRIPT = ROOT / "packaging/volume/strongroom_volume.py"
 UNIT = ROOT / "packaging/volume/strongroom-volume@.service"
 MIB = 1 << 20
 HEADER = 16 * MIB
+METADATA = 16 << 10
 CONTENT = random.Random(0).randbytes(MIB // 2) + bytes(MIB // 2)
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="cryptsetup reencrypt and losetup need root")
@@ -139,7 +140,7 @@ def test_the_guide(machine: Machine) -> None:
     # The unit waits while the key is disabled, and opens the volume once it is enabled.
     assert f"x-systemd.requires={UNIT.name.replace('@', '@data')}" in block(PAGE, "/srv/data", "fstab")
     [start] = re.findall(r"^ExecStart=/usr/sbin/(.*)$", UNIT.read_text(), re.MULTILINE)
-    command = shlex.split(start.replace("%i", "data").replace("${DEVICE}", shlex.quote(settings["DEVICE"])))
+    command = [string.Template(word).substitute(settings) for word in start.replace("%i", "data").split()]
     machine.intercept(
         "cryptsetup", '[[ $2 = open ]] || exec $real "$@"\n$real --test-passphrase "$@" && echo "${@: -1}" > mapped'
     )
@@ -306,6 +307,9 @@ def test_a_token_opens_only_its_own_volume(machine: Machine) -> None:
         ({"version": 2}, "unknown version"),
         ({"ciphertext": "?"}, "is invalid"),
         ({"key": 7}, "is invalid"),
+        ({"key": "alias/other"}, "is invalid"),
+        ({"key": machine.key.replace("us-east-1", "a/b")}, "is invalid"),
+        ({"keyslots": []}, "is invalid"),
     ]:
         machine.run(
             'echo "$TOKEN" | cryptsetup token import --token-id 0 --token-replace volume',
@@ -322,6 +326,7 @@ def test_block_devices(machine: Machine) -> None:
     with machine.loop_device("first") as first, machine.loop_device("second") as second:
         machine.run(f'strongroom-volume encrypt plain {first} --key "$KEY"')
         machine.run(f'strongroom-volume copy {first} {second} --key "$KEY"')
+        machine.run(f'strongroom-volume change-key {second} --key "$KEY"')
         assert "holds data" in machine.fails(f'create {second} --key "$KEY"')
         assert f"in use by {first}" in machine.fails('create first --erase --key "$KEY"')
         assert f"in use by {first}" in machine.fails("open first twice")
@@ -359,3 +364,90 @@ def test_keys_are_written_only_to_pipes(machine: Machine) -> None:
         assert all(re.match(rf"\d+ +write\(\d+<{re.escape(escaped(b'pipe:'))}", line) for line in lines)
         for key in (base64.b64decode(passphrase), machine.volume_key(name)):
             assert escaped(key) not in "".join(trace)
+
+
+@needs_root
+def test_a_link_that_moves_does_not_redirect_a_copy(machine: Machine) -> None:
+    machine.encrypted("volume")
+    before = machine.digest("volume")
+    machine.blank("target")
+    # udev moves a link in /dev/disk to another disk with the same label when a signature is wiped.
+    machine.intercept("wipefs", '$real "$@" && ln -sf volume link')
+    machine.run("ln -s target link", 'strongroom-volume copy volume link --key "$KEY"')
+    assert machine.digest("volume") == before
+    assert machine.plaintext("target") == CONTENT
+
+
+@needs_root
+def test_a_source_with_one_damaged_header_is_copied_unchanged(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.run(f"dd if=/dev/zero of=volume bs={METADATA} seek=1 count=1 conv=notrunc")
+    before = machine.digest("volume")
+    machine.blank("target")
+    machine.run('timeout 60 strongroom-volume copy volume target --key "$KEY"')
+    assert machine.digest("volume") == before
+    assert machine.plaintext("target") == CONTENT
+
+
+@needs_root
+def test_a_volume_stays_usable_during_reencryption(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.blank("target")
+    reencrypt = 'printf %s "$PASSPHRASE" | cryptsetup reencrypt -q --force-offline-reencrypt --key-file - volume'
+    passphrase = machine.passphrase("volume")
+    machine.run(f"{reencrypt} --init-only --pbkdf pbkdf2 --pbkdf-force-iterations 1000", PASSPHRASE=passphrase)
+    machine.run("strongroom-volume check volume")
+    assert "being re-encrypted" in machine.fails('copy volume target --key "$KEY"')
+    machine.run(reencrypt, "strongroom-volume check volume", PASSPHRASE=passphrase)
+    assert machine.plaintext("volume") == CONTENT
+
+
+@pytest.mark.parametrize(
+    ("command", "step"),
+    [
+        ('change-key volume --key "$KEY"', "import"),
+        ("add-recovery-key volume", "luksAddKey"),
+        ("open volume name", "name"),
+    ],
+)
+def test_an_image_stays_locked_until_the_last_step(machine: Machine, command: str, step: str) -> None:
+    machine.encrypted("volume")
+    machine.intercept(
+        "cryptsetup",
+        f'[[ " $* " = *" {step} "* ]] || exec $real "$@"\n'
+        "flock --nonblock --shared volume true || touch locked\n"
+        '[[ $2 = open ]] && exec $real --test-passphrase "$@"\nexec $real "$@"',
+    )
+    machine.run(f"strongroom-volume {command}")
+    assert (machine.folder / "locked").exists()
+
+
+@pytest.mark.parametrize("section", ["segments", "keyslots"])
+def test_a_header_cannot_disable_encryption(machine: Machine, section: str) -> None:
+    machine.encrypted("volume")
+    metadata = machine.metadata("volume")
+    entry = metadata[section]["0"]
+    entry.get("area", entry)["encryption"] = "cipher_null-ecb"
+    with (machine.folder / "volume").open("r+b") as volume:
+        for offset in (0, METADATA):
+            header = bytearray(os.pread(volume.fileno(), 4096, offset) + json.dumps(metadata).encode())
+            header = header.ljust(METADATA, b"\0")
+            header[448:512] = bytes(64)
+            header[448:480] = hashlib.sha256(header).digest()
+            os.pwrite(volume.fileno(), header, offset)
+    assert "cipher other than" in machine.fails("check volume")
+
+
+def test_a_foreign_volume_does_not_choose_the_key(machine: Machine) -> None:
+    foreign = machine.client("eu-west-1").create_key()["KeyMetadata"]["Arn"]
+    machine.blank("volume")
+    machine.run(f"strongroom-volume create volume --key {foreign}")
+    assert f"is under the key {foreign}" in machine.fails('open --wait --expect-key "$KEY" volume name')
+    assert "expected a key ARN" in machine.fails("open --expect-key '' volume name")
+
+
+def test_core_dumps_contain_no_memory(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.intercept("cryptsetup", 'cat /proc/{self,$PPID}/coredump_filter >> filters\nexec $real "$@"')
+    machine.run("strongroom-volume check volume")
+    assert set((machine.folder / "filters").read_text().split()) == {"00000000"}

@@ -39,6 +39,7 @@ except ImportError:
 TOKEN_TYPE = "strongroom-kms"
 TOKEN_VERSION = 1
 CONTEXT_KEY = "strongroom:volume"
+KEY_ARN = re.compile(r"arn:[a-z-]+:kms:[a-z0-9-]+:\d+:key/[\w-]+", re.ASCII)
 
 SECTOR_BYTES = 512
 HEADER_BYTES = 16 << 20
@@ -52,7 +53,8 @@ LOCK_SECONDS_MAX = 2
 
 # Every passphrase is random and has at least 192 bits, so slow key derivation would add nothing.
 FAST_PBKDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
-CIPHER = ("--cipher", "aes-xts-plain64", "--key-size", "512")
+CIPHER_NAME = "aes-xts-plain64"
+CIPHER = ("--cipher", CIPHER_NAME, "--key-size", "512")
 PACKAGES = {"cryptsetup": "cryptsetup-bin", "losetup": "mount", "qemu-img": "qemu-utils", "wipefs": "util-linux"}
 
 
@@ -86,22 +88,32 @@ class Token:
 
 
 @dataclasses.dataclass(frozen=True)
-class Volume:
-    """A device, or a header file, that has a token."""
-
-    path: Path
-    token: Token
-    token_id: str
-    keyslot: str
-
-
-@dataclasses.dataclass(frozen=True)
 class Device:
-    """An open and locked block device or image file."""
+    """An open and locked block device or image file.
+
+    Other programs receive its descriptor, because the path may come to name another disk: udev moves the links in
+    /dev/disk when a signature changes. They thereby also keep the lock if this process is killed.
+    """
 
     path: Path
     descriptor: int
     size: int
+
+    def __str__(self) -> str:
+        return str(self.path)
+
+
+@dataclasses.dataclass(frozen=True)
+class Volume:
+    """A device, or a header file, that has a token. The token has two keyslots during re-encryption."""
+
+    path: Path | Device
+    token: Token
+    token_id: str
+    keyslots: list[str]
+
+
+Argument = str | Path | Device | Secret
 
 
 # Commands
@@ -140,8 +152,8 @@ def encrypt(source: Path, device: Path, key: str, erase: bool) -> None:
 
 def copy(source: Path, device: Path, key: str, erase: bool) -> None:
     with opened_source(source, device) as original, header_file() as header:
-        volume = read_volume(source)
-        offset, sector_bytes = data_layout(source)
+        volume = read_volume(original)
+        offset, sector_bytes = data_layout(original)
         with opened_target(device, original.size, erase=erase) as target:
             if (target.size - offset) % sector_bytes:
                 raise VolumeError(f"the size of {device} must be a multiple of {sector_bytes} bytes, as in {source}")
@@ -163,13 +175,18 @@ def copy(source: Path, device: Path, key: str, erase: bool) -> None:
     print(token.volume)
 
 
-def open_volume(device: Path, name: str, wait: bool) -> None:
-    volume, passphrase = wait_for_passphrase(device) if wait else read_passphrase(device)
+def open_volume(device: Path, name: str, key: str | None, wait: bool) -> None:
+    volume, passphrase = wait_for_passphrase(device, key) if wait else read_passphrase(device, key)
+    command = ("open", "--type", "luks2", *unlock_options(volume, passphrase))
     # cryptsetup refuses a block device that is in use, but would map an image file twice.
     if device.is_file():
         with locked(device, os.O_RDONLY, fcntl.LOCK_EX) as image:
             refuse_loop_devices(image)
-    cryptsetup("open", "--type", "luks2", "--key-slot", volume.keyslot, "--key-file", passphrase, "--", device, name)
+            # To open a volume during re-encryption, cryptsetup needs its own locks.
+            if not is_reencrypting(read_metadata(image)):
+                cryptsetup(*command, "--disable-locks", "--", device, name)
+                return
+    cryptsetup(*command, "--", device, name)
 
 
 def check(device: Path) -> None:
@@ -182,28 +199,31 @@ def show(device: Path) -> None:
 
 
 def change_key(device: Path, key: str) -> None:
-    volume = read_volume(device)
-    old, region = volume.token, region_of(volume.token.key)
-    if key.startswith("arn:") and region_of(key) != region:
-        raise VolumeError(f"the key of {device} is in {region}; use `copy` to change the Region")
-    reply = call_kms(
-        region,
-        "re_encrypt",
-        CiphertextBlob=old.ciphertext,
-        SourceKeyId=old.key,
-        SourceEncryptionContext=old.context,
-        DestinationKeyId=key,
-        DestinationEncryptionContext=old.context,
-    )
-    new = Token(reply["KeyId"], old.volume, reply["CiphertextBlob"])
-    verify_passphrase(volume, decrypt_data_key(new))
-    write_token(device, new, volume.keyslot, "--token-id", volume.token_id, "--token-replace")
+    with locked(device, os.O_RDWR, fcntl.LOCK_EX) as target:
+        volume = read_volume(target)
+        old, region = volume.token, region_of(volume.token.key)
+        if key.startswith("arn:") and region_of(key) != region:
+            raise VolumeError(f"the key of {device} is in {region}; use `copy` to change the Region")
+        reply = call_kms(
+            region,
+            "re_encrypt",
+            CiphertextBlob=old.ciphertext,
+            SourceKeyId=old.key,
+            SourceEncryptionContext=old.context,
+            DestinationKeyId=key,
+            DestinationEncryptionContext=old.context,
+        )
+        new = Token(reply["KeyId"], old.volume, reply["CiphertextBlob"])
+        verify_passphrase(volume, decrypt_data_key(new))
+        write_token(target, new, volume.keyslots, "--token-id", volume.token_id, "--token-replace")
 
 
 def add_recovery_key(device: Path) -> None:
-    _, passphrase = read_passphrase(device)
     recovery_key = "-".join(secrets.token_hex(3) for _ in range(8))
-    cryptsetup("luksAddKey", *FAST_PBKDF, "--key-file", passphrase, device, Secret(recovery_key.encode()))
+    with locked(device, os.O_RDWR, fcntl.LOCK_EX) as target:
+        _, passphrase = read_passphrase(target)
+        options = (*FAST_PBKDF, "--key-file", passphrase)
+        cryptsetup("luksAddKey", *options, *header_of(target), Secret(recovery_key.encode()))
     # Without a line break, the saved output works both as a key file and when typed.
     print(recovery_key, end="\n" if sys.stdout.isatty() else "", flush=True)
 
@@ -237,16 +257,18 @@ def decrypt_data_key(token: Token) -> Secret:
     return Secret(base64.b64encode(reply["Plaintext"]))
 
 
-def read_passphrase(device: Path) -> tuple[Volume, Secret]:
+def read_passphrase(device: Path | Device, key: str | None = None) -> tuple[Volume, Secret]:
     volume = read_volume(device)
+    if key and volume.token.key != key:
+        raise VolumeError(f"{device} is under the key {volume.token.key}, not {key}; check the disk and the key")
     return volume, decrypt_data_key(volume.token)
 
 
-def wait_for_passphrase(device: Path) -> tuple[Volume, Secret]:
+def wait_for_passphrase(device: Path, key: str | None) -> tuple[Volume, Secret]:
     seconds = 1
     while True:
         try:
-            return read_passphrase(device)
+            return read_passphrase(device, key)
         except UnavailableError as error:
             report(f"{error}; retrying in {seconds} s")
         time.sleep(seconds)
@@ -287,29 +309,47 @@ def call_kms(region: str, operation: str, **parameters: object) -> dict[str, Any
 # LUKS headers
 
 
-def read_metadata(path: Path) -> dict[str, Any]:
-    return dict(json.loads(cryptsetup("luksDump", "--dump-json-metadata", path)))
+def header_of(path: Path | Device) -> tuple[Argument, ...]:
+    """Returns the arguments with which cryptsetup accesses a header.
+
+    cryptsetup locks an image file with flock, and would wait forever for this process. Without locks it also does not
+    repair a damaged header, which would be a write to a source.
+    """
+    if isinstance(path, Device):
+        is_read_only = fcntl.fcntl(path.descriptor, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDONLY
+        if is_read_only or is_image(path):
+            return "--disable-locks", path
+    return (path,)
 
 
-def read_volume(path: Path) -> Volume:
-    if not path.exists():
+def read_metadata(path: Path | Device) -> dict[str, Any]:
+    return dict(json.loads(cryptsetup("luksDump", "--dump-json-metadata", *header_of(path))))
+
+
+def read_volume(path: Path | Device) -> Volume:
+    if isinstance(path, Path) and not path.exists():
         raise UnavailableError(f"{path} does not exist")
-    tokens = read_metadata(path)["tokens"] if is_luks2(path) else {}
-    found = [(token_id, fields) for token_id, fields in tokens.items() if fields["type"] == TOKEN_TYPE]
+    metadata = read_metadata(path) if is_luks2(path) else {"tokens": {}}
+    found = [(token_id, fields) for token_id, fields in metadata["tokens"].items() if fields["type"] == TOKEN_TYPE]
     if not found:
         raise VolumeError(f"{path} is not a LUKS2 volume with a KMS token, or is an incomplete copy")
     try:
         [(token_id, fields)] = found
         if fields["version"] != TOKEN_VERSION:
             raise VolumeError(f"the KMS token of {path} has an unknown version; upgrade Strongroom")
-        [keyslot] = fields["keyslots"]
-        key, volume = printable(fields["key"]), str(uuid.UUID(printable(fields["volume"])))
+        keyslots, key, volume = fields["keyslots"], fields["key"], str(uuid.UUID(printable(fields["volume"])))
+        if not keyslots or not KEY_ARN.fullmatch(key):
+            raise ValueError
         token = Token(key, volume, base64.b64decode(fields["ciphertext"], validate=True))
     except (KeyError, TypeError, ValueError):
-        raise VolumeError(f"the KMS token of {path} is invalid; restore a backup of the header") from None
-    if cryptsetup("luksUUID", path).strip() != volume:
+        raise VolumeError(f"the KMS token of {path} is invalid; use the recovery key, or import the token") from None
+    if cryptsetup("luksUUID", *header_of(path)).strip() != volume:
         raise VolumeError(f"the KMS token of {path} belongs to volume {volume}; restore that UUID with cryptsetup")
-    return Volume(path, token, token_id, keyslot)
+    # A header is not authenticated. With `cipher_null`, it would accept the passphrase and store plaintext.
+    areas = [keyslot["area"] for keyslot in metadata["keyslots"].values() if keyslot["type"] != "reencrypt"]
+    if any(part.get("encryption") != CIPHER_NAME for part in [*areas, *metadata["segments"].values()]):
+        raise VolumeError(f"{path} uses a cipher other than {CIPHER_NAME}; inspect it with `cryptsetup luksDump`")
+    return Volume(path, token, token_id, keyslots)
 
 
 def printable(value: object) -> str:
@@ -318,17 +358,18 @@ def printable(value: object) -> str:
     return value
 
 
-def is_luks2(path: Path) -> bool:
+def is_luks2(path: Path | Device) -> bool:
     # cryptsetup reports an unreadable device, and any other format, in the same way.
-    os.close(open_device(path, os.O_RDONLY))
+    if isinstance(path, Path):
+        os.close(open_device(path, os.O_RDONLY))
     try:
-        cryptsetup("isLuks", "--type", "luks2", path)
+        cryptsetup("isLuks", "--type", "luks2", *header_of(path))
     except VolumeError:
         return False
     return True
 
 
-def data_layout(path: Path) -> tuple[int, int]:
+def data_layout(path: Device) -> tuple[int, int]:
     """Returns the data offset and the sector size, in bytes, of a volume that can be copied."""
     metadata = read_metadata(path)
     if is_reencrypting(metadata):
@@ -354,18 +395,18 @@ def format_header(header: Path, target: Device, version: str, token: Token, pass
     with header.open("xb") as file:
         file.truncate(HEADER_BYTES)
     layout = ("--type", version, "--uuid", token.volume, "--offset", str(HEADER_BYTES // SECTOR_BYTES))
-    cryptsetup("luksFormat", *layout, *CIPHER, *FAST_PBKDF, "--key-file", passphrase, "--header", header, target.path)
+    cryptsetup("luksFormat", *layout, *CIPHER, *FAST_PBKDF, "--key-file", passphrase, "--header", header, target)
 
 
 def derive_header(header: Path, original: Volume, token: Token, passphrase: Secret) -> str:
     """Copies a header without its identity and tokens. Returns the number of a new keyslot for `passphrase`."""
     old_passphrase = decrypt_data_key(original.token)
-    cryptsetup("luksHeaderBackup", "--header-backup-file", header, original.path)
+    cryptsetup("luksHeaderBackup", "--header-backup-file", header, *header_of(original.path))
     header.chmod(0o600)
     metadata = read_metadata(header)
     for token_id in metadata["tokens"]:
         cryptsetup("token", "remove", "--token-id", token_id, header)
-    for keyslot in metadata["keyslots"].keys() - {original.keyslot}:
+    for keyslot in metadata["keyslots"].keys() - {original.keyslots[0]}:
         cryptsetup("luksKillSlot", header, keyslot)
     cryptsetup("luksChangeKey", *FAST_PBKDF, "--key-file", old_passphrase, header, passphrase)
     cryptsetup("luksUUID", "--uuid", token.volume, header)
@@ -379,24 +420,29 @@ def only_keyslot(header: Path) -> str:
 
 
 def add_token(header: Path, token: Token, passphrase: Secret) -> None:
-    write_token(header, token, only_keyslot(header))
+    write_token(header, token, [only_keyslot(header)])
     verify_passphrase(read_volume(header), passphrase)
 
 
-def write_token(path: Path, token: Token, keyslot: str, *options: str) -> None:
+def write_token(path: Path | Device, token: Token, keyslots: list[str], *options: str) -> None:
     fields = {
         "type": TOKEN_TYPE,
-        "keyslots": [keyslot],
+        "keyslots": keyslots,
         "version": TOKEN_VERSION,
         "key": token.key,
         "volume": token.volume,
         "ciphertext": base64.b64encode(token.ciphertext).decode(),
     }
-    cryptsetup("token", "import", *options, "--json-file", Secret(json.dumps(fields).encode()), path)
+    cryptsetup("token", "import", *options, "--json-file", Secret(json.dumps(fields).encode()), *header_of(path))
 
 
 def verify_passphrase(volume: Volume, passphrase: Secret) -> None:
-    cryptsetup("open", "--test-passphrase", "--key-slot", volume.keyslot, "--key-file", passphrase, volume.path)
+    cryptsetup("open", "--test-passphrase", *unlock_options(volume, passphrase), *header_of(volume.path))
+
+
+def unlock_options(volume: Volume, passphrase: Secret) -> tuple[Argument, ...]:
+    keyslot = ("--key-slot", *volume.keyslots) if len(volume.keyslots) == 1 else ()
+    return *keyslot, "--key-file", passphrase
 
 
 # Devices
@@ -477,12 +523,12 @@ def claimed(device: Device) -> Iterator[None]:
 
 def refuse_loop_devices(device: Device) -> None:
     """Fails if a loop device shares the device's storage. Loop devices make no claim, so O_EXCL misses them."""
-    paths: list[str | Path] = [device.path]
+    paths: list[Argument] = [device]
     if backing_file := block_attribute(device, "loop/backing_file"):
         paths.append(backing_file)
     listing = ("--list", "--noheadings", "--output", "NAME", "--associated")
     loops = {loop for path in paths for loop in run("losetup", *listing, path).split()}
-    if others := sorted(loops - {str(device.path.resolve())}):
+    if others := sorted(loops - {os.readlink(f"/dev/fd/{device.descriptor}")}):
         raise VolumeError(f"{device.path} is in use by {', '.join(others)}; close or detach it first")
 
 
@@ -498,9 +544,13 @@ def logical_sector_bytes(device: Device) -> int:
     return int(size or SECTOR_BYTES)
 
 
+def is_image(device: Device) -> bool:
+    return stat.S_ISREG(os.fstat(device.descriptor).st_mode)
+
+
 def is_blank(device: Device) -> bool:
     """Reads the whole device, because raw databases and volumes with detached headers have no signature."""
-    is_file = stat.S_ISREG(os.fstat(device.descriptor).st_mode)
+    is_file = is_image(device)
     if not is_file:
         report(f"checking that {device.path} contains only zeros; --erase skips this check")
     offset = 0
@@ -537,7 +587,7 @@ def write_all(target: Device, data: bytes, offset: int) -> None:
 
 def wipe(target: Device) -> None:
     """Removes old headers and signatures, including those that GPT and RAID keep at the end of a disk."""
-    run("wipefs", "--all", "--force", "--lock=no", target.path)
+    run("wipefs", "--all", "--force", "--lock=no", target)
     write_all(target, bytes(min(HEADER_BYTES, target.size)), 0)
     os.fsync(target.descriptor)
 
@@ -557,17 +607,16 @@ def copy_bytes(source: Device, target: Device, offset: int) -> None:
 
 
 def copy_encrypting(source: Device, target: Device, passphrase: Secret) -> None:
-    # qemu-img would interpret commas and colons in the real paths.
     secret = Secret(passphrase.value, prefix="secret,id=passphrase,file=")
     output = f"driver=luks,key-secret=passphrase,file.filename=/dev/fd/{target.descriptor}"
     options = ("-n", "-S", "0", "-f", "raw", "--object", secret, "--target-image-opts")
-    run("qemu-img", "convert", *options, f"/dev/fd/{source.descriptor}", output, devices=(source, target))
+    run("qemu-img", "convert", *options, source, output, devices=(target,))
 
 
 def replace_volume_key(header: Path, target: Device, keyslot: str, passphrase: Secret) -> None:
     # An interrupted copy is discarded, so it needs no journal.
     options = ("--force-offline-reencrypt", "--resilience", "none", *FAST_PBKDF, "--key-slot", keyslot)
-    cryptsetup("reencrypt", *options, "--key-file", passphrase, "--header", header, target.path, devices=(target,))
+    cryptsetup("reencrypt", *options, "--key-file", passphrase, "--header", header, target)
     # cryptsetup can report success when a signal pauses it.
     if is_reencrypting(read_metadata(header)):
         raise VolumeError(f"the copy was interrupted; repeat it with --erase to overwrite {target.path}")
@@ -576,18 +625,21 @@ def replace_volume_key(header: Path, target: Device, keyslot: str, passphrase: S
 # Processes
 
 
-def cryptsetup(*arguments: str | Path | Secret, devices: tuple[Device, ...] = ()) -> str:
-    return run("cryptsetup", "--batch-mode", *arguments, devices=devices)
+def cryptsetup(*arguments: Argument) -> str:
+    return run("cryptsetup", "--batch-mode", *arguments)
 
 
-def run(program: str, *arguments: str | Path | Secret, devices: tuple[Device, ...] = ()) -> str:
-    """Returns a program's output. It inherits `devices`, which therefore stay locked even if this process is killed."""
+def run(program: str, *arguments: Argument, devices: tuple[Device, ...] = ()) -> str:
+    """Returns a program's output. It inherits the devices among its arguments, and `devices`."""
     command, descriptors = [program], [device.descriptor for device in devices]
     with contextlib.ExitStack() as pipes:
         for argument in arguments:
             if isinstance(argument, Secret):
                 descriptors.append(pipes.enter_context(pipe_with(argument.value)))
                 command.append(f"{argument.prefix}/dev/fd/{descriptors[-1]}")
+            elif isinstance(argument, Device):
+                descriptors.append(argument.descriptor)
+                command.append(f"/dev/fd/{argument.descriptor}")
             else:
                 command.append(str(argument))
         environment = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
@@ -621,6 +673,9 @@ def require_programs(*programs: str) -> None:
 def protect_memory() -> None:
     """Keeps data keys out of core dumps and, where the limit on locked memory allows it, out of swap."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    # core(5): the limit does not apply to a dump that is piped to a program. Child processes inherit the filter.
+    with contextlib.suppress(FileNotFoundError):
+        Path("/proc/self/coredump_filter").write_text("0")
     current_future_on_fault = 1 | 2 | 4
     with contextlib.suppress(ValueError):
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
@@ -656,6 +711,12 @@ def mapping_name(text: str) -> str:
     return text
 
 
+def key_arn(text: str) -> str:
+    if not KEY_ARN.fullmatch(text):
+        raise argparse.ArgumentTypeError("expected a key ARN, as `show` prints it")
+    return text
+
+
 def parser() -> argparse.ArgumentParser:
     root = argparse.ArgumentParser(
         prog="strongroom-volume",
@@ -668,12 +729,13 @@ def parser() -> argparse.ArgumentParser:
         "device": {"type": device_path, "help": "the volume's block device or raw image file"},
         "name": {"type": mapping_name, "help": "the name to create in /dev/mapper"},
         "--key": {"required": True, "help": "the ID, ARN or alias of a symmetric KMS key"},
+        "--expect-key": {"dest": "key", "type": key_arn, "help": "refuse a volume that is not under this key ARN"},
         "--erase": {"action": "store_true", "help": "overwrite the device even if it holds data"},
         "--wait": {"action": "store_true", "help": "retry until the device exists and KMS decrypts its key"},
     }
     for name, function, names, summary in [
         ("create", create, "device --key --erase", "create an empty volume and print its UUID"),
-        ("open", open_volume, "device name --wait", "map a volume to /dev/mapper/NAME"),
+        ("open", open_volume, "device name --expect-key --wait", "map a volume to /dev/mapper/NAME"),
         ("check", check, "device", "verify that KMS unlocks a volume, without mapping it"),
         ("show", show, "device", "print a volume's UUID and KMS key as JSON"),
         ("encrypt", encrypt, "source device --key --erase", "copy an unencrypted disk to a new volume"),
