@@ -7,6 +7,7 @@ import contextlib
 import os
 import random
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -331,6 +332,46 @@ def test_deleting_a_nested_folder_object_spares_its_namesake(clients: dict[str, 
     for key in ("a/b/c", "a/b/"):
         bucket.s3.delete_object(**null, Key=key)
     bucket.check_listing("list_objects_v2", [("b/", "")], 10)
+
+
+def test_deleting_a_folder_object_twice_while_suspended_spares_its_namesake(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "suspended", 0)
+    for key in ("a/b/", "b/"):
+        bucket.put(key)
+    bucket.enable_versioning()
+    bucket.s3.put_bucket_versioning(Bucket=bucket.name, VersioningConfiguration={"Status": "Suspended"})
+    for _ in range(2):
+        bucket.s3.delete_object(Bucket=bucket.name, Key="a/b/")
+        bucket.check_listing("list_objects_v2", [("b/", "")], 10)
+
+
+@pytest.mark.parametrize("hidden", ["marker", ".uploads/x"])
+def test_a_folder_object_with_hidden_entries_spares_its_namesake(clients: dict[str, Client], hidden: str) -> None:
+    bucket = Bucket(clients, "seaweedfs", "hidden", len(hidden))
+    for key in ("a/b/", "b/"):
+        bucket.put(key)
+    # Release 0.1.0 forwarded both kinds of request.
+    if hidden != "marker":
+        clients["store"].put_object(Bucket=bucket.name, Key=f"a/b/{hidden}", Body=b"x")
+    bucket.enable_versioning()
+    if hidden == "marker":
+        clients["store"].delete_object(Bucket=bucket.name, Key="a/b/")
+    with bucket.unless_refused():
+        bucket.s3.delete_object(Bucket=bucket.name, Key="a/b/", VersionId="null")
+    bucket.check_listing("list_objects_v2", [("b/", "")], 10, prefix="b")
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_concurrent_writes_of_a_key_and_its_child_lose_neither(clients: dict[str, Client], store: str) -> None:
+    bucket = Bucket(clients, store, "races", 0)
+    with ThreadPoolExecutor(2) as pool:
+        for number in range(60):
+            keys = [str(number), str(number) + ["/x", "/x/y", "/"][number % 3]]
+            list(pool.map(bucket.put, keys, [5, 0]))
+            assert any(key in bucket.objects for key in keys), keys
+    bucket.check_listing("list_objects_v2", bucket.items("list_objects_v2"), 1000)
+    for key in bucket.objects:
+        bucket.check_object(key)
 
 
 def test_a_version_that_seaweedfs_garbles_keeps_its_bucket(clients: dict[str, Client]) -> None:

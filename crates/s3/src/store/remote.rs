@@ -35,7 +35,7 @@ use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
 
 use self::client::Client;
-use self::path_like::key_names;
+use self::path_like::{PathLocks, key_names};
 pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
@@ -83,8 +83,9 @@ struct Inner {
     lengths: Cache<String, u64>,
     uploads: Cache<String, Upload>,
     buckets: Cache<String, buckets::Verified>,
-    /// Bucket and key locks, by path. The lock order is key, bucket, binding.
+    /// Bucket and key locks, by path. The lock order is key, `path_locks`, bucket, binding.
     locks: Locks,
+    path_locks: PathLocks,
     /// Whether the store treats keys as file paths, once that is known.
     is_path_like: OnceLock<bool>,
 }
@@ -106,6 +107,7 @@ impl Remote {
             uploads: Cache::new(UPLOADS_MAX),
             buckets: Cache::new(BUCKETS_MAX),
             locks: Locks::default(),
+            path_locks: PathLocks::default(),
             is_path_like: OnceLock::new(),
         })))
     }

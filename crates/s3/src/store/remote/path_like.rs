@@ -1,8 +1,10 @@
 //! Support for stores that treat keys as file paths, as SeaweedFS does: their detection, the keys
 //! and versioning operations that they cannot take, and listings in S3's order.
 
+pub(super) mod deletion;
 mod directory;
 pub(super) mod key_names;
+mod locks;
 mod uploads;
 pub(super) mod versioning;
 mod walk;
@@ -12,6 +14,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 pub(super) use self::directory::versions_directory;
+pub(super) use self::locks::{PathGuard, PathLocks};
 pub(super) use self::uploads::Uploads;
 pub(super) use self::walk::Walk;
 use super::errors::from_response;

@@ -13,6 +13,8 @@ use super::body::{buffer, empty_body, full_body};
 use super::cleanup::{Cleanup, STAGED_PREFIX};
 use super::copying::{self, CopySource};
 use super::errors::{from_response, is_unsupported, unsupported};
+use super::path_like::PathGuard;
+use super::path_like::deletion::Plan;
 use super::response::{etag, header, is_directory, version_id};
 use super::target::Target;
 use super::{
@@ -25,8 +27,12 @@ use crate::store::{
     NULL_VERSION, NewObject, SealedStream, Source, StoreError, StoredObject, WriteResult,
 };
 
-/// Excludes this gateway's other writes to a key, and the deletion of its bucket.
-pub(super) type Guard = (OwnedRwLockReadGuard<()>, OwnedRwLockWriteGuard<()>);
+/// Excludes this gateway's conflicting writes, and the deletion of the bucket.
+pub(super) struct Guard {
+    _bucket: OwnedRwLockReadGuard<()>,
+    _path: Option<PathGuard>,
+    _key: OwnedRwLockWriteGuard<()>,
+}
 
 async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, StoreError> {
     // Lock the key first: a reader that pauses its writers must not block the whole bucket.
@@ -34,9 +40,17 @@ async fn lock(inner: &Arc<Inner>, bucket: &Bucket, key: &str) -> Result<Guard, S
         .locks
         .exclusive(&Target::new(&bucket.name, key).path())
         .await;
+    let path_guard = match inner.is_path_like.get() {
+        Some(false) => None,
+        Some(true) | None => Some(inner.path_locks.lock(&bucket.name, key).await),
+    };
     let bucket_guard = buckets::enter(inner, bucket).await?;
     key_names::check_write(inner, &bucket.name, key).await?;
-    Ok((bucket_guard, key_guard))
+    Ok(Guard {
+        _bucket: bucket_guard,
+        _path: path_guard,
+        _key: key_guard,
+    })
 }
 
 /// Locks the key of a write and checks its preconditions.
@@ -241,14 +255,16 @@ pub(super) async fn delete(
 ) -> Result<DeleteResult, StoreError> {
     key_names::check_version(inner, &deletion.bucket.name, deletion.version).await?;
     let _guard = lock(inner, deletion.bucket, deletion.key).await?;
-    let target = Target::new(&deletion.bucket.name, deletion.key).with_version(deletion.version);
     let absent = DeleteResult {
         version: deletion.version.map(str::to_owned),
         is_marker: false,
     };
-    if !key_names::check_deletion(inner, &deletion).await? {
-        return deletion.condition.check(None).map(|()| absent);
-    }
+    let sent_version = match path_like::deletion::plan(inner, &deletion).await? {
+        Plan::Skip => return deletion.condition.check(None).map(|()| absent),
+        Plan::Forward => deletion.version,
+        Plan::DeleteNullVersion => Some(NULL_VERSION),
+    };
+    let target = Target::new(&deletion.bucket.name, deletion.key).with_version(sent_version);
     if let Some(version) = deletion.version {
         // A store that ignores the version ID would delete the current object.
         let (status, headers) = inner.client.head(&target).await?;

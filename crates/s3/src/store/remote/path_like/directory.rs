@@ -407,8 +407,17 @@ pub(super) async fn has_entries(
     let versions = listing_target(bucket, directory, WINDOW_MIN).with("versions", "");
     for (kind, target) in [(Kind::Objects, objects), (Kind::Versions, versions)] {
         let (Rows { rows, prefixes }, _) = query::fetch(inner, kind, &target).await?;
-        let mut keys = rows.iter().map(|row| &row.key).chain(&prefixes);
-        if keys.any(|key| key != directory) {
+        let is_folder_object = |row: &Row| {
+            row.key == directory && !row.is_marker && ["", NULL_VERSION].contains(&row.id.as_str())
+        };
+        if !rows.iter().all(is_folder_object) || prefixes.iter().any(|key| key != directory) {
+            return Ok(true);
+        }
+    }
+    // No listing shows these directories.
+    for hidden in [".uploads", VERSIONS_SUFFIX] {
+        let target = Target::new(bucket, &format!("{directory}{hidden}/"));
+        if inner.client.stat(&target).await?.is_some() {
             return Ok(true);
         }
     }

@@ -7,7 +7,7 @@ use http::StatusCode;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
 use strongroom_aws::s3::{Code, Error};
 
-use super::directory::{folder_object, has_entries, versions_directory};
+use super::directory::versions_directory;
 use super::versioning::may_have_versions;
 use super::{is_path_like, is_readable};
 use crate::object::stored_bytes;
@@ -15,8 +15,8 @@ use crate::store::remote::cleanup::{Cleanup, STAGED_PREFIX};
 use crate::store::remote::errors::{failed, from_response};
 use crate::store::remote::response::is_directory;
 use crate::store::remote::target::Target;
-use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX, versioning_state};
-use crate::store::{DeleteRequest, NULL_VERSION, StoreError};
+use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX};
+use crate::store::{NULL_VERSION, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
     backslashes, leading or repeated slashes, and the segments '.' and '..'.";
@@ -28,10 +28,6 @@ const LONG_SEGMENT: &str = "The backing store allows at most 255 bytes between t
     key, and with versioning 246 bytes after the last one.";
 const LARGE_FOLDER: &str = "The backing store can keep a key that ends with a slash only as a \
     folder object. Use PutObject with an empty body, or another key.";
-const VERSIONED_FOLDER: &str = "The backing store keeps no versions of a key that ends with a \
-    slash. Delete that key with the version ID 'null'.";
-const OCCUPIED_FOLDER: &str = "The backing store cannot delete this folder object while keys or \
-    versions are below it, or were recently. Delete those first, and wait a minute.";
 const UNCHECKED: &str = "a key or prefix cannot be checked without the bucket's binding";
 /// SeaweedFS's default limit on a file name.
 const SEGMENT_BYTES_MAX: usize = 255;
@@ -127,63 +123,6 @@ pub(in crate::store::remote) async fn check_folder_write(
         return Err(invalid(NESTED));
     }
     Ok(())
-}
-
-/// Fails if a deletion would damage another key. Returns whether it must be sent to the store,
-/// which does not distinguish the null version of `a` from the folder object `a/`.
-pub(in crate::store::remote) async fn check_deletion(
-    inner: &Arc<Inner>,
-    deletion: &DeleteRequest<'_>,
-) -> Result<bool, StoreError> {
-    let (bucket, key) = (deletion.bucket.name.as_str(), deletion.key);
-    if !is_path_like(inner, bucket).await? {
-        return Ok(true);
-    }
-    let is_folder = key.ends_with('/');
-    if deletion.version.is_some_and(|id| id != NULL_VERSION) {
-        // Without versioning, no such version exists, but the store would ignore the ID.
-        return match versioning_state::read(inner, bucket).await {
-            Err(StoreError::Denied) => {
-                Ok(!is_folder && deletion.bucket.versioning != Versioning::Never)
-            }
-            state => Ok(state? != Versioning::Never),
-        };
-    }
-    let directory = format!("{}/", key.strip_suffix('/').unwrap_or(key));
-    if is_folder && folder_object(inner, bucket, key).await?.is_none() {
-        return Ok(false);
-    }
-    // With versioning, the store applies the deletion of a non-empty `a/b/` to `b/`.
-    if is_folder
-        && key.trim_end_matches('/').contains('/')
-        && may_have_versions(inner, bucket).await?
-        && has_entries(inner, bucket, key).await?
-    {
-        return Err(invalid(OCCUPIED_FOLDER));
-    }
-    if deletion.version.is_some() || !may_have_versions(inner, bucket).await? {
-        if is_folder {
-            return Ok(true);
-        }
-        // An empty directory must stay too. SeaweedFS removes it after a delay, even if an object
-        // has taken its name by then.
-        let stored = inner.client.stat(&Target::new(bucket, &directory)).await?;
-        if stored.is_none() {
-            return Ok(true);
-        }
-        let target = Target::new(bucket, key).with_version(deletion.version);
-        let headers = inner.client.stat(&target).await?;
-        return Ok(headers.is_some_and(|headers| !is_directory(&headers)));
-    }
-    // The store writes a delete marker, and also removes the null version unless versioning is
-    // enabled.
-    check_reserved_name(inner, deletion.bucket, key).await?;
-    check_ancestors(inner, deletion.bucket, key, &deletion.marker).await?;
-    let has_folder = is_folder || folder_object(inner, bucket, &directory).await?.is_some();
-    if has_folder && is_folder == versioning_state::creates_versions(inner, bucket).await? {
-        return Err(invalid(VERSIONED_FOLDER));
-    }
-    Ok(true)
 }
 
 /// Fails if the store would lose the object `a` by turning it into the directory of `a/b`. `unique`
@@ -396,6 +335,6 @@ pub(in crate::store::remote) async fn check_read(
     Ok(())
 }
 
-fn invalid(message: &str) -> StoreError {
+pub(super) fn invalid(message: &str) -> StoreError {
     StoreError::Client(Error::new(Code::InvalidRequest, message))
 }
