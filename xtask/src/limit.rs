@@ -71,13 +71,18 @@ pub(crate) fn end(process: u32) {
 #[cfg(test)]
 mod tests {
     use std::process::Command;
+    use std::sync::Mutex;
     use std::time::{Duration, Instant};
 
     use super::until;
     use crate::run::{OVERDUE, run_and_keep};
 
+    /// The deadline is global, and `cargo test` runs tests in one process.
+    static SERIAL: Mutex<()> = Mutex::new(());
+
     #[test]
     fn a_command_that_hangs_is_ended_with_all_that_it_started() {
+        let _serial = SERIAL.lock();
         let stop = Instant::now() + Duration::from_millis(200);
         let mut command = Command::new("sh");
         // The inner shell keeps the pipe open: as long as it lives, its output is waited for.
@@ -90,6 +95,7 @@ mod tests {
 
     #[test]
     fn a_command_in_time_is_left_alone() {
+        let _serial = SERIAL.lock();
         let stop = Instant::now() + Duration::from_secs(60);
         let outcome = until(stop, || run_and_keep(Command::new("echo").arg("done")));
         assert_eq!(outcome, Ok(("done\n".to_owned(), true)));
