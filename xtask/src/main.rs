@@ -47,7 +47,7 @@ cargo xtask release [--profiled]
                             the binary as it is shipped, run where there is nothing else; its size, and its memory at rest;
                             a profiled one was compiled for what servers do, which takes two whole builds
 cargo xtask package [BINARY]
-                            a package for Debian, installed and tried in a folder of its own; of the shipped binary, or of BINARY
+                            a package for Debian, installed and tried in a folder of its own; of the profiled binary, or of BINARY
 cargo xtask conform SUITE   policy (two evaluators), or clients against a server: cli, boto3, javascript, encryption-sdk,
                             recipes; table (every operation, state and kind of key), vectors, programs; or all but these three
 cargo xtask campaign NAME [--minutes N] [--seed N]

@@ -7,15 +7,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Outcome;
+use crate::bench::build_profiled;
 use crate::conform::python_programs;
 use crate::run::{output, root, run, target};
-use crate::server::{LIBRARY, build, build_tools, empty, library_of};
+use crate::server::{LIBRARY, build_tools, empty, library_of};
 use crate::tools;
 
-/// Builds the binary that is shipped, and a package of it.
+/// Builds the profile-guided binary, and a package of it.
 pub(crate) fn package() -> Outcome<()> {
-    build()?;
-    package_binary(&target()?.join("release").join("strongroom"))
+    package_binary(&build_profiled()?)
 }
 
 /// Makes a package of a binary that was built, such as a profiled one, and holds it to what users do with it.

@@ -18,7 +18,7 @@ use crate::sim;
 use crate::tools;
 
 /// After this time nothing goes on.
-const MINUTES_MAX: u64 = 180;
+const MINUTES_MAX: u64 = 210;
 
 /// Tests that try only a sample of their cases unless `STRONGROOM_EXHAUSTIVE` is set.
 const SAMPLED_TESTS: &[&str] = &[
@@ -39,7 +39,7 @@ const PARTS: &[Part] = &[
     },
     Part {
         name: "package",
-        minutes_max: Some(10),
+        minutes_max: Some(60),
         run: || package::package().map(|()| Proof::default()),
     },
     Part {

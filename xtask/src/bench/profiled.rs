@@ -12,8 +12,8 @@ use super::load::{CPU, Load, RATE};
 use super::openbao;
 use super::symmetric::{self, of_base, side_by_side};
 use crate::Outcome;
-use crate::run::{build_with_flags, output, run, target};
-use crate::server::{building, empty};
+use crate::run::{build_with_flags, cargo, output, run, target};
+use crate::server::{SERVER, building, empty};
 
 const CONNECTIONS: [u64; 2] = [16, 64];
 /// What the build that counts is asked: an operation, by how many, for how many seconds. What is called most weighs most.
@@ -68,7 +68,11 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let counting = format!("-Cprofile-generate={}/%c%p", counts.display());
     let relocated = "-Cllvm-args=-runtime-counter-relocation";
     let counting = [counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER];
-    let counter = build_in(&folder.join("counting"), &counting, &mut building(&[]))?;
+    // Instrumentation keeps unused functions of `nix`, whose versioned symbols the static C library lacks.
+    let mut dynamic = cargo();
+    dynamic.args(["build", "--release", "--locked", "--package", SERVER]);
+    dynamic.args(["--bin", "strongroom"]);
+    let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
     work(&counter, &folder)?;
     merge(&counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
