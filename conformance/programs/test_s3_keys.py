@@ -6,9 +6,12 @@
 import contextlib
 import os
 import random
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 from botocore.exceptions import ClientError
@@ -54,7 +57,6 @@ class Bucket:
         # The version IDs of each key, oldest first.
         self.versions: dict[str, list[str]] = {}
         self.used = ["a"]
-        self.deleted: set[str] = set()
         self.s3.create_bucket(Bucket=self.name)
 
     def new_key(self) -> str:
@@ -64,8 +66,7 @@ class Bucket:
         name = "".join(self.random.choices(PIECES, k=self.random.randint(1, 3)))
         keys = [name, name, parent + name, parent + name, other + name, f"{other.rstrip('/')}/{name}"]
         keys += [f"{name}/a", f"{other}/", parent.rstrip("/") or name, other]
-        # SeaweedFS can lose an object that takes the name of a folder object that was just deleted.
-        self.used.append(self.random.choice([it for it in keys if f"{it}/" not in self.deleted]))
+        self.used.append(self.random.choice(keys))
         return self.used[-1]
 
     def near_key(self) -> str:
@@ -96,7 +97,6 @@ class Bucket:
             self.written(key, body, self.s3.put_object(Bucket=self.name, Key=key, Body=body))
 
     def delete(self, key: str) -> None:
-        self.deleted.add(key)
         with self.unless_refused():
             self.written(key, None, self.s3.delete_object(Bucket=self.name, Key=key))
 
@@ -128,6 +128,9 @@ class Bucket:
             self.delete(key)
         for s3 in filter(None, [self.store, self.s3]):
             s3.put_bucket_versioning(Bucket=self.name, VersioningConfiguration={"Status": "Enabled"})
+
+    def suspend_versioning(self) -> None:
+        self.s3.put_bucket_versioning(Bucket=self.name, VersioningConfiguration={"Status": "Suspended"})
 
     def check_object(self, key: str) -> None:
         if key not in self.objects:
@@ -182,6 +185,10 @@ class Bucket:
             entries = len(model(items, prefix, delimiter, marker, skips_prefix=False))
             size = self.random.choice([1, 2, 3, 15, 40, 1000]) + entries // 20
             self.check_listing(operation, items, min(size, 1000), prefix=prefix, delimiter=delimiter, marker=marker)
+
+
+def is_top_folder(key: str) -> bool:
+    return key.find("/") == len(key) - 1
 
 
 def model(items: list[Item], prefix: str, delimiter: str, marker: str, skips_prefix: bool) -> list[Item]:
@@ -240,7 +247,8 @@ def test_a_change_affects_only_its_key(clients: dict[str, Client], store: str, i
     for key in bucket.used:
         bucket.check_object(key)
     bucket.check_listing("list_object_versions", bucket.items("list_object_versions"), 1000)
-    for key, version in reversed(bucket.items("list_object_versions")):
+    # With versioning, SeaweedFS needs `b/` deleted before `a/b/`, and the keys below `a/b/` too.
+    for key, version in sorted(reversed(bucket.items("list_object_versions")), key=lambda it: not is_top_folder(it[0])):
         refused(bucket.s3.delete_bucket, 409, "BucketNotEmpty", Bucket=bucket.name)
         bucket.s3.delete_object(Bucket=bucket.name, Key=key, VersionId=version)
     bucket.s3.delete_bucket(Bucket=bucket.name)
@@ -329,36 +337,75 @@ def test_deleting_a_nested_folder_object_spares_its_namesake(clients: dict[str, 
     null = {"Bucket": bucket.name, "VersionId": "null"}
     refused(bucket.s3.delete_object, 400, "InvalidRequest", **null, Key="a/b/")
     bucket.check_listing("list_objects_v2", [(key, "") for key in keys], 10)
-    for key in ("a/b/c", "a/b/"):
+    bucket.s3.delete_object(**null, Key="a/b/c")
+    refused(bucket.s3.delete_object, 400, "InvalidRequest", **null, Key="a/b/")
+    for key in ("b/", "a/b/"):
         bucket.s3.delete_object(**null, Key=key)
-    bucket.check_listing("list_objects_v2", [("b/", "")], 10)
+    bucket.check_listing("list_objects_v2", [], 10)
 
 
-def test_deleting_a_folder_object_twice_while_suspended_spares_its_namesake(clients: dict[str, Client]) -> None:
+def test_a_folder_object_is_deleted_while_versioning_is_suspended(clients: dict[str, Client]) -> None:
     bucket = Bucket(clients, "seaweedfs", "suspended", 0)
-    for key in ("a/b/", "b/"):
-        bucket.put(key)
+    bucket.put("a/b/")
     bucket.enable_versioning()
-    bucket.s3.put_bucket_versioning(Bucket=bucket.name, VersioningConfiguration={"Status": "Suspended"})
+    bucket.suspend_versioning()
     for _ in range(2):
         bucket.s3.delete_object(Bucket=bucket.name, Key="a/b/")
-        bucket.check_listing("list_objects_v2", [("b/", "")], 10)
+        bucket.check_listing("list_object_versions", [], 10)
 
 
-@pytest.mark.parametrize("hidden", ["marker", ".uploads/x"])
-def test_a_folder_object_with_hidden_entries_spares_its_namesake(clients: dict[str, Client], hidden: str) -> None:
-    bucket = Bucket(clients, "seaweedfs", "hidden", len(hidden))
-    for key in ("a/b/", "b/"):
+@pytest.mark.parametrize("other", ["b/", "b/c", "c"])
+@pytest.mark.parametrize("hidden", [".uploads/x", "x.versions/y"])
+def test_hidden_entries_keep_a_nested_folder_object(clients: dict[str, Client], hidden: str, other: str) -> None:
+    bucket = Bucket(clients, "seaweedfs", f"hidden-{len(hidden)}", len(other))
+    for key in ("a/b/", other):
         bucket.put(key)
-    # Release 0.1.0 forwarded both kinds of request.
-    if hidden != "marker":
-        clients["store"].put_object(Bucket=bucket.name, Key=f"a/b/{hidden}", Body=b"x")
+    clients["store"].put_object(Bucket=bucket.name, Key=f"a/b/{hidden}", Body=b"x")
     bucket.enable_versioning()
-    if hidden == "marker":
-        clients["store"].delete_object(Bucket=bucket.name, Key="a/b/")
-    with bucket.unless_refused():
-        bucket.s3.delete_object(Bucket=bucket.name, Key="a/b/", VersionId="null")
-    bucket.check_listing("list_objects_v2", [("b/", "")], 10, prefix="b")
+    refused(bucket.s3.delete_object, 400, "InvalidRequest", Bucket=bucket.name, Key="a/b/", VersionId="null")
+    bucket.check_listing("list_objects_v2", [("a/b/", ""), (other, "")], 10)
+
+
+def test_versioning_that_only_the_store_knows_of_protects_versions(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "stale", 0)
+    bucket.put("a", 5)
+    clients["store"].put_bucket_versioning(Bucket=bucket.name, VersioningConfiguration={"Status": "Enabled"})
+    bucket.s3.delete_object(Bucket=bucket.name, Key="a")
+    for key in ("a/b", "c.versions"):
+        refused(bucket.s3.put_object, 400, "InvalidRequest", Bucket=bucket.name, Key=key)
+
+
+@pytest.mark.parametrize("removal", ["folder", "key", "bucket"])
+def test_the_name_of_a_directory_is_refused_until_its_removal(clients: dict[str, Client], removal: str) -> None:
+    bucket = Bucket(clients, "seaweedfs", f"removed-{removal}", 0)
+    for key in ["a/", "a/b"] if removal == "folder" else ["a/b"]:
+        bucket.put(key)
+    if removal == "key":
+        bucket.enable_versioning()
+        bucket.suspend_versioning()
+    bucket.s3.delete_object(Bucket=bucket.name, Key="a/b", VersionId="null")
+    if removal == "bucket":
+        bucket.s3.delete_bucket(Bucket=bucket.name)
+        bucket.s3.create_bucket(Bucket=bucket.name)
+    else:
+        bucket.s3.delete_object(Bucket=bucket.name, Key="a/" if removal == "folder" else "a")
+    refused(bucket.s3.put_object, 400, "InvalidRequest", Bucket=bucket.name, Key="a")
+
+
+def test_a_copy_keeps_its_locks_when_the_client_disconnects(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "disconnect", 0)
+    bucket.put("large", 32 << 20)
+    source = f"{bucket.name}/large"
+    copy = {"Bucket": bucket.name, "Key": "a/b", "CopySource": source}
+    url = urlsplit(bucket.s3.generate_presigned_url("copy_object", copy))
+    with contextlib.closing(HTTPConnection(url.netloc)) as connection:
+        connection.request("PUT", f"{url.path}?{url.query}", headers={"x-amz-copy-source": source})
+        time.sleep(0.1)
+    bucket.put("a", 5)
+    # A second copy takes as long as the first, which has therefore ended afterwards.
+    bucket.s3.copy_object(**copy | {"Key": "other"})
+    keys = [it["Key"] for it in bucket.s3.list_objects_v2(Bucket=bucket.name, Prefix="a")["Contents"]]
+    assert keys == ["a" if "a" in bucket.objects else "a/b"]
 
 
 @pytest.mark.parametrize("store", STORES)

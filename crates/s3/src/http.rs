@@ -205,7 +205,7 @@ impl Connection {
     async fn serve<S: AsyncRead + AsyncWrite + Unpin>(mut self, stream: S) {
         let (shared, peer) = (&self.shared, self.peer);
         let respond = service_fn(move |request| async move {
-            Ok::<_, std::convert::Infallible>(respond(shared, request, peer).await)
+            Ok::<_, std::convert::Infallible>(respond_to_completion(shared, request, peer).await)
         });
         let stream = TokioIo::new(WriteTimeout::new(stream, WRITE_TIMEOUT));
         let mut connection = pin!(
@@ -225,6 +225,27 @@ impl Connection {
         // `serve` bounds this wait with `SHUTDOWN_TIMEOUT`.
         let _ = connection.await;
     }
+}
+
+/// Runs a change in a task of its own, because hyper drops the future when the client disconnects.
+/// That would release the change's locks while the store is still applying it.
+async fn respond_to_completion(
+    shared: &Arc<Shared>,
+    request: Request<Incoming>,
+    peer: Option<Peer>,
+) -> Response<PermitBody> {
+    let (shared, is_safe) = (Arc::clone(shared), request.method().is_safe());
+    let response = async move { respond(&shared, request, peer).await };
+    if is_safe {
+        return response.await;
+    }
+    tokio::spawn(response).await.unwrap_or_else(|_| {
+        let reply = reply::error(&Code::InternalError.into(), "", &Ids::default());
+        reply.map(|body| PermitBody {
+            body,
+            _permit: None,
+        })
+    })
 }
 
 async fn respond(

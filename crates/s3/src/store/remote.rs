@@ -35,7 +35,7 @@ use strongroom_client::{Credentials, Endpoint, Trusted};
 use tokio::task::JoinSet;
 
 use self::client::Client;
-use self::path_like::{PathLocks, key_names};
+use self::path_like::{EmptiedDirectories, PathLocks, key_names};
 pub use self::target::Target;
 use super::{
     Binding, Completion, DeleteRequest, DeleteResult, ListOptions, ListedObject, ListedVersion,
@@ -86,6 +86,7 @@ struct Inner {
     /// Bucket and key locks, by path. The lock order is key, `path_locks`, bucket, binding.
     locks: Locks,
     path_locks: PathLocks,
+    emptied: EmptiedDirectories,
     /// Whether the store treats keys as file paths, once that is known.
     is_path_like: OnceLock<bool>,
 }
@@ -108,6 +109,7 @@ impl Remote {
             buckets: Cache::new(BUCKETS_MAX),
             locks: Locks::default(),
             path_locks: PathLocks::default(),
+            emptied: EmptiedDirectories::default(),
             is_path_like: OnceLock::new(),
         })))
     }

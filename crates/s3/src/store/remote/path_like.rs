@@ -3,6 +3,7 @@
 
 pub(super) mod deletion;
 mod directory;
+mod emptied;
 pub(super) mod key_names;
 mod locks;
 mod uploads;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use http::StatusCode;
 
 pub(super) use self::directory::versions_directory;
+pub(super) use self::emptied::EmptiedDirectories;
 pub(super) use self::locks::{PathGuard, PathLocks};
 pub(super) use self::uploads::Uploads;
 pub(super) use self::walk::Walk;

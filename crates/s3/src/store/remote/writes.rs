@@ -60,9 +60,10 @@ pub(super) async fn prepare(
 ) -> Result<Guard, StoreError> {
     key_names::check_reserved_name(inner, new_object.bucket, new_object.key).await?;
     let guard = lock(inner, new_object.bucket, new_object.key).await?;
+    key_names::check_pending_removal(inner, &new_object.bucket.name, new_object.key).await?;
     key_names::check_ancestors(
         inner,
-        new_object.bucket,
+        &new_object.bucket.name,
         new_object.key,
         &new_object.version,
     )
@@ -259,10 +260,11 @@ pub(super) async fn delete(
         version: deletion.version.map(str::to_owned),
         is_marker: false,
     };
-    let sent_version = match path_like::deletion::plan(inner, &deletion).await? {
+    let plan = path_like::deletion::plan(inner, &deletion).await?;
+    let sent_version = match plan {
         Plan::Skip => return deletion.condition.check(None).map(|()| absent),
         Plan::Forward => deletion.version,
-        Plan::DeleteNullVersion => Some(NULL_VERSION),
+        Plan::DeleteVersionedFolder => Some(NULL_VERSION),
     };
     let target = Target::new(&deletion.bucket.name, deletion.key).with_version(sent_version);
     if let Some(version) = deletion.version {
@@ -282,11 +284,17 @@ pub(super) async fn delete(
         is_absent: false,
         etag,
     })?;
-    let (headers, _) = match inner
+    let response = inner
         .client
         .send(Method::DELETE, &target, headers, empty_body())
-        .await
+        .await;
+    path_like::deletion::record_emptied(inner, &deletion);
+    if matches!(plan, Plan::DeleteVersionedFolder)
+        && matches!(response, Ok(_) | Err(StoreError::Failed(_)))
     {
+        path_like::deletion::confirm_folder(inner, &deletion).await?;
+    }
+    let (headers, _) = match response {
         Err(StoreError::NoSuchObject) => return deletion.condition.check(None).map(|()| absent),
         response => response?.document().await?,
     };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use strongroom_aws::s3::admission::Versioning;
 
-use super::directory::{folder_object, has_entries};
+use super::directory::{folder_object, has_entries, versions_directory};
 use super::is_path_like;
 use super::key_names::{check_ancestors, check_reserved_name, invalid};
 use crate::store::remote::response::is_directory;
@@ -17,6 +17,10 @@ const VERSIONED_FOLDER: &str = "The backing store keeps no versions of a key tha
     slash. Delete that key with the version ID 'null'.";
 const OCCUPIED_FOLDER: &str = "The backing store cannot delete this folder object while keys or \
     versions are below it, or were recently. Delete those first, and wait a minute.";
+const NAMESAKE: &str = "With versioning, the backing store cannot delete a nested folder object \
+    while a top-level folder object has the same name. Delete that one first.";
+const SHADOWED_FOLDER: &str = "While versioning is suspended, the backing store cannot delete this \
+    key, because a folder object has the same name. Delete the key's versions by their IDs.";
 
 /// What to send to the store for a deletion.
 pub(in crate::store::remote) enum Plan {
@@ -24,8 +28,9 @@ pub(in crate::store::remote) enum Plan {
     Skip,
     /// The request as the client made it.
     Forward,
-    /// The request with the version ID `null`, so that the store writes no delete marker.
-    DeleteNullVersion,
+    /// The request with the version ID `null`, so that the store writes no delete marker. Check the
+    /// result with [`confirm_folder`].
+    DeleteVersionedFolder,
 }
 
 impl Plan {
@@ -62,6 +67,38 @@ pub(in crate::store::remote) async fn plan(
     }
 }
 
+/// Returns `b` for the folder object `a/b/`. With versioning, SeaweedFS applies the deletion of
+/// `a/b/` to `b/` if the directory has entries, even ones that no listing shows.
+pub(super) fn namesake(key: &str) -> Option<&str> {
+    let (_, name) = key.strip_suffix('/')?.rsplit_once('/')?;
+    Some(name)
+}
+
+/// Fails if a folder object has survived its deletion, which hidden entries cause.
+pub(in crate::store::remote) async fn confirm_folder(
+    inner: &Inner,
+    deletion: &DeleteRequest<'_>,
+) -> Result<(), StoreError> {
+    match folder_object(inner, &deletion.bucket.name, deletion.key).await? {
+        Some(_) => Err(invalid(OCCUPIED_FOLDER)),
+        None => Ok(()),
+    }
+}
+
+/// Notes the directories that the store may remove after this deletion.
+pub(in crate::store::remote) fn record_emptied(inner: &Inner, deletion: &DeleteRequest<'_>) {
+    if inner.is_path_like.get() == Some(&false) {
+        return;
+    }
+    let key = deletion.key.strip_suffix('/').unwrap_or(deletion.key);
+    let path = match deletion.version.filter(|id| *id != NULL_VERSION) {
+        Some(id) => format!("{}/{id}", versions_directory(key)),
+        None => key.to_owned(),
+    };
+    let now = inner.clock.monotonic();
+    inner.emptied.record(&deletion.bucket.name, &path, now);
+}
+
 async fn plan_folder(
     inner: &Arc<Inner>,
     deletion: &DeleteRequest<'_>,
@@ -74,15 +111,22 @@ async fn plan_folder(
     if versioning == Some(Versioning::Never) {
         return Ok(Plan::Forward);
     }
-    // With versioning, the store applies the deletion of a non-empty `a/b/` to `b/`.
-    if key.trim_end_matches('/').contains('/') && has_entries(inner, bucket, key).await? {
-        return Err(invalid(OCCUPIED_FOLDER));
+    if let Some(name) = namesake(key) {
+        if has_entries(inner, bucket, key).await? {
+            return Err(invalid(OCCUPIED_FOLDER));
+        }
+        if folder_object(inner, bucket, &format!("{name}/"))
+            .await?
+            .is_some()
+        {
+            return Err(invalid(NAMESAKE));
+        }
     }
     if deletion.version.is_none() && creates_versions(inner, bucket, versioning).await? {
         return Err(invalid(VERSIONED_FOLDER));
     }
     // A delete marker would be an entry of the directory, and would not hide the folder object.
-    Ok(Plan::DeleteNullVersion)
+    Ok(Plan::DeleteVersionedFolder)
 }
 
 async fn plan_file(
@@ -108,11 +152,11 @@ async fn plan_file(
     // The store writes a delete marker, and also removes the null version unless versioning is
     // enabled.
     check_reserved_name(inner, deletion.bucket, key).await?;
-    check_ancestors(inner, deletion.bucket, key, &deletion.marker).await?;
+    check_ancestors(inner, bucket, key, &deletion.marker).await?;
     if folder_object(inner, bucket, &directory).await?.is_some()
         && !creates_versions(inner, bucket, versioning).await?
     {
-        return Err(invalid(VERSIONED_FOLDER));
+        return Err(invalid(SHADOWED_FOLDER));
     }
     Ok(Plan::Forward)
 }

@@ -397,7 +397,7 @@ pub(super) async fn folder_object(
     Ok(rows.into_iter().find(|row| row.key == directory))
 }
 
-/// Returns whether a directory has entries, including delete markers and emptied directories.
+/// Returns whether a directory has entries that a listing shows. It can have hidden ones too.
 pub(super) async fn has_entries(
     inner: &Inner,
     bucket: &str,
@@ -407,17 +407,8 @@ pub(super) async fn has_entries(
     let versions = listing_target(bucket, directory, WINDOW_MIN).with("versions", "");
     for (kind, target) in [(Kind::Objects, objects), (Kind::Versions, versions)] {
         let (Rows { rows, prefixes }, _) = query::fetch(inner, kind, &target).await?;
-        let is_folder_object = |row: &Row| {
-            row.key == directory && !row.is_marker && ["", NULL_VERSION].contains(&row.id.as_str())
-        };
-        if !rows.iter().all(is_folder_object) || prefixes.iter().any(|key| key != directory) {
-            return Ok(true);
-        }
-    }
-    // No listing shows these directories.
-    for hidden in [".uploads", VERSIONS_SUFFIX] {
-        let target = Target::new(bucket, &format!("{directory}{hidden}/"));
-        if inner.client.stat(&target).await?.is_some() {
+        let mut keys = rows.iter().map(|row| &row.key).chain(&prefixes);
+        if keys.any(|key| key != directory) {
             return Ok(true);
         }
     }

@@ -15,7 +15,7 @@ use crate::store::remote::cleanup::{Cleanup, STAGED_PREFIX};
 use crate::store::remote::errors::{failed, from_response};
 use crate::store::remote::response::is_directory;
 use crate::store::remote::target::Target;
-use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX};
+use crate::store::remote::{BINDING_KEY, Inner, OWN_PREFIX, versioning_state};
 use crate::store::{NULL_VERSION, StoreError};
 
 const ALIASED: &str = "The backing store treats this key as another one. Use a key without \
@@ -76,24 +76,49 @@ pub(in crate::store::remote) async fn check_reserved_name(
     bucket: &Bucket,
     key: &str,
 ) -> Result<(), StoreError> {
-    let has_versions = bucket.versioning != Versioning::Never;
-    let message = if key == ".uploads"
-        || OWN_PREFIX.strip_suffix('/') == Some(key)
-        || is_hidden(key)
-        || has_versions && key.ends_with(".versions")
-        || has_versions && key.split('/').any(|name| name.starts_with(".uploads"))
-    {
-        "The backing store reserves this name for its own data. Use another key."
-    } else if has_versions && !key.chars().all(is_xml_character) {
-        "The backing store cannot list the versions of a key with control characters. \
-         Use another key."
-    } else {
+    const RESERVED: &str =
+        "The backing store reserves this name for its own data. Use another key.";
+    const CONTROL: &str = "The backing store cannot list the versions of a key with control \
+        characters. Use another key.";
+    let (message, needs_versioning) =
+        if key == ".uploads" || OWN_PREFIX.strip_suffix('/') == Some(key) || is_hidden(key) {
+            (RESERVED, false)
+        } else if key.ends_with(".versions")
+            || key.split('/').any(|name| name.starts_with(".uploads"))
+        {
+            (RESERVED, true)
+        } else if !key.chars().all(is_xml_character) {
+            (CONTROL, true)
+        } else {
+            return Ok(());
+        };
+    if !is_path_like(inner, &bucket.name).await? {
         return Ok(());
-    };
-    match is_path_like(inner, &bucket.name).await? {
-        true => Err(invalid(message)),
-        false => Ok(()),
     }
+    if needs_versioning && bucket.versioning == Versioning::Never {
+        // Versioning can have begun since the request was admitted, or only in the store.
+        match versioning_state::read(inner, &bucket.name).await {
+            Ok(Versioning::Never) | Err(StoreError::Denied) => return Ok(()),
+            state => state?,
+        };
+    }
+    Err(invalid(message))
+}
+
+/// Fails if the store may remove an object at `key`, taking it for an emptied directory.
+pub(in crate::store::remote) async fn check_pending_removal(
+    inner: &Arc<Inner>,
+    bucket: &str,
+    key: &str,
+) -> Result<(), StoreError> {
+    // A version is stored under another name.
+    if inner.emptied.contains(bucket, key, inner.clock.monotonic())
+        && is_path_like(inner, bucket).await?
+        && !versioning_state::creates_versions(inner, bucket).await?
+    {
+        return Err(invalid(DIRECTORY));
+    }
+    Ok(())
 }
 
 /// XML 1.0, "Characters". SeaweedFS replaces all others, and does not URL-encode version listings.
@@ -129,29 +154,24 @@ pub(in crate::store::remote) async fn check_folder_write(
 /// names the temporary objects of a probe.
 pub(in crate::store::remote) async fn check_ancestors(
     inner: &Arc<Inner>,
-    bucket: &Bucket,
+    bucket: &str,
     mut key: &str,
     unique: &str,
 ) -> Result<(), StoreError> {
-    let name = bucket.name.as_str();
-    if !key.contains('/') || !is_path_like(inner, name).await? {
+    if !key.contains('/') || !is_path_like(inner, bucket).await? {
         return Ok(());
     }
     while let Some((ancestor, _)) = key.rsplit_once('/') {
         key = ancestor;
-        if bucket.versioning == Versioning::Never {
-            if !exists(inner, name, ancestor).await? {
-                continue;
-            }
-            if !may_have_versions(inner, name).await? {
-                return require_nesting(inner, name, unique).await;
-            }
-        }
-        // Only the null version is a file with the key's name, and a probe cannot create one.
-        let null = Target::new(name, ancestor).with_version(Some(NULL_VERSION));
+        // Only the null version is a file with the key's name, even behind a delete marker.
+        let null = Target::new(bucket, ancestor).with_version(Some(NULL_VERSION));
         let headers = inner.client.stat(&null).await?;
         if headers.is_some_and(|headers| !is_directory(&headers)) {
-            return Err(invalid(NESTED));
+            // With versioning, a probe cannot create a null version.
+            return match may_have_versions(inner, bucket).await? {
+                true => Err(invalid(NESTED)),
+                false => require_nesting(inner, bucket, unique).await,
+            };
         }
     }
     Ok(())

@@ -1,8 +1,11 @@
 //! Serializes writes whose keys share a file name in a path-like store, where `a`, `a/` and the
 //! directory of `a/b` are one entry.
 
+use std::collections::BTreeSet;
+
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
+use super::deletion::namesake;
 use crate::locks::Locks;
 
 /// Locks on the files and directories of a path-like store.
@@ -10,24 +13,31 @@ use crate::locks::Locks;
 pub(in crate::store::remote) struct PathLocks(Locks);
 
 /// Excludes writes to an entry, to its ancestors and to everything below it.
+#[derive(Default)]
 pub(in crate::store::remote) struct PathGuard {
-    _ancestors: Vec<OwnedRwLockReadGuard<()>>,
-    _entry: OwnedRwLockWriteGuard<()>,
+    shared: Vec<OwnedRwLockReadGuard<()>>,
+    exclusive: Option<OwnedRwLockWriteGuard<()>>,
 }
 
 impl PathLocks {
-    /// Locks the entry of `key`. Siblings do not exclude each other.
+    /// Locks the entry of `key`, and the [`namesake`] of a folder object. Siblings do not exclude
+    /// each other.
     pub(in crate::store::remote) async fn lock(&self, bucket: &str, key: &str) -> PathGuard {
-        let key = key.strip_suffix('/').unwrap_or(key);
-        let mut ancestors = Vec::new();
-        // Every caller locks from the root downwards, which rules out deadlocks.
-        for (end, _) in key.match_indices('/') {
-            let ancestor = key.get(..end).unwrap_or_default();
-            ancestors.push(self.0.shared(&format!("{bucket}/{ancestor}")).await);
+        let entry = key.strip_suffix('/').unwrap_or(key);
+        let ancestors = entry.match_indices('/');
+        let mut paths: BTreeSet<_> = ancestors.filter_map(|(end, _)| entry.get(..end)).collect();
+        paths.insert(entry);
+        paths.extend(namesake(key));
+        let mut guard = PathGuard::default();
+        // Every caller locks in sorted order, which rules out deadlocks.
+        for path in paths {
+            let name = format!("{bucket}/{path}");
+            if path == entry {
+                guard.exclusive = Some(self.0.exclusive(&name).await);
+            } else {
+                guard.shared.push(self.0.shared(&name).await);
+            }
         }
-        PathGuard {
-            _ancestors: ancestors,
-            _entry: self.0.exclusive(&format!("{bucket}/{key}")).await,
-        }
+        guard
     }
 }
