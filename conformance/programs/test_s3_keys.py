@@ -392,6 +392,16 @@ def test_the_name_of_a_directory_is_refused_until_its_removal(clients: dict[str,
     refused(bucket.s3.put_object, 400, "InvalidRequest", Bucket=bucket.name, Key="a")
 
 
+def test_deleting_a_missing_key_leaves_its_parent_writable(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "missing", 0)
+    bucket.put("a", 5)
+    for key in ("a/b", "b/c/d"):
+        bucket.s3.delete_object(Bucket=bucket.name, Key=key)
+    for key in ("a", "b"):
+        bucket.s3.put_object(Bucket=bucket.name, Key=key, Body=b"new")
+        assert read(bucket.s3, bucket.name, key) == b"new"
+
+
 def test_a_copy_keeps_its_locks_when_the_client_disconnects(clients: dict[str, Client]) -> None:
     bucket = Bucket(clients, "seaweedfs", "disconnect", 0)
     bucket.put("large", 32 << 20)

@@ -284,11 +284,10 @@ pub(super) async fn delete(
         is_absent: false,
         etag,
     })?;
-    let response = inner
+    let request = inner
         .client
-        .send(Method::DELETE, &target, headers, empty_body())
-        .await;
-    path_like::deletion::record_emptied(inner, &deletion);
+        .send(Method::DELETE, &target, headers, empty_body());
+    let response = path_like::deletion::track_directories(inner, &deletion, request).await;
     if matches!(plan, Plan::DeleteVersionedFolder)
         && matches!(response, Ok(_) | Err(StoreError::Failed(_)))
     {

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use strongroom_aws::s3::Code;
 use strongroom_aws::s3::admission::Versioning;
 
 use super::directory::{folder_object, has_entries, versions_directory};
@@ -85,18 +86,37 @@ pub(in crate::store::remote) async fn confirm_folder(
     }
 }
 
-/// Notes the directories that the store may remove after this deletion.
-pub(in crate::store::remote) fn record_emptied(inner: &Inner, deletion: &DeleteRequest<'_>) {
-    if inner.is_path_like.get() == Some(&false) {
-        return;
-    }
+/// Awaits `request`, the DELETE, and notes the directories that the store may remove after it.
+pub(in crate::store::remote) async fn track_directories<T>(
+    inner: &Inner,
+    deletion: &DeleteRequest<'_>,
+    request: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let bucket = &deletion.bucket.name;
     let key = deletion.key.strip_suffix('/').unwrap_or(deletion.key);
+    let Some((parent, _)) = key.rsplit_once('/') else {
+        return request.await;
+    };
+    let parent = Target::new(bucket, &format!("{parent}/"));
+    if !is_path_like(inner, bucket).await?
+        || !inner
+            .client
+            .stat(&parent)
+            .await?
+            .is_some_and(|it| is_directory(&it))
+    {
+        return request.await;
+    }
+    if !inner.emptied.has_room(bucket, inner.clock.monotonic()) {
+        return Err(StoreError::Client(Code::SlowDown.into()));
+    }
+    let result = request.await;
     let path = match deletion.version.filter(|id| *id != NULL_VERSION) {
         Some(id) => format!("{}/{id}", versions_directory(key)),
         None => key.to_owned(),
     };
-    let now = inner.clock.monotonic();
-    inner.emptied.record(&deletion.bucket.name, &path, now);
+    inner.emptied.record(bucket, &path, inner.clock.monotonic());
+    result
 }
 
 async fn plan_folder(

@@ -13,8 +13,8 @@ use strongroom_base::Instant;
 
 /// How long a directory can stay queued. Its removal queues its own parent.
 const REMOVAL_DELAY: Duration = Duration::from_secs(20);
-/// Further directories are not tracked until others expire.
-const DIRECTORIES_MAX: usize = 1_000_000;
+/// The number of tracked directories of one bucket from which deletions must wait.
+const DIRECTORIES_MAX: usize = 100_000;
 
 /// The directories above this gateway's recent deletions.
 #[derive(Default)]
@@ -25,45 +25,51 @@ pub(in crate::store::remote) struct EmptiedDirectories {
 
 #[derive(Default)]
 struct State {
-    /// Deadlines by the hash of bucket and path, so that long keys take no more memory.
-    deadlines: HashMap<u64, Duration>,
+    /// Each bucket's deadlines by the hash of the path, so that long keys take no more memory.
+    buckets: HashMap<String, HashMap<u64, Duration>>,
     next_sweep: Duration,
 }
 
 impl EmptiedDirectories {
+    /// Returns whether another deletion in `bucket` may begin.
+    pub(super) fn has_room(&self, bucket: &str, now: Instant) -> bool {
+        let state = self.state(now);
+        let deadlines = state.buckets.get(bucket);
+        deadlines.is_none_or(|deadlines| deadlines.len() < DIRECTORIES_MAX)
+    }
+
     /// Records that the file or directory at `path` was deleted.
-    pub(in crate::store::remote) fn record(&self, bucket: &str, mut path: &str, now: Instant) {
-        let mut state = self.state();
-        if now.0 >= state.next_sweep {
-            state.deadlines.retain(|_, deadline| *deadline > now.0);
-            state.next_sweep = now.0.saturating_add(REMOVAL_DELAY);
-        }
+    pub(super) fn record(&self, bucket: &str, mut path: &str, now: Instant) {
+        let mut state = self.state(now);
+        let deadlines = state.buckets.entry(bucket.to_owned()).or_default();
         let mut deadline = now.0;
-        while let Some((parent, _)) = path.rsplit_once('/')
-            && state.deadlines.len() < DIRECTORIES_MAX
-        {
+        while let Some((parent, _)) = path.rsplit_once('/') {
             path = parent;
             deadline = deadline.saturating_add(REMOVAL_DELAY);
-            let hash = self.hasher.hash_one((bucket, parent));
-            let recorded = state.deadlines.entry(hash).or_default();
+            let recorded = deadlines.entry(self.hasher.hash_one(parent)).or_default();
             *recorded = deadline.max(*recorded);
         }
     }
 
     /// Returns whether the store may still remove whatever is named `path`.
-    pub(in crate::store::remote) fn contains(
-        &self,
-        bucket: &str,
-        path: &str,
-        now: Instant,
-    ) -> bool {
-        let hash = self.hasher.hash_one((bucket, path));
-        let deadline = self.state().deadlines.get(&hash).copied();
-        deadline.is_some_and(|deadline| deadline > now.0)
+    pub(super) fn contains(&self, bucket: &str, path: &str, now: Instant) -> bool {
+        let state = self.state(now);
+        let deadlines = state.buckets.get(bucket);
+        let deadline = deadlines.and_then(|deadlines| deadlines.get(&self.hasher.hash_one(path)));
+        deadline.is_some_and(|deadline| *deadline > now.0)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Locks the state, and periodically removes expired entries.
+    fn state(&self, now: Instant) -> MutexGuard<'_, State> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        if now.0 >= state.next_sweep {
+            state.buckets.retain(|_, deadlines| {
+                deadlines.retain(|_, deadline| *deadline > now.0);
+                !deadlines.is_empty()
+            });
+            state.next_sweep = now.0.saturating_add(REMOVAL_DELAY);
+        }
+        state
     }
 }
 
@@ -71,21 +77,36 @@ impl EmptiedDirectories {
 mod tests {
     use super::*;
 
+    fn at(seconds: u64) -> Instant {
+        Instant(Duration::from_secs(seconds))
+    }
+
     #[test]
     fn each_level_expires_one_delay_after_the_level_below() {
-        let at = |seconds| Instant(Duration::from_secs(seconds));
         let emptied = EmptiedDirectories::default();
         emptied.record("orders", "a/b/c", at(100));
         for (bucket, path, seconds, expected) in [
+            ("other", "a", 100, false),
             ("orders", "a/b/c", 100, false),
             ("orders", "a/b", 119, true),
             ("orders", "a/b", 120, false),
             ("orders", "a", 139, true),
             ("orders", "a", 140, false),
-            ("other", "a", 100, false),
         ] {
             let found = emptied.contains(bucket, path, at(seconds));
             assert_eq!(found, expected, "{bucket}/{path} at {seconds}");
         }
+    }
+
+    #[test]
+    fn a_full_bucket_forgets_nothing_and_affects_no_other() {
+        let emptied = EmptiedDirectories::default();
+        for number in 0..=DIRECTORIES_MAX {
+            emptied.record("orders", &format!("{number}/a"), at(0));
+        }
+        assert!(emptied.contains("orders", &DIRECTORIES_MAX.to_string(), at(0)));
+        assert!(!emptied.has_room("orders", at(0)));
+        assert!(emptied.has_room("other", at(0)));
+        assert!(emptied.has_room("orders", at(20)));
     }
 }

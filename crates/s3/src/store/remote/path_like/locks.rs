@@ -2,6 +2,7 @@
 //! directory of `a/b` are one entry.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
 
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
@@ -10,7 +11,11 @@ use crate::locks::Locks;
 
 /// Locks on the files and directories of a path-like store.
 #[derive(Default)]
-pub(in crate::store::remote) struct PathLocks(Locks);
+pub(in crate::store::remote) struct PathLocks {
+    /// Locks are named by a keyed hash, so that deep keys take little memory.
+    hasher: RandomState,
+    locks: Locks,
+}
 
 /// Excludes writes to an entry, to its ancestors and to everything below it.
 #[derive(Default)]
@@ -31,11 +36,11 @@ impl PathLocks {
         let mut guard = PathGuard::default();
         // Every caller locks in sorted order, which rules out deadlocks.
         for path in paths {
-            let name = format!("{bucket}/{path}");
+            let name = self.hasher.hash_one((bucket, path)).to_string();
             if path == entry {
-                guard.exclusive = Some(self.0.exclusive(&name).await);
+                guard.exclusive = Some(self.locks.exclusive(&name).await);
             } else {
-                guard.shared.push(self.0.shared(&name).await);
+                guard.shared.push(self.locks.shared(&name).await);
             }
         }
         guard
