@@ -27,7 +27,8 @@ pub const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The most entries a scan returns; a larger limit is cut to this.
 pub const SCAN_ENTRIES_MAX: usize = 1000;
 
-/// Why the store did not do what it was asked. A commit answered with any of these changed nothing.
+/// Why the store did not do what it was asked. A commit answered with any of these changed nothing,
+/// except for [`StoreError::Uncertain`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreError {
     /// The disk is full, or has less than the reserve left.
@@ -42,6 +43,12 @@ pub enum StoreError {
     Closed,
     /// The anchor made no statement of what the store would be.
     Unanchored,
+    /// Another node makes the changes, or none does.
+    NotLeader,
+    /// The shared store is out of space.
+    SharedFull,
+    /// The shared store did not answer. The commit may have taken effect, or may still do so.
+    Uncertain,
 }
 
 impl std::fmt::Display for StoreError {
@@ -53,6 +60,9 @@ impl std::fmt::Display for StoreError {
             Self::TooLarge => "too large for the store",
             Self::Closed => "the store is closed",
             Self::Unanchored => "the key process does not vouch for the store",
+            Self::NotLeader => "no leader accepted the change; see `strongroom status --all`",
+            Self::SharedFull => "etcd is full; compact and defragment it, or raise its quota",
+            Self::Uncertain => "the change was not confirmed; check whether it took effect",
         })
     }
 }
@@ -266,6 +276,9 @@ impl Health {
     };
 }
 
+/// Keys with their new entries, or with `None` if they become absent. Reading may block.
+pub type Overwrites = Box<dyn Iterator<Item = Result<(Vec<u8>, Option<Entry>), StoreError>> + Send>;
+
 /// Where bytes are kept. Reads block for microseconds; commits are awaited.
 pub trait Engine: Send + Sync {
     /// What the last commit left under `key`.
@@ -278,6 +291,17 @@ pub trait Engine: Send + Sync {
     /// Starts a commit. When its future yields `Committed`, the changes are durable and every
     /// later read sees them.
     fn commit(&self, commit: Commit) -> Pending;
+
+    /// As [`Engine::commit`]. An engine with copies on other nodes gives them the result of `note`.
+    fn commit_with_note(&self, commit: Commit, _note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.commit(commit)
+    }
+
+    /// Replaces any number of rows in one atomic step, whatever their versions. An error among
+    /// `rows` undoes all of it. An engine that cannot be the copy of a shared store refuses.
+    fn overwrite(&self, _rows: Overwrites) -> Pending {
+        Pending::ready(Err(StoreError::Closed))
+    }
 
     /// What the engine can still promise.
     fn health(&self) -> Health;

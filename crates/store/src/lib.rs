@@ -6,6 +6,7 @@ mod backup;
 mod engine;
 mod folder;
 mod memory;
+pub mod replica;
 mod sealed;
 mod shared;
 mod sqlite;
@@ -16,7 +17,7 @@ pub use backup::{
 };
 pub use engine::{
     COMMIT_READS_MAX, COMMIT_WRITES_MAX, Change, Commit, Engine, Entry, Expect, Health,
-    KEY_BYTES_MAX, Outcome, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, SCAN_ENTRIES_MAX,
+    KEY_BYTES_MAX, Outcome, Page, Pending, Overwrites, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, SCAN_ENTRIES_MAX,
     StoreError, VALUE_BYTES_MAX, Write,
 };
 pub use folder::{
@@ -29,7 +30,7 @@ pub use sealed::{
     StoreKeys, Table, Transaction,
 };
 pub use shared::{
-    Feed, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit, SharedError,
+    Feed, MemoryShared, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit, SharedError,
     SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
 };
 pub use sqlite::{

@@ -9,7 +9,7 @@ use strongroom_base::Secret;
 
 use crate::anchor::{Anchor, Identity, Measured, Root, Rooted, Statement};
 use crate::engine::{
-    Change, Commit, Engine, Entry, Health, Outcome, Page, Pending, SCAN_ENTRIES_MAX, StoreError,
+    Change, Commit, Engine, Entry, Health, Outcome, Overwrites, Page, Pending, SCAN_ENTRIES_MAX, StoreError,
     Write,
 };
 
@@ -68,6 +68,11 @@ impl Engine for Memory {
     fn commit(&self, commit: Commit) -> Pending {
         let checked = commit.check_limits();
         Pending::ready(checked.and_then(|()| self.state().open()?.apply(commit)))
+    }
+
+    fn overwrite(&self, rows: Overwrites) -> Pending {
+        let rows = rows.collect::<Result<_, _>>();
+        Pending::ready(rows.and_then(|rows| self.state().open()?.replace(rows)))
     }
 
     fn health(&self) -> Health {
@@ -141,6 +146,10 @@ impl State {
         }
         let changes = commit.writes.into_iter().map(next_entry);
         let changes = changes.collect::<Result<BTreeMap<_, _>, _>>()?;
+        self.replace(changes)
+    }
+
+    fn replace(&mut self, changes: BTreeMap<Vec<u8>, Option<Entry>>) -> Result<Outcome, StoreError> {
         let stated = self.advance(&changes)?;
         self.sequence += 1;
         for (key, entry) in changes {

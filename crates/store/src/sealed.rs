@@ -118,6 +118,12 @@ pub enum Table {
     HsmBackups = 54,
     /// Content of backups, part -> what HSMs kept.
     HsmBackupParts = 55,
+    /// Nothing -> the last commit of the shared store that this copy holds.
+    Head = 60,
+    /// Nothing -> the terms of the shared store's leaders.
+    Terms = 61,
+    /// Nothing -> the nodes that share the store.
+    Nodes = 62,
 }
 
 /// What a record is stored under, in clear.
@@ -195,6 +201,7 @@ pub struct EachPage {
 pub struct Transaction {
     reads: Vec<(Name, Expect)>,
     writes: Vec<(Name, Expect, Option<Vec<u8>>)>,
+    scanned_deletes: Vec<(Cursor, Expect)>,
 }
 
 impl Transaction {
@@ -218,6 +225,12 @@ impl Transaction {
     /// Removes what is expected under `name`.
     pub fn delete(mut self, name: Name, expect: Expect) -> Self {
         self.writes.push((name, expect, None));
+        self
+    }
+
+    /// Removes the record that [`SealedStore::scan_each`] returned at `place`.
+    pub fn delete_scanned(mut self, place: Cursor, expect: Expect) -> Self {
+        self.scanned_deletes.push((place, expect));
         self
     }
 }
@@ -300,6 +313,11 @@ impl SealedStore {
         }
     }
 
+    /// Starts a commit that [`SealedStore::seal_transaction`] made, see [`Engine::commit_with_note`].
+    pub fn commit_with_note(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.engine.commit_with_note(commit, note)
+    }
+
     /// Deletes all records but those of the tables `kept`, in as many commits as it takes, after every commit that was started
     /// before. Whoever calls sees to it that no other is started meanwhile: it would be [`StoreError::Busy`], or stay.
     pub async fn clear(&self, kept: &[Table]) -> Result<(), StoreError> {
@@ -367,7 +385,8 @@ impl SealedStore {
         Ok(key)
     }
 
-    fn seal_transaction(&self, transaction: Transaction) -> Result<Commit, StoreError> {
+    /// Returns `transaction` as the engine sees it.
+    pub fn seal_transaction(&self, transaction: Transaction) -> Result<Commit, StoreError> {
         let mut commit = Commit::default();
         for (name, expect) in transaction.reads {
             commit.reads.push((self.store_key(&name)?, expect));
@@ -384,10 +403,18 @@ impl SealedStore {
                 change,
             });
         }
+        for (Cursor(key), expect) in transaction.scanned_deletes {
+            let change = Change::Delete;
+            commit.writes.push(Write {
+                key,
+                expect,
+                change,
+            });
+        }
         Ok(commit)
     }
 
-    fn seal(&self, key: &[u8], expect: Expect, record: &[u8]) -> Result<Vec<u8>, StoreError> {
+    pub(crate) fn seal(&self, key: &[u8], expect: Expect, record: &[u8]) -> Result<Vec<u8>, StoreError> {
         let version = expect.next_version().ok_or(StoreError::TooLarge)?;
         if record.len() > RECORD_BYTES_MAX {
             return Err(StoreError::TooLarge);
@@ -395,7 +422,7 @@ impl SealedStore {
         Ok(self.seal_bytes(LABEL, &associated_data(key, version), record))
     }
 
-    fn open(&self, key: &[u8], version: u64, value: &[u8]) -> Result<Record, StoreError> {
+    pub(crate) fn open(&self, key: &[u8], version: u64, value: &[u8]) -> Result<Record, StoreError> {
         let bytes = self.open_bytes(LABEL, &associated_data(key, version), value)?;
         Ok(Record { version, bytes })
     }

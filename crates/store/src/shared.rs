@@ -1,8 +1,12 @@
 //! The contract of a store that several nodes share, such as etcd. It keeps bytes and orders
 //! transactions. Nothing that it returns is trusted: `Replica` authenticates all of it.
 
+mod memory;
+
 use std::fmt;
 use std::pin::Pin;
+
+pub use memory::MemoryShared;
 
 /// The most writes in one transaction.
 pub const SHARED_WRITES_MAX: usize = 512;

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::anchor::{Anchor, Measured, Root, Rooted, Statement};
 use crate::engine::{
-    Commit, Engine, Entry, Health, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, StoreError,
+    Commit, Engine, Entry, Health, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, StoreError,
 };
 use crate::folder::{Folder, Lock};
 
@@ -327,6 +327,13 @@ impl Engine for Sqlite {
         }
         let size = commit.size();
         self.pending(Task::Commit(commit), size)
+    }
+
+    fn overwrite(&self, rows: Overwrites) -> Pending {
+        match self.list() {
+            Ok(()) => self.pending(Task::Overwrite(rows), 0),
+            Err(error) => Pending::ready(Err(error)),
+        }
     }
 
     fn health(&self) -> Health {

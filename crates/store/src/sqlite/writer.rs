@@ -1,6 +1,8 @@
 //! The writer thread: gathers waiting commits into one transaction, and answers them when it is on
 //! disk. Must never answer before, nor go on after a write whose outcome is unknown.
 
+mod overwrite;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::atomic::Ordering;
@@ -13,7 +15,7 @@ use rusqlite::{Connection, Error, OptionalExtension, params};
 use tokio::sync::oneshot;
 
 use crate::anchor::{Anchor, Identity, Statement};
-use crate::engine::{Change, Commit, Expect, Outcome, StoreError, Write};
+use crate::engine::{Change, Commit, Expect, Outcome, Overwrites, StoreError, Write};
 
 use super::failure::{self, Failure};
 use super::keys::{KeyHash, Known};
@@ -45,6 +47,7 @@ pub(super) enum Task {
         statement: Statement,
     },
     Restate,
+    Overwrite(Overwrites),
 }
 
 /// A task that waits.
@@ -147,6 +150,7 @@ impl Writer {
                     answer(first.reply, self.fasten(anchor, statement));
                 }
                 Task::Restate => answer(first.reply, self.restate()),
+                Task::Overwrite(rows) => answer(first.reply, self.overwrite(rows)),
             }
             self.look_after_log();
         }
@@ -476,6 +480,11 @@ impl Transaction<'_> {
         if self.totals.sequence == before {
             return Ok((outcomes, None));
         }
+        Ok((outcomes, self.state(anchorage)?))
+    }
+
+    /// Writes the totals, and the anchor's statement of the changed store.
+    fn state(&self, anchorage: &Anchorage) -> Result<Option<Stated>, Failure> {
         let rows = self.changed.values();
         let rows = rows.map(|row| (row.before, row.after));
         let stated = anchorage.advance(|rooted| rooted.moved(rows));
@@ -485,7 +494,7 @@ impl Transaction<'_> {
             None => Ok(()),
         });
         wrote.map_err(|error| failure::of_transaction(&error))?;
-        Ok((outcomes, stated))
+        Ok(stated)
     }
 
     fn apply(&mut self, commit: &Commit) -> Result<Outcome, Failure> {

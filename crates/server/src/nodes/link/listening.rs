@@ -1,0 +1,139 @@
+//! Answers other nodes. Each message is authorized against the present roster, so a removal also
+//! applies to connections that are already open.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, Response, StatusCode};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::server::conn::http2;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use super::{PING_INTERVAL, PING_TIMEOUT, read};
+use crate::nodes::membership::Enroll;
+use crate::nodes::peers::Compare;
+use crate::nodes::{MemberState, Message, NodeId, Nodes};
+
+/// The most handshakes at a time. One more cancels the oldest, so that idle connections of
+/// strangers cannot keep nodes out.
+const HANDSHAKES_MAX: usize = 128;
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The most authenticated connections. Each node needs one.
+const CONNECTIONS_MAX: usize = 256;
+/// The most messages in flight on one connection: more than the calls that a node admits.
+const STREAMS_MAX: u32 = 65_536;
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Accepts connections until it is dropped, which closes them.
+pub(in crate::nodes) async fn serve(nodes: Arc<Nodes>) {
+    if let Err(error) = accept_all(&nodes).await {
+        tracing::error!(%error, "the node link cannot listen");
+    }
+}
+
+async fn accept_all(nodes: &Arc<Nodes>) -> io::Result<()> {
+    let listener = nodes.options.listener.try_clone()?;
+    listener.set_nonblocking(true)?;
+    let listener = TcpListener::from_std(listener)?;
+    let view = nodes.view.subscribe();
+    let is_pinned = move |key: &[u8]| view.borrow().roster.with_key(key).is_some();
+    let acceptor = nodes.keys.own.acceptor(Box::new(is_pinned))?;
+    let (mut handshakes, mut connections) = (JoinSet::new(), JoinSet::new());
+    let mut oldest_first = VecDeque::<AbortHandle>::new();
+    loop {
+        tokio::select! {
+            accepted = listener.accept() => {
+                let Ok((stream, _)) = accepted else {
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    continue;
+                };
+                oldest_first.push_back(handshakes.spawn(handshake(acceptor.clone(), stream)));
+                if oldest_first.len() > HANDSHAKES_MAX && let Some(oldest) = oldest_first.pop_front() {
+                    oldest.abort();
+                }
+            }
+            Some(shaken) = handshakes.join_next() => {
+                if let Ok(Some(stream)) = shaken && connections.len() < CONNECTIONS_MAX {
+                    connections.spawn(converse(Arc::clone(nodes), stream));
+                }
+            }
+            Some(_) = connections.join_next() => {}
+        }
+    }
+}
+
+async fn handshake(acceptor: TlsAcceptor, stream: TcpStream) -> Option<TlsStream<TcpStream>> {
+    stream.set_nodelay(true).ok()?;
+    let accepted = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
+    accepted.ok()?.ok()
+}
+
+async fn converse(nodes: Arc<Nodes>, stream: TlsStream<TcpStream>) {
+    let keys = stream.get_ref().1.peer_certificates();
+    let Some(key) = keys.and_then(<[_]>::first).map(|key| key.to_vec()) else {
+        return;
+    };
+    let respond = service_fn(move |request: Request<Incoming>| {
+        let sender = authorize(&nodes, &key, kind(&request));
+        let nodes = Arc::clone(&nodes);
+        async move {
+            let mut response = Response::new(Full::default());
+            match answer(nodes, sender, request).await {
+                Ok(reply) => *response.body_mut() = Full::new(reply),
+                Err(status) => *response.status_mut() = status,
+            }
+            Ok::<_, Infallible>(response)
+        }
+    });
+    // The peer notices a failed connection, and opens another.
+    let _served = http2::Builder::new(TokioExecutor::new())
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .max_concurrent_streams(STREAMS_MAX)
+        .serve_connection(TokioIo::new(stream), respond)
+        .await;
+}
+
+fn kind(request: &Request<Incoming>) -> &str {
+    request.uri().path().trim_start_matches('/')
+}
+
+/// Returns the node with `key`, if it may send a message of this kind.
+fn authorize(nodes: &Nodes, key: &[u8], kind: &str) -> Option<NodeId> {
+    let roster = nodes.roster();
+    let member = roster.with_key(key)?;
+    let is_allowed = match member.state {
+        MemberState::Present | MemberState::Absent | MemberState::Left => true,
+        MemberState::Invited => kind == Enroll::KIND,
+        // The reply tells a removed node that etcd is hiding commits from it.
+        MemberState::Removed | MemberState::Retired => kind == Compare::KIND,
+    };
+    is_allowed.then_some(member.id)
+}
+
+async fn answer(
+    nodes: Arc<Nodes>,
+    sender: Option<NodeId>,
+    request: Request<Incoming>,
+) -> Result<Bytes, StatusCode> {
+    let sender = sender.ok_or(StatusCode::FORBIDDEN)?;
+    let kind = kind(&request).to_owned();
+    let body = read(request.into_body()).await;
+    let body = body.ok_or(StatusCode::BAD_REQUEST)?;
+    let running = nodes.options.handlers.start(&kind, sender, &body);
+    drop(nodes);
+    let reply = running.ok_or(StatusCode::NOT_FOUND)?.await;
+    Ok(reply.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?.into())
+}

@@ -1,0 +1,361 @@
+//! One node's copy of a shared store. Reads are local. The leader commits to the shared store
+//! first, and every node applies the commits in order. Nothing enters the copy unless an
+//! authenticated head vouches for it and continues the copy's history.
+
+mod fault;
+mod following;
+mod head;
+mod layout;
+mod leading;
+mod reloading;
+mod terms;
+pub mod transfer;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use strongroom_base::{Random, Secret};
+use tokio::sync::{Notify, mpsc, watch};
+
+pub use fault::Fault;
+pub use head::Position;
+pub use terms::Relation;
+
+use crate::anchor::{Anchor, Measured, Statement};
+use crate::engine::{Commit, Engine, Entry, Health, Page, Pending, QUEUE_COMMITS_MAX, StoreError};
+use crate::sealed::{SealedStore, StoreKeys, Table};
+use crate::shared::{Revision, SharedRow, SharedStore};
+use head::Head;
+use leading::Proposal;
+use terms::Terms;
+
+/// The number of a node. No two nodes of one history ever have the same.
+pub type NodeId = u32;
+
+/// Tells one use of a shared store from all others, also from those of the same domain.
+pub type HistoryId = [u8; 16];
+
+/// What a replica is made of.
+pub struct ReplicaParts {
+    /// The local copy, already anchored. Only the replica may change it.
+    pub copy: Arc<dyn Engine>,
+    /// The shared store.
+    pub shared: Arc<dyn SharedStore>,
+    /// The history that the shared store must hold.
+    pub history: HistoryId,
+    /// This node.
+    pub node: NodeId,
+    /// The keys of the records.
+    pub keys: StoreKeys,
+    /// The key under which the copy was measured.
+    pub root_key: Secret<[u8; 32]>,
+    /// The source of salts and term identifiers.
+    pub random: Arc<dyn Random>,
+}
+
+/// A change of the copy.
+pub struct Applied<'a> {
+    /// The new position.
+    pub position: Position,
+    /// The notes of its commits, or `None` if anything may have changed.
+    pub notes: Option<&'a [Vec<u8>]>,
+    /// The numbers of the tables that it wrote, or `None` if any may have changed.
+    pub tables: Option<&'a [u8]>,
+    /// Whether this node committed it within a running term.
+    pub is_own: bool,
+}
+
+impl Applied<'_> {
+    /// Returns whether `table` may have changed.
+    pub fn touches(&self, table: Table) -> bool {
+        self.tables.is_none_or(|it| it.contains(&(table as u8)))
+    }
+}
+
+/// Called after each change of the copy, before [`Replica::progress`] shows it.
+pub type Observer = Box<dyn Fn(&Applied<'_>) + Send + Sync>;
+
+/// How far a copy is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Its last commit.
+    pub position: Position,
+    /// The node that made that commit.
+    pub leader: Option<NodeId>,
+    /// Whether this node accepts commits.
+    pub is_leading: bool,
+}
+
+/// The state of the shared store at a moment after the call began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Confirmation {
+    /// Its last commit.
+    pub position: Position,
+    /// Its revision.
+    pub revision: Revision,
+    /// Changes with each [`Replica::pulse`], and is zero after [`Replica::hand_over`]. It is not
+    /// authenticated, so it may only decide when to attempt a takeover.
+    pub pulse: Revision,
+}
+
+/// One node's copy of a shared store. It works only while [`Replica::run`] does.
+pub struct Replica {
+    copy: Arc<dyn Engine>,
+    shared: Arc<dyn SharedStore>,
+    records: SealedStore,
+    history: HistoryId,
+    node: NodeId,
+    root_key: Secret<[u8; 32]>,
+    random: Arc<dyn Random>,
+    /// Held from the decision to change the copy until `progress` shows the change.
+    writing: tokio::sync::Mutex<()>,
+    held: Mutex<Held>,
+    progress: watch::Sender<Progress>,
+    index: AtomicU64,
+    /// The highest index that the shared store has confirmed.
+    confirmed: watch::Sender<u64>,
+    /// Why the copy last failed to follow, until it follows again.
+    lag: Mutex<Option<Fault>>,
+    proposals: mpsc::Sender<Proposal>,
+    queue: Mutex<Option<mpsc::Receiver<Proposal>>>,
+    observer: std::sync::OnceLock<Observer>,
+}
+
+/// What the copy holds of the history.
+#[derive(Default)]
+struct Held {
+    head: Option<Arc<Head>>,
+    /// The revision that wrote `head`, if known.
+    revision: Option<Revision>,
+    terms: Terms,
+}
+
+impl Replica {
+    /// Opens the copy. If it holds nothing of this history, it is loaded from the shared store.
+    pub fn open(parts: ReplicaParts) -> Result<Self, StoreError> {
+        let random = Arc::clone(&parts.random);
+        let (proposals, queue) = mpsc::channel(QUEUE_COMMITS_MAX);
+        let replica = Self {
+            records: SealedStore::new(Arc::clone(&parts.copy), &parts.keys, random),
+            copy: parts.copy,
+            shared: parts.shared,
+            history: parts.history,
+            node: parts.node,
+            root_key: parts.root_key,
+            random: parts.random,
+            writing: tokio::sync::Mutex::default(),
+            held: Mutex::default(),
+            progress: watch::Sender::default(),
+            index: AtomicU64::new(0),
+            confirmed: watch::Sender::default(),
+            lag: Mutex::default(),
+            proposals,
+            queue: Mutex::new(Some(queue)),
+            observer: std::sync::OnceLock::new(),
+        };
+        let stored = replica.copy.get(layout::COPY_HEAD)?;
+        // The anchor covers this row, so one that does not open belongs to an earlier history.
+        if let Some(Ok(head)) = stored.map(|entry| replica.open_head(&entry.value)) {
+            locked(&replica.held).terms = replica.read_terms()?;
+            replica.publish(head, None);
+        }
+        Ok(replica)
+    }
+
+    /// Commits proposals and follows the shared store until it is dropped. Runs once.
+    pub async fn run(&self, observer: Observer) {
+        let queue = locked(&self.queue).take();
+        if let (Some(queue), Ok(())) = (queue, self.observer.set(observer)) {
+            tokio::join!(self.commit_proposals(queue), self.follow());
+        }
+    }
+
+    /// Returns a view of the records of the copy. Do not commit through it.
+    pub fn records(&self) -> &SealedStore {
+        &self.records
+    }
+
+    /// Returns how far the copy is.
+    pub fn progress(&self) -> Progress {
+        *self.progress.borrow()
+    }
+
+    /// Returns the index of [`Replica::progress`], without a lock.
+    pub fn index(&self) -> u64 {
+        self.index.load(Ordering::Acquire)
+    }
+
+    /// Follows [`Replica::progress`].
+    pub fn subscribe(&self) -> watch::Receiver<Progress> {
+        self.progress.subscribe()
+    }
+
+    /// Returns why the copy does not follow the shared store, if it does not.
+    pub fn lag(&self) -> Option<Fault> {
+        locked(&self.lag).clone()
+    }
+
+    /// Waits until any change of the copy that is under way has been observed.
+    pub async fn quiesce(&self) {
+        drop(self.writing.lock().await);
+    }
+
+    /// Returns how `position` relates to the history of the copy.
+    pub fn relation_to(&self, position: Position) -> Relation {
+        let held = locked(&self.held);
+        let own = held.head.as_ref().map(|head| head.position);
+        held.terms.relate(own.unwrap_or_default(), position)
+    }
+
+    /// Reads the head of the shared store, and checks that it is neither older than the copy nor
+    /// from another history.
+    pub async fn confirm(&self) -> Result<Confirmation, Fault> {
+        let before = self.progress().position;
+        let page = self.shared.confirm(&[layout::HEAD, layout::PULSE]).await?;
+        let find = |key: &[u8]| page.rows.iter().find(|row| row.key == key);
+        let row = find(layout::HEAD).ok_or(Fault::Empty)?;
+        let position = self.open_head(&row.value)?.position;
+        self.check_continues(before, position)?;
+        self.note_revision(position, row);
+        self.confirmed.send_if_modified(|index| {
+            std::mem::replace(index, position.index.max(*index)) < position.index
+        });
+        Ok(Confirmation {
+            position,
+            revision: page.revision,
+            pulse: find(layout::PULSE).map_or(0, |pulse| pulse.revision),
+        })
+    }
+
+    /// Fails if the shared store was found at `found` after the copy had reached `before`.
+    fn check_continues(&self, before: Position, found: Position) -> Result<(), Fault> {
+        if self.relation_to(found) == Relation::Diverged {
+            return Err(Fault::Diverged);
+        }
+        if found.index < before.index {
+            return Err(Fault::RolledBack {
+                shared: found.index,
+                copy: before.index,
+            });
+        }
+        Ok(())
+    }
+
+    fn note_revision(&self, position: Position, row: &SharedRow) {
+        let mut held = locked(&self.held);
+        if held.head.as_ref().is_some_and(|it| it.position == position) {
+            held.revision = Some(row.revision);
+        }
+    }
+
+    fn open_head(&self, sealed: &[u8]) -> Result<Head, Fault> {
+        if sealed.starts_with(layout::MOVED) {
+            return Err(Fault::Moved);
+        }
+        Head::open(&self.records, &self.history, sealed)
+    }
+
+    fn read_terms(&self) -> Result<Terms, StoreError> {
+        let entry = self.copy.get(layout::TERMS)?;
+        Terms::open(&self.records, &entry.ok_or(StoreError::Damaged)?)
+    }
+
+    /// Writes one verified commit to the copy. The caller holds `writing`.
+    async fn apply(
+        &self,
+        mut rows: Vec<(Vec<u8>, Option<Entry>)>,
+        (head, sealed): (Head, Vec<u8>),
+        revision: Revision,
+    ) -> Result<(), StoreError> {
+        let mut tables: Vec<u8> = rows.iter().filter_map(|it| it.0.first().copied()).collect();
+        tables.dedup();
+        rows.push(layout::head_row(&head, sealed));
+        let rows = Box::new(rows.into_iter().map(Ok));
+        self.copy.overwrite(rows).await?;
+        self.announce(head, revision, Some(&tables))
+    }
+
+    /// Tells the observer, and then everyone else, that the copy has reached `head`.
+    fn announce(
+        &self,
+        head: Head,
+        revision: Revision,
+        tables: Option<&[u8]>,
+    ) -> Result<(), StoreError> {
+        let before = self.progress();
+        let is_same_term = before.position.term == head.position.term;
+        let terms = match is_same_term {
+            true => None,
+            false => Some(self.read_terms()?),
+        };
+        if let Some(observe) = self.observer.get() {
+            observe(&Applied {
+                position: head.position,
+                notes: tables.and(head.notes.as_deref()),
+                tables,
+                is_own: is_same_term && before.is_leading,
+            });
+        }
+        if let Some(terms) = terms {
+            let mut held = locked(&self.held);
+            // Together, so that `relation_to` never sees the terms of another head.
+            (held.terms, held.head) = (terms, Some(Arc::new(head.clone())));
+        }
+        self.publish(head, Some(revision));
+        Ok(())
+    }
+
+    fn publish(&self, head: Head, revision: Option<Revision>) {
+        let (position, leader) = (head.position, head.leader);
+        let mut held = locked(&self.held);
+        (held.head, held.revision) = (Some(Arc::new(head)), revision);
+        drop(held);
+        self.index.store(position.index, Ordering::Release);
+        self.progress.send_modify(|progress| {
+            progress.is_leading &= progress.position.term == position.term;
+            (progress.position, progress.leader) = (position, Some(leader));
+        });
+    }
+}
+
+impl Engine for Replica {
+    fn get(&self, key: &[u8]) -> Result<Option<Entry>, StoreError> {
+        self.copy.get(key)
+    }
+
+    fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Page, StoreError> {
+        self.copy.scan(prefix, after, limit)
+    }
+
+    fn commit(&self, commit: Commit) -> Pending {
+        self.propose(commit, None)
+    }
+
+    fn commit_with_note(&self, commit: Commit, note: &dyn Fn() -> Vec<u8>) -> Pending {
+        self.propose(commit, Some(note()))
+    }
+
+    fn health(&self) -> Health {
+        self.copy.health()
+    }
+
+    fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
+        self.copy.measure(key)
+    }
+
+    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.copy.fasten(anchor, statement)
+    }
+
+    fn alarm(&self) -> Arc<Notify> {
+        self.copy.alarm()
+    }
+
+    fn restate(&self) -> Pending {
+        self.copy.restate()
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

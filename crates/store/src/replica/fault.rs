@@ -1,0 +1,107 @@
+//! Why a copy cannot follow its shared store, with the remedy for each cause.
+
+use std::fmt;
+
+use crate::engine::StoreError;
+use crate::shared::SharedError;
+
+/// The remedy when etcd no longer holds the cluster's history.
+const START_OVER: &str = "check the etcd address; if the data is lost, stop all nodes and run \
+    `strongroom move --abandon-etcd --to etcd://…` with an unused prefix on the node with the \
+    highest index";
+
+/// Why a copy cannot follow its shared store. Nothing in the copy was changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The shared store failed.
+    Shared(SharedError),
+    /// The local copy failed.
+    Copy(StoreError),
+    /// The shared store has no head.
+    Empty,
+    /// Its head was not written by this cluster.
+    Foreign,
+    /// Its rows are not those that its head describes.
+    Altered,
+    /// Its head is older than the copy.
+    RolledBack {
+        /// The index of the shared store.
+        shared: u64,
+        /// The index of the copy.
+        copy: u64,
+    },
+    /// Its history does not contain the copy's last commit.
+    Diverged,
+    /// The copy is older than every term that the shared store remembers.
+    Outdated,
+    /// An operator has moved the store elsewhere.
+    Moved,
+    /// The head has a format that this version cannot read.
+    Newer,
+}
+
+impl Fault {
+    /// Returns whether the fault may pass without an operator.
+    pub fn is_transient(&self) -> bool {
+        use SharedError::{Compacted, Unavailable};
+        matches!(self, Self::Shared(Unavailable(_) | Compacted))
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Shared(error) => error.fmt(out),
+            Self::Copy(error) => write!(
+                out,
+                "this node's copy of the store cannot be updated: {error}; check its disk, or \
+                 remove the node and join it again"
+            ),
+            Self::Empty => write!(out, "etcd has no store under this prefix; {START_OVER}"),
+            Self::Foreign => write!(
+                out,
+                "the store under this prefix in etcd belongs to another cluster; {START_OVER}"
+            ),
+            Self::Altered => write!(
+                out,
+                "records in etcd were changed, added or removed by something other than a node; \
+                 {START_OVER}"
+            ),
+            Self::RolledBack { shared, copy } => write!(
+                out,
+                "etcd is at index {shared}, older than this node's copy at {copy}, as after \
+                 restoring a snapshot; {START_OVER}"
+            ),
+            Self::Diverged => write!(
+                out,
+                "etcd holds another history than this node's copy, as after restoring a snapshot; \
+                 {START_OVER}"
+            ),
+            Self::Outdated => out.write_str(
+                "the leader changed too often while this node was away to prove that etcd \
+                 continues its copy; remove the node and join it again",
+            ),
+            Self::Moved => out.write_str(
+                "the store was moved away from this prefix in etcd; stop this node, and join it \
+                 to the new cluster with an empty data folder",
+            ),
+            Self::Newer => out.write_str(
+                "a newer version of Strongroom wrote the store in etcd; upgrade this node",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for Fault {}
+
+impl From<SharedError> for Fault {
+    fn from(error: SharedError) -> Self {
+        Self::Shared(error)
+    }
+}
+
+impl From<StoreError> for Fault {
+    fn from(error: StoreError) -> Self {
+        Self::Copy(error)
+    }
+}

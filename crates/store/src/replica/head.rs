@@ -1,0 +1,145 @@
+//! The head: the one row that every commit rewrites. It is sealed, names its predecessor and
+//! covers all other rows, so the shared store can neither forge, reorder nor omit a commit.
+
+use minicbor::{Decode, Encode};
+use strongroom_crypto::digest::Sha256;
+
+use super::{Fault, HistoryId, NodeId};
+use crate::sealed::SealedStore;
+use crate::shared::{Revision, SharedWrite};
+
+const FORMAT: u8 = 1;
+const PURPOSE: &[u8] = b"strongroom head v1";
+
+/// Identifies a commit. The default precedes every commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Position {
+    /// Counts the commits of the history.
+    #[n(0)]
+    pub index: u64,
+    /// The random identifier of the leader's term. A term never proposes an index twice.
+    #[n(1)]
+    pub term: u64,
+}
+
+/// The state of the shared store after one transaction.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(super) struct Head {
+    #[n(0)]
+    pub(super) position: Position,
+    #[n(1)]
+    pub(super) previous: Position,
+    /// The revision that wrote the previous head: where a restarted node resumes the feed.
+    #[n(2)]
+    pub(super) previous_revision: Revision,
+    #[n(3)]
+    pub(super) leader: NodeId,
+    /// The root of all rows except the head.
+    #[cbor(n(4), with = "minicbor::bytes")]
+    pub(super) root: [u8; 32],
+    /// See [`digest`].
+    #[cbor(n(5), with = "minicbor::bytes")]
+    pub(super) writes: [u8; 32],
+    /// The notes of the transaction's commits, or `None` if one had none.
+    #[cbor(n(6), with = "notes", has_nil)]
+    pub(super) notes: Option<Vec<Vec<u8>>>,
+}
+
+impl Head {
+    /// Format (1) ‖ CBOR, sealed as a value of `history`.
+    pub(super) fn seal(&self, records: &SealedStore, history: &HistoryId) -> Vec<u8> {
+        records.seal_value(&[PURPOSE, history].concat(), &self.to_bytes())
+    }
+
+    pub(super) fn open(
+        records: &SealedStore,
+        history: &HistoryId,
+        sealed: &[u8],
+    ) -> Result<Self, Fault> {
+        let bytes = records.open_value(&[PURPOSE, history].concat(), sealed);
+        Self::from_bytes(&bytes.ok_or(Fault::Foreign)?)
+    }
+
+    fn to_bytes(&self) -> Vec<u8> {
+        let mut bytes = vec![FORMAT];
+        // Writing to memory cannot fail.
+        let _written = minicbor::encode(self, &mut bytes);
+        bytes
+    }
+
+    fn from_bytes(bytes: &[u8]) -> Result<Self, Fault> {
+        let body = bytes.strip_prefix(&[FORMAT]).ok_or(Fault::Newer)?;
+        minicbor::decode(body).map_err(|_| Fault::Newer)
+    }
+}
+
+/// Sorts `writes` by key, and returns the SHA-256 of their keys and values, each after its length.
+/// A deletion has the length 2^64 - 1.
+pub(super) fn digest(writes: &mut [SharedWrite]) -> [u8; 32] {
+    writes.sort_unstable();
+    let mut digest = Sha256::new();
+    for part in writes.iter().flat_map(|(key, to)| [Some(key), to.as_ref()]) {
+        let length = part.map_or(u64::MAX, |part| part.len() as u64);
+        digest.update(&length.to_be_bytes());
+        digest.update(part.map_or(&[], Vec::as_slice));
+    }
+    digest.finish()
+}
+
+/// Notes as an array of byte strings.
+mod notes {
+    use minicbor::bytes::{ByteSlice, ByteVec};
+    use minicbor::{Decoder, Encoder, decode, encode};
+
+    type Notes = Option<Vec<Vec<u8>>>;
+
+    pub(super) fn encode<C, W: encode::Write>(
+        notes: &Notes,
+        encoder: &mut Encoder<W>,
+        _: &mut C,
+    ) -> Result<(), encode::Error<W::Error>> {
+        let notes = notes.as_ref().map(|notes| {
+            let slices = notes.iter().map(|note| note.as_slice().into());
+            slices.collect::<Vec<&ByteSlice>>()
+        });
+        encoder.encode(notes)?.ok()
+    }
+
+    pub(super) fn decode<C>(decoder: &mut Decoder<'_>, _: &mut C) -> Result<Notes, decode::Error> {
+        let notes: Option<Vec<ByteVec>> = decoder.decode()?;
+        Ok(notes.map(|notes| notes.into_iter().map(Vec::from).collect()))
+    }
+
+    pub(super) fn is_nil(notes: &Notes) -> bool {
+        notes.is_none()
+    }
+
+    pub(super) fn nil() -> Option<Notes> {
+        Some(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strongroom_base::hex;
+
+    use super::*;
+
+    #[test]
+    fn a_head_has_fixed_bytes() {
+        let head = Head {
+            position: Position { index: 7, term: 9 },
+            previous: Position { index: 5, term: 8 },
+            previous_revision: 20,
+            leader: 2,
+            root: [0xaa; 32],
+            writes: [0xbb; 32],
+            notes: Some(vec![vec![1, 2]]),
+        };
+        let (root, writes) = ("aa".repeat(32), "bb".repeat(32));
+        let expected = format!("018782070982050814025820{root}5820{writes}81420102");
+        assert_eq!(hex::encode(&head.to_bytes()), expected);
+        assert_eq!(Head::from_bytes(&head.to_bytes()), Ok(head));
+        assert_eq!(Head::from_bytes(&[FORMAT + 1]), Err(Fault::Newer));
+    }
+}

@@ -1,0 +1,61 @@
+//! The keys of a shared store, and how rows are written there.
+
+use super::head::Head;
+use crate::engine::{Entry, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::sealed::Table;
+use crate::shared::SharedWrite;
+
+/// The sealed head, or [`MOVED`].
+pub(super) const HEAD: &[u8] = b"head";
+/// Rewritten by the leader to show that it runs.
+pub(super) const PULSE: &[u8] = b"pulse";
+/// Reserves the prefix for one history.
+pub(super) const CLAIM: &[u8] = b"claim";
+/// Precedes the number of a node whose invitation is unused.
+pub(super) const INVITATIONS: &[u8] = b"i/";
+/// Precedes the key of each row.
+pub(super) const ROWS: &[u8] = b"r/";
+/// The first key after all rows.
+pub(super) const ROWS_END: &[u8] = b"r0";
+/// Begins the value that replaces the head when the store is moved away.
+pub(super) const MOVED: &[u8] = b"moved";
+
+/// The key of the head in a copy.
+pub(super) const COPY_HEAD: &[u8] = &[Table::Head as u8];
+/// The key of the row that lists the terms.
+pub(super) const TERMS: &[u8] = &[Table::Terms as u8];
+
+/// The bytes that the shared store needs for a row beyond its key and value.
+pub(super) const ROW_OVERHEAD_BYTES: usize = ROWS.len() + size_of::<u64>();
+
+/// Returns the write of a row: version (8, big-endian) ‖ value.
+pub(super) fn encode(key: &[u8], entry: Option<(u64, &[u8])>) -> SharedWrite {
+    let value = entry.map(|(version, value)| [&version.to_be_bytes(), value].concat());
+    ([ROWS, key].concat(), value)
+}
+
+/// Reverses [`encode`]. Returns `None` for a write that no store can hold.
+pub(super) fn decode((key, value): &SharedWrite) -> Option<(Vec<u8>, Option<Entry>)> {
+    let key = key.strip_prefix(ROWS)?;
+    if key.len() > KEY_BYTES_MAX || key == COPY_HEAD {
+        return None;
+    }
+    let Some(value) = value else {
+        return Some((key.to_vec(), None));
+    };
+    let (version, value) = value.split_first_chunk()?;
+    let entry = Entry {
+        version: u64::from_be_bytes(*version),
+        value: value.to_vec(),
+    };
+    (value.len() <= VALUE_BYTES_MAX).then(|| (key.to_vec(), Some(entry)))
+}
+
+/// Returns the row in which a copy keeps its head.
+pub(super) fn head_row(head: &Head, sealed: Vec<u8>) -> (Vec<u8>, Option<Entry>) {
+    let entry = Entry {
+        version: head.position.index,
+        value: sealed,
+    };
+    (COPY_HEAD.to_vec(), Some(entry))
+}

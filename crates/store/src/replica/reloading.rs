@@ -1,0 +1,181 @@
+//! Brings a copy up to date when the feed cannot: compares all rows with the shared store, and
+//! writes the differences in one transaction that commits only if the head vouches for the result.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+
+use super::head::Head;
+use super::terms::{Relation, Terms};
+use super::{Fault, Replica, layout};
+use crate::anchor::{Identity, Root, Rooted};
+use crate::engine::{Engine, Entry, SCAN_ENTRIES_MAX, StoreError};
+use crate::shared::Revision;
+
+/// The rows that are requested at a time.
+const PAGE_ROWS: usize = 1000;
+
+type Difference = (Vec<u8>, Option<Entry>);
+
+/// Differences on their way to the copy's writer. `None` completes them.
+type Batch = Option<Vec<Difference>>;
+
+/// The rows of the copy in ascending order, read page by page.
+struct CopyRows<'c> {
+    copy: &'c dyn Engine,
+    page: VecDeque<(Vec<u8>, Entry)>,
+    after: Option<Vec<u8>>,
+    has_more: bool,
+}
+
+impl Replica {
+    /// Makes the copy equal to the shared store, and returns the revision that it then has.
+    pub(super) async fn reload(&self) -> Result<Revision, Fault> {
+        let before = self.progress().position;
+        let page = self.shared.confirm(&[layout::HEAD]).await?;
+        let row = page.rows.into_iter().next().ok_or(Fault::Empty)?;
+        let head = self.open_head(&row.value)?;
+        self.check_continues(before, head.position)?;
+        if head.position.index <= self.index() {
+            return Ok(page.revision);
+        }
+        let _writing = self.writing.lock().await;
+        if head.position.index <= self.index() {
+            return Ok(page.revision);
+        }
+        self.check_descends(&head, page.revision).await?;
+        let (batches, received) = mpsc::channel(2);
+        let copy = Arc::clone(&self.copy);
+        let rows = Box::new(until_complete(received));
+        let writing = tokio::task::spawn_blocking(move || copy.overwrite(rows).wait());
+        let compared = self.compare(&head, page.revision, &batches).await;
+        if compared.is_ok() {
+            // A writer that no longer receives reports its own error.
+            let head_row = layout::head_row(&head, row.value);
+            let _sent = batches.send(Some(vec![head_row])).await;
+            let _sent = batches.send(None).await;
+        }
+        drop(batches);
+        let written = writing.await.unwrap_or(Err(StoreError::Closed));
+        compared?;
+        written?;
+        self.announce(head, row.revision, None)?;
+        Ok(page.revision)
+    }
+
+    /// Fails unless `head` descends from the copy's last commit. The terms that this relies on are
+    /// only known to be those of `head` once the root has been compared.
+    async fn check_descends(&self, head: &Head, revision: Revision) -> Result<(), Fault> {
+        let (key, _) = layout::encode(layout::TERMS, None);
+        let until = [&key, &[0][..]].concat();
+        let page = self.shared.read(&key, &until, revision, 1).await?;
+        let row = page.rows.into_iter().next();
+        let row = row.and_then(|row| layout::decode(&(row.key, Some(row.value))));
+        let entry = row.and_then(|(_, entry)| entry).ok_or(Fault::Altered)?;
+        self.check_terms(head, &entry)
+    }
+
+    fn check_terms(&self, head: &Head, entry: &Entry) -> Result<(), Fault> {
+        let terms = Terms::open(&self.records, entry).map_err(|_| Fault::Altered)?;
+        match terms.relate(head.position, self.progress().position) {
+            Relation::Contained => Ok(()),
+            Relation::Forgotten => Err(Fault::Outdated),
+            Relation::Ahead | Relation::Diverged => Err(Fault::Diverged),
+        }
+    }
+
+    /// Sends the differences between the copy and the shared store at `revision`. Fails unless the
+    /// shared rows are authentic and have the root of `head`.
+    async fn compare(
+        &self,
+        head: &Head,
+        revision: Revision,
+        batches: &mpsc::Sender<Batch>,
+    ) -> Result<(), Fault> {
+        let mut rooted = Rooted::at(&self.root_key, Root::default());
+        let mut own = CopyRows::of(&*self.copy);
+        let mut from = layout::ROWS.to_vec();
+        loop {
+            let read = self.shared.read(&from, layout::ROWS_END, revision, PAGE_ROWS);
+            let page = read.await?;
+            let is_last = !page.more || page.rows.is_empty();
+            let mut differences = Vec::new();
+            for row in page.rows {
+                if row.key < from {
+                    return Err(Fault::Altered);
+                }
+                from = [&row.key, &[0][..]].concat();
+                let Some((key, Some(entry))) = layout::decode(&(row.key, Some(row.value))) else {
+                    return Err(Fault::Altered);
+                };
+                let identity = Identity::of(&key, entry.version, &entry.value);
+                rooted.root.add(rooted.share(identity.to_bytes()));
+                if key == layout::TERMS {
+                    self.check_terms(head, &entry)?;
+                }
+                if own.skip_to(Some(&key), &mut differences)?.as_ref() != Some(&entry) {
+                    // The root covers only the salt of a value.
+                    let opened = self.records.open(&key, entry.version, &entry.value);
+                    opened.map_err(|_| Fault::Altered)?;
+                    differences.push((key, Some(entry)));
+                }
+            }
+            if is_last {
+                own.skip_to(None, &mut differences)?;
+            }
+            if batches.send(Some(differences)).await.is_err() {
+                return Ok(());
+            }
+            if is_last {
+                let is_complete = rooted.root.to_bytes() == head.root;
+                return is_complete.then_some(()).ok_or(Fault::Altered);
+            }
+        }
+    }
+}
+
+impl<'c> CopyRows<'c> {
+    fn of(copy: &'c dyn Engine) -> Self {
+        Self {
+            copy,
+            page: VecDeque::new(),
+            after: None,
+            has_more: true,
+        }
+    }
+
+    /// Returns the entry of `key`, and adds a deletion for each row before it. Without a key, adds
+    /// one for each remaining row.
+    fn skip_to(
+        &mut self,
+        key: Option<&[u8]>,
+        deletions: &mut Vec<Difference>,
+    ) -> Result<Option<Entry>, StoreError> {
+        loop {
+            if self.page.is_empty() && self.has_more {
+                let page = (self.copy).scan(&[], self.after.as_deref(), SCAN_ENTRIES_MAX)?;
+                self.after = page.entries.last().map(|(key, _)| key.clone());
+                (self.page, self.has_more) = (page.entries.into(), page.more);
+            }
+            let is_due = |row: &mut (Vec<u8>, Entry)| key.is_none_or(|key| *row.0 <= *key);
+            match self.page.pop_front_if(is_due) {
+                None => return Ok(None),
+                Some((found, entry)) if Some(&*found) == key => return Ok(Some(entry)),
+                Some((found, _)) if found == layout::COPY_HEAD => {}
+                Some((found, _)) => deletions.push((found, None)),
+            }
+        }
+    }
+}
+
+/// Yields the received differences, and an error if the sender goes away before completing them.
+fn until_complete(
+    mut batches: mpsc::Receiver<Batch>,
+) -> impl Iterator<Item = Result<Difference, StoreError>> {
+    let next = move || match batches.blocking_recv() {
+        Some(batch) => batch.map(|rows| rows.into_iter().map(Ok).collect()),
+        None => Some(vec![Err(StoreError::Closed)]),
+    };
+    std::iter::from_fn(next).flatten()
+}

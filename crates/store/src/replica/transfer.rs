@@ -1,0 +1,261 @@
+//! What operators do with a shared store while the domain is sealed: fill it, leave it, and use an
+//! invitation. Nothing here has a key, so these checks prevent mistakes, not attacks.
+
+use std::fmt;
+
+use strongroom_crypto::digest::sha256;
+
+use super::{HistoryId, NodeId, layout};
+use crate::engine::{Engine, StoreError};
+use crate::shared::{
+    Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedError, SharedRow, SharedStore,
+    SharedTransaction, SharedWrite,
+};
+
+/// The rows that are read from either store at a time.
+const PAGE_ROWS: usize = 256;
+
+/// Why a transfer failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TransferError {
+    /// The shared store failed.
+    Shared(SharedError),
+    /// The local store failed.
+    Copy(StoreError),
+    /// The prefix already has keys.
+    InUse,
+    /// The prefix holds another history, or none.
+    Foreign,
+    /// The shared store did not return the rows that it was given.
+    Incomplete,
+    /// The shared store and the copy are at different commits.
+    Different,
+    /// Another node has already moved the store.
+    Moved,
+    /// The invitation is no longer open.
+    InvitationUsed,
+}
+
+impl fmt::Display for TransferError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Shared(error) => error.fmt(out),
+            Self::Copy(error) => write!(out, "the local store cannot be read: {error}"),
+            Self::InUse => out.write_str(
+                "this prefix in etcd is in use; choose another prefix, or add this machine to \
+                 that cluster with `strongroom node invite` and `strongroom join`",
+            ),
+            Self::Foreign => out.write_str(
+                "this prefix in etcd does not hold this cluster's store; check the etcd address",
+            ),
+            Self::Incomplete => out.write_str(
+                "etcd did not return the records that it was given; make sure that nothing else \
+                 writes to this prefix",
+            ),
+            Self::Different => out.write_str(
+                "this node's copy is not at etcd's last commit; start and unseal this node, and \
+                 stop it after all others",
+            ),
+            Self::Moved => out.write_str(
+                "another node has already moved this store; join that node with an empty data folder",
+            ),
+            Self::InvitationUsed => out.write_str(
+                "this invitation was already used or withdrawn; create another with \
+                 `strongroom node invite`",
+            ),
+        }
+    }
+}
+
+impl std::error::Error for TransferError {}
+
+impl From<SharedError> for TransferError {
+    fn from(error: SharedError) -> Self {
+        Self::Shared(error)
+    }
+}
+
+impl From<StoreError> for TransferError {
+    fn from(error: StoreError) -> Self {
+        Self::Copy(error)
+    }
+}
+
+/// Fails unless the shared store has no key at all.
+pub async fn check_unused(shared: &dyn SharedStore) -> Result<(), TransferError> {
+    let page = shared.read(&[], &[u8::MAX], 0, 1).await?;
+    page.rows.is_empty().then_some(()).ok_or(TransferError::InUse)
+}
+
+/// Copies all rows of `copy` to an unused shared store, reads them back, and returns their number.
+/// After a failure it removes what it wrote, as far as the store answers.
+pub async fn upload(
+    copy: &dyn Engine,
+    shared: &dyn SharedStore,
+    history: &HistoryId,
+) -> Result<u64, TransferError> {
+    check_unused(shared).await?;
+    let claim = vec![(layout::CLAIM.to_vec(), Some(history.to_vec()))];
+    let claimed = write(shared, (layout::CLAIM, 0), claim).await?;
+    let guard = (layout::CLAIM, claimed.ok_or(TransferError::InUse)?);
+    let uploaded = copy_rows(copy, shared, guard).await;
+    if uploaded.is_err() {
+        // The first error says more than any that follows from it.
+        let _removed = withdraw(shared, history).await;
+    }
+    uploaded
+}
+
+/// Removes what [`upload`] wrote, unless a node has begun the history.
+pub async fn withdraw(shared: &dyn SharedStore, history: &HistoryId) -> Result<(), TransferError> {
+    check_claim(shared, history).await?;
+    loop {
+        let page = shared.read(layout::ROWS, layout::ROWS_END, 0, PAGE_ROWS);
+        let keys = page.await?.rows.into_iter().map(|row| (row.key, None));
+        let mut deletions: Vec<_> = keys.collect();
+        let is_last = deletions.is_empty();
+        if is_last {
+            deletions.push((layout::CLAIM.to_vec(), None));
+        }
+        let written = write(shared, (layout::HEAD, 0), deletions).await?;
+        written.ok_or(TransferError::InUse)?;
+        if is_last {
+            return Ok(());
+        }
+    }
+}
+
+/// Fails unless the shared store holds `history`.
+pub async fn check_claim(
+    shared: &dyn SharedStore,
+    history: &HistoryId,
+) -> Result<(), TransferError> {
+    let claim = get(shared, layout::CLAIM).await?;
+    let is_ours = claim.is_some_and(|claim| claim.value == history);
+    is_ours.then_some(()).ok_or(TransferError::Foreign)
+}
+
+/// What [`close`] requires of the copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Closing {
+    /// It holds the shared store's last commit.
+    IfCurrent,
+    /// Nothing.
+    Regardless,
+}
+
+/// Ends the history in the shared store, so that `node` alone continues it: no node can commit or
+/// renew its lease afterwards. Repeating the call on the same node succeeds.
+pub async fn close(
+    copy: &dyn Engine,
+    shared: &dyn SharedStore,
+    (history, node): (&HistoryId, NodeId),
+    closing: Closing,
+) -> Result<(), TransferError> {
+    check_claim(shared, history).await?;
+    let own = copy.get(layout::COPY_HEAD)?.map(|entry| entry.value);
+    let own = own.unwrap_or_default();
+    let marker = [layout::MOVED, &node.to_be_bytes(), &sha256(&[&own])].concat();
+    let head = get(shared, layout::HEAD).await?;
+    match &head {
+        Some(head) if head.value == marker => return Ok(()),
+        _ if closing == Closing::Regardless => {}
+        Some(head) if head.value.starts_with(layout::MOVED) => return Err(TransferError::Moved),
+        Some(head) if head.value != own => return Err(TransferError::Different),
+        _ => {}
+    }
+    let guard = (layout::HEAD, head.map_or(0, |head| head.revision));
+    let written = write(shared, guard, vec![(layout::HEAD.to_vec(), Some(marker))]).await?;
+    written.map(drop).ok_or(TransferError::Different)
+}
+
+/// Marks the invitation of `node` as open.
+pub async fn open_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<(), SharedError> {
+    let key = invitation_key(node);
+    let marker = vec![(key.clone(), Some(Vec::new()))];
+    write(shared, (&key, 0), marker).await.map(drop)
+}
+
+/// Takes the open invitation of `node`. The leader checks it again when the node first connects.
+pub async fn use_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<(), TransferError> {
+    let key = invitation_key(node);
+    let open = get(shared, &key).await?;
+    let guard = (&*key, open.ok_or(TransferError::InvitationUsed)?.revision);
+    let written = write(shared, guard, vec![(key.clone(), None)]).await?;
+    written.map(drop).ok_or(TransferError::InvitationUsed)
+}
+
+fn invitation_key(node: NodeId) -> Vec<u8> {
+    [layout::INVITATIONS, node.to_string().as_bytes()].concat()
+}
+
+async fn copy_rows(
+    copy: &dyn Engine,
+    shared: &dyn SharedStore,
+    guard: (&[u8], Revision),
+) -> Result<u64, TransferError> {
+    let (mut after, mut count) = (None, 0);
+    let mut from = layout::ROWS.to_vec();
+    loop {
+        let page = copy.scan(&[], after.as_deref(), PAGE_ROWS.min(SHARED_WRITES_MAX))?;
+        let (mut writes, mut bytes, mut has_more) = (Vec::new(), 0, page.more);
+        for (key, entry) in page.entries {
+            bytes += key.len() + entry.value.len() + layout::ROW_OVERHEAD_BYTES;
+            if bytes > SHARED_BYTES_MAX {
+                has_more = true;
+                break;
+            }
+            if key != layout::COPY_HEAD {
+                writes.push(layout::encode(&key, Some((entry.version, &entry.value))));
+            }
+            after = Some(key);
+        }
+        if let Some((last, _)) = writes.last() {
+            let until = [last, &[0][..]].concat();
+            let written = write(shared, guard, writes.clone()).await?;
+            written.ok_or(TransferError::InUse)?;
+            verify(shared, &from, &until, &writes).await?;
+            (from, count) = (until, count + writes.len() as u64);
+        }
+        if !has_more {
+            return Ok(count);
+        }
+    }
+}
+
+/// Fails unless the range holds exactly the rows `expected`.
+async fn verify(
+    shared: &dyn SharedStore,
+    from: &[u8],
+    until: &[u8],
+    expected: &[SharedWrite],
+) -> Result<(), TransferError> {
+    let (mut from, mut found) = (from.to_vec(), Vec::new());
+    while found.len() <= expected.len() {
+        let page = shared.read(&from, until, 0, PAGE_ROWS).await?;
+        let next = page.rows.last().map(|row| [&row.key, &[0][..]].concat());
+        found.extend(page.rows.into_iter().map(|row| (row.key, Some(row.value))));
+        match next.filter(|_| page.more) {
+            Some(next) => from = next,
+            None => break,
+        }
+    }
+    (found == expected).then_some(()).ok_or(TransferError::Incomplete)
+}
+
+async fn get(shared: &dyn SharedStore, key: &[u8]) -> Result<Option<SharedRow>, SharedError> {
+    Ok(shared.confirm(&[key]).await?.rows.pop())
+}
+
+async fn write(
+    shared: &dyn SharedStore,
+    (guard, guard_revision): (&[u8], Revision),
+    writes: Vec<SharedWrite>,
+) -> Result<Option<Revision>, SharedError> {
+    let transaction = SharedTransaction {
+        guard: guard.to_vec(),
+        guard_revision,
+        writes,
+    };
+    shared.commit(&transaction).await
+}

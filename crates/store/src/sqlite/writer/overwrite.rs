@@ -1,0 +1,78 @@
+//! Replaces rows with those of a shared store, versions included, in one anchored transaction.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rusqlite::params;
+
+use super::{Transaction, Writer};
+use crate::anchor::Identity;
+use crate::engine::{Entry, Outcome, Overwrites, StoreError};
+use crate::sqlite::failure::Failure;
+use crate::sqlite::keys::KeyHash;
+use crate::sqlite::snapshot::Row;
+
+impl Writer {
+    /// See [`Engine::overwrite`](crate::Engine::overwrite).
+    pub(super) fn overwrite(&mut self, mut rows: Overwrites) -> Result<Outcome, StoreError> {
+        self.refusal().map_or(Ok(()), Err)?;
+        let shared = Arc::clone(&self.shared);
+        let mut anchorage = shared.anchorage();
+        self.begin()?;
+        let mut transaction = Transaction {
+            connection: &self.connection,
+            shared: &shared,
+            absence_proved: shared.proves_absence(),
+            totals: self.totals,
+            changed: BTreeMap::new(),
+        };
+        transaction.totals.sequence += 1;
+        let written = rows.try_for_each(|row| match row.map_err(Failure::Answer)? {
+            (key, Some(entry)) => transaction.replace(&key, &entry),
+            (key, None) => transaction.remove(&key),
+        });
+        let stated = written.and_then(|()| transaction.state(&anchorage));
+        let (totals, changed) = (transaction.totals, transaction.changed);
+        let stated = stated.map_err(|failure| self.undo(failure, "write a transaction"))?;
+        self.settle(totals, &changed, stated, &mut anchorage)?;
+        Ok(self.committed())
+    }
+}
+
+impl Transaction<'_> {
+    fn replace(&mut self, key: &[u8], entry: &Entry) -> Result<(), Failure> {
+        let (version, value) = (entry.version, entry.value.as_slice());
+        let row = Row {
+            key,
+            version,
+            value,
+        };
+        if !row.is_possible() {
+            return Err(Failure::Answer(StoreError::TooLarge));
+        }
+        match self.find(key)? {
+            Some(place) => self.change_one(
+                "UPDATE kv SET version=?2, value=?3 WHERE rowid=?1",
+                params![place.row, version.cast_signed(), value],
+            )?,
+            None => {
+                self.change_one(
+                    "INSERT INTO kv(key, version, value) VALUES(?1, ?2, ?3)",
+                    params![key, version.cast_signed(), value],
+                )?;
+                self.totals.keys.add(KeyHash::of(key));
+            }
+        }
+        self.note(key, Some(Identity::of(key, version, value)));
+        Ok(())
+    }
+
+    fn remove(&mut self, key: &[u8]) -> Result<(), Failure> {
+        if self.find(key)?.is_some() {
+            self.delete(key)?;
+            self.totals.keys.remove(KeyHash::of(key));
+            self.note(key, None);
+        }
+        Ok(())
+    }
+}
