@@ -15,7 +15,7 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{Failed, documents, secret_source};
+use crate::{Failed, cluster, documents, secret_source};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -64,6 +64,8 @@ pub(crate) struct Config {
     /// Where HSMs for applications are reached.
     #[serde(default)]
     pub(crate) hsm: Hsm,
+    /// How the server takes part in a cluster; a single server has no such table.
+    pub(crate) cluster: Option<cluster::Configured>,
     /// How the log is written.
     #[serde(default)]
     pub(crate) log: Log,
@@ -206,6 +208,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     }
     if let Some(file) = &mut config.anchor.file {
         place_file(folder, "[anchor] file", file)?;
+    }
+    if let Some(cluster) = &mut config.cluster {
+        cluster.place(folder)?;
     }
     place_keys(&mut config.oidc, folder)?;
     for service in &mut config.service {

@@ -1,5 +1,6 @@
 //! The `strongroom` binary: one file per command in `commands/`. The key process is the same file,
 //! executed again as `strongroom hsm`.
+mod cluster;
 mod commands;
 mod config;
 mod config_paths;
@@ -89,6 +90,12 @@ enum Command {
     Anchor(commands::anchor::Arguments),
     /// Rotate and retire domain keys
     Domain(commands::domain::Arguments),
+    /// Invite and remove the nodes of a cluster
+    Node(commands::node::Arguments),
+    /// Make the data folder of a new node from an invitation
+    Join(commands::join::Arguments),
+    /// Move the store of a stopped server between SQLite and etcd
+    Move(commands::move_store::Arguments),
     /// Read the audit log and verify it
     Audit(commands::audit::Arguments),
     /// Count calls and keys of a period, as a price estimate needs them
@@ -143,6 +150,9 @@ fn main() -> ExitCode {
         Command::Restore(arguments) => commands::restore::run(&arguments),
         Command::Anchor(arguments) => commands::anchor::run(&arguments),
         Command::Domain(arguments) => commands::domain::run(&arguments),
+        Command::Node(arguments) => commands::node::run(&arguments),
+        Command::Join(arguments) => commands::join::run(&arguments),
+        Command::Move(arguments) => commands::move_store::run(&arguments),
         Command::Audit(arguments) => return commands::audit::run(&arguments),
         Command::Usage(arguments) => commands::usage::run(&arguments),
         Command::Cloudhsm(arguments) => return commands::cloudhsm::run(&arguments),

@@ -78,6 +78,12 @@ commands! {
         /// The sequence of the store's statement, 0 when it has none.
         sequence: u64,
     } -> Anchored;
+    /// Takes the ring of a later seal of the open domain, which the key process of another node made. The seal in use
+    /// changes nothing, and an earlier one is refused.
+    14 AdoptSeal<'a> {
+        /// The content of `hsm.seal`, already durable.
+        seal: &'a [u8],
+    } -> ();
 
     /// Makes key material and wraps it. Slow for RSA.
     16 GenerateKey<'a> {

@@ -199,6 +199,7 @@ impl Core {
             api::Abandon::NUMBER => call.run(Self::abandon),
             api::RotateDomain::NUMBER => with_root_keys(|| call.run(Self::rotate_domain)),
             api::RetireEpoch::NUMBER => with_root_keys(|| call.run(Self::retire_epoch)),
+            api::AdoptSeal::NUMBER => with_root_keys(|| call.run(Self::adopt_seal)),
             api::GetStoreKeys::NUMBER => call.run(Self::get_store_keys),
             api::AdvanceAnchor::NUMBER => call.run(Self::advance_anchor),
             api::CheckAnchor::NUMBER => call.run(Self::check_anchor),

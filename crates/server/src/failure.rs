@@ -52,6 +52,16 @@ pub enum Cause {
 }
 
 impl Failure {
+    /// Returns whether nothing was changed because this node does not lead.
+    pub(crate) fn is_not_leader(&self) -> bool {
+        matches!(self, Self::Internal(Cause::Store(StoreError::NotLeader)))
+    }
+
+    /// Returns whether the change may have taken effect all the same.
+    pub(crate) fn is_uncertain(&self) -> bool {
+        matches!(self, Self::Internal(Cause::Store(StoreError::Uncertain)))
+    }
+
     /// What the client is told.
     pub fn refusal(&self) -> Refusal {
         match self {
@@ -73,6 +83,9 @@ impl Cause {
         let internal = |text: &str| Refusal::new(KmsException::KmsInternal, text);
         match self {
             Self::Store(StoreError::Full) => internal(text::DISK_FULL),
+            Self::Store(StoreError::SharedFull) => internal(text::SHARED_STORE_FULL),
+            Self::Store(StoreError::NotLeader) => internal(text::NO_LEADER),
+            Self::Store(StoreError::Uncertain) => internal(text::UNCERTAIN),
             // KMS developer guide, request quotas: a key that is changed too fast is throttled, too.
             Self::Store(StoreError::Busy)
             | Self::Contention

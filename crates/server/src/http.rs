@@ -100,6 +100,7 @@ pub fn serve(
     listeners: Listeners,
     stop: BoxFuture<'_, ()>,
 ) -> BoxFuture<'_, ()> {
+    protocol::forwarding::register(&server);
     Box::pin(accept_until(server, listeners, stop))
 }
 

@@ -187,7 +187,7 @@ impl Kms {
     /// telling of the rest.
     pub(crate) fn check_room(&self) -> Result<(), Failure> {
         match self.audit.has_room() {
-            true => Ok(()),
+            true => Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_room())?),
             false => Err(StoreError::Full.into()),
         }
     }

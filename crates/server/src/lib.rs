@@ -16,6 +16,7 @@ pub mod key_process;
 pub mod keys;
 pub mod kms;
 pub mod metrics;
+pub mod nodes;
 pub mod operation;
 pub mod operators;
 pub mod protocol;

@@ -28,8 +28,8 @@ use tokio::task::{AbortHandle, JoinSet};
 
 pub(crate) use leases::Lease;
 pub(crate) use link::LinkError;
-pub(crate) use messages::Message;
 pub use messages::Handlers;
+pub(crate) use messages::Message;
 pub(crate) use roster::{Member, MemberState, SealVersion};
 pub use status::{ClusterStatus, NodeStatus};
 pub use strongroom_store::replica::NodeId;
@@ -234,13 +234,18 @@ impl Nodes {
 
     /// Ends the lease and all communication at once. Other nodes wait until the lease would end.
     pub(crate) fn stop(&self) {
-        self.is_leaving.store(true, Ordering::SeqCst);
-        self.end_lease();
+        self.stop_serving();
         self.replica.resign();
         if let Some(tasks) = locked(&self.tasks).take() {
             tasks.abort();
         }
         self.link.close();
+    }
+
+    /// Ends the lease for good. The node still answers other nodes.
+    pub(crate) fn stop_serving(&self) {
+        self.is_leaving.store(true, Ordering::SeqCst);
+        self.end_lease();
     }
 
     /// Returns the store, whose commits go through the shared store.

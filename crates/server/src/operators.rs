@@ -7,6 +7,7 @@ pub mod bootstrap;
 pub mod explain;
 pub mod hsms;
 pub(crate) mod listening;
+mod nodes;
 pub mod processes;
 pub mod trial;
 pub mod usage_report;

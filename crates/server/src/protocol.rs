@@ -2,6 +2,7 @@
 //! that is not understood, or could be understood in two ways, is refused here.
 
 mod callers;
+pub(crate) mod forwarding;
 mod query_compatible;
 mod service_headers;
 
@@ -173,16 +174,37 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         // Boxed, so that it does not enlarge the future of every API call.
         return Box::pin(answer_gateway(kms.as_deref(), &request, request_id)).await;
     }
+    if kms.as_ref().is_some_and(|kms| !kms.is_current()) {
+        return forwarding::refuse(server, &request, request_id);
+    }
     let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;
-    reply(server, &form, answer, request_id)
+    match answer {
+        Err(Unanswered::ForLeader) => {
+            drop(kms);
+            Box::pin(forwarding::to_leader(server, &request, &form, request_id)).await
+        }
+        _ if kms.is_none() && server.is_node() => {
+            forwarding::closing(reply(server, &form, answer, request_id))
+        }
+        _ => reply(server, &form, answer, request_id),
+    }
+}
+
+/// Returns how a reply to `request` is written.
+fn form_of(request: &Request) -> ReplyForm {
+    let protocol = Protocol::of(request);
+    let parsed = parse(request, protocol);
+    let service = parsed.map_or(protocol.usual_service(), |parsed| parsed.service());
+    ReplyForm { protocol, service }
 }
 
 /// Answers a message of S3's gateway.
 async fn answer_gateway(kms: Option<&Kms>, request: &Request, request_id: String) -> Reply {
-    let sealed = || messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text::SEALED));
+    let refuse = |text| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
     let (status, body) = match kms {
+        Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
         Some(kms) => messages::handle(kms, request.uri.path(), &request.body).await,
-        None => sealed(),
+        None => refuse(text::SEALED),
     };
     Reply {
         status,
@@ -294,6 +316,8 @@ pub(crate) enum Unanswered {
     CallDenied(Refusal, String),
     /// The call was made, and counted; its answer is lost on its way.
     Lost,
+    /// Only the leader can answer, and nothing has happened here.
+    ForLeader,
     /// An error that every service has, with its message.
     Common(CommonError, String),
 }
@@ -312,7 +336,7 @@ impl Unanswered {
             },
             Self::Failed(_) => Rejection::ServerError,
             Self::CallRefused(_) | Self::CallDenied(..) | Self::Lost => return None,
-            Self::Common(..) => Rejection::Sealed,
+            Self::Common(..) | Self::ForLeader => Rejection::Sealed,
         })
     }
 }
@@ -368,7 +392,10 @@ async fn answer_open(
         service: parsed.service(),
         op: row.map(|row| &row.op),
     };
+    // Before the caller is read, and reported only to a caller who is known.
+    let lead = row.map_or(Ok(None), |row| forwarding::lead_for(kms, &row.op));
     let (caller, region) = sent.caller(kms).await?;
+    let lead = lead?;
     let Some(Row { op, run }) = row else {
         return Err(match parsed {
             Parsed::Json { .. } | Parsed::Cbor { .. } => {
@@ -385,6 +412,13 @@ async fn answer_open(
     let source = source(request)?;
     let call = Call::new(kms, op, caller, region, request_id, source, input);
     let answered = request::answer(&call, *run).await;
+    drop(lead);
+    if request::is_left_to_leader(&call, &answered) {
+        return Err(Unanswered::ForLeader);
+    }
+    if let Some(nodes) = kms.nodes().filter(|_| !op.audit.is_read_only()) {
+        Box::pin(forwarding::settle(nodes, op)).await;
+    }
     if call.is_answer_lost() {
         return Err(Unanswered::Lost);
     }
@@ -633,9 +667,10 @@ impl PlainError {
             Unanswered::Failed(failure) => Self::refused(failure.refusal()),
             Unanswered::Common(error, message) => common(*error, message),
             // Forms are answered in their own protocol, and nobody reads what is lost.
-            Unanswered::NotForm(_) | Unanswered::UnknownAction(_) | Unanswered::Lost => {
-                Self::refused(Refusal::bare(KmsException::UnknownOperation))
-            }
+            Unanswered::NotForm(_)
+            | Unanswered::UnknownAction(_)
+            | Unanswered::Lost
+            | Unanswered::ForLeader => Self::refused(Refusal::bare(KmsException::UnknownOperation)),
         }
     }
 
@@ -680,6 +715,8 @@ fn in_query(unanswered: &Unanswered) -> QueryError {
         | Unanswered::CallRefused(refusal)
         | Unanswered::CallDenied(refusal, _) => QueryError::Refused(refusal.clone()),
         Unanswered::Failed(failure) => QueryError::Refused(failure.refusal()),
-        Unanswered::Common(..) | Unanswered::Lost => QueryError::Unavailable,
+        Unanswered::Common(..) | Unanswered::Lost | Unanswered::ForLeader => {
+            QueryError::Unavailable
+        }
     }
 }

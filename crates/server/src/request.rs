@@ -56,10 +56,19 @@ pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
         // The real call follows, and is recorded.
         return result;
     }
+    if is_left_to_leader(call, &result) {
+        return result;
+    }
     let result = record(call, result).await;
     hide(call, arrived).await;
     count(call, CallResult::from(&result), arrived.elapsed());
     result
+}
+
+/// Returns whether `call` had no effect because this node does not lead. The leader then runs and
+/// records it.
+pub(crate) fn is_left_to_leader<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
+    result.as_ref().is_err_and(Failure::is_not_leader) && !call.is_committed()
 }
 
 /// Waits where a caller may not know of what was named: how long a look-up took must not tell whether there was anything to find.
@@ -205,6 +214,10 @@ pub(crate) async fn record(
     result: Result<Vec<u8>, Failure>,
 ) -> Result<Vec<u8>, Failure> {
     if call.is_committed() || call.is_nobodys() {
+        return result;
+    }
+    // If the change took effect, its record did too, and a second would contradict it.
+    if call.op.audit == AuditClass::Mutation && result.as_ref().is_err_and(Failure::is_uncertain) {
         return result;
     }
     let time = call.kms.env.clock.now();

@@ -4,6 +4,7 @@
 pub mod domain;
 pub mod gateway_health;
 mod hsms;
+mod node;
 pub mod notices;
 pub(crate) mod readiness;
 pub mod renewal;
@@ -44,6 +45,7 @@ use crate::key_process::{
 };
 use crate::kms::{Hooks, Kms, Settings};
 use crate::metrics::Metrics;
+use crate::nodes::{NodeOptions, Nodes};
 use crate::server::domain::{DomainError, Rotation};
 use crate::server::gateway_health::GatewayHealth;
 use crate::server::notices::Notices;
@@ -90,6 +92,8 @@ pub struct Options {
     pub workers: Workers,
     /// Where HSMs for applications are reached, if there may be any.
     pub hosting: Option<Arc<Hosting>>,
+    /// How it takes part in a cluster, unless it is a single server.
+    pub node: Option<NodeOptions>,
 }
 
 /// What a service is made of: its whole outside world, but for what its listeners take in.
@@ -116,6 +120,8 @@ pub struct Parts {
     pub workers: Workers,
     /// Where HSMs for applications are reached, if there may be any.
     pub hosting: Option<Arc<Hosting>>,
+    /// How it takes part in a cluster, unless it is a single server.
+    pub node: Option<NodeOptions>,
 }
 
 /// Why the service does not start.
@@ -139,6 +145,8 @@ pub enum StartError {
     Busy,
     /// The seed of a development server cannot be applied.
     Seed(String),
+    /// It cannot take part in its cluster.
+    Node(io::Error),
 }
 
 impl std::fmt::Display for StartError {
@@ -156,6 +164,7 @@ impl std::fmt::Display for StartError {
             Self::Domain(error) => error.fmt(out),
             Self::Anchor(error) => error.fmt(out),
             Self::Seed(error) => out.write_str(error),
+            Self::Node(error) => error.fmt(out),
             Self::Busy => {
                 out.write_str("requests of before the last sealing are still under way; try again")
             }
@@ -182,6 +191,9 @@ pub struct Server {
     audit: Arc<AuditLog>,
     delivery: Option<Arc<Delivery>>,
     hosting: Option<Arc<Hosting>>,
+    node: Option<Arc<NodeOptions>>,
+    /// The cluster, from unsealing until this node has left it.
+    running_node: ArcSwapOption<Nodes>,
     pub(crate) standby_hsms: Standby,
     pub(crate) workers: Workers,
     key_process: KeyProcess,
@@ -238,6 +250,7 @@ impl Server {
             anchor,
             workers: options.workers,
             hosting: options.hosting,
+            node: options.node,
         })
         .await
     }
@@ -263,6 +276,8 @@ impl Server {
             audit: parts.audit,
             delivery: parts.delivery,
             hosting: parts.hosting,
+            node: parts.node.map(Arc::new),
+            running_node: ArcSwapOption::empty(),
             standby_hsms: Standby::default(),
             workers: parts.workers,
             key_process,
@@ -371,6 +386,9 @@ impl Server {
             if server.kms().is_some() {
                 return Err(StartError::Anchor(AnchorError::Fits));
             }
+            if server.is_node() {
+                return Err(StartError::Node(io::Error::other(node::NO_ROLLBACK)));
+            }
             let accepted = server.accept(store, &reason).await;
             let mismatch = accepted.map_err(StartError::Anchor)?;
             server.open_records().await?;
@@ -394,6 +412,13 @@ impl Server {
 
     fn client(&self) -> Result<Client, CallError> {
         self.key_process.current().ok_or(CallError::Lost)
+    }
+
+    /// Returns the content of `hsm.seal`, which stays current while the guard lives.
+    pub(crate) async fn hold_seal(&self) -> Result<(impl Send, Vec<u8>), DomainError> {
+        let unchanging = self.changing.lock().await;
+        let seal = (self.folder).read_file(domain::SEAL_FILE, domain::SEAL_BYTES_MAX)?;
+        Ok((unchanging, seal.ok_or(DomainError::NoSeal)?))
     }
 
     /// Rotates the domain key, see [`domain::rotate`]. Once begun it goes on, whoever asked for it.
@@ -448,6 +473,7 @@ impl Server {
                 "the audit outbox could not be emptied; the next start does it"
             );
         }
+        self.leave_cluster().await;
         // Left undone, the next checkpoint covers what this one would have.
         let _ = self.audit.settle().await;
         self.closed.store(true, Ordering::Relaxed);
@@ -589,7 +615,13 @@ impl Server {
         let store = self.sealed_store().await?;
         self.wait_for_previous().await?;
         let client = self.client().map_err(key_process_failed)?;
+        let anchored = self.anchor_if_invited(&client).await;
+        anchored.map_err(StartError::Anchor)?;
         self.attach(&client).await?;
+        let (nodes, store) = match &self.node {
+            Some(options) => self.open_node(options).await.map(|it| (Some(it.0), it.1))?,
+            None => (None, store),
+        };
         let kms = Arc::new(Kms::open(
             self.env.clone(),
             self.settings.clone(),
@@ -598,7 +630,10 @@ impl Server {
             Arc::clone(&self.audit),
             self.metrics(),
         ));
-        self.prepare(&kms).await?;
+        match &nodes {
+            Some(nodes) => self.start_node(&kms, nodes),
+            None => self.prepare(&kms).await?,
+        }
         self.publish(kms).await;
         // The key process may have ended meanwhile, and what was opened too late must be closed again.
         if !self.key_process.is_connected() {
@@ -686,6 +721,7 @@ impl Server {
     /// Answers requests as a sealed server does, from now on.
     fn close_records(&self) {
         self.open.store(None);
+        self.stop_node();
         drop(self.standby_hsms.take_all());
         self.audit.clear_signer();
     }

@@ -14,6 +14,7 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 use crate::failure::Failure;
 use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
+use crate::nodes::{Lead, Nodes};
 use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::queue::Queue;
@@ -96,6 +97,22 @@ impl State {
         }
     }
 
+    /// Returns the cluster, or `None` on a single server.
+    pub(crate) fn nodes(&self) -> Option<&Arc<Nodes>> {
+        self.records.nodes()
+    }
+
+    /// Returns permission to make changes, which a single server and the leader of a cluster have.
+    /// Hold it from before the records are read until the commit, and no longer.
+    pub(crate) fn lead(&self) -> Option<Lead> {
+        self.nodes().map_or(Some(Lead::ALONE), |nodes| nodes.lead())
+    }
+
+    /// Returns whether the records are known to be current: always, except on a node without a lease.
+    pub(crate) fn is_current(&self) -> bool {
+        self.nodes().is_none_or(|nodes| nodes.check_lease())
+    }
+
     /// Whether there is such an account.
     pub(crate) fn account_exists(&self, id: &AccountId) -> Result<bool, Failure> {
         match self.accounts {
@@ -136,6 +153,14 @@ impl State {
         self.domain_clock().is_held()
     }
 
+    /// Sets domain time to what the leader has just recorded.
+    pub(crate) fn follow_domain_time(&self) {
+        if let Ok(Some(stored)) = self.records.clock() {
+            let now = self.env.clock.monotonic();
+            *self.domain_clock() = DomainTime::follow(recorded_time(&stored.record), now);
+        }
+    }
+
     /// Records domain time.
     pub(crate) async fn record_domain_time(&self) -> Result<(), Failure> {
         match self.record_domain_time_once().await {
@@ -146,6 +171,9 @@ impl State {
     }
 
     async fn record_domain_time_once(&self) -> Result<(), Failure> {
+        let Some(_lead) = self.lead() else {
+            return Ok(());
+        };
         self.domain_time();
         let Some(recorded) = self.domain_clock().record() else {
             return Ok(());
@@ -178,10 +206,14 @@ fn read_domain_time(records: &Repository, env: &Env) -> DomainTime {
             return DomainTime::unknown(env.clock.monotonic());
         }
     };
-    let recorded = recorded.map(|stored| Recorded {
-        time: stored.record.time.into(),
-        held: Duration::from_millis(stored.record.held_millis),
-        lead: stored.record.lead_millis.map(Duration::from_millis),
-    });
+    let recorded = recorded.map(|stored| recorded_time(&stored.record));
     DomainTime::start(recorded, env.clock.now(), env.clock.monotonic())
+}
+
+fn recorded_time(record: &ClockRecord) -> Recorded {
+    Recorded {
+        time: record.time.into(),
+        held: Duration::from_millis(record.held_millis),
+        lead: record.lead_millis.map(Duration::from_millis),
+    }
 }

@@ -17,8 +17,8 @@ pub use backup::{
 };
 pub use engine::{
     COMMIT_READS_MAX, COMMIT_WRITES_MAX, Change, Commit, Engine, Entry, Expect, Health,
-    KEY_BYTES_MAX, Outcome, Page, Pending, Overwrites, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, SCAN_ENTRIES_MAX,
-    StoreError, VALUE_BYTES_MAX, Write,
+    KEY_BYTES_MAX, Outcome, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX,
+    SCAN_ENTRIES_MAX, StoreError, VALUE_BYTES_MAX, Write,
 };
 pub use folder::{
     FORMAT_VERSION, Folder, FolderDraft, FolderError, Kind, LOST_AND_FOUND, folder_of, make_folder,
@@ -30,8 +30,8 @@ pub use sealed::{
     StoreKeys, Table, Transaction,
 };
 pub use shared::{
-    Feed, MemoryShared, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit, SharedError,
-    SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
+    Feed, MemoryShared, Revision, SHARED_BYTES_MAX, SHARED_WRITES_MAX, SharedCall, SharedCommit,
+    SharedError, SharedPage, SharedRow, SharedStore, SharedTransaction, SharedUsage, SharedWrite,
 };
 pub use sqlite::{
     FREE_BYTES_RESERVE, Inventory, OpenError, Row, Snapshot, Sqlite, SqliteOptions, make_store,

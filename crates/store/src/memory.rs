@@ -9,8 +9,8 @@ use strongroom_base::Secret;
 
 use crate::anchor::{Anchor, Identity, Measured, Root, Rooted, Statement};
 use crate::engine::{
-    Change, Commit, Engine, Entry, Health, Outcome, Overwrites, Page, Pending, SCAN_ENTRIES_MAX, StoreError,
-    Write,
+    Change, Commit, Engine, Entry, Health, Outcome, Overwrites, Page, Pending, SCAN_ENTRIES_MAX,
+    StoreError, Write,
 };
 
 /// A store that forgets.
@@ -149,7 +149,10 @@ impl State {
         self.replace(changes)
     }
 
-    fn replace(&mut self, changes: BTreeMap<Vec<u8>, Option<Entry>>) -> Result<Outcome, StoreError> {
+    fn replace(
+        &mut self,
+        changes: BTreeMap<Vec<u8>, Option<Entry>>,
+    ) -> Result<Outcome, StoreError> {
         let stated = self.advance(&changes)?;
         self.sequence += 1;
         for (key, entry) in changes {

@@ -414,7 +414,12 @@ impl SealedStore {
         Ok(commit)
     }
 
-    pub(crate) fn seal(&self, key: &[u8], expect: Expect, record: &[u8]) -> Result<Vec<u8>, StoreError> {
+    pub(crate) fn seal(
+        &self,
+        key: &[u8],
+        expect: Expect,
+        record: &[u8],
+    ) -> Result<Vec<u8>, StoreError> {
         let version = expect.next_version().ok_or(StoreError::TooLarge)?;
         if record.len() > RECORD_BYTES_MAX {
             return Err(StoreError::TooLarge);
@@ -422,7 +427,12 @@ impl SealedStore {
         Ok(self.seal_bytes(LABEL, &associated_data(key, version), record))
     }
 
-    pub(crate) fn open(&self, key: &[u8], version: u64, value: &[u8]) -> Result<Record, StoreError> {
+    pub(crate) fn open(
+        &self,
+        key: &[u8],
+        version: u64,
+        value: &[u8],
+    ) -> Result<Record, StoreError> {
         let bytes = self.open_bytes(LABEL, &associated_data(key, version), value)?;
         Ok(Record { version, bytes })
     }

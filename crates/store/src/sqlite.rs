@@ -13,7 +13,8 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::anchor::{Anchor, Measured, Root, Rooted, Statement};
 use crate::engine::{
-    Commit, Engine, Entry, Health, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX, StoreError,
+    Commit, Engine, Entry, Health, Overwrites, Page, Pending, QUEUE_BYTES_MAX, QUEUE_COMMITS_MAX,
+    StoreError,
 };
 use crate::folder::{Folder, Lock};
 

@@ -29,6 +29,7 @@ const ORDER: &[&str] = &[
     "threads",
     "metrics",
     "key_process",
+    "nodes",
     "failure",
     "operation",
     "storage",

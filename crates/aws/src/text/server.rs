@@ -126,3 +126,19 @@ pub const MALFORMED_HTTP: &str = "The HTTP request could not be read.";
 
 /// OWN, RequestTimeoutException.
 pub const REQUEST_TIMEOUT: &str = "The request was not received in time.";
+
+/// OWN, ServiceUnavailableException, from a node of a cluster.
+pub const NO_LEASE: &str =
+    "This node has lost contact with its cluster and cannot serve. Retry the request.";
+
+/// OWN, ServiceUnavailableException, from a node of a cluster.
+pub const NO_LEADER: &str =
+    "The cluster cannot make changes now. Nothing was changed. Retry the request.";
+
+/// OWN, KMSInternalException, from a node of a cluster.
+pub const UNCERTAIN: &str =
+    "The cluster did not confirm the change, which may or may not have taken effect.";
+
+/// OWN, KMSInternalException, from a node of a cluster.
+pub const SHARED_STORE_FULL: &str =
+    "The request failed because the cluster's store is full. Nothing was changed.";

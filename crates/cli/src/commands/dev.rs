@@ -152,6 +152,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         anchor: None,
         workers: threads.workers(),
         hosting: Some(Arc::new(hosting)),
+        node: None,
     };
     let listen = server::Listen {
         address: arguments.listen,

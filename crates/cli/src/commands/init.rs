@@ -11,8 +11,10 @@ use strongroom_server::key_process::Program;
 use strongroom_server::key_process::anchor::ANCHOR_FILE;
 use strongroom_server::operators::bootstrap::{self, Draft, NotStored};
 use strongroom_server::server::domain::{self, NewSeal};
-use strongroom_store::{Folder, Kind};
+use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
+use strongroom_store_etcd::Location;
 
+use crate::cluster::Destination;
 use crate::config::Config;
 use crate::unseal_secret::is_fragile;
 use crate::{Failed, config, operator, output, server, terminal};
@@ -44,6 +46,9 @@ pub(crate) struct Arguments {
     /// The id of the first account, 12 digits; random by default
     #[arg(long, value_name = "ID")]
     account: Option<String>,
+    /// Keep the store in etcd, as the first node of a cluster; needs the table [cluster]
+    #[arg(long, value_name = "etcd://HOST:PORT,…/PREFIX")]
+    store: Option<Location>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -51,6 +56,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let config = config::read(&arguments.config)?;
     let env = Env::system();
     let account = account(arguments, &env)?;
+    if config.cluster.is_some() && arguments.store.is_none() {
+        return Err("the configuration has a table [cluster]; add --store etcd://HOST:PORT/PREFIX for the first node, or use `strongroom join` for the others".into());
+    }
+    if let Some(store) = &arguments.store {
+        server::block_on(Destination::check(config.cluster.as_ref(), store))?;
+    }
     let passphrase = match arguments.shares {
         None => Some(passphrase(arguments)?),
         Some(_) => None,
@@ -66,6 +77,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err("nobody would see the shares, without which the server cannot be unsealed; print them to a terminal or a file".into());
     }
     server::block_on(make(&config, &env, &seal, account))?;
+    if let Some(store) = &arguments.store {
+        server::block_on(share(&config, &env, store)).map_err(|error| {
+            let next = operator::command(&format!("move --to {store}"), &arguments.config);
+            format!("the data folder was made and its secrets are valid, but it is not in etcd: {error}; then run `{next}`")
+        })?;
+    }
     let next = |name| operator::command(name, &arguments.config);
     Ok(output::print(&format!(
         "\nMade {}. Keep a copy of hsm.seal apart from the data. Then:\n{}\n{}\n",
@@ -73,6 +90,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         next("serve"),
         next("unseal")
     ))?)
+}
+
+/// Makes the new data folder the first node of a cluster.
+async fn share(config: &Config, env: &Env, store: &Location) -> Result<(), Failed> {
+    let folder = Folder::open(&config.data, Kind::Server)?;
+    let copy = Sqlite::open(&folder, SqliteOptions::default())?;
+    let destination = Destination::connect(config.cluster.as_ref(), store)?;
+    let (file, _) = destination.upload(env, &copy).await?;
+    Ok(file.write(folder.path())?)
 }
 
 /// Makes the data folder, or leaves everything as it was.

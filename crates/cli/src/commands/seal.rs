@@ -12,14 +12,38 @@ use crate::output::Standard;
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
+    /// Seal every node of the cluster that answers
+    #[arg(long)]
+    all: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let server = &arguments.server;
+    if arguments.all {
+        return seal_all(server);
+    }
     let Answer::Done = server.ask(&Question::Seal)? else {
         return Err(unexpected());
     };
     let next = server.command("unseal");
     writeln!(Standard, "The server is sealed. Open it with `{next}`.")?;
+    Ok(())
+}
+
+fn seal_all(server: &Server) -> Result<(), Failed> {
+    let Answer::SealedAll { unreached } = server.ask(&Question::SealAll)? else {
+        return Err(unexpected());
+    };
+    if !unreached.is_empty() {
+        let unreached = unreached.join(", ");
+        return Err(format!(
+            "all nodes that answered are sealed, but these did not and may still serve: {unreached}; run `strongroom seal` on each"
+        )
+        .into());
+    }
+    writeln!(
+        Standard,
+        "All nodes are sealed. Open each with `strongroom unseal`."
+    )?;
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! `strongroom serve`: serves a data folder that `init` made. It starts sealed, and opens by itself if `[seal]` says with what.
 
+mod node;
+
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,6 +14,7 @@ use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::for_clients;
 use strongroom_server::http::tls::Certificate;
 use strongroom_server::kms::Settings;
+use strongroom_server::nodes::NodeOptions;
 use strongroom_server::server::renewal::{self, Renewal};
 use strongroom_server::server::{Options, Unsealing};
 use strongroom_server::services::quotas;
@@ -49,6 +52,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     // From now on this signal has files read again. Before, it would end the server.
     let asked = signal(SignalKind::hangup())?;
+    let node = node::options(&config)?;
     let tls = config.tls.as_ref();
     let certificate = tls.map(|files| Certificate::read(&files.certificate, &files.key));
     let certificate = certificate.transpose()?.map(Arc::new);
@@ -68,7 +72,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
     let threads = Threads::for_processors()?;
-    let options = options(config, source, &key_sets, threads.workers())?;
+    let options = options(config, source, &key_sets, threads.workers(), node)?;
     let renewals = renewals(certificate.clone(), key_sets, &options.settings);
     server::run(listen, options, |addresses, service| {
         let (notices, certificate) = (service.notices(), certificate.as_deref());
@@ -90,6 +94,7 @@ fn options(
     source: Option<Source>,
     key_sets: &KeySets,
     workers: Workers,
+    node: Option<NodeOptions>,
 ) -> Result<Options, Failed> {
     let env = Env::system();
     let program = config.key_program();
@@ -126,6 +131,7 @@ fn options(
         anchor: config.anchor.file,
         workers,
         hosting: Some(Arc::new(hosting)),
+        node,
     })
 }
 

@@ -1,5 +1,7 @@
 //! `strongroom status`: how a server is, and which protections hold on its machine.
 
+mod nodes;
+
 use std::io::{self, Write};
 
 use strongroom_hsm_api::launch::{RAISE_LOCK_LIMIT, SECRET_MEMORY};
@@ -19,13 +21,25 @@ pub(crate) struct Arguments {
     /// Print JSON
     #[arg(long)]
     json: bool,
+    /// Also show every node of the cluster
+    #[arg(long)]
+    all: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let Answer::Status(status) = arguments.server.ask(&Question::Status)? else {
         return Err(unexpected());
     };
-    if arguments.json {
+    if arguments.all {
+        let Answer::Nodes(cluster) = arguments.server.ask(&Question::ListNodes)? else {
+            return Err(unexpected());
+        };
+        if arguments.json {
+            return nodes::print_json(&status, &cluster);
+        }
+        show(&status)?;
+        nodes::show_all(&cluster)?;
+    } else if arguments.json {
         writeln!(Standard, "{}", serde_json::to_string_pretty(&status)?)?;
     } else {
         show(&status)?;
@@ -40,6 +54,9 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     }
     if let Some(clients) = &status.clients {
         writeln!(Standard, "endpoint     {}", clients.endpoint)?;
+    }
+    if let Some(node) = &status.node {
+        nodes::show(node)?;
     }
     for fault in &status.not_renewed {
         writeln!(

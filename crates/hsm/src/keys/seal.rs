@@ -269,6 +269,11 @@ impl Seal {
         let root = aead::open(kek.expose(), nonce, &self.identity_bytes(), sealed_root)
             .map_err(|_| UnsealOutcome::SecretWrong)?;
         let root = Secret::from_slice(root.expose()).ok_or(UnsealOutcome::SecretWrong)?;
+        self.open_ring(root).ok_or(UnsealOutcome::SecretWrong)
+    }
+
+    /// Returns the domain of this seal, if `root` is its root key.
+    pub fn open_ring(&self, root: Secret<[u8; 32]>) -> Option<Domain> {
         let key = ring_key(&root, &self.ring_salt);
         let ring = aead::open(
             key.expose(),
@@ -276,9 +281,8 @@ impl Seal {
             &self.bytes_before_ring(),
             &self.ring_box,
         )
-        .map_err(|_| UnsealOutcome::SecretWrong)?;
-        Domain::restore(self.domain, root, ring.expose())
-            .map_err(|Malformed| UnsealOutcome::SecretWrong)
+        .ok()?;
+        Domain::restore(self.domain, root, ring.expose()).ok()
     }
 
     /// The key that seals the ring of `domain` in this version.

@@ -1,11 +1,13 @@
 //! AWS managed keys: the keys behind `alias/aws/NAME`, which come into being when they are first named.
 //! Never made for any account but the caller's own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::KeyId;
-use strongroom_store::Expect;
+use strongroom_store::{Expect, StoreError};
 
 use crate::access::authorize::Target;
 use crate::access::resolve::{Naming, Reference};
@@ -16,6 +18,7 @@ use crate::failure::Failure;
 use crate::keys::life_cycle::creation;
 use crate::keys::material;
 use crate::kms::Kms;
+use crate::nodes::{Message, Nodes};
 use crate::storage::key::Key;
 use crate::storage::managed_keys::{self, PREFIX};
 use crate::storage::records::{
@@ -25,6 +28,36 @@ use crate::storage::repository::AliasName;
 
 /// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
 const ROTATION_DAYS: u32 = 365;
+
+/// Asks the leader to create the key behind an alias. The call that needs it stays on its node,
+/// which alone may know the caller.
+#[derive(Encode, Decode)]
+struct Create(#[n(0)] AliasName);
+
+impl Message for Create {
+    const KIND: &'static str = "create-managed-key";
+    /// The leader's index afterwards.
+    type Reply = Option<u64>;
+}
+
+/// Has `kms` create keys for other nodes while it leads.
+pub(crate) fn register(kms: &Arc<Kms>, nodes: &Nodes) {
+    let kms = Arc::downgrade(kms);
+    nodes.handle(move |_, Create(alias)| {
+        let kms = kms.upgrade();
+        async move {
+            let (kms, name) = kms.zip(managed_keys::service(&alias.name))?;
+            let _lead = kms.lead()?;
+            match create(&kms, name, &alias).await {
+                Err(failure) if failure.is_not_leader() => return None,
+                Ok(()) => {}
+                Err(Failure::Conflict) => kms.nodes()?.settle().await,
+                Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
+            }
+            Some(kms.nodes()?.index())
+        }
+    });
+}
 
 /// Makes the AWS managed keys that `targets` name by alias and that do not exist yet, before they are
 /// looked up.
@@ -37,7 +70,7 @@ pub(crate) async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<()
             continue;
         }
         // Boxed, so that this rare path does not enlarge the future of every call.
-        match Box::pin(create(call.kms, name, &alias)).await {
+        match Box::pin(create_anywhere(call.kms, name, &alias)).await {
             // Somebody else was first, and there is but one.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => return Err(other),
@@ -71,6 +104,19 @@ fn named_by(call: &Call<'_>, target: &Target<'_>) -> Option<(&'static str, Alias
     };
     let service = managed_keys::service(&alias.name)?;
     (alias.account == call.caller.account).then_some((service, alias))
+}
+
+async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
+    let Some(nodes) = kms.nodes() else {
+        return create(kms, name, alias).await;
+    };
+    // Without an answer the caller's own call has not run, so its outcome is certain.
+    let index = nodes.ask_leader(&Create(alias.clone())).await;
+    nodes.catch_up(index.unwrap_or(0)).await;
+    match kms.records.alias(alias)? {
+        Some(_) => Ok(()),
+        None => Err(StoreError::Busy.into()),
+    }
 }
 
 /// The commit expects the alias to be absent, so there is never a second key behind it.

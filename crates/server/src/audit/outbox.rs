@@ -74,7 +74,7 @@ async fn move_all(state: &State, log: &AuditLog, entries: Vec<OutboxEntry>) -> R
     }
     let mut changes = Changes::default();
     for entry in &entries {
-        changes = changes.delete_outbox(&entry.event_id, entry.version);
+        changes = changes.delete_outbox(entry);
     }
     let records = entries.into_iter();
     let records: Vec<_> = records
@@ -82,7 +82,7 @@ async fn move_all(state: &State, log: &AuditLog, entries: Vec<OutboxEntry>) -> R
         .collect();
     let appended = log.append_once(&records).await;
     appended.map_err(|_| Failure::Internal(Cause::Audit))?;
-    state.records.commit(changes).await?;
+    state.records.commit_from_any_node(changes).await?;
     log.forget_known(records.iter().map(|(event_id, _)| event_id));
     Ok(())
 }

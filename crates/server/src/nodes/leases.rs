@@ -129,7 +129,7 @@ impl Nodes {
         match (self.replica.lag(), self.missing_seal()) {
             (Some(fault), _) => fault.into(),
             (None, Some(_)) => Problem::passing(
-                "this node lacks the current hsm.seal; it fetches it from any other unsealed node",
+                "this node lacks the current hsm.seal; if this lasts, copy it from another node",
             ),
             (None, None) => Problem::passing("this node is catching up with etcd"),
         }
@@ -139,9 +139,9 @@ impl Nodes {
         // Under the lock of the lease, so that no renewal follows the end of it.
         self.lease.send_if_modified(|lease| {
             let roster = self.roster();
-            let own = roster.member(self.id()).filter(|own| {
-                own.state == MemberState::Present && own.key == self.keys.own.public
-            });
+            let own = roster
+                .member(self.id())
+                .filter(|own| own.state == MemberState::Present && own.key == self.keys.own.public);
             let Some(own) = own.filter(|_| !self.is_leaving.load(Ordering::SeqCst)) else {
                 return false;
             };

@@ -229,12 +229,23 @@ impl Nodes {
             Ok(())
         });
         removed.await?;
-        if !self.roster().member(self.id()).is_some_and(Member::has_joined) {
+        if !self
+            .roster()
+            .member(self.id())
+            .is_some_and(Member::has_joined)
+        {
             // The others take over after a pause if this fails.
             let _told = self.replica.hand_over().await;
         }
         self.settle().await;
         Ok(())
+    }
+
+    /// Returns the name of an invitation that can still be used.
+    pub(crate) fn open_invitation(&self) -> Option<String> {
+        let (roster, now) = (self.roster(), self.env.clock.now().0);
+        let open = roster.members.iter().find(|it| it.expires > Some(now));
+        open.map(|member| member.name.clone())
     }
 
     /// Makes `seal` the one that every node must have.
@@ -248,8 +259,7 @@ impl Nodes {
 
     /// Ends the lease and tells the other nodes, so that they need not wait for it. Then stops.
     pub(crate) async fn leave(&self) {
-        self.is_leaving.store(true, Ordering::SeqCst);
-        self.end_lease();
+        self.stop_serving();
         let telling = async {
             let roster = self.roster();
             let own = roster.member(self.id()).filter(|own| own.may_hold_lease());
@@ -313,7 +323,8 @@ impl Nodes {
         // Every change would wait for a node that the leader cannot reach.
         if id != self.id() {
             let position = self.view.borrow().position;
-            let reached = (self.ask_member(&enrolled, &Compare { position }, COMPARE_TIMEOUT)).await;
+            let reached =
+                (self.ask_member(&enrolled, &Compare { position }, COMPARE_TIMEOUT)).await;
             reached.map_err(|error| {
                 Unchanged::Refused(format!(
                     "the leader cannot reach this node ({error}); check [cluster] advertise and the firewall"

@@ -17,7 +17,9 @@ const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
 
 /// What one node asks another. Add only optional fields, so that neighbouring versions agree.
-pub(crate) trait Message: Encode<()> + for<'b> Decode<'b, ()> + Send + Sync + 'static {
+pub(crate) trait Message:
+    Encode<()> + for<'b> Decode<'b, ()> + Send + Sync + 'static
+{
     /// Its unique name.
     const KIND: &'static str;
 
@@ -115,7 +117,9 @@ impl Nodes {
         time_max: Duration,
     ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
         let roster = self.roster();
-        let present = roster.joined().filter(|it| it.state == MemberState::Present);
+        let present = roster
+            .joined()
+            .filter(|it| it.state == MemberState::Present);
         let others = present.map(|it| it.id).filter(|id| *id != self.id());
         self.ask_each(others.collect(), message, time_max).await
     }

@@ -189,9 +189,8 @@ impl Nodes {
 
     async fn settle_at(&self, index: u64, committed: Instant) {
         let (mut view, mut peers) = (self.view.subscribe(), self.peers.subscribe());
-        self.awaited.send_if_modified(|awaited| {
-            std::mem::replace(awaited, index.max(*awaited)) < index
-        });
+        self.awaited
+            .send_if_modified(|awaited| std::mem::replace(awaited, index.max(*awaited)) < index);
         loop {
             let holders = self.lease_holders().into_iter();
             let behind = holders.filter(|id| {

@@ -145,7 +145,12 @@ impl Nodes {
             zone: self.options.zone.clone(),
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
             role: if is_leading { "leader" } else { "follower" }.to_owned(),
-            state: if self.check_lease() { "serving" } else { "waiting" }.to_owned(),
+            state: if self.check_lease() {
+                "serving"
+            } else {
+                "waiting"
+            }
+            .to_owned(),
             problem: problem.or_else(|| self.check_room().err().map(|it| it.to_string())),
             index: Some(self.index()),
             leader: leader.map(|leader| leader.name.clone()),

@@ -1,5 +1,6 @@
 //! Accounts, as operators create them.
 
+use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret};
 use strongroom_hsm_api::Code;
@@ -27,7 +28,26 @@ pub struct NewAccount {
     token: Vec<u8>,
 }
 
+/// What is stored of a [`NewAccount`]. It has no secret in clear.
+#[derive(Encode, Decode)]
+pub(super) struct Drafted {
+    #[cbor(n(0), with = "crate::storage::records::text")]
+    id: AccountId,
+    #[n(1)]
+    access_key_id: String,
+    #[cbor(n(2), with = "minicbor::bytes")]
+    token: Vec<u8>,
+}
+
 impl NewAccount {
+    pub(super) fn drafted(&self) -> Drafted {
+        Drafted {
+            id: self.id,
+            access_key_id: self.access_key_id.clone(),
+            token: self.token.clone(),
+        }
+    }
+
     /// Makes the credentials of an account that is not there yet, and stores nothing.
     pub(crate) async fn draft(
         env: &Env,
@@ -50,7 +70,7 @@ pub async fn create(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
     kms.check_room()?;
     let _making = kms.making_token().await;
     let account = NewAccount::draft(&kms.env, &kms.key_process, id).await?;
-    insert(kms, &account).await?;
+    insert(kms, &account.drafted()).await?;
     Ok(account)
 }
 
@@ -66,6 +86,10 @@ pub async fn draft(kms: &Kms, id: AccountId) -> Result<NewAccount, Failure> {
 /// Stores an account that was drafted; [`Failure::Conflict`] when it exists, [`Failure::Stale`] when the domain key was
 /// rotated since.
 pub async fn store(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
+    store_drafted(kms, &account.drafted()).await
+}
+
+pub(super) async fn store_drafted(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     kms.check_room()?;
     let _making = kms.making_token().await;
     // The rotation did not see the token, and its epoch may be retired.
@@ -76,7 +100,7 @@ pub async fn store(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
     insert(kms, account).await
 }
 
-async fn insert(kms: &Kms, account: &NewAccount) -> Result<(), Failure> {
+async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     let id = account.id;
     let created = kms.env.clock.now().into();
     let record = AccountRecord {

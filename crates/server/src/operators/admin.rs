@@ -1,6 +1,8 @@
 //! The operators' socket: one JSON line in, one out, on a Unix socket that only the server's own user
 //! and root can open. It answers while the server is sealed. Only an account that is drafted takes a second line.
 
+mod forwarding;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -27,11 +29,13 @@ use crate::audit::log::{AuditStatus, ReserveState};
 use crate::failure::Failure;
 use crate::key_process::anchor::Mismatch;
 use crate::key_process::{CallError, Exit};
+use crate::nodes::{ClusterStatus, NodeId, NodeStatus};
 use crate::operators::accounts::{self, NewAccount};
 use crate::operators::backup;
 use crate::operators::explain::{self, ExplainQuestion, Explanation, Unexplained};
 use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
+use crate::operators::nodes;
 use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
 use crate::server::Server;
@@ -162,6 +166,17 @@ pub enum Question {
         /// The epoch.
         epoch: u32,
     },
+    /// How all nodes of the cluster are.
+    ListNodes,
+    /// Invite a node to the cluster.
+    InviteNode,
+    /// Remove a node or an invitation.
+    RemoveNode {
+        /// Its name.
+        name: String,
+    },
+    /// Seal every node that answers.
+    SealAll,
 }
 
 /// What they are answered.
@@ -242,6 +257,18 @@ pub enum Answer {
         /// Keys left for the next rotation.
         left: u64,
     },
+    /// How all nodes are.
+    Nodes(ClusterStatus),
+    /// An invitation for one node.
+    Invitation {
+        /// The content of its file.
+        document: String,
+    },
+    /// This node is sealed, and so are all others but these.
+    SealedAll {
+        /// The nodes that did not answer, each with the cause.
+        unreached: Vec<String>,
+    },
     /// Done.
     Done,
     /// Not done, and why.
@@ -304,6 +331,9 @@ pub struct StatusAnswer {
     pub anchor: Option<AnchorAnswer>,
     /// How the audit log is.
     pub audit: AuditAnswer,
+    /// How it takes part in its cluster; absent on a single server, and while sealed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeStatus>,
     /// The key process, the HSMs and the S3 gateway.
     #[serde(flatten)]
     pub processes: Processes,
@@ -397,6 +427,8 @@ pub fn socket_path(data: &std::path::Path) -> io::Result<PathBuf> {
 /// Answers operators until the server ends.
 #[inline(never)]
 pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, ()> {
+    forwarding::register(&server);
+    nodes::register(&server);
     Box::pin(accept_all(server, listener))
 }
 
@@ -432,7 +464,7 @@ async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()
                 }
                 Err(refused) => refused,
             },
-            Ok(question) => answer(server, question).await,
+            Ok(question) => forwarding::answer(server, question).await,
             Err(refused) => refused,
         }
     };
@@ -456,7 +488,8 @@ async fn reply(write: &mut (impl AsyncWrite + Unpin), answer: &Answer) -> io::Re
     write.write_all(&reply).await
 }
 
-async fn answer(server: &Arc<Server>, question: Question) -> Answer {
+/// Answers on this server. In a cluster, the operator is at the node `asking`.
+async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Answer {
     let refused = |reason: String| Answer::Refused { reason };
     match question {
         Question::Status => Answer::Status(Box::new(status(server).await)),
@@ -520,6 +553,22 @@ async fn answer(server: &Arc<Server>, question: Question) -> Answer {
             Ok(()) => Answer::Done,
             Err(error) => refused(error.to_string()),
         },
+        Question::ListNodes => match nodes::open(server) {
+            Ok((_, nodes)) => Answer::Nodes(nodes.cluster_status().await),
+            Err(reason) => refused(reason),
+        },
+        Question::InviteNode => {
+            let invited = nodes::invite(server).await;
+            invited.map_or_else(refused, |document| Answer::Invitation { document })
+        }
+        Question::RemoveNode { name } => {
+            let removed = nodes::remove(server, &name, asking).await;
+            removed.map_or_else(refused, |()| Answer::Done)
+        }
+        Question::SealAll => {
+            let sealed = nodes::seal_all(server).await;
+            sealed.map_or_else(refused, |unreached| Answer::SealedAll { unreached })
+        }
     }
 }
 
@@ -554,7 +603,17 @@ fn anchor_answer(found: &Mismatch) -> AnchorAnswer {
 
 async fn unseal(server: &Server, boxed: &[u8]) -> Answer {
     match server.unseal(boxed).await {
-        Ok(progress) => unseal_answer(&progress),
+        Ok(progress) => match server.nodes() {
+            Some(nodes) => nodes.wait_until_serving().await.map_or_else(
+                |cause| Answer::Refused {
+                    reason: format!(
+                        "this node is unsealed and keeps trying, but does not serve: {cause}"
+                    ),
+                },
+                |()| unseal_answer(&progress),
+            ),
+            None => unseal_answer(&progress),
+        },
         Err(error) => Answer::Refused {
             reason: error.to_string(),
         },
@@ -615,6 +674,9 @@ async fn store_account(server: &Server, account: &NewAccount) -> Answer {
     let Some(kms) = server.kms() else {
         return sealed();
     };
+    if let Some(nodes) = kms.nodes() {
+        return forwarding::store_account(nodes, account).await;
+    }
     let stored = accounts::store(&kms, account).await;
     stored.map_or_else(not_created, |()| Answer::Done)
 }
@@ -792,6 +854,7 @@ async fn status(server: &Server) -> StatusAnswer {
     let audit = audit_answer(&server.audit_status());
     let mismatch = server.mismatch();
     let anchor = mismatch.as_ref().map(anchor_answer);
+    let node = server.nodes().map(|nodes| nodes.status());
     let noted = server.notices().noted();
     let sealed_because = noted.sealed.filter(|_| store.is_none());
     let status = match probe {
@@ -819,6 +882,7 @@ async fn status(server: &Server) -> StatusAnswer {
             store,
             anchor,
             audit,
+            node,
             processes,
         };
     };
@@ -848,6 +912,7 @@ async fn status(server: &Server) -> StatusAnswer {
         store,
         anchor,
         audit,
+        node,
         processes,
     }
 }

@@ -7,7 +7,7 @@ use strongroom_aws::sigv4::CommonError;
 
 use super::{Protocol, Unanswered, in_query};
 
-const HEADER: &str = "x-amzn-query-error";
+pub(super) const HEADER: &str = "x-amzn-query-error";
 
 /// An error.
 pub(super) struct Error {

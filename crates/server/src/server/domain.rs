@@ -1,6 +1,7 @@
 //! The domain in the key process, as the service keeps it: `hsm.seal`, making a domain, unsealing,
 //! rotating domain keys and wrapping all tokens again.
 
+pub(super) mod distribution;
 mod mfa_devices;
 mod service_keys;
 
@@ -68,6 +69,8 @@ pub enum DomainError {
     NotStated(Failure),
     /// The domain is sealed.
     Sealed,
+    /// The nodes of the cluster do not all have the seal.
+    Nodes(String),
 }
 
 impl From<CallError> for DomainError {
@@ -117,6 +120,7 @@ impl std::fmt::Display for DomainError {
             ),
             Self::NotConfirmed => write!(out, "the change is in {SEAL_FILE}, but the key process did not confirm it; it takes effect when the key process starts again"),
             Self::NotStated(failure) => write!(out, "it is done, but the anchor does not know of it ({failure}): until the next change of a key, nobody would notice that the {SEAL_FILE} of before was put back"),
+            Self::Nodes(text) => out.write_str(text),
             Self::Sealed => out.write_str("the server is sealed; run `strongroom unseal` first"),
         }
     }
@@ -346,6 +350,9 @@ async fn commit_change(
     change: &PendingChange,
     operation: &str,
 ) -> Result<(), DomainError> {
+    if let Some(nodes) = kms.nodes() {
+        return distribution::commit(kms, nodes, change, operation).await;
+    }
     let version = change.version;
     if let Err(error) = folder.replace_file(SEAL_FILE, &change.seal) {
         kms.key_process.call(&Abandon { version }).await?;

@@ -23,6 +23,8 @@ pub(crate) enum Obstacle {
     KeyProcess,
     /// The audit log cannot be written: the disk has no room left, or does not answer.
     AuditLog,
+    /// The node has no lease.
+    Cluster,
 }
 
 impl Obstacle {
@@ -33,6 +35,7 @@ impl Obstacle {
             Self::Anchor => "anchor",
             Self::KeyProcess => "key_process",
             Self::AuditLog => "audit_log",
+            Self::Cluster => "cluster",
         }
     }
 }
@@ -52,6 +55,9 @@ pub(crate) async fn obstacles(server: &Server) -> Vec<Obstacle> {
     }
     if is_stuck(&server.audit_status()) {
         found.push(Obstacle::AuditLog);
+    }
+    if server.kms().is_some_and(|kms| !kms.is_current()) {
+        found.push(Obstacle::Cluster);
     }
     found
 }

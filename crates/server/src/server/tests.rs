@@ -148,6 +148,7 @@ async fn start(
         delivery: None,
         workers: Workers::default(),
         hosting: None,
+        node: None,
     };
     Server::assemble(parts).await.unwrap()
 }

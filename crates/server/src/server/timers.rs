@@ -33,6 +33,8 @@ const TICKS_PER_CLOCK_RECORD: u32 = 120;
 /// How often the keys are looked after that sign the audit log, and how long after the opening first.
 const AUDIT_KEYS_PAUSE: Duration = Duration::from_secs(60);
 const AUDIT_KEYS_FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// How long a node that stops waits for the leader to store what it has noted.
+const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
 const PAGE: usize = 500;
 
 /// Runs the timers of `kms` until it is closed.
@@ -46,7 +48,16 @@ pub async fn run(kms: Weak<Kms>) {
 }
 
 async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
-    look_at_due_keys(kms).await;
+    if !kms.is_current() {
+        return;
+    }
+    match kms.lead() {
+        Some(_lead) => look_at_due_keys(kms).await,
+        None => log_failure(
+            "the index of timers",
+            kms.records.timers.refresh(&kms.records),
+        ),
+    }
     log_failure(
         "the audit outbox",
         outbox::empty(kms, &kms.audit, &kms.outbox).await,
@@ -243,6 +254,14 @@ fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
 
 /// Does what a tick would do, whether its time has come or not, but for deletion.
 pub async fn settle(kms: &Kms) -> Result<(), Failure> {
+    if kms.nodes().is_none() {
+        return flush(kms).await;
+    }
+    let flushed = tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush(kms)).await;
+    flushed.unwrap_or(Err(StoreError::NotLeader.into()))
+}
+
+async fn flush(kms: &Kms) -> Result<(), Failure> {
     let recorded = s3::events::flush(kms).await;
     let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
     let flushed = last_use::flush(kms, &kms.last_uses).await;

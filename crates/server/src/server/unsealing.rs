@@ -109,6 +109,7 @@ impl Server {
                 );
             }
         }
+        self.leave_cluster().await;
         // Whoever is late gets an error.
         let _late = self.wait_for_previous().await;
         // Left undone, the next checkpoint covers what this one would have.

@@ -71,6 +71,18 @@ impl DomainTime {
         }
     }
 
+    /// Continues from what another node has just recorded. Unlike a start, this does not follow a
+    /// wall clock that is hours ahead.
+    pub(crate) fn follow(recorded: Recorded, monotonic: Instant) -> Self {
+        Self {
+            time: recorded.time,
+            held: recorded.held,
+            lead: recorded.lead.unwrap_or_default(),
+            read_at: monotonic,
+            known: true,
+        }
+    }
+
     /// Advances to the present and returns domain time.
     pub(crate) fn advance(&mut self, wall: UnixMillis, monotonic: Instant) -> UnixMillis {
         let ran = monotonic.since(self.read_at);

@@ -73,6 +73,14 @@ impl<K: Hash + Eq, V> Cache<K, V> {
         shard.generation = shard.generation.wrapping_add(1);
         shard.entries.remove(name);
     }
+
+    /// Forgets all records, and every fill under way.
+    pub(crate) fn clear(&self) {
+        for mut shard in self.shards.all() {
+            shard.generation = shard.generation.wrapping_add(1);
+            shard.entries.clear();
+        }
+    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
+use minicbor::{Decode, Encode};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms as wire;
 use strongroom_aws::text;
@@ -26,13 +27,16 @@ pub(crate) const CHANGEABLE: &[KeyState] = &[
 ];
 
 /// Where a key is: enough to find its record.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct KeyName {
     /// The owning account.
+    #[cbor(n(0), with = "crate::storage::records::text")]
     pub account: AccountId,
     /// The Region.
+    #[cbor(n(1), with = "crate::storage::records::text")]
     pub region: Region,
     /// The bare id.
+    #[cbor(n(2), with = "crate::storage::records::text")]
     pub id: KeyId,
 }
 

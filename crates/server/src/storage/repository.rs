@@ -12,13 +12,15 @@ mod identities;
 mod mfa_devices;
 mod oidc_providers;
 mod policy_uses;
+mod replication;
 mod series;
 mod service_keys;
 mod trails;
 
 use std::hash::Hash;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
+use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_policy::{CompiledPolicy, Grammar, default_key_policy};
@@ -29,6 +31,7 @@ use tokio::time::Instant;
 
 use crate::failure::{Failure, Unreadable};
 use crate::metrics::{CacheName, CommitResult, Metrics};
+use crate::nodes::{NodeId, Nodes};
 use crate::storage::buckets::Bucket;
 use crate::storage::cache::Cache;
 use crate::storage::entities::compile;
@@ -37,7 +40,7 @@ use crate::storage::managed_keys;
 use crate::storage::records::{
     AccessKeyRecord, AccountRecord, AliasRecord, ClockRecord, KeyAliasRecord, KeyRecord,
     KeyUsageRecord, MaterialOwnerRecord, Millis, PolicyKind, PolicyRecord, Record, Stored,
-    TimerKind, TimerRecord, TrailRecord,
+    TimerKind, TimerRecord, TrailRecord, text,
 };
 use crate::storage::scan::Listed;
 use crate::storage::timers::Timers;
@@ -72,13 +75,16 @@ const CACHED_TRAIL_ACCOUNTS_MAX: usize = 4_096;
 const OUTBOX_COUNTED_MAX: usize = 1000;
 
 /// Where an alias is.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct AliasName {
     /// The owning account.
+    #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The Region.
+    #[cbor(n(1), with = "text")]
     pub region: Region,
     /// The name, `alias/…`.
+    #[n(2)]
     pub name: String,
 }
 
@@ -86,6 +92,8 @@ pub struct AliasName {
 pub struct Repository {
     metrics: Arc<Metrics>,
     store: SealedStore,
+    /// The cluster, unless this is a single server.
+    nodes: OnceLock<Arc<Nodes>>,
     /// Whether no commit goes through any more.
     closed: RwLock<bool>,
     changing: Changing,
@@ -111,19 +119,36 @@ pub struct Changes {
     touched: Vec<Touched>,
     recounted: Vec<(Counted, Change)>,
     relied_on: Vec<KeyName>,
+    /// Audit records by event id, which [`Changes::with_outbox`] adds to the transaction.
+    outbox: Vec<(String, Vec<u8>)>,
 }
 
+/// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
+#[derive(Encode, Decode)]
 enum Touched {
-    Key(KeyName),
-    Policy(KeyName),
-    Alias(AliasName),
-    Material(Region, MaterialId),
-    AccessKey(String),
-    Timer(KeyName),
-    Entity(TouchedEntity),
-    Grantee(GranteeName),
-    Bucket(String),
-    Trails(AccountId),
+    #[n(0)]
+    Key(#[n(0)] KeyName),
+    #[n(1)]
+    Policy(#[n(0)] KeyName),
+    #[n(2)]
+    Alias(#[n(0)] AliasName),
+    #[n(3)]
+    Material(
+        #[cbor(n(0), with = "text")] Region,
+        #[cbor(n(1), with = "minicbor::bytes")] MaterialId,
+    ),
+    #[n(4)]
+    AccessKey(#[n(0)] String),
+    #[n(5)]
+    Timer(#[n(0)] KeyName),
+    #[n(6)]
+    Entity(#[n(0)] TouchedEntity),
+    #[n(7)]
+    Grantee(#[n(0)] GranteeName),
+    #[n(8)]
+    Bucket(#[n(0)] String),
+    #[n(9)]
+    Trails(#[cbor(n(0), with = "text")] AccountId),
 }
 
 impl Repository {
@@ -132,6 +157,7 @@ impl Repository {
         Self {
             metrics: Arc::clone(metrics),
             store,
+            nodes: OnceLock::new(),
             closed: RwLock::default(),
             changing: Changing::default(),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MAX, metrics),
@@ -345,8 +371,10 @@ impl Repository {
             damaged: Vec::new(),
             next: page.next,
         };
-        for (key, record) in page.records {
-            match record.ok().and_then(OutboxEntry::of) {
+        let is_own = self.outbox_filter()?;
+        let records = page.records.into_iter();
+        for (key, record) in records.filter(|(key, _)| is_own(key.as_bytes())) {
+            match record.ok().and_then(|record| OutboxEntry::of(&key, record)) {
                 Some(entry) => found.entries.push(entry),
                 None => found.damaged.push(key.as_bytes().to_vec()),
             }
@@ -409,12 +437,26 @@ impl Repository {
         })
     }
 
-    /// Commits, and forgets what was cached of the records before it answers.
+    /// Commits, and forgets what was cached of the records before it answers. In a cluster only the
+    /// leader can, and it answers when every node has done the same or has stopped serving.
     pub async fn commit(&self, changes: Changes) -> Result<(), Failure> {
+        let nodes = self.nodes();
+        self.commit_here(changes.with_outbox(nodes.map(|nodes| nodes.id())))
+            .await?;
+        if let Some(nodes) = nodes {
+            // Boxed, so that it does not enlarge the future of every change.
+            Box::pin(nodes.settle()).await;
+        }
+        Ok(())
+    }
+
+    async fn commit_here(&self, changes: Changes) -> Result<(), Failure> {
         let _change = self.changing.begin().await;
         let begun = Instant::now();
         let recount = self.counts.begin(&changes.recounted);
-        let outcome = self.begin_commit(changes.transaction).await;
+        let outcome = self
+            .begin_commit(changes.transaction, &changes.touched)
+            .await;
         let result = match &outcome {
             Ok(Outcome::Committed { .. }) => CommitResult::Committed,
             Ok(Outcome::Conflict { .. }) => CommitResult::Conflict,
@@ -444,22 +486,30 @@ impl Repository {
 
     /// How many changes there were, for [`Repository::have_changed_since`].
     pub(crate) fn changes(&self) -> u64 {
-        self.changing.count()
+        let replicated = self.nodes().map_or(0, |nodes| nodes.replica().index());
+        self.changing.count().wrapping_add(replicated)
     }
 
     /// Whether anything that was read since `seen` may have been read in the middle of a change. Waits until the changes
     /// under way are over, so whoever reads again reads what they left.
     pub(crate) async fn have_changed_since(&self, seen: u64) -> bool {
-        self.changing.settle().await != seen
+        self.changing.settle().await;
+        if let Some(nodes) = self.nodes() {
+            nodes.replica().quiesce().await;
+        }
+        self.changes() != seen
     }
 
-    fn begin_commit(&self, transaction: Transaction) -> Pending {
+    fn begin_commit(&self, transaction: Transaction, touched: &[Touched]) -> Pending {
         // Held until the store has the commit: who closes the records knows of all that were begun.
         let closed = self.closed.read().unwrap_or_else(PoisonError::into_inner);
         if *closed {
             return Pending::ready(Err(StoreError::Closed));
         }
-        self.store.commit(transaction)
+        match self.store.seal_transaction(transaction) {
+            Ok(commit) => (self.store).commit_with_note(commit, &|| replication::note(touched)),
+            Err(error) => Pending::ready(Err(error)),
+        }
     }
 
     /// Lets no further commit through, and deletes everything that accounts have. What is the server's own stays: the keys
@@ -581,18 +631,18 @@ pub(crate) struct OutboxPage {
 pub(crate) struct OutboxEntry {
     /// The record's event id.
     pub(crate) event_id: String,
-    /// The entry's version.
-    pub(crate) version: u64,
+    /// Where the entry is stored, and its version.
+    pub(crate) place: (Cursor, u64),
     /// The record.
     pub(crate) payload: Vec<u8>,
 }
 
 impl OutboxEntry {
-    fn of(found: strongroom_store::Record) -> Option<Self> {
+    fn of(place: &Cursor, found: strongroom_store::Record) -> Option<Self> {
         let (event_id, payload) = found.bytes.split_at_checked(EVENT_ID_LENGTH)?;
         Some(Self {
             event_id: String::from_utf8(event_id.to_vec()).ok()?,
-            version: found.version,
+            place: (place.clone(), found.version),
             payload: payload.to_vec(),
         })
     }
@@ -740,15 +790,24 @@ impl Changes {
     pub fn put_outbox(mut self, event_id: &str, record: &[u8]) -> Self {
         debug_assert_eq!(event_id.len(), EVENT_ID_LENGTH);
         let bytes = [event_id.as_bytes(), record].concat();
-        self.transaction = self
-            .transaction
-            .put(outbox_store_name(event_id), Expect::Absent, bytes);
+        self.outbox.push((event_id.to_owned(), bytes));
+        self
+    }
+
+    /// Adds the audit records to the transaction, as entries of the node `owner`.
+    fn with_outbox(mut self, owner: Option<NodeId>) -> Self {
+        for (event_id, bytes) in std::mem::take(&mut self.outbox) {
+            let name = outbox_store_name(owner, &event_id);
+            self.transaction = self.transaction.put(name, Expect::Absent, bytes);
+        }
         self
     }
 
     /// Removes an audit record that the audit log holds.
-    pub fn delete_outbox(self, event_id: &str, version: u64) -> Self {
-        self.delete(outbox_store_name(event_id), version)
+    pub(crate) fn delete_outbox(mut self, entry: &OutboxEntry) -> Self {
+        let (place, version) = entry.place.clone();
+        self.transaction = self.transaction.delete_scanned(place, Expect::At(version));
+        self
     }
 
     /// Writes a record. This invalidates no cache: use it directly only for uncached tables.
@@ -809,8 +868,11 @@ fn access_key_store_name(id: &str) -> Name {
     Name::new(Table::AccessKeys, &[id.as_bytes()])
 }
 
-fn outbox_store_name(event_id: &str) -> Name {
-    Name::new(Table::Outbox, &[event_id.as_bytes()])
+fn outbox_store_name(owner: Option<NodeId>, event_id: &str) -> Name {
+    match owner {
+        Some(node) => Name::new(Table::Outbox, &[&node.to_be_bytes(), event_id.as_bytes()]),
+        None => Name::new(Table::Outbox, &[event_id.as_bytes()]),
+    }
 }
 
 fn clock_store_name() -> Name {

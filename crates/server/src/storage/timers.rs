@@ -2,6 +2,7 @@
 //! only when to look, never what to do.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use strongroom_base::UnixMillis;
@@ -19,6 +20,8 @@ const PAGE: usize = 500;
 pub struct Timers {
     /// Keys whose timer changed, and that are not in the index as they are now.
     changed: Mutex<HashSet<KeyName>>,
+    /// Whether any timer may have changed.
+    is_stale: AtomicBool,
     refreshing: Mutex<()>,
     index: Mutex<Index>,
 }
@@ -52,6 +55,11 @@ impl Timers {
         self.changed().insert(key.clone());
     }
 
+    /// Notes that any timer may have changed.
+    pub(crate) fn note_all_changed(&self) {
+        self.is_stale.store(true, Ordering::Release);
+    }
+
     /// Brings the index up to date.
     pub(crate) fn refresh(&self, records: &Repository) -> Result<(), Failure> {
         // One at a time, or what one read before a change could replace what another read after it.
@@ -59,6 +67,10 @@ impl Timers {
             .refreshing
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
+        if self.is_stale.swap(false, Ordering::AcqRel) {
+            *self.index() = Index::default();
+            Self::load(records);
+        }
         let changed = std::mem::take(&mut *self.changed());
         for (read, key) in changed.iter().enumerate() {
             let found = records.key(key).inspect_err(|_| {

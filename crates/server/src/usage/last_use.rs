@@ -200,7 +200,7 @@ async fn store(
         is_empty = false;
     }
     if !is_empty {
-        state.records.commit(changes).await?;
+        state.records.commit_from_any_node(changes).await?;
     }
     for (name, used) in page {
         uses.forget(name, used);

@@ -89,15 +89,17 @@ pub(super) fn digest(writes: &mut [SharedWrite]) -> [u8; 32] {
 /// Notes as an array of byte strings.
 mod notes {
     use minicbor::bytes::{ByteSlice, ByteVec};
-    use minicbor::{Decoder, Encoder, decode, encode};
+    use minicbor::decode::Error as DecodeError;
+    use minicbor::encode::{Error as EncodeError, Write};
+    use minicbor::{Decoder, Encoder};
 
     type Notes = Option<Vec<Vec<u8>>>;
 
-    pub(super) fn encode<C, W: encode::Write>(
+    pub(super) fn encode<C, W: Write>(
         notes: &Notes,
         encoder: &mut Encoder<W>,
         _: &mut C,
-    ) -> Result<(), encode::Error<W::Error>> {
+    ) -> Result<(), EncodeError<W::Error>> {
         let notes = notes.as_ref().map(|notes| {
             let slices = notes.iter().map(|note| note.as_slice().into());
             slices.collect::<Vec<&ByteSlice>>()
@@ -105,7 +107,7 @@ mod notes {
         encoder.encode(notes)?.ok()
     }
 
-    pub(super) fn decode<C>(decoder: &mut Decoder<'_>, _: &mut C) -> Result<Notes, decode::Error> {
+    pub(super) fn decode<C>(decoder: &mut Decoder<'_>, _: &mut C) -> Result<Notes, DecodeError> {
         let notes: Option<Vec<ByteVec>> = decoder.decode()?;
         Ok(notes.map(|notes| notes.into_iter().map(Vec::from).collect()))
     }

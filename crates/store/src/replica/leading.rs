@@ -327,7 +327,10 @@ impl Replica {
 
     /// Returns the rows that `draft` changes, and the root that results.
     #[expect(clippy::type_complexity, reason = "the rows are as `apply` takes them")]
-    fn rows_of(&self, draft: &Draft<'_>) -> Result<(Vec<(Vec<u8>, Option<Entry>)>, Root), StoreError> {
+    fn rows_of(
+        &self,
+        draft: &Draft<'_>,
+    ) -> Result<(Vec<(Vec<u8>, Option<Entry>)>, Root), StoreError> {
         let (mut rows, mut identities) = (Vec::new(), Vec::new());
         for write in &draft.writes {
             let entry = match &write.change {

@@ -97,7 +97,9 @@ impl Replica {
         let mut own = CopyRows::of(&*self.copy);
         let mut from = layout::ROWS.to_vec();
         loop {
-            let read = self.shared.read(&from, layout::ROWS_END, revision, PAGE_ROWS);
+            let read = self
+                .shared
+                .read(&from, layout::ROWS_END, revision, PAGE_ROWS);
             let page = read.await?;
             let is_last = !page.more || page.rows.is_empty();
             let mut differences = Vec::new();

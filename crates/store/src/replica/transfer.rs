@@ -84,7 +84,10 @@ impl From<StoreError> for TransferError {
 /// Fails unless the shared store has no key at all.
 pub async fn check_unused(shared: &dyn SharedStore) -> Result<(), TransferError> {
     let page = shared.read(&[], &[u8::MAX], 0, 1).await?;
-    page.rows.is_empty().then_some(()).ok_or(TransferError::InUse)
+    page.rows
+        .is_empty()
+        .then_some(())
+        .ok_or(TransferError::InUse)
 }
 
 /// Copies all rows of `copy` to an unused shared store, reads them back, and returns their number.
@@ -240,7 +243,9 @@ async fn verify(
             None => break,
         }
     }
-    (found == expected).then_some(()).ok_or(TransferError::Incomplete)
+    (found == expected)
+        .then_some(())
+        .ok_or(TransferError::Incomplete)
 }
 
 async fn get(shared: &dyn SharedStore, key: &[u8]) -> Result<Option<SharedRow>, SharedError> {

@@ -154,6 +154,7 @@ impl Machine {
             delivery: None,
             workers: Workers::default(),
             hosting: None,
+            node: None,
             anchor: self.anchor(),
         };
         let service = Server::assemble(parts).await;

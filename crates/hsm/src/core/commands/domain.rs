@@ -154,6 +154,24 @@ impl Core {
         self.change_ring(|domain| domain.without_epoch(command.epoch))
     }
 
+    pub(in crate::core) fn adopt_seal(&self, command: api::AdoptSeal<'_>) -> Outcome<()> {
+        let mut life = self.life();
+        let current = self.unsealed()?;
+        let seal = Seal::parse(command.seal)?;
+        let in_use = life.seal.as_ref().ok_or(Code::Sealed)?;
+        if in_use.to_bytes() == command.seal {
+            return Ok(());
+        }
+        if seal.version() <= in_use.version() || seal.domain_id() != in_use.domain_id() {
+            return Err(Code::SealUnreadable);
+        }
+        let root = Secret::new(*current.domain.root().expose());
+        let domain = seal.open_ring(root).ok_or(Code::SealUnreadable)?;
+        (life.seal, life.pending) = (Some(seal), None);
+        self.publish(domain);
+        Ok(())
+    }
+
     fn change_ring(
         &self,
         change: impl FnOnce(&Domain) -> Option<Domain>,

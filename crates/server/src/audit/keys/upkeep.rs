@@ -34,9 +34,10 @@ pub(crate) async fn look_after_checkpoint_keys(
     keys: &AuditKeys,
     log: &Path,
 ) -> Result<(), Failure> {
+    let lead = state.lead();
     let found = Found::read(state, keys)?;
     let current = found.newest(AuditKeyUse::Checkpoints, |_| true);
-    if !signs(state, current).await? {
+    if lead.is_some() && !signs(state, current).await? {
         make(state, keys, &found, AuditKeyUse::Checkpoints, current).await?;
     }
     let keys = state.records.list_audit_keys()?;
@@ -49,6 +50,9 @@ pub(crate) async fn look_after_checkpoint_keys(
 /// Makes a digest key unless there is one that is good for long enough, and gives up the private halves of
 /// those whose time is long over.
 pub(crate) async fn look_after_digest_keys(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
+    let Some(_lead) = state.lead() else {
+        return Ok(());
+    };
     let found = Found::read(state, keys)?;
     let now = state.env.clock.now();
     let soon = now.plus(DIGEST_KEY_LEFT);

@@ -159,7 +159,8 @@ impl ServerCertVerifier for Pinned {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.check_key(key).map(|()| ServerCertVerified::assertion())
+        self.check_key(key)
+            .map(|()| ServerCertVerified::assertion())
     }
 
     raw_key_methods!();
@@ -176,7 +177,8 @@ impl ClientCertVerifier for Pinned {
         _: &[CertificateDer<'_>],
         _: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.check_key(key).map(|()| ClientCertVerified::assertion())
+        self.check_key(key)
+            .map(|()| ClientCertVerified::assertion())
     }
 
     raw_key_methods!();

@@ -30,10 +30,9 @@ impl Changing {
         self.ended.load(Ordering::Acquire)
     }
 
-    /// Waits until those under way have ended: how many have then.
-    pub(super) async fn settle(&self) -> u64 {
-        let _none = self.under_way.write().await;
-        self.count()
+    /// Waits until those under way have ended.
+    pub(super) async fn settle(&self) {
+        drop(self.under_way.write().await);
     }
 }
 

@@ -85,6 +85,11 @@ impl Counts {
         }
     }
 
+    /// Makes every count unknown, also one that is being counted.
+    pub(super) fn clear(&self) {
+        self.lock().counts.clear();
+    }
+
     /// Notes that a commit with these changes begins.
     pub(super) fn begin(&self, changes: &[(Counted, Change)]) -> Recount<'_> {
         let known = self.lock();

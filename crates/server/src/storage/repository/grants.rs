@@ -3,6 +3,7 @@
 
 use std::ops::ControlFlow;
 
+use minicbor::{Decode, Encode};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text;
 use strongroom_base::id::{AccountId, Region};
@@ -52,9 +53,11 @@ impl Retiring<'_> {
 }
 
 /// Whose grants on which key.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub(super) struct GranteeName {
+    #[n(0)]
     key: KeyName,
+    #[n(1)]
     grantee: String,
 }
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
@@ -15,7 +16,7 @@ use crate::storage::cache::Cache;
 use crate::storage::entities::{Group, Guardrail, ManagedPolicy, Role, User};
 use crate::storage::records::{
     AccountRecord, Entity, EntityKind, EntityReference, GroupRecord, InstanceProfileRecord,
-    ManagedPolicyRecord, Record, RoleRecord, SessionRecord, Stored, Strictness, UserRecord,
+    ManagedPolicyRecord, Record, RoleRecord, SessionRecord, Stored, Strictness, UserRecord, text,
 };
 
 /// The most users, groups, roles, managed policies, unique ids and accounts kept in memory, each.
@@ -28,11 +29,13 @@ const RENAMES_MAX: usize = 4;
 const SESSION_PURPOSE: &[u8] = b"session token";
 
 /// Where an entity of an account is: its kind is known from where it is looked for.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub(crate) struct EntityName {
     /// The account.
+    #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The name in lower case: names are unique without regard to case.
+    #[n(1)]
     name: String,
 }
 
@@ -87,6 +90,27 @@ impl Entities {
         }
     }
 
+    pub(super) fn clear(&self) {
+        let Self {
+            users,
+            groups,
+            roles,
+            policies,
+            ids,
+            guardrails,
+            strictness,
+            policy_uses,
+        } = self;
+        users.clear();
+        groups.clear();
+        roles.clear();
+        policies.clear();
+        ids.clear();
+        guardrails.clear();
+        strictness.clear();
+        policy_uses.clear();
+    }
+
     pub(super) fn forget(&self, touched: &TouchedEntity) {
         if let TouchedEntity::Entity(
             EntityKind::User | EntityKind::Group | EntityKind::Role,
@@ -114,10 +138,14 @@ impl Entities {
 }
 
 /// What a commit replaced.
+#[derive(Encode, Decode)]
 pub(super) enum TouchedEntity {
-    Entity(EntityKind, EntityName),
-    Id(String),
-    Account(AccountId),
+    #[n(0)]
+    Entity(#[n(0)] EntityKind, #[n(1)] EntityName),
+    #[n(1)]
+    Id(#[n(0)] String),
+    #[n(2)]
+    Account(#[cbor(n(0), with = "text")] AccountId),
 }
 
 /// A record with an [`Entity`], and where it is kept.

@@ -1,0 +1,197 @@
+//! The table `[cluster]` of a configuration, and the connection to etcd that it describes.
+
+use std::net::SocketAddr;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::Deserialize;
+use strongroom_base::Env;
+use strongroom_server::nodes::files::NodeFile;
+use strongroom_store::Engine;
+use strongroom_store::replica::transfer;
+use strongroom_store_etcd::{Etcd, Location, Options};
+
+use crate::config_paths::place_file;
+use crate::input::fields;
+use crate::{Failed, output};
+
+const NAME_BYTES_MAX: usize = 64;
+const LEASE_SECONDS: RangeInclusive<u64> = 2..=300;
+const LEASE_SECONDS_DEFAULT: u64 = 5;
+/// The smallest quota in which a store has room.
+const QUOTA_BYTES_MIN: u64 = 1024 * 1024;
+
+/// The table as written.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Configured {
+    /// The node's name for operators.
+    #[serde(deserialize_with = "fields::trimmed")]
+    pub(crate) name: String,
+    /// Where the node link listens.
+    #[serde(deserialize_with = "fields::listen")]
+    pub(crate) listen: SocketAddr,
+    /// Where other nodes reach the link; `listen` without it.
+    #[serde(default, deserialize_with = "fields::optional")]
+    advertise: Option<String>,
+    /// The node's availability zone.
+    #[serde(default, deserialize_with = "fields::optional")]
+    pub(crate) zone: Option<String>,
+    /// How long the node serves without etcd.
+    lease_seconds: Option<u64>,
+    #[serde(default)]
+    etcd: EtcdAccess,
+}
+
+/// The table `[cluster.etcd]`.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct EtcdAccess {
+    ca: Option<PathBuf>,
+    certificate: Option<PathBuf>,
+    key: Option<PathBuf>,
+    quota_bytes: Option<u64>,
+    /// Replaces the members that the data folder has recorded.
+    #[serde(default, deserialize_with = "fields::optional")]
+    endpoints: Option<String>,
+}
+
+/// A prefix in etcd that is to receive a store.
+pub(crate) struct Destination {
+    location: Location,
+    pub(crate) etcd: Etcd,
+}
+
+impl Configured {
+    /// Checks the values, and resolves paths relative to `folder`.
+    pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
+        check_name("name", &self.name)?;
+        if let Some(zone) = &self.zone {
+            check_name("zone", zone)?;
+        }
+        self.check_address()?;
+        if !LEASE_SECONDS.contains(&self.lease().as_secs()) {
+            let (min, max) = LEASE_SECONDS.into_inner();
+            return Err(format!("[cluster] lease_seconds must be {min} to {max}").into());
+        }
+        let etcd = &mut self.etcd;
+        if etcd.quota_bytes.is_some_and(|it| it < QUOTA_BYTES_MIN) {
+            return Err(format!(
+                "[cluster.etcd] quota_bytes must be at least {QUOTA_BYTES_MIN}; enter etcd's --quota-backend-bytes"
+            )
+            .into());
+        }
+        for (setting, path) in [
+            ("[cluster.etcd] ca", &mut etcd.ca),
+            ("[cluster.etcd] certificate", &mut etcd.certificate),
+            ("[cluster.etcd] key", &mut etcd.key),
+        ] {
+            if let Some(path) = path {
+                place_file(folder, setting, path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns where other nodes reach this one.
+    pub(crate) fn address(&self) -> String {
+        (self.advertise.clone()).unwrap_or_else(|| self.listen.to_string())
+    }
+
+    pub(crate) fn lease(&self) -> Duration {
+        Duration::from_secs(self.lease_seconds.unwrap_or(LEASE_SECONDS_DEFAULT))
+    }
+
+    /// Returns the client of the store that `file` names.
+    pub(crate) fn connect_to(&self, file: &NodeFile) -> Result<Etcd, Failed> {
+        let recorded: Location = file.store.parse().map_err(|error| format!("{error}"))?;
+        let (Some(endpoints), Some((_, prefix))) =
+            (&self.etcd.endpoints, file.store.rsplit_once('/'))
+        else {
+            return self.connect(&recorded);
+        };
+        let location = format!("etcd://{endpoints}/{prefix}").parse::<Location>();
+        self.connect(&location.map_err(|error| format!("[cluster.etcd] endpoints: {error}"))?)
+    }
+
+    fn connect(&self, location: &Location) -> Result<Etcd, Failed> {
+        let options = Options {
+            ca: self.etcd.ca.clone(),
+            certificate: self.etcd.certificate.clone(),
+            key: self.etcd.key.clone(),
+            quota_bytes: self.etcd.quota_bytes,
+        };
+        Ok(Etcd::new(location, &options)?)
+    }
+
+    fn check_address(&self) -> Result<(), Failed> {
+        let address = self.address();
+        let is_reachable = match address.parse::<SocketAddr>() {
+            Ok(address) => !address.ip().is_unspecified() && address.port() != 0,
+            Err(_) => address.rsplit_once(':').is_some_and(|(host, port)| {
+                let is_host = |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c);
+                let is_port = port.parse::<u16>().is_ok_and(|port| port != 0);
+                (1..=253).contains(&host.len()) && host.chars().all(is_host) && is_port
+            }),
+        };
+        match is_reachable {
+            true => Ok(()),
+            false => Err(format!(
+                "other nodes cannot connect to {address:?}; set [cluster] advertise to this machine's HOST:PORT"
+            )
+            .into()),
+        }
+    }
+}
+
+impl Destination {
+    /// Connects to `location`, with the credentials in `cluster`.
+    pub(crate) fn connect(
+        cluster: Option<&Configured>,
+        location: &Location,
+    ) -> Result<Self, Failed> {
+        Ok(Self {
+            etcd: required(cluster)?.connect(location)?,
+            location: location.clone(),
+        })
+    }
+
+    /// Checks that `location` is an unused prefix in a suitable etcd, and prints any warnings.
+    pub(crate) async fn check(
+        cluster: Option<&Configured>,
+        location: &Location,
+    ) -> Result<(), Failed> {
+        let Self { etcd, .. } = Self::connect(cluster, location)?;
+        for warning in etcd.check().await? {
+            output::note(&format!("strongroom: warning: {warning}"));
+        }
+        Ok(transfer::check_unused(&etcd).await?)
+    }
+
+    /// Copies all rows of `copy`. Returns the file of the first node, and the number of rows.
+    pub(crate) async fn upload(
+        &self,
+        env: &Env,
+        copy: &dyn Engine,
+    ) -> Result<(NodeFile, u64), Failed> {
+        let file = NodeFile::first(env, self.location.to_string());
+        let rows = transfer::upload(copy, &self.etcd, &file.history).await?;
+        Ok((file, rows))
+    }
+}
+
+/// Returns the table, which every node must have.
+pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, Failed> {
+    cluster.ok_or_else(|| {
+        "a node of a cluster needs the table [cluster] in its configuration; add it, with at least `name` and `listen`".into()
+    })
+}
+
+fn check_name(setting: &str, name: &str) -> Result<(), Failed> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed) {
+        return Ok(());
+    }
+    Err(format!("[cluster] {setting} must be 1 to {NAME_BYTES_MAX} letters, digits, dots, hyphens or underscores").into())
+}

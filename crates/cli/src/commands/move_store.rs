@@ -1,0 +1,127 @@
+//! `strongroom move`: moves the store of a stopped server between SQLite and etcd. The old prefix
+//! is closed before the data folder changes, so that the history continues in one place only.
+
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use strongroom_base::Env;
+use strongroom_server::nodes::files::NodeFile;
+use strongroom_store::replica::transfer::{self, Closing, TransferError};
+use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
+use strongroom_store_etcd::Location;
+
+use crate::cluster::{self, Destination};
+use crate::config::Config;
+use crate::{Failed, config, operator, output, ownership, server};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The configuration file, with the table [cluster]
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// `sqlite` for a single server, or an unused prefix as etcd://HOST:PORT,…/PREFIX
+    #[arg(long, value_name = "STORE")]
+    to: Target,
+    /// Continue from this node's copy although its etcd is lost or was restored; stop all other nodes first
+    #[arg(long)]
+    abandon_etcd: bool,
+}
+
+#[derive(Clone)]
+enum Target {
+    Sqlite,
+    Etcd(Location),
+}
+
+impl FromStr for Target {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.trim() {
+            "sqlite" => Ok(Self::Sqlite),
+            text => (text.parse().map(Self::Etcd)).map_err(|it| format!("{it}; or enter `sqlite`")),
+        }
+    }
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    let config = config::read(&arguments.config)?;
+    ownership::warn_if_foreign(&config.data);
+    let folder = Folder::open(&config.data, Kind::Server)?;
+    let old = NodeFile::read(folder.path())?;
+    if old.is_none() && (arguments.abandon_etcd || matches!(arguments.to, Target::Sqlite)) {
+        return Err("this data folder is a single server's, and has no etcd to leave".into());
+    }
+    let copy = Sqlite::open(&folder, SqliteOptions::default())?;
+    if copy.scan(&[], None, 1)?.entries.is_empty() {
+        return Err(
+            "this node has no copy of the store yet; unseal it, or move another node".into(),
+        );
+    }
+    let done = server::block_on(move_store(arguments, &config, &copy, old.as_ref()))?;
+    let next = |name| operator::command(name, &arguments.config);
+    let (serve, unseal) = (next("serve"), next("unseal"));
+    Ok(output::print(&format!(
+        "{done} Then:\n{serve}\n{unseal}\n"
+    ))?)
+}
+
+/// Moves the store, and returns what operators are told.
+async fn move_store(
+    arguments: &Arguments,
+    config: &Config,
+    copy: &dyn Engine,
+    old: Option<&NodeFile>,
+) -> Result<String, Failed> {
+    let close_old = async || match old {
+        Some(old) => close(arguments, config, copy, old).await,
+        None => Ok(()),
+    };
+    let Target::Etcd(location) = &arguments.to else {
+        close_old().await?;
+        NodeFile::remove(&config.data)?;
+        return Ok(
+            "This is now a single server. Remove the table [cluster] from its configuration."
+                .into(),
+        );
+    };
+    Destination::check(config.cluster.as_ref(), location).await?;
+    let destination = Destination::connect(config.cluster.as_ref(), location)?;
+    let (file, rows) = destination.upload(&Env::system(), copy).await?;
+    let switched = (close_old().await).and_then(|()| Ok(file.write(&config.data)?));
+    if switched.is_err() {
+        // The first error is the one to report.
+        let _withdrawn = transfer::withdraw(&destination.etcd, &file.history).await;
+    }
+    switched?;
+    Ok(format!(
+        "Moved {rows} records to {location}. This is the cluster's first node; invite others once it serves."
+    ))
+}
+
+/// Ends the history in the old prefix.
+async fn close(
+    arguments: &Arguments,
+    config: &Config,
+    copy: &dyn Engine,
+    old: &NodeFile,
+) -> Result<(), Failed> {
+    let etcd = cluster::required(config.cluster.as_ref()).and_then(|it| it.connect_to(old));
+    let node = (&old.history, old.id);
+    if !arguments.abandon_etcd {
+        return match transfer::close(copy, &etcd?, node, Closing::IfCurrent).await {
+            Err(error @ TransferError::Moved) => Err(error.into()),
+            closed => Ok(closed.map_err(|error| {
+                format!("{error}; if etcd has lost its data, add --abandon-etcd")
+            })?),
+        };
+    }
+    let closed = async { Ok(transfer::close(copy, &etcd?, node, Closing::Regardless).await?) };
+    closed.await.or_else(|error: Failed| {
+        output::note(&format!(
+            "strongroom: warning: {} was not closed ({error}); never start another node of that cluster again",
+            old.store
+        ));
+        Ok(())
+    })
+}

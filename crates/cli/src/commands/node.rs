@@ -1,0 +1,83 @@
+//! `strongroom node invite` and `remove`: the members of a cluster.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use strongroom_server::operators::admin::{Answer, Question};
+
+use crate::Failed;
+use crate::operator::{Server, quoted, unexpected};
+use crate::output::Standard;
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Write the file with which one new node joins, within 24 hours
+    Invite {
+        #[command(flatten)]
+        server: Server,
+        /// The file to create; it contains hsm.seal, so protect it in the same way
+        #[arg(long, value_name = "FILE")]
+        output: PathBuf,
+    },
+    /// Remove another node for good, or withdraw an invitation
+    Remove {
+        #[command(flatten)]
+        server: Server,
+        /// Its name, as `strongroom status --all` shows it
+        name: String,
+    },
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    match &arguments.action {
+        Action::Invite { server, output } => invite(server, output),
+        Action::Remove { server, name } => remove(server, name),
+    }
+}
+
+fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
+    let shown = quoted(output);
+    // First, so that no invitation stays open that nobody has.
+    let created = (OpenOptions::new().write(true).create_new(true).mode(0o600)).open(output);
+    let mut file = created.map_err(|error| format!("{shown}: {error}; name a new file"))?;
+    let written = server.ask(&Question::InviteNode).and_then(|answer| {
+        let Answer::Invitation { document } = answer else {
+            return Err(unexpected());
+        };
+        writeln!(file, "{document}")?;
+        Ok(file.sync_all()?)
+    });
+    if let Err(error) = written {
+        // The first error is the one to report.
+        let _removed = std::fs::remove_file(output);
+        return Err(error);
+    }
+    writeln!(
+        Standard,
+        "Wrote {shown}, which admits one node within 24 hours. Copy it to the new machine, and run there:\n\
+         strongroom join {shown} --config FILE"
+    )?;
+    Ok(())
+}
+
+fn remove(server: &Server, name: &str) -> Result<(), Failed> {
+    let name = name.trim().to_owned();
+    let Answer::Done = server.ask(&Question::RemoveNode { name: name.clone() })? else {
+        return Err(unexpected());
+    };
+    writeln!(
+        Standard,
+        "Removed {name}; it no longer serves. If you do not trust its machine, revoke its access to etcd,\n\
+         run `{}` and retire the old epoch.",
+        server.command("domain rotate")
+    )?;
+    Ok(())
+}

@@ -1,0 +1,82 @@
+//! What `serve` needs when its data folder is a node of a cluster.
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::Arc;
+
+use serde_json::json;
+use strongroom_base::hex;
+use strongroom_crypto::digest::sha256;
+use strongroom_server::nodes::files::NodeFile;
+use strongroom_server::nodes::{Handlers, NodeOptions};
+use strongroom_store::{Folder, Kind, read_file};
+
+use crate::config::Config;
+use crate::{Failed, cluster};
+
+/// The longest file whose content is compared between nodes.
+const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
+
+/// Returns how the server takes part in its cluster, or `None` for a single server. The folder and
+/// the configuration must agree, so that a node never serves its copy alone by mistake.
+pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
+    Folder::check(&config.data, Kind::Server)?;
+    let file = match (NodeFile::read(&config.data)?, &config.cluster) {
+        (Some(file), _) => file,
+        (None, None) => return Ok(None),
+        (None, Some(_)) => {
+            return Err("the configuration has a table [cluster], but the data folder is a single server's; remove the table, or run `strongroom move --to etcd://…`".into());
+        }
+    };
+    let cluster = cluster::required(config.cluster.as_ref())?;
+    let listener = TcpListener::bind(cluster.listen);
+    Ok(Some(NodeOptions {
+        name: cluster.name.clone(),
+        address: cluster.address(),
+        zone: cluster.zone.clone(),
+        lease: cluster.lease(),
+        listener: listener.map_err(|it| format!("[cluster] listen {}: {it}", cluster.listen))?,
+        shared: Arc::new(cluster.connect_to(&file)?),
+        settings: Box::new(settings(config)),
+        handlers: Handlers::default(),
+        file,
+    }))
+}
+
+/// Returns what computes the digests of the settings that change how requests are decided.
+fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
+    let mut services: Vec<_> = config.service.iter().map(|it| &it.principal).collect();
+    services.sort();
+    let fixed = [
+        ("[audit] strict", json!(config.audit.strict)),
+        ("[delivery]", json!(config.delivery.is_some())),
+        ("[quotas]", json!(config.quotas)),
+        ("[tls]", json!(config.tls.is_some())),
+        ("[[service]]", json!(services)),
+    ];
+    let providers = config.oidc.iter();
+    let providers =
+        providers.map(|it| (it.issuer.clone(), (it.audiences.clone(), it.keys.clone())));
+    let providers: BTreeMap<_, _> = providers.collect();
+    let roots = config.attestation_roots.clone();
+    move || {
+        let providers = providers.iter();
+        let providers = providers.map(|(issuer, it)| json!([issuer, it.0, content(&it.1)]));
+        let from_files = [
+            ("[[oidc]]", providers.collect()),
+            ("attestation_roots", json!(roots.as_deref().map(content))),
+        ];
+        let all = fixed.iter().chain(&from_files);
+        all.map(|(name, value)| ((*name).to_owned(), digest(value.to_string().as_bytes())))
+            .collect()
+    }
+}
+
+fn content(path: &Path) -> Option<String> {
+    Some(digest(&read_file(path, FILE_BYTES_MAX).ok()??))
+}
+
+fn digest(bytes: &[u8]) -> String {
+    hex::encode(&sha256(&[bytes]))
+}

@@ -1,0 +1,130 @@
+//! Operators' questions on one of several nodes: the leader answers those that change records.
+
+use std::sync::Arc;
+
+use minicbor::{Decode, Encode};
+
+use super::{Answer, Question, not_created};
+use crate::nodes::{LinkError, Message, Nodes};
+use crate::operators::accounts::{self, Drafted, NewAccount};
+use crate::server::Server;
+
+/// A [`Question`] as JSON. The reply is an [`Answer`] as JSON.
+#[derive(Encode, Decode)]
+struct Ask(#[n(0)] String);
+
+impl Message for Ask {
+    const KIND: &'static str = "operator";
+    type Reply = Option<String>;
+}
+
+impl Message for Drafted {
+    const KIND: &'static str = "store-account";
+    type Reply = Option<String>;
+}
+
+/// Where a question is answered.
+enum Place {
+    /// On the node that is asked, whatever its state.
+    Here,
+    /// There too, from records that must be current.
+    Copy,
+    Leader,
+}
+
+pub(super) fn register(server: &Server) {
+    server.handle(|server, asking, Ask(question)| async move {
+        let nodes = server.nodes()?;
+        let lead = nodes.lead()?;
+        let answer = match serde_json::from_str(&question) {
+            Ok(question) => super::answer(&server, question, asking).await,
+            Err(_) => refused("the leader does not know this command; finish the upgrade first"),
+        };
+        drop(lead);
+        nodes.settle().await;
+        serde_json::to_string(&answer).ok()
+    });
+    server.handle(|server, _, drafted: Drafted| async move {
+        let kms = server.kms()?;
+        let _lead = kms.lead()?;
+        let answer = match accounts::store_drafted(&kms, &drafted).await {
+            Err(failure) if failure.is_not_leader() => return None,
+            stored => stored.map_or_else(not_created, |()| Answer::Done),
+        };
+        serde_json::to_string(&answer).ok()
+    });
+}
+
+/// Answers `question` where it must be answered.
+pub(super) async fn answer(server: &Arc<Server>, question: Question) -> Answer {
+    let Some(nodes) = server.nodes() else {
+        return super::answer(server, question, 0).await;
+    };
+    match place(&question) {
+        Place::Copy | Place::Leader if !nodes.check_lease() => {
+            let problem = nodes.status().problem;
+            let problem = problem.as_deref().unwrap_or("try again in a moment");
+            refused(format!("this node does not serve: {problem}"))
+        }
+        Place::Here | Place::Copy => super::answer(server, question, nodes.id()).await,
+        Place::Leader => match serde_json::to_string(&question) {
+            Ok(question) => relay(nodes.ask_leader(&Ask(question)).await),
+            Err(error) => refused(error.to_string()),
+        },
+    }
+}
+
+/// Has the leader store an account that was drafted here.
+pub(super) async fn store_account(nodes: &Nodes, account: &NewAccount) -> Answer {
+    relay(nodes.ask_leader(&account.drafted()).await)
+}
+
+fn place(question: &Question) -> Place {
+    match question {
+        Question::Status
+        | Question::Unseal { .. }
+        | Question::ListHsms
+        | Question::UnsealHsm { .. }
+        | Question::Seal
+        | Question::SealAll
+        | Question::ListNodes
+        | Question::ShowAnchor
+        | Question::AcceptRollback { .. }
+        | Question::GoBack { .. } => Place::Here,
+        // These store an account through `store_account`.
+        Question::CreateAccount { .. }
+        | Question::DraftAccount { .. }
+        | Question::StoreAccount
+        | Question::ListAccounts { .. }
+        | Question::ListKeys { .. }
+        | Question::GetGuardrail { .. }
+        | Question::Explain(_)
+        | Question::GetBucketId { .. } => Place::Copy,
+        Question::BackUpHsms { .. }
+        | Question::SetGuardrail { .. }
+        | Question::RemoveGuardrail { .. }
+        | Question::SetStrictAudit { .. }
+        | Question::AdoptBucket(_)
+        | Question::RotateDomain
+        | Question::RetireEpoch { .. }
+        | Question::InviteNode
+        | Question::RemoveNode { .. } => Place::Leader,
+    }
+}
+
+fn relay(reply: Result<String, LinkError>) -> Answer {
+    match reply.map(|answer| serde_json::from_str(&answer)) {
+        Ok(Ok(answer)) => answer,
+        Ok(Err(_)) | Err(LinkError::Lost) => {
+            refused("the leader's answer was lost; check whether the change took effect")
+        }
+        Err(LinkError::NotSent(cause)) => refused(format!(
+            "nothing was changed, because there is no leader: {cause}; see `strongroom status --all`"
+        )),
+    }
+}
+
+fn refused(reason: impl Into<String>) -> Answer {
+    let reason = reason.into();
+    Answer::Refused { reason }
+}

@@ -1,0 +1,113 @@
+//! Operators' commands that concern the cluster: invitations, removals, and sealing all nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::{Record, Value};
+
+use crate::audit::log::Durability;
+use crate::audit::server_events::{self, encoded};
+use crate::failure::{Failure, Unreadable};
+use crate::kms::Kms;
+use crate::nodes::files::Invitation;
+use crate::nodes::{Message, NodeId, Nodes};
+use crate::server::Server;
+
+const SEAL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time that a reply gets to leave before sealing closes the link.
+const REPLY_TIME: Duration = Duration::from_millis(100);
+
+/// Asks a node to seal itself. The reply says that it has stopped serving.
+#[derive(Encode, Decode)]
+struct Seal;
+
+impl Message for Seal {
+    const KIND: &'static str = "seal";
+    type Reply = bool;
+}
+
+pub(super) fn register(server: &Server) {
+    server.handle(|server, _, Seal| async move {
+        let Some(nodes) = server.nodes() else {
+            return true;
+        };
+        nodes.stop_serving();
+        tokio::spawn(async move {
+            tokio::time::sleep(REPLY_TIME).await;
+            server.seal().await;
+        });
+        true
+    });
+}
+
+/// Returns the records and the cluster of an unsealed node.
+pub(super) fn open(server: &Server) -> Result<(Arc<Kms>, Arc<Nodes>), String> {
+    if !server.is_node() {
+        return Err("this is a single server; make it the first node of a cluster with `strongroom move --to etcd://…`".to_owned());
+    }
+    let open = server
+        .kms()
+        .and_then(|kms| Some((kms.nodes().cloned()?, kms)));
+    let (nodes, kms) = open.ok_or("this node is sealed; run `strongroom unseal` first")?;
+    Ok((kms, nodes))
+}
+
+/// Invites a node, on the leader, and returns the content of the invitation file.
+pub(super) async fn invite(server: &Server) -> Result<String, String> {
+    let (kms, nodes) = open(server)?;
+    let (_unchanging, seal) = server.hold_seal().await.map_err(|it| it.to_string())?;
+    let (node, expires) = nodes.invite().await.map_err(|it| it.to_string())?;
+    audit(&kms, "InviteNode", &format!("invitation:{}", node.id)).await?;
+    let expires = expires.0;
+    let invitation = Invitation {
+        node,
+        seal,
+        expires,
+    };
+    serde_json::to_string_pretty(&invitation).map_err(|error| error.to_string())
+}
+
+/// Removes the node `name`, on the leader, for an operator at the node `asking`.
+pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Result<(), String> {
+    let (kms, nodes) = open(server)?;
+    nodes
+        .remove(name, asking)
+        .await
+        .map_err(|it| it.to_string())?;
+    audit(&kms, "RemoveNode", name).await
+}
+
+/// Seals every node that answers, this one last. Returns the others, each with the cause.
+pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
+    let (kms, nodes) = open(server)?;
+    drop(kms);
+    let mut others = nodes.members();
+    others.retain(|member| member.id != nodes.id());
+    let ids = others.iter().map(|member| member.id).collect();
+    let replies = nodes.ask_each(ids, &Seal, SEAL_TIMEOUT).await;
+    server.seal().await;
+    let unreached = replies.into_iter().filter_map(|(id, reply)| {
+        let name = &others.iter().find(|member| member.id == id)?.name;
+        match reply {
+            Ok(true) => None,
+            Ok(false) => Some(format!("{name} (it is stopping)")),
+            Err(error) => Some(format!("{name} ({error})")),
+        }
+    });
+    Ok(unreached.collect())
+}
+
+async fn audit(kms: &Kms, operation: &str, node: &str) -> Result<(), String> {
+    let encode = || {
+        // Nodes belong to no account.
+        let account = "000000000000".parse().map_err(|_| Unreadable)?;
+        encoded(&Record {
+            details: Some(Value::texts([("node", node)])),
+            ..server_events::of_account(&kms.env, operation, &account)?
+        })
+    };
+    let record = encode().map_err(|failure: Failure| failure.to_string())?;
+    let appended = kms.audit.append(record, Durability::Synced).await;
+    appended.map_err(|_| "it is done, but the audit log cannot be written; check its disk".into())
+}

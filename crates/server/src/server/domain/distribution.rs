@@ -1,0 +1,163 @@
+//! Brings a new `hsm.seal` to all nodes. It travels over the node link, never through etcd, whose
+//! snapshots would keep retired keys. Every node first stores it beside the present one; it takes
+//! effect when a commit names its digest.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::hex;
+use strongroom_crypto::digest::sha256;
+use strongroom_hsm_api::command::{Abandon, AdoptSeal, PendingChange};
+use strongroom_store::Folder;
+
+use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, write_audit_record};
+use crate::key_process::KeyProcess;
+use crate::kms::Kms;
+use crate::nodes::{Message, Nodes, SealVersion};
+use crate::server::Server;
+
+/// The pause before a failed installation is tried again.
+pub(in crate::server) const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const STAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Begins the name of a seal that has not taken effect. Its digest follows.
+const STAGED: &str = "hsm.seal.staged-";
+
+/// Asks a node to store a seal durably, once it has the commit `index`.
+#[derive(Encode, Decode)]
+struct Stage {
+    #[cbor(n(0), with = "minicbor::bytes")]
+    seal: Vec<u8>,
+    #[n(1)]
+    index: u64,
+}
+
+impl Message for Stage {
+    const KIND: &'static str = "stage-seal";
+    type Reply = Option<Result<(), String>>;
+}
+
+pub(in crate::server) fn register(server: &Server) {
+    server.handle(|server, _, Stage { seal, index }| async move {
+        // Installing an earlier seal would remove this one.
+        if !server.nodes()?.catch_up(index).await {
+            return Some(Err("it has not caught up".to_owned()));
+        }
+        let staged = server
+            .folder
+            .replace_file(&staged_name(version(&seal)), &seal);
+        Some(staged.map_err(|error| error.to_string()))
+    });
+}
+
+/// Has the key process use the folder's `hsm.seal`, which may be newer than the one it started with.
+pub(in crate::server) async fn load(
+    key_process: &KeyProcess,
+    folder: &Folder,
+) -> Result<SealVersion, DomainError> {
+    let seal = folder.read_file(SEAL_FILE, SEAL_BYTES_MAX)?;
+    let seal = seal.ok_or(DomainError::NoSeal)?;
+    key_process.call(&AdoptSeal { seal: &seal }).await?;
+    Ok(version(&seal))
+}
+
+/// Installs the seal that the cluster requires, unless this node has it.
+pub(in crate::server) async fn install(
+    kms: &Kms,
+    nodes: &Nodes,
+    folder: &Folder,
+) -> Result<(), DomainError> {
+    let Some(required) = nodes.missing_seal() else {
+        return Ok(());
+    };
+    let staged = folder.read_file(&staged_name(required), SEAL_BYTES_MAX)?;
+    if let Some(seal) = staged.filter(|seal| version(seal) == required) {
+        folder.replace_file(SEAL_FILE, &seal)?;
+    }
+    if load(&kms.key_process, folder).await? != required {
+        let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");
+        return Err(DomainError::Nodes(text));
+    }
+    // What was derived from a retired key goes with it.
+    kms.signers.forget_keys();
+    // The anchor must know the new seal, so that a return to the old one is noticed.
+    kms.records
+        .restate()
+        .await
+        .map_err(DomainError::NotStated)?;
+    remove_staged(folder)?;
+    nodes.set_seal(required);
+    Ok(())
+}
+
+/// Has `change` take effect on all nodes, or on none.
+pub(super) async fn commit(
+    kms: &Kms,
+    nodes: &Arc<Nodes>,
+    change: &PendingChange,
+    operation: &str,
+) -> Result<(), DomainError> {
+    // The leader installs it as the other nodes do.
+    let abandon = Abandon {
+        version: change.version,
+    };
+    kms.key_process.call(&abandon).await?;
+    let refuse = |cause: String| {
+        DomainError::Nodes(format!(
+            "domain keys change only while all nodes are unsealed and no invitation is open, but \
+             {cause}; start it, or use `strongroom node remove`"
+        ))
+    };
+    if let Some(name) = nodes.open_invitation() {
+        return Err(refuse(format!("{name} is open")));
+    }
+    let stage = Stage {
+        seal: change.seal.clone(),
+        index: nodes.index(),
+    };
+    let members = nodes.members();
+    let ids = members.iter().map(|member| member.id).collect();
+    for (id, reply) in nodes.ask_each(ids, &stage, STAGE_TIMEOUT).await {
+        let cause = match reply {
+            Ok(Some(Ok(()))) => continue,
+            Ok(Some(Err(cause))) => cause,
+            Ok(None) => "it is sealed".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let name = members
+            .iter()
+            .find(|it| it.id == id)
+            .map_or("", |it| &it.name);
+        return Err(refuse(format!(
+            "node {name} did not store the seal ({cause})"
+        )));
+    }
+    let required = nodes.require_seal(version(&change.seal)).await;
+    required.map_err(|error| DomainError::Nodes(error.to_string()))?;
+    let recorded = write_audit_record(kms, operation).await;
+    if !nodes.catch_up(nodes.index()).await {
+        return Err(DomainError::NotConfirmed);
+    }
+    nodes.settle().await;
+    recorded
+}
+
+fn version(seal: &[u8]) -> SealVersion {
+    let digest = sha256(&[seal]);
+    SealVersion { digest }
+}
+
+fn staged_name(seal: SealVersion) -> String {
+    format!("{STAGED}{}", hex::encode(&seal.digest))
+}
+
+fn remove_staged(folder: &Folder) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder.path())? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(STAGED) {
+            std::fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,202 @@
+//! What a server does as one of several nodes, beyond what a single server does: it opens its store
+//! as a replica, and runs on the leader what only one node may do.
+
+use std::sync::{Arc, Weak};
+
+use strongroom_hsm_api::command::{Fit, GetStoreKeys};
+use strongroom_store::{Engine, SealedStore, StoreKeys, Table};
+use tokio::sync::watch;
+
+use super::domain::distribution;
+use super::{Server, StartError, audit_folder, domain, key_process_failed};
+use crate::access::managed_keys;
+use crate::audit;
+use crate::key_process::Client;
+use crate::key_process::anchor::AnchorError;
+use crate::kms::Kms;
+use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes};
+
+/// Why `anchor accept` is refused on a node.
+pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because it would differ \
+    from the other nodes'; remove this node and join it again, or if it is the last one, run \
+    `strongroom move --abandon-etcd --to sqlite` first";
+
+impl Server {
+    /// Returns the cluster, if this server is an unsealed node.
+    pub(crate) fn nodes(&self) -> Option<Arc<Nodes>> {
+        self.kms()?.nodes().cloned()
+    }
+
+    /// Returns whether this server is a node, sealed or not.
+    pub(crate) fn is_node(&self) -> bool {
+        self.node.is_some()
+    }
+
+    /// Has `handle` answer the messages `M` of other nodes, whenever this server is unsealed.
+    pub(crate) fn handle<M: Message, F>(
+        &self,
+        handle: impl Fn(Arc<Self>, NodeId, M) -> F + Send + Sync + 'static,
+    ) where
+        M::Reply: Default,
+        F: Future<Output = M::Reply> + Send + 'static,
+    {
+        let (Some(node), server) = (&self.node, self.itself.clone()) else {
+            return;
+        };
+        node.handlers.set(move |sender, message| {
+            let running = server.upgrade().map(|it| handle(it, sender, message));
+            async move {
+                match running {
+                    Some(running) => running.await,
+                    None => M::Reply::default(),
+                }
+            }
+        });
+    }
+
+    /// Gives the empty store of an invited node its first anchor.
+    pub(super) async fn anchor_if_invited(&self, client: &Client) -> Result<(), AnchorError> {
+        if !self.node.as_ref().is_some_and(|it| it.file.is_invited())
+            || !self.engine.scan(&[], None, 1)?.entries.is_empty()
+            || self.store_anchor.show(client).await?.fit != Fit::AnchorMissing
+        {
+            return Ok(());
+        }
+        let (_, statement) = self.store_anchor.accept(client, 0).await?;
+        self.store_anchor.fasten(statement).await
+    }
+
+    /// Opens the anchored store as a replica, and returns its records.
+    pub(super) async fn open_node(
+        &self,
+        options: &Arc<NodeOptions>,
+    ) -> Result<(Arc<Nodes>, SealedStore), StartError> {
+        let keys = || async {
+            let keys = self.key_process.call(&GetStoreKeys {}).await;
+            keys.map_err(key_process_failed)
+        };
+        let seal = distribution::load(&self.key_process, &self.folder).await;
+        let own = keys().await?;
+        let parts = NodeParts {
+            env: self.env.clone(),
+            folder: &self.folder,
+            copy: Arc::clone(&self.engine),
+            keys: StoreKeys {
+                seal: own.seal,
+                name: own.name,
+            },
+            root_key: own.anchor,
+            seal: seal.map_err(StartError::Domain)?,
+        };
+        let nodes = Nodes::open(options, parts).map_err(StartError::Node)?;
+        let replica: Arc<dyn Engine> = nodes.replica().clone();
+        Ok((
+            nodes,
+            domain::sealed_store(keys().await?, replica, &self.env),
+        ))
+    }
+
+    /// Has `kms` take part in the cluster.
+    pub(super) fn start_node(&self, kms: &Arc<Kms>, nodes: &Arc<Nodes>) {
+        kms.records.join(nodes);
+        managed_keys::register(kms, nodes);
+        distribution::register(self);
+        let weak = Arc::downgrade(kms);
+        tokio::spawn(follow_records(
+            self.itself.clone(),
+            weak.clone(),
+            Watched::of(nodes),
+        ));
+        nodes.start(Box::new(move |applied| {
+            if let Some(kms) = weak.upgrade() {
+                kms.records.invalidate(applied);
+            }
+        }));
+        self.running_node.store(Some(Arc::clone(nodes)));
+    }
+
+    /// Tells the other nodes that this one stops serving.
+    pub(super) async fn leave_cluster(&self) {
+        if let Some(nodes) = self.running_node.swap(None) {
+            nodes.leave().await;
+        }
+    }
+
+    /// Stops serving as a node at once.
+    pub(super) fn stop_node(&self) {
+        if let Some(nodes) = self.running_node.swap(None) {
+            nodes.stop();
+        }
+    }
+
+    /// Does what a single server does when it is unsealed, once this node leads.
+    async fn prepare_as_leader(&self, kms: &Arc<Kms>) {
+        if let Err(error) = self.prepare(kms).await {
+            tracing::error!(%error, "the records could not be prepared");
+        }
+        self.follow_audit_keys(kms).await;
+    }
+
+    async fn follow_audit_keys(&self, kms: &Kms) {
+        let log = audit_folder(self.folder.path());
+        if let Err(failure) =
+            audit::keys::look_after_checkpoint_keys(kms, &kms.audit_keys, &log).await
+        {
+            tracing::warn!(%failure, "the keys that sign the audit log cannot be read");
+        }
+    }
+}
+
+/// The changes that need more than the invalidation of a cache.
+struct Watched {
+    lease: watch::Receiver<Lease>,
+    roster: watch::Receiver<u64>,
+    audit_keys: watch::Receiver<u64>,
+    clock: watch::Receiver<u64>,
+}
+
+impl Watched {
+    fn of(nodes: &Nodes) -> Self {
+        let mut roster = nodes.changes(Table::Nodes);
+        roster.mark_changed();
+        Self {
+            lease: nodes.lease(),
+            roster,
+            audit_keys: nodes.changes(Table::AuditKeys),
+            clock: nodes.changes(Table::Clock),
+        }
+    }
+}
+
+/// Keeps what this node holds outside its caches up to date, until it is sealed.
+async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watched) {
+    let mut is_prepared = false;
+    loop {
+        let changed = tokio::select! {
+            changed = watched.lease.changed() => changed.map(|()| None),
+            changed = watched.roster.changed() => changed.map(|()| None),
+            changed = watched.audit_keys.changed() => changed.map(|()| Some(Table::AuditKeys)),
+            changed = watched.clock.changed() => changed.map(|()| Some(Table::Clock)),
+            () = tokio::time::sleep(distribution::RETRY_PAUSE) => Ok(None),
+        };
+        let (Ok(table), Some(server), Some(kms)) = (changed, server.upgrade(), kms.upgrade())
+        else {
+            return;
+        };
+        let Some(nodes) = kms.nodes() else { return };
+        if let Err(error) = distribution::install(&kms, nodes, &server.folder).await {
+            tracing::error!(%error, "the new hsm.seal cannot be installed");
+        }
+        let lead = nodes.lead();
+        match table {
+            Some(Table::AuditKeys) => server.follow_audit_keys(&kms).await,
+            // A record that is only read while catching up may be much older than the time.
+            Some(Table::Clock) if lead.is_none() && nodes.check_lease() => kms.follow_domain_time(),
+            _ => {}
+        }
+        if lead.is_some() && !std::mem::replace(&mut is_prepared, true) {
+            server.prepare_as_leader(&kms).await;
+        }
+        is_prepared &= lead.is_some();
+    }
+}
