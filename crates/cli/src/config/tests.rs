@@ -52,6 +52,11 @@ iam = { roles = 5000 }
 keys = 1000
 aliases_per_key = 10
 grants_per_key = 100
+[cluster]
+name = "a"
+listen = "127.0.0.1:4601"
+[cluster.etcd]
+quota_bytes = 2147483648
 [log]
 format = "json"
 "#;

@@ -91,6 +91,7 @@ fn refusal(unanswered: &Unanswered) -> Option<Refusal> {
         | Unanswered::NotForm(_)
         | Unanswered::UnknownAction(_)
         | Unanswered::Lost
+        | Unanswered::ForLeader
         | Unanswered::Common(..) => None,
     }
 }

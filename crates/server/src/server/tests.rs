@@ -1,5 +1,6 @@
 //! Key processes that end at the wrong moment, and stores that are not what they were.
 
+mod nodes;
 mod without_people;
 
 use std::os::fd::OwnedFd;
@@ -132,6 +133,16 @@ async fn start(
     cores: Cores,
     unsealing: Unsealing,
 ) -> Arc<Server> {
+    start_as(folder, engine, cores, unsealing, None).await
+}
+
+async fn start_as(
+    folder: Folder,
+    engine: Arc<dyn Engine>,
+    cores: Cores,
+    unsealing: Unsealing,
+    node: Option<NodeOptions>,
+) -> Arc<Server> {
     let options = AuditOptions {
         reserve_bytes: 1 << 16,
     };
@@ -148,7 +159,7 @@ async fn start(
         delivery: None,
         workers: Workers::default(),
         hosting: None,
-        node: None,
+        node,
     };
     Server::assemble(parts).await.unwrap()
 }

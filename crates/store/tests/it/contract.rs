@@ -1,5 +1,7 @@
 //! One list of properties, checked on every engine.
 
+mod replicas;
+
 use std::thread;
 
 use strongroom_store::{
@@ -41,6 +43,14 @@ fn sqlite_keeps_the_contract() {
         println!("{name}");
         let folder = scratch();
         property(&open(folder.path()));
+    }
+}
+
+#[test]
+fn replicas_keep_the_contract_with_each_call_at_another_node() {
+    for (name, property) in CONTRACT {
+        println!("{name}");
+        property(&replicas::Replicas::new());
     }
 }
 

@@ -18,6 +18,7 @@ mod folder;
 mod full;
 mod histories;
 mod manifest;
+mod replica;
 mod scratch;
 mod sealed;
 mod sqlite;

@@ -1,0 +1,99 @@
+//! Three replicas as one engine: each read goes to the next, and they take turns at leading.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use strongroom_base::Secret;
+use strongroom_store::{
+    Anchor, Commit, Engine, Entry, Health, Measured, Page, Pending, SCAN_ENTRIES_MAX, Statement,
+    StoreError, Table,
+};
+use tokio::runtime::Runtime;
+
+use crate::replica::cluster::{Node, cluster};
+
+/// The rows that replicas keep for themselves.
+const OWN_ROWS: [&[u8]; 2] = [&[Table::Head as u8], &[Table::Terms as u8]];
+/// A takeover has a sequence number of its own, so a property that counts them needs one term.
+const COMMITS_PER_TERM: usize = 5;
+
+pub(super) struct Replicas {
+    nodes: [Node; 3],
+    calls: AtomicUsize,
+    commits: Mutex<usize>,
+    runtime: Runtime,
+}
+
+impl Replicas {
+    pub(super) fn new() -> Self {
+        let runtime = Runtime::new().unwrap();
+        Self {
+            nodes: runtime.block_on(cluster()).1,
+            calls: AtomicUsize::new(0),
+            commits: Mutex::new(0),
+            runtime,
+        }
+    }
+
+    fn on_next<T: Send>(&self, call: impl AsyncFnOnce(&Node) -> T + Send) -> T {
+        self.on(self.calls.fetch_add(1, Ordering::Relaxed), call)
+    }
+
+    /// Runs `call` once the node has caught up, on a thread outside any runtime.
+    fn on<T: Send>(&self, turn: usize, call: impl AsyncFnOnce(&Node) -> T + Send) -> T {
+        let node = &self.nodes[turn % 3];
+        let run = || {
+            self.runtime.block_on(node.catch_up()).unwrap();
+            self.runtime.block_on(call(node))
+        };
+        std::thread::scope(|scope| scope.spawn(run).join().unwrap())
+    }
+}
+
+impl Engine for Replicas {
+    fn get(&self, key: &[u8]) -> Result<Option<Entry>, StoreError> {
+        self.on_next(async |node| node.replica.get(key))
+    }
+
+    fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Page, StoreError> {
+        self.on_next(async |node| {
+            let mut entries = node.replica.scan(prefix, after, usize::MAX)?.entries;
+            if let Some((last, _)) = entries.last().cloned() {
+                entries.extend(node.replica.scan(prefix, Some(&last), 3)?.entries);
+            }
+            entries.retain(|(key, _)| !OWN_ROWS.contains(&key.as_slice()));
+            let limit = limit.min(SCAN_ENTRIES_MAX);
+            let more = entries.len() > limit;
+            entries.truncate(limit);
+            Ok(Page { entries, more })
+        })
+    }
+
+    fn commit(&self, commit: Commit) -> Pending {
+        let mut commits = self.commits.lock().unwrap();
+        let turn = *commits / COMMITS_PER_TERM;
+        *commits += 1;
+        Pending::ready(self.on(turn, async |node| {
+            if !node.replica.progress().is_leading {
+                node.lead().await;
+            }
+            node.replica.commit(commit).await
+        }))
+    }
+
+    fn health(&self) -> Health {
+        self.on_next(async |node| node.replica.health())
+    }
+
+    fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
+        self.nodes[0].replica.measure(key)
+    }
+
+    fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
+        self.nodes[0].replica.fasten(anchor, statement)
+    }
+
+    fn restate(&self) -> Pending {
+        self.nodes[0].replica.restate()
+    }
+}
