@@ -4,6 +4,7 @@
 mod digests;
 mod encryption;
 pub mod folder;
+mod logs;
 mod progress;
 mod reader;
 mod rounds;

@@ -21,6 +21,7 @@ use crate::identity::forwards::Forwards;
 use crate::identity::oidc::Providers;
 use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
+use crate::nodes::Message;
 use crate::state::{AccountRule, State};
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
@@ -156,6 +157,23 @@ impl Kms {
             outbox: Arc::clone(&self.outbox),
             ..next
         })
+    }
+
+    /// Has `handle` answer the messages `M` of other nodes for as long as these records are open.
+    pub(crate) fn handle<M, R, F>(
+        self: &Arc<Self>,
+        handle: impl Fn(Arc<Self>, M) -> F + Send + Sync + 'static,
+    ) where
+        M: Message<Reply = Option<R>>,
+        F: Future<Output = Option<R>> + Send + 'static,
+    {
+        let (Some(nodes), kms) = (self.nodes(), Arc::downgrade(self)) else {
+            return;
+        };
+        nodes.handle(move |_, message| {
+            let running = kms.upgrade().map(|kms| handle(kms, message));
+            async move { running?.await }
+        });
     }
 
     /// What a development server does otherwise; nothing in production.

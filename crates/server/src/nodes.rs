@@ -258,6 +258,11 @@ impl Nodes {
         self.options.file.id
     }
 
+    /// Returns whether this node was a single server, whose audit log earlier records refer to.
+    pub(crate) fn is_first(&self) -> bool {
+        !self.options.file.is_invited()
+    }
+
     /// Returns the node that made the last commit, which may no longer run.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.replica.progress().leader
@@ -271,6 +276,11 @@ impl Nodes {
     /// Returns the index of the last commit that the copy and its caches have.
     pub(crate) fn index(&self) -> u64 {
         self.view.borrow().position.index
+    }
+
+    /// Returns the term of that commit. What a leader counts in memory holds only within one.
+    pub(crate) fn term(&self) -> u64 {
+        self.view.borrow().position.term
     }
 
     /// Returns permission to make changes, if this node is the leader and holds a lease.

@@ -192,6 +192,7 @@ pub struct Server {
     delivery: Option<Arc<Delivery>>,
     hosting: Option<Arc<Hosting>>,
     node: Option<Arc<NodeOptions>>,
+    local_engine: Option<Arc<dyn Engine>>,
     /// The cluster, from unsealing until this node has left it.
     running_node: ArcSwapOption<Nodes>,
     pub(crate) standby_hsms: Standby,
@@ -258,6 +259,7 @@ impl Server {
     /// Starts the first key process of a service over `parts`; with automatic unsealing the service is open when
     /// this returns.
     pub async fn assemble(parts: Parts) -> Result<Arc<Self>, StartError> {
+        let local_engine = node::open_local_engine(&parts)?;
         let key_process = KeyProcess::default();
         let store_anchor = StoreAnchor {
             engine: Arc::clone(&parts.engine),
@@ -277,6 +279,7 @@ impl Server {
             delivery: parts.delivery,
             hosting: parts.hosting,
             node: parts.node.map(Arc::new),
+            local_engine,
             running_node: ArcSwapOption::empty(),
             standby_hsms: Standby::default(),
             workers: parts.workers,
@@ -630,6 +633,7 @@ impl Server {
             Arc::clone(&self.audit),
             self.metrics(),
         ));
+        self.open_local_records(&kms).await?;
         match &nodes {
             Some(nodes) => self.start_node(&kms, nodes),
             None => self.prepare(&kms).await?,

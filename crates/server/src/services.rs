@@ -10,6 +10,7 @@ use crate::request::Run;
 pub(crate) mod cloudhsm;
 pub(crate) mod cloudtrail;
 pub(crate) mod cloudwatch;
+pub(crate) mod gathering;
 pub(crate) mod iam;
 pub mod kms;
 pub mod quotas;

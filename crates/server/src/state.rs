@@ -3,7 +3,7 @@
 
 mod domain_time;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use strongroom_base::id::AccountId;
@@ -47,6 +47,8 @@ pub struct State {
     pub services: Arc<[String]>,
     /// All records.
     pub records: Repository,
+    /// The records that only this server has, if it is a node or has been one.
+    local: OnceLock<Repository>,
     /// The key process.
     pub key_process: KeyProcess,
     /// What is counted.
@@ -74,6 +76,7 @@ impl State {
             accounts,
             services,
             records,
+            local: OnceLock::new(),
             key_process,
             metrics,
             rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
@@ -89,12 +92,28 @@ impl State {
             accounts: self.accounts,
             services: Arc::clone(&self.services),
             records: Repository::new(store, &self.metrics),
+            local: OnceLock::new(),
             key_process: self.key_process.clone(),
             metrics: Arc::clone(&self.metrics),
             rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
             domain_time: Mutex::new(self.domain_clock().clone()),
             making_tokens: RwLock::new(()),
         }
+    }
+
+    /// Keeps the records that no other node needs in `store` from now on.
+    pub(crate) fn keep_locally(&self, store: SealedStore) {
+        (self.local).get_or_init(|| Repository::new(store, &self.metrics));
+    }
+
+    /// Returns where metrics and the position of the syslog stream are kept.
+    pub(crate) fn local_records(&self) -> &Repository {
+        self.local.get().unwrap_or(&self.records)
+    }
+
+    /// Returns where they were kept before this server became a node, if it ever did.
+    pub(crate) fn earlier_records(&self) -> Option<&Repository> {
+        self.local.get().map(|_| &self.records)
     }
 
     /// Returns the cluster, or `None` on a single server.

@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::keys::life_cycle::creation;
 use crate::keys::material;
 use crate::kms::Kms;
-use crate::nodes::{Message, Nodes};
+use crate::nodes::Message;
 use crate::storage::key::Key;
 use crate::storage::managed_keys::{self, PREFIX};
 use crate::storage::records::{
@@ -41,21 +41,16 @@ impl Message for Create {
 }
 
 /// Has `kms` create keys for other nodes while it leads.
-pub(crate) fn register(kms: &Arc<Kms>, nodes: &Nodes) {
-    let kms = Arc::downgrade(kms);
-    nodes.handle(move |_, Create(alias)| {
-        let kms = kms.upgrade();
-        async move {
-            let (kms, name) = kms.zip(managed_keys::service(&alias.name))?;
-            let _lead = kms.lead()?;
-            match create(&kms, name, &alias).await {
-                Err(failure) if failure.is_not_leader() => return None,
-                Ok(()) => {}
-                Err(Failure::Conflict) => kms.nodes()?.settle().await,
-                Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
-            }
-            Some(kms.nodes()?.index())
+pub(crate) fn register(kms: &Arc<Kms>) {
+    kms.handle(|kms, Create(alias)| async move {
+        let _lead = kms.lead()?;
+        match create(&kms, managed_keys::service(&alias.name)?, &alias).await {
+            Err(failure) if failure.is_not_leader() => return None,
+            Ok(()) => {}
+            Err(Failure::Conflict) => kms.nodes()?.settle().await,
+            Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
         }
+        Some(kms.nodes()?.index())
     });
 }
 

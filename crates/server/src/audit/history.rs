@@ -16,7 +16,7 @@ mod rate;
 mod scan;
 
 use known::Known;
-pub(crate) use place::Place;
+pub(crate) use place::{Place, digest};
 use rate::Rates;
 pub(crate) use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 pub(crate) use scan::{Found, Page};

@@ -77,6 +77,7 @@ impl AuditOptions {
 /// The open end of the audit log. When it is dropped, what waits is written and synced.
 pub struct AuditLog {
     folder: PathBuf,
+    id: [u8; 16],
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
     shared: Arc<Shared>,
@@ -114,6 +115,7 @@ impl AuditLog {
             Some(chain) => chain,
             None => Chain::new(env.random_bytes()),
         };
+        let id = chain.writer();
         let cells = Arc::new(Cells::new(Arc::clone(&env.clock)));
         cells.begin(chain.sequence(), ending.last_checkpoint, reserve.state());
         let number = ending.last_number.saturating_add(1);
@@ -135,6 +137,7 @@ impl AuditLog {
         let keeper = thread.spawn(move || keeper.run(&messages))?;
         Ok(Self {
             folder: folder.to_owned(),
+            id,
             messages: Some(sender),
             signing,
             shared,
@@ -207,6 +210,11 @@ impl AuditLog {
             .await?;
         self.known().add(unknown.into_iter().map(|(id, _)| id));
         Ok(())
+    }
+
+    /// Returns what tells this log from those of other nodes. A restored backup keeps it.
+    pub(crate) fn id(&self) -> [u8; 16] {
+        self.id
     }
 
     /// Forgets the ids of records that the log holds: they cannot come again.

@@ -5,11 +5,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use strongroom_audit::digest::LOG_FILES_MAX;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_store::Expect;
 
 use super::digests::{self, Signed};
+use super::logs;
 use super::reader::{self, Unread};
 use super::sink::{Object, SinkError};
 use super::steps::{self, Batch, REGIONS_MAX, Wanted};
@@ -93,9 +95,10 @@ pub(super) async fn next(
     let Some(trail) = kms.records.trail(name)? else {
         return Ok(Next::Nothing);
     };
-    let Some(delivery) = kms.records.trail_delivery(name, region)? else {
+    let Some(mut delivery) = kms.records.trail_delivery(name, region)? else {
         return begin(kms, course, &trail, region).await;
     };
+    logs::select_own(kms, course.log, &trail.record, &mut delivery.record).await?;
     let at = At {
         kms,
         course,
@@ -121,14 +124,19 @@ async fn begin(
     let (log, started) = (course.log.to_owned(), started.into());
     let position = blocking(move || reader::place_of(&log, started)).await?;
     let position = position.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
-    let delivery = beginning(record, region, position);
+    let delivery = beginning(kms, record, region, position);
     let changes = Changes::default().relying_on_trail(trail);
     let changes = changes.put_trail_delivery(Expect::Absent, &delivery);
-    kms.records.commit(changes).await?;
+    kms.records.commit_from_any_node(changes).await?;
     Ok(Next::Again)
 }
 
-fn beginning(trail: &TrailRecord, region: &Region, position: Position) -> TrailDeliveryRecord {
+fn beginning(
+    kms: &Kms,
+    trail: &TrailRecord,
+    region: &Region,
+    position: Position,
+) -> TrailDeliveryRecord {
     TrailDeliveryRecord {
         account: trail.account,
         home: trail.home.clone(),
@@ -142,6 +150,7 @@ fn beginning(trail: &TrailRecord, region: &Region, position: Position) -> TrailD
         error: None,
         digest_delivered: None,
         digest_error: None,
+        logs: logs::only_own(kms),
     }
 }
 
@@ -159,9 +168,20 @@ impl At<'_> {
         }
         // A digest that is due waits for no log file: those of now belong to the next.
         match self.due_digest() {
-            Some(end) if trail.is_logging => self.digest(end).await,
+            Some(end) if trail.is_logging && (self.is_leading() || self.is_digest_full()) => {
+                self.digest(end).await
+            }
             _ => self.more_of_the_log().await,
         }
+    }
+
+    fn is_leading(&self) -> bool {
+        self.kms.lead().is_some()
+    }
+
+    fn is_digest_full(&self) -> bool {
+        let digest = self.delivery.record.digest.as_ref();
+        digest.is_some_and(|digest| digest.files.len() >= LOG_FILES_MAX)
     }
 
     /// Whether everything of a stopped trail is delivered.
@@ -229,6 +249,8 @@ impl At<'_> {
             Some(delivery) => self.delivery = delivery,
             None => return Ok(Next::Nothing),
         }
+        let (trail, delivery) = (&self.trail.record, &mut self.delivery.record);
+        logs::select_own(self.kms, self.course.log, trail, delivery).await?;
         match steps::object(&self.trail.record, &self.delivery.record, &batch) {
             Some((object, file)) => {
                 let ends_turn = self.trail.record.is_logging && !batch.is_full;
@@ -303,6 +325,10 @@ impl At<'_> {
     }
 
     async fn digest(self, end: UnixMillis) -> Result<Next, Failure> {
+        // Two nodes could put different digests under one name.
+        if !self.is_leading() {
+            return Ok(Next::Soon);
+        }
         let (trail, delivery) = (&self.trail.record, &self.delivery.record);
         match digests::sign(&self.kms.audit_keys, trail, delivery, end).await {
             Ok(Signed { object, record }) => {
@@ -396,7 +422,9 @@ impl At<'_> {
         if regions.is_empty() {
             return Ok(changes);
         }
-        let new = regions.iter().map(|region| beginning(trail, region, from));
+        let new = regions
+            .iter()
+            .map(|region| beginning(self.kms, trail, region, from));
         Ok(
             new.fold(changes.relying_on_trail(&self.trail), |changes, record| {
                 changes.put_trail_delivery(Expect::Absent, &record)
@@ -421,7 +449,7 @@ impl At<'_> {
     async fn write(&self, changes: Changes, delivery: &TrailDeliveryRecord) -> Result<(), Failure> {
         let expect = Expect::At(self.delivery.version);
         let changes = changes.put_trail_delivery(expect, delivery);
-        self.kms.records.commit(changes).await
+        self.kms.records.commit_from_any_node(changes).await
     }
 }
 
@@ -466,7 +494,7 @@ pub(super) async fn finish(
         },
     };
     let changes = Changes::default().put_trail_delivery(Expect::At(version), &record);
-    kms.records.commit(changes).await
+    kms.records.commit_from_any_node(changes).await
 }
 
 fn with_file(

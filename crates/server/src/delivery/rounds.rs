@@ -91,7 +91,7 @@ impl Rounds {
     }
 
     fn whose_turn(&mut self, kms: &Weak<Kms>) -> Result<Vec<(TrailName, u64)>, Failure> {
-        let Some(kms) = kms.upgrade() else {
+        let Some(kms) = kms.upgrade().filter(|kms| kms.is_current()) else {
             return Ok(Vec::new());
         };
         let now = kms.env.clock.monotonic();

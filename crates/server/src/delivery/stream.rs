@@ -131,7 +131,7 @@ impl<'a> Stream<'a> {
             let record = StreamRecord { position: batch.to };
             let expect = version.map_or(Expect::Absent, Expect::At);
             let changes = Changes::default().put_stream(expect, &record);
-            kms.records.commit(changes).await?;
+            kms.local_records().commit(changes).await?;
         }
     }
 
@@ -156,13 +156,34 @@ async fn position(kms: &Weak<Kms>, log: &Path) -> Result<Option<(Option<u64>, Po
     let Some(kms) = kms.upgrade() else {
         return Ok(None);
     };
-    if let Some(Stored { version, record }) = kms.records.stream()? {
+    if let Some(Stored { version, record }) = kms.local_records().stream()? {
         return Ok(Some((Some(version), record.position)));
+    }
+    if let Some(position) = take_earlier_position(&kms).await? {
+        return Ok(Some((Some(1), position)));
     }
     let log = log.to_owned();
     let beginning = blocking(move || reader::beginning(&log)).await?;
     let beginning = beginning.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
     Ok(Some((None, beginning)))
+}
+
+/// Moves the position that this server had before it became a node to its local records. Left in
+/// the shared ones, it would be applied to another log after a restore or a move.
+async fn take_earlier_position(kms: &Kms) -> Result<Option<Position>, Failure> {
+    let is_first = kms.nodes().is_none_or(|nodes| nodes.is_first());
+    let Some(records) = kms.earlier_records().filter(|_| is_first) else {
+        return Ok(None);
+    };
+    let Some(Stored { version, record }) = records.stream()? else {
+        return Ok(None);
+    };
+    // In this order: a position that is lost only repeats events.
+    let deletion = Changes::default().delete_stream(version);
+    records.commit_from_any_node(deletion).await?;
+    let copy = Changes::default().put_stream(Expect::Absent, &record);
+    kms.local_records().commit(copy).await?;
+    Ok(Some(record.position))
 }
 
 fn collect(log: &Path, from: Position) -> Result<Batch, Unread> {

@@ -20,6 +20,7 @@ use crate::services::operations;
 use processes::Processes;
 use standing::Standing;
 
+mod cluster;
 mod processes;
 mod standing;
 

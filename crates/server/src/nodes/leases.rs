@@ -87,6 +87,11 @@ impl Nodes {
                 self.found().await?;
                 return Err(Problem::passing("the cluster is being created"));
             }
+            // Whoever moved the store may already be making changes.
+            Ok(Err(Fault::Moved)) => {
+                self.end_lease();
+                return Err(Fault::Moved.into());
+            }
             Ok(confirmed) => confirmed?,
             Err(_) => {
                 return Err(Problem::passing(

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
-use strongroom_store::replica::Fault;
+use strongroom_store::replica::{Fault, transfer};
 use strongroom_store::{Engine, Outcome, StoreError};
 use tokio::time::{sleep, timeout};
 
@@ -200,7 +200,7 @@ impl Nodes {
         });
         let id = id.await?;
         let shared = &*self.options.shared;
-        let opened = strongroom_store::replica::transfer::open_invitation(shared, id).await;
+        let opened = transfer::open_invitation(shared, id).await;
         opened.map_err(|error| Unchanged::Refused(error.to_string()))?;
         let file = (self.options.file).invited(id, self.replica.records(), seed.expose());
         Ok((file, expires))
@@ -212,7 +212,7 @@ impl Nodes {
             let mut members = roster.members.iter_mut().filter(|it| it.name == name);
             let Some(member) = members.rfind(|it| it.has_joined() || it.expires.is_some()) else {
                 let is_removed = roster.members.iter().any(|it| it.name == name);
-                return is_removed.then_some(()).ok_or_else(|| {
+                return is_removed.then_some(None).ok_or_else(|| {
                     format!("there is no node {name:?}; `strongroom status --all` lists the nodes")
                 });
             };
@@ -221,14 +221,17 @@ impl Nodes {
                     "{name} is this node; run the command on another one"
                 ));
             }
-            member.expires = None;
+            let invitation = member.expires.take().map(|_| member.id);
             member.set_state(match member.may_hold_lease() {
                 true => MemberState::Removed,
                 false => MemberState::Retired,
             });
-            Ok(())
+            Ok(invitation)
         });
-        removed.await?;
+        if let Some(id) = removed.await? {
+            // This only lets `strongroom join` fail early.
+            let _closed = transfer::use_invitation(&*self.options.shared, id).await;
+        }
         if !self
             .roster()
             .member(self.id())

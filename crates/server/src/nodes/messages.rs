@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
+use strongroom_store::StoreError;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -15,6 +16,8 @@ use crate::threads::sharded::locked;
 /// How long a message waits for a leader, and how often it looks for one.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
+/// How long a read waits for the part that another node has.
+const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What one node asks another. Add only optional fields, so that neighbouring versions agree.
 pub(crate) trait Message:
@@ -122,6 +125,17 @@ impl Nodes {
             .filter(|it| it.state == MemberState::Present);
         let others = present.map(|it| it.id).filter(|id| *id != self.id());
         self.ask_each(others.collect(), message, time_max).await
+    }
+
+    /// Returns what each other present node has for `message`. Fails if one does not answer, since
+    /// the result would be incomplete; a retry succeeds once that node is marked absent.
+    pub(crate) async fn gather<M, R>(self: &Arc<Self>, message: &M) -> Result<Vec<R>, StoreError>
+    where
+        M: Message<Reply = Option<R>>,
+    {
+        let replies = self.ask_others(message, GATHER_TIMEOUT).await.into_iter();
+        let replies = replies.map(|(_, reply)| reply.ok().flatten().ok_or(StoreError::Busy));
+        replies.collect()
     }
 
     /// Asks the nodes `ids` at once, and returns their replies in the order of their IDs.

@@ -4,22 +4,47 @@
 use std::sync::{Arc, Weak};
 
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
-use strongroom_store::{Engine, SealedStore, StoreKeys, Table};
+use strongroom_store::{
+    Engine, Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys, Table,
+};
 use tokio::sync::watch;
 
 use super::domain::distribution;
-use super::{Server, StartError, audit_folder, domain, key_process_failed};
+use super::{Parts, Server, StartError, audit_folder, domain, key_process_failed};
 use crate::access::managed_keys;
 use crate::audit;
 use crate::key_process::Client;
 use crate::key_process::anchor::AnchorError;
 use crate::kms::Kms;
 use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes};
+use crate::services::gathering;
 
 /// Why `anchor accept` is refused on a node.
 pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because it would differ \
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
+
+/// The folder of the records that only one node has, in its data folder.
+const LOCAL_FOLDER: &str = "local";
+
+/// Opens the store of the records that change too often for etcd: metrics, and the position of the
+/// syslog stream. It is sealed, but not anchored, since no decision depends on it.
+pub(super) fn open_local_engine(parts: &Parts) -> Result<Option<Arc<dyn Engine>>, StartError> {
+    let path = parts.folder.path().join(LOCAL_FOLDER);
+    // Any other folder of that name in a single server's data folder is not ours.
+    if parts.node.is_none() && Folder::check(&path, Kind::Server).is_err() {
+        return Ok(None);
+    }
+    let failed = |error: &dyn std::fmt::Display| {
+        StartError::Node(std::io::Error::other(format!(
+            "{}: {error}; it holds only this node's CloudWatch metrics and syslog position, so you can remove it",
+            path.display()
+        )))
+    };
+    let folder = Folder::open_or_create(&path, Kind::Server).map_err(|it| failed(&it))?;
+    let engine = Sqlite::open(&folder, SqliteOptions::default()).map_err(|it| failed(&it))?;
+    Ok(Some(Arc::new(engine)))
+}
 
 impl Server {
     /// Returns the cluster, if this server is an unsealed node.
@@ -96,10 +121,21 @@ impl Server {
         ))
     }
 
+    /// Opens the records that only this server has, if it is a node or has been one.
+    pub(super) async fn open_local_records(&self, kms: &Kms) -> Result<(), StartError> {
+        if let Some(engine) = &self.local_engine {
+            let keys = self.key_process.call(&GetStoreKeys {}).await;
+            let keys = keys.map_err(key_process_failed)?;
+            kms.keep_locally(domain::sealed_store(keys, Arc::clone(engine), &self.env));
+        }
+        Ok(())
+    }
+
     /// Has `kms` take part in the cluster.
     pub(super) fn start_node(&self, kms: &Arc<Kms>, nodes: &Arc<Nodes>) {
         kms.records.join(nodes);
-        managed_keys::register(kms, nodes);
+        managed_keys::register(kms);
+        gathering::register(kms);
         distribution::register(self);
         let weak = Arc::downgrade(kms);
         tokio::spawn(follow_records(

@@ -58,8 +58,8 @@ pub(crate) use selectors::{
     SelectorRecord,
 };
 pub(crate) use trails::{
-    DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord, PreviousDigestRecord,
-    StreamRecord, TrailDeliveryRecord, TrailRecord,
+    DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord, LogProgressRecord,
+    LogsRecord, PreviousDigestRecord, StreamRecord, TrailDeliveryRecord, TrailRecord,
 };
 
 /// A record with the version that a change of it must rely on.

@@ -1,14 +1,14 @@
 //! When keys were last used: noted in memory by every use, and brought to the store now and then. A use
 //! must never wait for this; so a crash loses what was noted since.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::owner_event_id;
 use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
-use strongroom_base::Instant;
 use strongroom_base::id::AccountId;
+use strongroom_base::{Instant, UnixMillis};
 use strongroom_store::Expect;
 
 use crate::failure::{Failure, Unreadable};
@@ -24,6 +24,8 @@ const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
 const KEYS_MAX: usize = 65_536;
 /// From so many keys on, they are brought to the store at once.
 const KEYS_HIGH: usize = KEYS_MAX / 2;
+/// On a node, a use is stored at once if the stored one is older than this.
+const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// A commit relies on every key it writes for, and may rely on 64.
 const KEYS_PER_COMMIT: usize = 64;
 
@@ -34,6 +36,8 @@ pub(crate) struct LastUses {
     flushed: Mutex<Option<Instant>>,
     /// Uses that exceeded `KEYS_MAX` since the last flush.
     dropped: AtomicU64,
+    /// On a node, the keys that were added to `keys` since the last tick.
+    added: OnceLock<Mutex<Vec<KeyName>>>,
 }
 
 /// A call that used keys.
@@ -90,6 +94,9 @@ impl LastUses {
             }
         } else if shard.len() < KEYS_MAX / SHARDS {
             shard.insert(key.clone(), used.to_record());
+            if let Some(added) = self.added.get() {
+                locked(added).push(key.clone());
+            }
         } else {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -137,6 +144,9 @@ pub(crate) fn of(
 
 /// Brings last uses to the store when it is time.
 pub(crate) async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    if state.nodes().is_some() {
+        store_first_uses(state, uses).await?;
+    }
     if !uses.is_due(state.env.clock.monotonic()) {
         return Ok(());
     }
@@ -149,7 +159,15 @@ pub(crate) async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure>
     if count > 0 {
         tracing::warn!(count, "too many keys are in use to record each last use");
     }
-    for page in uses.keys.all().chunks(KEYS_PER_COMMIT) {
+    store_all(state, uses, &uses.keys.all()).await
+}
+
+async fn store_all(
+    state: &State,
+    uses: &LastUses,
+    all: &[(KeyName, KeyUsageRecord)],
+) -> Result<(), Failure> {
+    for page in all.chunks(KEYS_PER_COMMIT) {
         match store(state, uses, page).await {
             // A key was changed meanwhile: it must not keep the others back.
             Err(Failure::Conflict) => store_each(state, uses, page).await?,
@@ -157,6 +175,24 @@ pub(crate) async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure>
         }
     }
     Ok(())
+}
+
+/// Stores the first use of keys that were idle, because policies on other nodes can depend on it.
+async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    let all = || Mutex::new(uses.keys.all().into_iter().map(|(key, _)| key).collect());
+    let added = std::mem::take(&mut *locked(uses.added.get_or_init(all)));
+    let mut first = Vec::new();
+    for (key, used) in added
+        .into_iter()
+        .filter_map(|key| uses.noted(&key).map(|it| (key, it)))
+    {
+        let stored = state.records.key_usage(&key)?.map(|it| it.record.time);
+        let age = stored.map(|time| UnixMillis::from(used.time).since(time.into()));
+        if age.is_none_or(|age| age >= STORED_AGE_MAX) {
+            first.push((key, used));
+        }
+    }
+    store_all(state, uses, &first).await
 }
 
 async fn store_each(

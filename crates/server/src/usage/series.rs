@@ -298,7 +298,8 @@ fn sample_expiries(state: &State, measurements: &Measurements) {
     let minute = Minute::of(state.env.clock.now());
     let sampled = measurements.schedule().sampled.replace(minute);
     // A new service waits for the next minute: the one before may have sampled in this one.
-    if sampled.is_none_or(|sampled| sampled == minute) {
+    // In a cluster the leader samples for all.
+    if sampled.is_none_or(|sampled| sampled == minute) || state.lead().is_none() {
         return;
     }
     let now = state.domain_time();
@@ -322,15 +323,35 @@ pub(crate) fn measured(
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
-    let (stored, read) = stored::read(state, series, minutes)?;
+    let (stored, read) = stored::read(state.local_records(), series, minutes)?;
     let noted = measurements.noted(series);
+    Ok((sum(minutes, stored.into_iter().chain(noted)), read))
+}
+
+/// What `series` measured in `minutes` before this server became a node.
+pub(crate) fn measured_earlier(
+    state: &State,
+    series: &Series,
+    minutes: &Minutes,
+) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
+    let Some(records) = state.earlier_records() else {
+        return Ok(Default::default());
+    };
+    let (stored, read) = stored::read(records, series, minutes)?;
+    Ok((sum(minutes, stored), read))
+}
+
+fn sum(
+    minutes: &Minutes,
+    samples: impl IntoIterator<Item = (Minute, Sample)>,
+) -> BTreeMap<Minute, Sample> {
     let mut found = BTreeMap::new();
-    for (minute, sample) in stored.into_iter().chain(noted) {
+    for (minute, sample) in samples {
         if minutes.contain(minute) {
             add(&mut found, minute, sample);
         }
     }
-    Ok((found, read))
+    found
 }
 
 fn add<K: Ord>(samples: &mut BTreeMap<K, Sample>, at: K, sample: Sample) {

@@ -44,7 +44,10 @@ impl Fault {
     /// Returns whether the fault may pass without an operator.
     pub fn is_transient(&self) -> bool {
         use SharedError::{Compacted, Unavailable};
-        matches!(self, Self::Shared(Unavailable(_) | Compacted))
+        matches!(
+            self,
+            Self::Shared(Unavailable(_) | Compacted) | Self::Copy(StoreError::Busy)
+        )
     }
 }
 

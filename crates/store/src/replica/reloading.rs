@@ -15,6 +15,8 @@ use crate::shared::Revision;
 
 /// The rows that are requested at a time.
 const PAGE_ROWS: usize = 1000;
+/// About how many pages a requested range holds.
+const RANGE_PAGES: u64 = 3;
 
 type Difference = (Vec<u8>, Option<Entry>);
 
@@ -95,16 +97,16 @@ impl Replica {
     ) -> Result<(), Fault> {
         let mut rooted = Rooted::at(&self.root_key, Root::default());
         let mut own = CopyRows::of(&*self.copy);
-        let mut from = layout::ROWS.to_vec();
+        let (mut from, mut until) = (layout::ROWS.to_vec(), layout::ROWS_END.to_vec());
         loop {
-            let read = self
-                .shared
-                .read(&from, layout::ROWS_END, revision, PAGE_ROWS);
-            let page = read.await?;
-            let is_last = !page.more || page.rows.is_empty();
+            let page = self.shared.read(&from, &until, revision, PAGE_ROWS).await?;
+            let bounds = page.rows.first().zip(page.rows.last());
+            let next = bounds.filter(|_| page.more);
+            let next = next.map(|(first, last)| range_end(&first.key, &last.key));
+            let is_last = next.is_none() && until == layout::ROWS_END;
             let mut differences = Vec::new();
             for row in page.rows {
-                if row.key < from {
+                if !(&from..&until).contains(&&row.key) {
                     return Err(Fault::Altered);
                 }
                 from = [&row.key, &[0][..]].concat();
@@ -122,6 +124,10 @@ impl Replica {
                     opened.map_err(|_| Fault::Altered)?;
                     differences.push((key, Some(entry)));
                 }
+            }
+            match next {
+                Some(next) => until = next,
+                None => from = std::mem::replace(&mut until, layout::ROWS_END.to_vec()),
             }
             if is_last {
                 own.skip_to(None, &mut differences)?;
@@ -169,6 +175,25 @@ impl<'c> CopyRows<'c> {
             }
         }
     }
+}
+
+/// Returns a key a few pages after a page from `first` to `last`. etcd walks a whole range to
+/// return its first rows, so ranges without such a bound would make a reload quadratic.
+fn range_end(first: &[u8], last: &[u8]) -> Vec<u8> {
+    let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
+    // One common byte leaves room for a carry.
+    let start = common.saturating_sub(1);
+    let number = |key: &[u8]| {
+        let bytes = key.iter().skip(start).chain(std::iter::repeat(&0)).take(8);
+        bytes.fold(0_u64, |number, byte| number << 8 | u64::from(*byte))
+    };
+    let width = number(last).saturating_sub(number(first));
+    let end = width.checked_mul(RANGE_PAGES);
+    let end = end.and_then(|ahead| number(last).checked_add(ahead)?.checked_add(1));
+    let end = end.zip(last.get(..start)).filter(|_| first != last);
+    let end = end.map(|(end, prefix)| [prefix, &end.to_be_bytes()].concat());
+    end.filter(|end| **end < *layout::ROWS_END)
+        .unwrap_or_else(|| layout::ROWS_END.to_vec())
 }
 
 /// Yields the received differences, and an error if the sender goes away before completing them.

@@ -3,6 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use minicbor::{Decode, Encode};
 use strongroom_crypto::digest::sha256;
 
 /// The version of the token's form.
@@ -12,11 +13,13 @@ const DIGEST_BYTES: usize = 16;
 const TOKEN_BYTES: usize = 1 + DIGEST_BYTES + 8 + 8;
 
 /// A place in the log: what stands before it is still to be read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub(crate) struct Place {
     /// The number of the segment.
+    #[n(0)]
     pub segment: u64,
     /// Bytes from its start.
+    #[n(1)]
     pub offset: u64,
 }
 
@@ -44,7 +47,8 @@ impl Place {
     }
 }
 
-fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
+/// Ties a token to the query that `asked` describes.
+pub(crate) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
     let whole = sha256(&[b"strongroom lookup v1\0", asked]);
     let mut digest = [0; DIGEST_BYTES];
     digest

@@ -5,6 +5,7 @@ use std::io::{self, BufReader};
 use std::path::Path;
 use std::time::Duration;
 
+use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, events};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
@@ -23,30 +24,42 @@ const PASSED_OVER: usize = 64;
 const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// An event that was found, in the words of LookupEvents.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Found {
     /// EventId.
+    #[n(0)]
     pub id: String,
     /// EventName.
+    #[n(1)]
     pub name: String,
     /// EventSource.
+    #[n(2)]
     pub source: String,
     /// EventTime.
+    #[cbor(n(3), with = "millis")]
     pub time: UnixMillis,
     /// ReadOnly.
+    #[n(4)]
     pub is_read_only: bool,
     /// AccessKeyId.
+    #[n(5)]
     pub access_key_id: Option<String>,
     /// Username.
+    #[n(6)]
     pub username: Option<String>,
     /// Type and name of each of the Resources.
-    pub resources: Vec<(Option<&'static str>, String)>,
+    #[n(7)]
+    pub resources: Vec<(Option<String>, String)>,
     /// CloudTrailEvent.
+    #[n(8)]
     pub json: String,
+    /// Where its record begins.
+    #[n(9)]
+    pub place: Place,
 }
 
 impl Found {
-    fn of(event: &Event<'_>) -> Self {
+    fn of(event: &Event<'_>, place: Place) -> Self {
         let resources = event.named_resources().into_iter();
         Self {
             id: event.id.clone(),
@@ -56,18 +69,23 @@ impl Found {
             is_read_only: event.is_read_only(),
             access_key_id: event.access_key_id().map(str::to_owned),
             username: event.username().map(str::to_owned),
-            resources: resources.map(|named| (named.kind, named.name)).collect(),
+            resources: resources
+                .map(|named| (named.kind.map(str::to_owned), named.name))
+                .collect(),
             json: event.json(),
+            place,
         }
     }
 }
 
 /// Part of what was asked for.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Page {
     /// Newest first; perhaps nothing although there is more.
+    #[n(0)]
     pub found: Vec<Found>,
     /// Where it goes on, if it does.
+    #[n(1)]
     pub next: Option<Place>,
 }
 
@@ -183,7 +201,7 @@ impl Scan<'_> {
             self.spend(part.len());
             part.retain(|stored| stored.offset < end.offset);
             while let Some(stored) = part.pop() {
-                if !self.show(segment, &stored) {
+                if !self.show(number, segment, &stored) {
                     self.page.next = Some(end);
                     return Ok(Ahead::Full);
                 }
@@ -194,7 +212,7 @@ impl Scan<'_> {
     }
 
     /// Shows what a record tells, if it is asked for. Nothing is shown twice. Tells whether there was room for it.
-    fn show(&mut self, segment: &Segment, stored: &StoredRecord) -> bool {
+    fn show(&mut self, number: u64, segment: &Segment, stored: &StoredRecord) -> bool {
         // Whoever cannot read it passes it over.
         let Ok(record) = Record::decode(&stored.payload) else {
             return true;
@@ -214,7 +232,11 @@ impl Scan<'_> {
             return false;
         }
         self.bytes = self.bytes.saturating_sub(bytes);
-        self.page.found.push(Found::of(&event));
+        let place = Place {
+            segment: number,
+            offset: stored.offset,
+        };
+        self.page.found.push(Found::of(&event, place));
         true
     }
 
@@ -243,4 +265,27 @@ fn beginning(path: &Path) -> io::Result<Option<UnixMillis>> {
         }
     }
     Ok(None)
+}
+
+/// A time as milliseconds since the epoch.
+mod millis {
+    use minicbor::decode::Error as DecodeError;
+    use minicbor::encode::{Error as EncodeError, Write};
+    use minicbor::{Decoder, Encoder};
+    use strongroom_base::UnixMillis;
+
+    pub(super) fn encode<C, W: Write>(
+        time: &UnixMillis,
+        encoder: &mut Encoder<W>,
+        _: &mut C,
+    ) -> Result<(), EncodeError<W::Error>> {
+        encoder.i64(time.0)?.ok()
+    }
+
+    pub(super) fn decode<C>(
+        decoder: &mut Decoder<'_>,
+        _: &mut C,
+    ) -> Result<UnixMillis, DecodeError> {
+        decoder.i64().map(UnixMillis)
+    }
 }

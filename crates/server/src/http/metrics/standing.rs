@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Families;
+use super::cluster::Cluster;
 use crate::audit::log::{AuditStatus, ReserveState};
 use crate::kms::Kms;
 use crate::server::Server;
@@ -27,6 +28,8 @@ struct Open {
     measurements_dropped: u64,
     /// Nothing when no key material expires.
     expiry_seconds: Option<f64>,
+    /// Nothing on a single server.
+    cluster: Option<Cluster>,
 }
 
 impl Standing {
@@ -95,6 +98,9 @@ impl Standing {
 
     fn tell_open(&self, families: &mut Families<'_>) -> fmt::Result {
         let open = self.open.as_ref();
+        if let Some(cluster) = open.and_then(|open| open.cluster.as_ref()) {
+            cluster.tell(families)?;
+        }
         families.gauge(
             "store_writable",
             "1 while the store takes changes, else 0.",
@@ -142,6 +148,7 @@ impl Open {
             outbox_records: kms.records.outbox_length().ok(),
             measurements_dropped: kms.measurements.dropped(),
             keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
+            cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),
             expiry_seconds: timers.next_expiry().map(|due| due.since(now).as_secs_f64()),
         }
     }

@@ -1,5 +1,6 @@
 //! LookupEvents.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_aws::cloudtrail::{
@@ -15,8 +16,10 @@ use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::history::{Found, NotRead, Page, Place, Query};
 use crate::call::Call;
 use crate::failure::{Cause, Failure, refuse_with};
+use crate::nodes::Nodes;
 use crate::operation::Input;
 use crate::request::{Running, json};
+use crate::services::gathering::{self, Places};
 use crate::threads::aside::aside;
 
 /// How far back events are shown (CloudTrail User Guide, "Working with CloudTrail event history").
@@ -77,6 +80,9 @@ impl Operation for LookupEvents {
         let (account, region) = (&call.caller.account, &call.region);
         let now = request.env().clock.monotonic();
         lookups.admit(account, region, now).map_err(not_read)?;
+        if let Some(nodes) = call.kms.nodes() {
+            return of_all_nodes(call, input, nodes).await;
+        }
         let before = place(call, input)?;
         // There are no Insights events.
         if input.event_category == Some(EventCategory::Insight) {
@@ -88,6 +94,32 @@ impl Operation for LookupEvents {
         let page = lookups.read(folder, query(call, input), before, limit(input));
         Ok(answer(call, input, page.await.map_err(not_read)?))
     }
+}
+
+async fn of_all_nodes(
+    call: &Call<'_>,
+    input: &LookupEventsRequest,
+    nodes: &Arc<Nodes>,
+) -> Result<LookupEventsResponse, Failure> {
+    let asked = asked(call, input);
+    let places = match &input.next_token {
+        Some(token) => Places::of_token(token.as_str(), &asked).ok_or_else(invalid_token)?,
+        None => Places::start(nodes),
+    };
+    if input.event_category == Some(EventCategory::Insight) {
+        return Ok(answer(call, input, Page::default()));
+    }
+    aside().await;
+    let page = gathering::events(nodes, query(call, input), places, limit(input)).await;
+    let (found, next) = page.map_err(not_read)?;
+    Ok(LookupEventsResponse {
+        events: Some(EventsList(found.into_iter().map(shown).collect())),
+        next_token: next.token(&asked).map(NextToken::from),
+    })
+}
+
+fn invalid_token() -> Refusal {
+    Refusal::new(CloudTrailException::InvalidNextToken, text::INVALID_TOKEN)
 }
 
 fn attributes(input: &LookupEventsRequest) -> &[LookupAttribute] {
@@ -147,10 +179,7 @@ fn place(call: &Call<'_>, input: &LookupEventsRequest) -> Result<Option<Place>, 
     };
     match Place::of_token(token.as_str(), &asked(call, input)) {
         Some(place) => Ok(Some(place)),
-        None => Err(Refusal::new(
-            CloudTrailException::InvalidNextToken,
-            text::INVALID_TOKEN,
-        )),
+        None => Err(invalid_token()),
     }
 }
 

@@ -502,6 +502,7 @@ async fn deliver(bench: &Bench, region: &str, told: (Option<i64>, i64, Option<&s
         error: error.map(str::to_owned),
         digest_delivered: None,
         digest_error: None,
+        logs: None,
     };
     let changes = Changes::default().put_trail_delivery(Expect::Absent, &record);
     bench.kms.records.commit(changes).await.unwrap();

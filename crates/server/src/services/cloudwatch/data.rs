@@ -58,12 +58,11 @@ impl Operation for GetMetricData {
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetMetricDataOutput, Failure> {
         let mut page = Page::new(&request)?;
-        let _reading = request.kms().measurements.reading().await;
         for index in page.place.query..queries(request.input()).len() {
             // Many series are many reads.
             aside().await;
             page.place.query = index;
-            if page.is_full() || page.add(&request)? {
+            if page.is_full() || page.add(&request).await? {
                 return Ok(page.output(&request, true));
             }
             page.place.after = None;
@@ -240,7 +239,7 @@ impl Page {
     }
 
     /// Adds what is left of the query at the place, and says whether that was too much for this page.
-    fn add(&mut self, request: &Authorized<'_, GetMetricData>) -> Result<bool, Failure> {
+    async fn add(&mut self, request: &Authorized<'_, GetMetricData>) -> Result<bool, Failure> {
         let query = queries(request.input()).get(self.place.query);
         let Some((query, stat)) =
             query.and_then(|query| Some((query, query.metric_stat.as_ref()?)))
@@ -250,7 +249,7 @@ impl Page {
         if !returns_data(query) {
             return Ok(false);
         }
-        let mut datapoints = self.datapoints(request, query, stat)?;
+        let mut datapoints = self.datapoints(request, query, stat).await?;
         let is_cut = datapoints.len() > self.datapoints_left;
         datapoints.truncate(self.datapoints_left);
         self.datapoints_left = self.datapoints_left.saturating_sub(datapoints.len());
@@ -264,7 +263,7 @@ impl Page {
         Ok(is_cut)
     }
 
-    fn datapoints(
+    async fn datapoints(
         &mut self,
         request: &Authorized<'_, GetMetricData>,
         query: &MetricDataQuery,
@@ -275,7 +274,7 @@ impl Page {
         };
         let input = request.input();
         let window = Window::new(input.start_time, input.end_time, stat.period);
-        let (samples, read) = window.samples(request.kms(), &series)?;
+        let (samples, read) = window.samples(request.kms(), &series).await?;
         self.records_left = self.records_left.saturating_sub(read);
         let statistic = Statistic::named(stat.stat.as_str());
         let values = samples.iter();

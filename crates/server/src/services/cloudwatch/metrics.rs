@@ -13,6 +13,7 @@ use strongroom_store::Cursor;
 use super::{NAMESPACE_KEY, place, token};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse_with};
+use crate::services::gathering;
 use crate::storage::repository::Series;
 use crate::storage::scan::{self, RECORDS_AT_ONCE};
 use crate::threads::aside::aside;
@@ -49,10 +50,9 @@ impl Operation for ListMetrics {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListMetricsOutput, Failure> {
         let from = Place::asked(&request)?;
-        let _reading = request.kms().measurements.reading().await;
-        let (found, next) = match from {
-            Place::Stored(after) => stored(&request, after).await?,
-            Place::Noted(from) => noted(&request, &from).await?,
+        let (found, next) = match (from, request.kms().earlier_records()) {
+            (Place::Stored(after), Some(_)) => gathered(&request, after).await?,
+            (from, _) => own(&request, from).await?,
         };
         let input = request.input();
         let found: Vec<Series> = found.into_iter().filter(|one| fits(input, one)).collect();
@@ -116,6 +116,30 @@ fn asked(request: &Authorized<'_, ListMetrics>) -> Vec<u8> {
 }
 
 type Page = (Vec<Series>, Option<Place>);
+
+/// A page of the series of all nodes.
+async fn gathered(
+    request: &Authorized<'_, ListMetrics>,
+    after: Option<Cursor>,
+) -> Result<Page, Failure> {
+    let call = request.call();
+    let home = (call.caller.account, &call.region);
+    let page = gathering::series(call.kms, home, after, PAGE).await?;
+    let oldest = oldest(request);
+    let records = page.records.iter();
+    let recent = records.filter(|record| UnixMillis::from(record.last) > oldest);
+    let next = page.next.map(|next| Place::Stored(Some(next)));
+    Ok((recent.map(Series::of).collect(), next))
+}
+
+/// A page of the series of a single server.
+async fn own(request: &Authorized<'_, ListMetrics>, from: Place) -> Result<Page, Failure> {
+    let _reading = request.kms().measurements.reading().await;
+    match from {
+        Place::Stored(after) => stored(request, after).await,
+        Place::Noted(from) => noted(request, &from).await,
+    }
+}
 
 async fn stored(
     request: &Authorized<'_, ListMetrics>,

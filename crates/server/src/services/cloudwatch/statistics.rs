@@ -109,8 +109,7 @@ async fn datapoints(
 ) -> Result<Vec<Datapoint>, Failure> {
     let (kms, input) = (request.kms(), request.input());
     aside().await;
-    let _reading = kms.measurements.reading().await;
-    let (samples, _) = window(input).samples(kms, series)?;
+    let (samples, _) = window(input).samples(kms, series).await?;
     let statistics = input.statistics.as_ref();
     let wanted = statistics.map_or(&[][..], |Statistics(all)| all);
     let datapoint = |(time, sample)| Datapoint {

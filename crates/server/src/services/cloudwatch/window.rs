@@ -7,9 +7,10 @@ use strongroom_base::UnixMillis;
 
 use crate::failure::Failure;
 use crate::kms::Kms;
+use crate::services::gathering;
 use crate::storage::records::Sample;
 use crate::storage::repository::Series;
-use crate::usage::series::{self, Minute, Minutes};
+use crate::usage::series::{Minute, Minutes};
 
 const SECOND_MILLIS: i64 = 1000;
 const MINUTE_SECONDS: i64 = 60;
@@ -70,7 +71,7 @@ impl Window {
 
     /// What `series` measured in each part, by when the part begins, and how many records that took. Parts without
     /// samples are left out.
-    pub(super) fn samples(
+    pub(super) async fn samples(
         &self,
         kms: &Kms,
         series: &Series,
@@ -82,7 +83,7 @@ impl Window {
             until: Minute(last.0.saturating_add(1)),
             by_hour: self.period % HOUR_SECONDS == 0,
         };
-        let (samples, read) = series::measured(kms, &kms.measurements, series, &minutes)?;
+        let (samples, read) = gathering::samples(kms, series, &minutes).await?;
         let mut parts: BTreeMap<UnixMillis, Sample> = BTreeMap::new();
         for (minute, sample) in samples {
             let before = minute.start().0.saturating_sub(start);

@@ -24,6 +24,7 @@ use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::identity::accounts::{LONG_TERM_PREFIX, new_access_key_id, new_secret, take_secret};
+use crate::services::gathering;
 use crate::storage::records::{AccessKeyRecord, Millis, Stored, UserRecord};
 use crate::storage::repository::Changes;
 use crate::storage::scan;
@@ -283,7 +284,7 @@ impl Operation for GetAccessKeyLastUsed {
             Some(user) => records.user_with_id(user)?,
             None => None,
         };
-        let used = call.kms.signers.last_use(id.as_str());
+        let used = gathering::access_key_use(call.kms, id.as_str()).await?;
         Ok(GetAccessKeyLastUsedResponse {
             user_name: user.map(|user| user.record.entity.name.as_str().into()),
             access_key_last_used: Some(match used {

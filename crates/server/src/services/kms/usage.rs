@@ -6,8 +6,8 @@ use strongroom_aws::kms::{
 
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::Failure;
+use crate::services::gathering;
 use crate::storage::records::KeyUsageRecord;
-use crate::usage::last_use;
 
 /// KMS API, GetKeyLastUsage. Every use since a key's creation is tracked.
 pub(super) struct GetKeyLastUsage;
@@ -22,7 +22,7 @@ impl Operation for GetKeyLastUsage {
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyLastUsageResponse, Failure> {
         let key = request.key()?;
-        let used = last_use::of(request.kms(), &request.kms().last_uses, &key.name)?;
+        let used = gathering::key_use(request.kms(), &key.name).await?;
         let created = DateType(key.record.created.into());
         Ok(GetKeyLastUsageResponse {
             key_id: Some(key.name.id.as_str().into()),

@@ -146,6 +146,34 @@ pub(crate) struct TrailDeliveryRecord {
     /// Why the delivery of a digest failed, if it did; as GetTrailStatus tells it.
     #[n(11)]
     pub digest_error: Option<String>,
+    /// The logs of a cluster's nodes; absent until a node has written the record.
+    #[n(12)]
+    pub logs: Option<LogsRecord>,
+}
+
+/// The audit logs from which a trail is delivered.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct LogsRecord {
+    /// The log that `position`, `planned` and `attempted` of the delivery refer to.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub current: [u8; 16],
+    /// The others, the longest unused first.
+    #[n(1)]
+    pub others: Vec<LogProgressRecord>,
+}
+
+/// How far one log is delivered, with the meanings that [`TrailDeliveryRecord`] gives.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct LogProgressRecord {
+    /// The log; absent for that of the server that became the cluster's first node.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub log: Option<[u8; 16]>,
+    #[n(1)]
+    pub position: LogPositionRecord,
+    #[n(2)]
+    pub planned: Option<DeliveryStepRecord>,
+    #[n(3)]
+    pub attempted: Option<Millis>,
 }
 
 /// How far the stream of all events to the syslog receiver is.

@@ -170,6 +170,11 @@ impl Repository {
         self.read(&samples_store_name(series, span))
     }
 
+    /// The place of a series in [`Repository::list_series`], which is the same on every node.
+    pub(crate) fn place_of_series(&self, series: &Series) -> Result<Vec<u8>, Failure> {
+        Ok(self.store.store_key(&series_store_name(series))?)
+    }
+
     /// The series of an account in a Region.
     pub(crate) fn list_series(
         &self,

@@ -144,6 +144,11 @@ impl Changes {
         self.put(stream_store_name(), expect, record)
     }
 
+    /// Forgets how far the stream of events is.
+    pub(crate) fn delete_stream(self, version: u64) -> Self {
+        self.delete(stream_store_name(), version)
+    }
+
     /// Writes a trail.
     pub(crate) fn put_trail(self, expect: Expect, record: &TrailRecord) -> Self {
         self.put(TrailName::of(record).store_name(), expect, record)

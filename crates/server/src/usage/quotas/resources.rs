@@ -63,7 +63,10 @@ impl Resources {
 
 /// How many keys accounts have, as far as it had to be counted.
 #[derive(Default)]
-pub(super) struct Keys(Sharded<(AccountId, Region), Known>);
+pub(super) struct Keys(Sharded<Home, Known>);
+
+/// An account, a Region, and in a cluster the term in which their keys were counted.
+type Home = (AccountId, Region, u64);
 
 #[derive(Clone, Copy)]
 struct Known {
@@ -79,12 +82,17 @@ impl Keys {
         &self,
         state: &State,
         resources: &Resources,
-        home: (AccountId, Region),
+        (account, region): (AccountId, Region),
     ) -> Result<(), Failure> {
         let Some(quota) = resources.keys else {
             return Ok(());
         };
         let now = state.domain_time();
+        let home = (
+            account,
+            region,
+            state.nodes().map_or(0, |nodes| nodes.term()),
+        );
         let has_room = match self.room(&home, quota, now) {
             Some(has_room) => has_room,
             None => {
@@ -104,7 +112,7 @@ impl Keys {
     }
 
     /// Whether there is room, which is taken; nothing when that must be counted.
-    fn room(&self, home: &(AccountId, Region), quota: u32, now: UnixMillis) -> Option<bool> {
+    fn room(&self, home: &Home, quota: u32, now: UnixMillis) -> Option<bool> {
         let mut shard = self.0.shard(home);
         let known = shard.get_mut(home)?;
         if known.counted.saturating_add(known.begun) < quota {
@@ -116,12 +124,7 @@ impl Keys {
     }
 
     /// Keeps what was counted in this time, unless somebody else has counted meanwhile: others took room since.
-    fn note(
-        &self,
-        home: &(AccountId, Region),
-        counted: u32,
-        (began, at): (UnixMillis, UnixMillis),
-    ) {
+    fn note(&self, home: &Home, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
         let mut shard = self.0.shard(home);
         if shard.get(home).is_some_and(|known| known.at >= began) {
             return;
@@ -135,11 +138,7 @@ impl Keys {
 }
 
 /// The customer's keys, counted up to `most`.
-async fn count(
-    state: &State,
-    (account, region): &(AccountId, Region),
-    most: u32,
-) -> Result<u32, Failure> {
+async fn count(state: &State, (account, region, _): &Home, most: u32) -> Result<u32, Failure> {
     let records = &state.records;
     let read = |after: Option<&Cursor>, limit| records.list_keys(account, region, after, limit);
     let mut counted: u32 = 0;

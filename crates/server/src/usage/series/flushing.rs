@@ -91,7 +91,7 @@ async fn store(
         changes = put(state, changes, series, &hours)?;
         taken.push((series, hours.into_values().flatten().collect()));
     }
-    state.records.commit(changes).await?;
+    state.local_records().commit(changes).await?;
     for (series, samples) in &taken {
         measurements.forget(series, samples);
     }
@@ -120,12 +120,12 @@ fn put(
 ) -> Result<Changes, Failure> {
     for (hour, samples) in hours {
         let span = Span::Hour(*hour);
-        let old = state.records.samples(series, span)?;
+        let old = state.local_records().samples(series, span)?;
         let more = samples.iter().map(|(minute, one)| (minute.in_hour(), *one));
         let record = stored::with(old.as_ref().map(|old| &old.record), more);
         changes = changes.put_samples(series, span, expected(old.as_ref()), &record);
     }
-    let old = state.records.series(series)?;
+    let old = state.local_records().series(series)?;
     let record = extended(series, old.as_ref(), hours.keys());
     let is_known = old.as_ref().is_some_and(|old| old.record == record);
     Ok(match is_known {

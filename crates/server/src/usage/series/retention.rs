@@ -24,7 +24,7 @@ pub(super) async fn sweep(state: &State, measurements: &Measurements) -> Result<
     let today = Minute::of(state.domain_time()).day();
     let after = measurements.schedule().swept.take();
     let page = state
-        .records
+        .local_records()
         .list_all_series(after.as_ref(), SERIES_PER_STEP)?;
     measurements.schedule().swept = page.next;
     let mut result = Ok(());
@@ -65,7 +65,7 @@ async fn forget(
     let series = Series::of(&old.record);
     let span = Span::Day(day);
     let mut changes = Changes::default();
-    if let Some(samples) = state.records.samples(&series, span)? {
+    if let Some(samples) = state.local_records().samples(&series, span)? {
         changes = changes.delete_samples(&series, span, samples.version);
     }
     let mut record = old.record.clone();
@@ -75,7 +75,7 @@ async fn forget(
         true => changes.delete_series(&series, old.version),
         false => changes.put_series(&series, expected(Some(old)), &record),
     };
-    state.records.commit(changes).await
+    state.local_records().commit(changes).await
 }
 
 /// Makes of the hours of a day, by the minute, one day by the hour.
@@ -91,7 +91,7 @@ async fn roll(
     let mut by_hour = BTreeMap::<u8, Sample>::new();
     for (at, hour) in (0_u8..).zip(hours_of_day(day)) {
         let span = Span::Hour(hour);
-        let Some(stored) = state.records.samples(&series, span)? else {
+        let Some(stored) = state.local_records().samples(&series, span)? else {
             continue;
         };
         for one in &stored.record.samples {
@@ -100,12 +100,12 @@ async fn roll(
         changes = changes.delete_samples(&series, span, stored.version);
     }
     let span = Span::Day(day);
-    let known = state.records.samples(&series, span)?;
+    let known = state.local_records().samples(&series, span)?;
     let samples = stored::with(known.as_ref().map(|known| &known.record), by_hour);
     let changes = changes
         .put_samples(&series, span, expected(known.as_ref()), &samples)
         .put_series(&series, expected(Some(old)), &rolled(&old.record, day));
-    state.records.commit(changes).await
+    state.local_records().commit(changes).await
 }
 
 fn rolled(record: &SeriesRecord, day: i64) -> SeriesRecord {

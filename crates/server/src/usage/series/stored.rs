@@ -5,18 +5,17 @@ use std::collections::BTreeMap;
 use super::add;
 use super::time::{Minute, Minutes, hours_of_day};
 use crate::failure::Failure;
-use crate::state::State;
 use crate::storage::records::{Sample, SampleRecord, SamplesRecord};
-use crate::storage::repository::{Series, Span};
+use crate::storage::repository::{Repository, Series, Span};
 
 /// What the store has of `series` in the hours of `minutes`, and how many records were looked for.
 pub(super) fn read(
-    state: &State,
+    records: &Repository,
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(Vec<(Minute, Sample)>, usize), Failure> {
     let mut found = Vec::new();
-    let Some(stored) = state.records.series(series)? else {
+    let Some(stored) = records.series(series)? else {
         return Ok((found, 1));
     };
     let spans = spans(
@@ -25,7 +24,7 @@ pub(super) fn read(
         &stored.record.days_by_hour,
     );
     for span in &spans {
-        if let Some(stored) = state.records.samples(series, *span)? {
+        if let Some(stored) = records.samples(series, *span)? {
             let samples = stored.record.samples.iter();
             found.extend(samples.map(|one| (minute(*span, one.at), one.sample)));
         }

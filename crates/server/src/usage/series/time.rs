@@ -1,5 +1,6 @@
 //! Minutes, hours and days since the epoch, in which samples are counted.
 
+use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
 
 const MINUTE_MILLIS: i64 = 60_000;
@@ -7,8 +8,9 @@ pub(super) const HOUR_MINUTES: i64 = 60;
 pub(super) const DAY_HOURS: i64 = 24;
 
 /// A minute since the epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Minute(pub(crate) i64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[cbor(transparent)]
+pub(crate) struct Minute(#[n(0)] pub(crate) i64);
 
 impl Minute {
     /// The minute that `time` lies in.
@@ -51,13 +53,16 @@ pub(super) fn hours_of_day(day: i64) -> std::ops::Range<i64> {
 }
 
 /// Which samples are asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Minutes {
     /// The first minute.
+    #[n(0)]
     pub from: Minute,
     /// The first minute after.
+    #[n(1)]
     pub until: Minute,
     /// Whether samples of whole hours serve, too.
+    #[n(2)]
     pub by_hour: bool,
 }
 

@@ -72,6 +72,7 @@ fn delivery() -> TrailDeliveryRecord {
         error: Some("e".into()),
         digest_delivered: Some(Millis(14)),
         digest_error: Some("g".into()),
+        logs: None,
     }
 }
 
