@@ -259,7 +259,7 @@ impl Server {
     /// Starts the first key process of a service over `parts`; with automatic unsealing the service is open when
     /// this returns.
     pub async fn assemble(parts: Parts) -> Result<Arc<Self>, StartError> {
-        let local_engine = node::open_local_engine(&parts)?;
+        let local_engine = node::open_local_engine(&parts).map_err(StartError::Node)?;
         let key_process = KeyProcess::default();
         let store_anchor = StoreAnchor {
             engine: Arc::clone(&parts.engine),

@@ -707,6 +707,26 @@ fn rotation_keeps_old_tokens_until_their_epoch_is_retired() {
 }
 
 #[test]
+fn only_a_later_genuine_seal_is_adopted() {
+    let (leader, first) = open_core();
+    let follower = reopened(&first);
+    let adopt = |seal: &[u8]| call(&follower, &AdoptSeal { seal });
+    let epoch = || call(&follower, &GetStatus {}).unwrap().epoch;
+    let second = call(&leader, &RotateDomain {}).unwrap().seal;
+    let mut altered = second.clone();
+    *altered.last_mut().unwrap() ^= 1;
+    assert_eq!((adopt(&altered), epoch()), (Err(Code::SealUnreadable), 1));
+    for _ in 0..2 {
+        assert_eq!((adopt(&second), epoch()), (Ok(()), 2));
+    }
+    assert_eq!((adopt(&first), epoch()), (Err(Code::SealUnreadable), 2));
+    assert_eq!(
+        call(&core(), &AdoptSeal { seal: &second }),
+        Err(Code::Sealed)
+    );
+}
+
+#[test]
 fn an_abandoned_change_has_no_effect() {
     let (core, _) = open_core();
     let change = call(&core, &RotateDomain {}).unwrap();

@@ -95,10 +95,11 @@ impl Nodes {
             let mut cause = "no node is the leader".to_owned();
             if let Some(leader) = self.leader() {
                 match self.send(leader, M::KIND, encode(message)).await {
-                    Ok(reply) => match decode::<Option<R>>(&reply)? {
-                        Some(reply) => return Ok(reply),
-                        None => {}
-                    },
+                    Ok(reply) => {
+                        if let Some(reply) = decode::<Option<R>>(&reply)? {
+                            return Ok(reply);
+                        }
+                    }
                     Err(LinkError::NotSent(reason)) => cause = reason,
                     Err(LinkError::Lost) => return Err(LinkError::Lost),
                 }

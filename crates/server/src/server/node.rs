@@ -1,6 +1,7 @@
 //! What a server does as one of several nodes, beyond what a single server does: it opens its store
 //! as a replica, and runs on the leader what only one node may do.
 
+use std::io;
 use std::sync::{Arc, Weak};
 
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
@@ -29,17 +30,17 @@ const LOCAL_FOLDER: &str = "local";
 
 /// Opens the store of the records that change too often for etcd: metrics, and the position of the
 /// syslog stream. It is sealed, but not anchored, since no decision depends on it.
-pub(super) fn open_local_engine(parts: &Parts) -> Result<Option<Arc<dyn Engine>>, StartError> {
+pub(super) fn open_local_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> {
     let path = parts.folder.path().join(LOCAL_FOLDER);
     // Any other folder of that name in a single server's data folder is not ours.
     if parts.node.is_none() && Folder::check(&path, Kind::Server).is_err() {
         return Ok(None);
     }
     let failed = |error: &dyn std::fmt::Display| {
-        StartError::Node(std::io::Error::other(format!(
+        io::Error::other(format!(
             "{}: {error}; it holds only this node's CloudWatch metrics and syslog position, so you can remove it",
             path.display()
-        )))
+        ))
     };
     let folder = Folder::open_or_create(&path, Kind::Server).map_err(|it| failed(&it))?;
     let engine = Sqlite::open(&folder, SqliteOptions::default()).map_err(|it| failed(&it))?;
