@@ -6,6 +6,7 @@ mod election;
 pub mod files;
 mod leases;
 mod link;
+mod listening;
 mod membership;
 mod messages;
 mod peers;
@@ -216,7 +217,7 @@ impl Nodes {
         let replica = Arc::clone(&self.replica);
         let mut tasks = JoinSet::new();
         tasks.spawn(async move { replica.run(observer).await });
-        tasks.spawn(link::serve(Arc::clone(self)));
+        tasks.spawn(listening::serve(Arc::clone(self)));
         tasks.spawn(peers::run(Arc::clone(self)));
         tasks.spawn(leases::run(Arc::clone(self)));
         tasks.spawn(election::run(Arc::clone(self)));

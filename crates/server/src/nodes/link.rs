@@ -1,7 +1,6 @@
 //! The node link: HTTP/2 over mutually authenticated TLS. A message is a POST to `/KIND`. The
 //! sender always learns whether a message that got no reply can have been delivered.
 
-mod listening;
 mod tls;
 
 use std::collections::HashMap;
@@ -22,7 +21,6 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 
-pub(super) use listening::serve;
 pub(super) use tls::LinkKey;
 
 use super::{Member, NodeId};
@@ -32,8 +30,8 @@ use crate::threads::sharded::locked;
 const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// A connection is closed when a ping stays unanswered, which fails the messages on it.
-const PING_INTERVAL: Duration = Duration::from_secs(1);
-const PING_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const PING_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a message has no reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,7 +173,8 @@ impl Connection {
     }
 }
 
-async fn read(body: hyper::body::Incoming) -> Option<Bytes> {
+/// Returns a whole message, unless it is too large or its stream fails.
+pub(super) async fn read(body: hyper::body::Incoming) -> Option<Bytes> {
     let collected = Limited::new(body, MESSAGE_BYTES_MAX).collect().await;
     Some(collected.ok()?.to_bytes())
 }

@@ -53,7 +53,7 @@ impl LinkKey {
     }
 
     /// Returns what accepts connections from the keys that `is_pinned` allows.
-    pub(super) fn acceptor(&self, is_pinned: IsPinned) -> io::Result<TlsAcceptor> {
+    pub(in crate::nodes) fn acceptor(&self, is_pinned: IsPinned) -> io::Result<TlsAcceptor> {
         let own = AlwaysResolvesServerRawPublicKeys::new(Arc::clone(&self.signer));
         let mut config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into())
             .with_protocol_versions(&[&TLS13])

@@ -20,10 +20,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::{PING_INTERVAL, PING_TIMEOUT, read};
-use crate::nodes::membership::Enroll;
-use crate::nodes::peers::Compare;
-use crate::nodes::{MemberState, Message, NodeId, Nodes};
+use super::link::{PING_INTERVAL, PING_TIMEOUT, read};
+use super::membership::Enroll;
+use super::peers::Compare;
+use super::{MemberState, Message, NodeId, Nodes};
 
 /// The most handshakes at a time. One more cancels the oldest, so that idle connections of
 /// strangers cannot keep nodes out.
@@ -36,7 +36,7 @@ const STREAMS_MAX: u32 = 65_536;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Accepts connections until it is dropped, which closes them.
-pub(in crate::nodes) async fn serve(nodes: Arc<Nodes>) {
+pub(super) async fn serve(nodes: Arc<Nodes>) {
     if let Err(error) = accept_all(&nodes).await {
         tracing::error!(%error, "the node link cannot listen");
     }
