@@ -162,6 +162,13 @@ impl Nodes {
         }
     }
 
+    /// Returns whether the node `id` answers.
+    pub(crate) async fn is_reachable(&self, id: NodeId) -> bool {
+        let position = Position::default();
+        let reply = self.ask(id, &Compare { position }, COMPARE_TIMEOUT).await;
+        reply.is_ok()
+    }
+
     /// Waits until this node has the commit `index`. Returns `false` after a few seconds.
     pub(crate) async fn catch_up(&self, index: u64) -> bool {
         self.reach(index, CATCH_UP_TIMEOUT).await

@@ -18,26 +18,29 @@ const SEAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that a reply gets to leave before sealing closes the link.
 const REPLY_TIME: Duration = Duration::from_millis(100);
 
-/// Asks a node to seal itself. The reply says that it has stopped serving.
+/// How often, and how long each time, `seal --all` waits for a node to finish.
+const LOOKS_MAX: usize = 200;
+const LOOK_PAUSE: Duration = Duration::from_millis(100);
+
+/// Asks a node to seal itself. Any reply says that it has stopped serving.
 #[derive(Encode, Decode)]
 struct Seal;
 
 impl Message for Seal {
     const KIND: &'static str = "seal";
-    type Reply = bool;
+    type Reply = ();
 }
 
 pub(super) fn register(server: &Server) {
     server.handle(|server, _, Seal| async move {
         let Some(nodes) = server.nodes() else {
-            return true;
+            return;
         };
         nodes.stop_serving();
         tokio::spawn(async move {
             tokio::time::sleep(REPLY_TIME).await;
             server.seal().await;
         });
-        true
     });
 }
 
@@ -82,18 +85,24 @@ pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Resul
 pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
     let (kms, nodes) = open(server)?;
     drop(kms);
+    nodes.stop_serving();
     let mut others = nodes.members();
     others.retain(|member| member.id != nodes.id());
     let ids = others.iter().map(|member| member.id).collect();
     let replies = nodes.ask_each(ids, &Seal, SEAL_TIMEOUT).await;
+    for (id, _) in replies.iter().filter(|(_, reply)| reply.is_ok()) {
+        // Closing the link is its last step before it ends its key process.
+        for _ in 0..LOOKS_MAX {
+            if !nodes.is_reachable(*id).await {
+                break;
+            }
+            tokio::time::sleep(LOOK_PAUSE).await;
+        }
+    }
     server.seal().await;
     let unreached = replies.into_iter().filter_map(|(id, reply)| {
         let name = &others.iter().find(|member| member.id == id)?.name;
-        match reply {
-            Ok(true) => None,
-            Ok(false) => Some(format!("{name} (it is stopping)")),
-            Err(error) => Some(format!("{name} ({error})")),
-        }
+        Some(format!("{name} ({})", reply.err()?))
     });
     Ok(unreached.collect())
 }

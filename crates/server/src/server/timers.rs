@@ -254,20 +254,24 @@ fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
 
 /// Does what a tick would do, whether its time has come or not, but for deletion.
 pub async fn settle(kms: &Kms) -> Result<(), Failure> {
-    if kms.nodes().is_none() {
-        return flush(kms).await;
-    }
-    let flushed = tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush(kms)).await;
-    flushed.unwrap_or(Err(StoreError::NotLeader.into()))
+    let recorded = s3::events::flush(kms).await;
+    let measured = series::flush(kms, &kms.measurements).await;
+    let flushed = match kms.nodes() {
+        None => flush_shared(kms).await,
+        Some(_) if !kms.is_current() => Err(StoreError::NotLeader.into()),
+        Some(_) => tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush_shared(kms))
+            .await
+            .unwrap_or(Err(StoreError::NotLeader.into())),
+    };
+    flushed.and(measured).and(recorded)
 }
 
-async fn flush(kms: &Kms) -> Result<(), Failure> {
-    let recorded = s3::events::flush(kms).await;
+/// Stores what a node can only store through the leader.
+async fn flush_shared(kms: &Kms) -> Result<(), Failure> {
     let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
     let flushed = last_use::flush(kms, &kms.last_uses).await;
-    let measured = series::flush(kms, &kms.measurements).await;
     kms.record_domain_time().await?;
-    emptied.and(flushed).and(measured).and(recorded)
+    emptied.and(flushed)
 }
 
 #[cfg(test)]
