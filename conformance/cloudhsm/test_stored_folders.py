@@ -6,8 +6,8 @@ from typing import Any
 
 import boto3
 import pytest
-from cluster import PASSWORD, ZONES, Cluster, Owner
-from stored_folder import AES, BUCKET, FOLDERS, MESSAGE, content
+from cluster import ZONES, Cluster, Owner
+from stored_folder import BUCKET, FOLDERS, MESSAGE, check_cluster, content
 
 
 @pytest.mark.parametrize("name", ["4bfd892c"])
@@ -54,17 +54,3 @@ def check_unfinished_upload(owner: Owner) -> None:
     parts = [{"PartNumber": part["PartNumber"], "ETag": part["ETag"]} for part in s3.list_parts(**upload)["Parts"]]
     s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     assert s3.get_object(Bucket=BUCKET, Key=found["Key"])["Body"].read() == first + MESSAGE
-
-
-def check_cluster(cluster: Cluster, hsms: int, labels: set[str]) -> None:
-    folder = cluster.owner.folder
-    cluster.wait("ACTIVE", hsms)
-    for admin in ("admin", "bob"):
-        cluster.command("key", "list", CLOUDHSM_ROLE="admin", CLOUDHSM_PIN=f"{admin}:{PASSWORD}")
-    keys = cluster.command("key", "list", CLOUDHSM_ROLE="crypto-user", CLOUDHSM_PIN=f"alice:{PASSWORD}")
-    assert {key["attributes"]["label"] for key in keys["data"]["matched_keys"]} == labels
-    cluster.tool("--decrypt", *AES, "-i", "hsm.cipher", "-o", "output")
-    assert (folder / "output").read_bytes() == MESSAGE
-    # PKCS #1 v1.5 signatures are deterministic.
-    cluster.tool("--sign", "--id", "02", "--mechanism", "SHA256-RSA-PKCS", "-i", "message", "-o", "output")
-    assert (folder / "output").read_bytes() == (folder / "hsm.signature").read_bytes()

@@ -2,6 +2,8 @@
 
 To add one, with the variables of a development server in the environment:
 STRONGROOM=BINARY python stored_folder.py NAME
+
+A name that ends in `-server` selects a production server, which has no S3 objects.
 """
 
 import hashlib
@@ -13,8 +15,10 @@ import tempfile
 from typing import Any
 
 import boto3
-from cluster import PASSWORD, ZONES, Cluster, Owner
+from cluster import PASSWORD, ZONES, Cluster, Owner, until
+from nodes import client, credentials_in
 from pages import ROOT
+from production import Production
 
 FOLDERS = ROOT / "crates/cli/tests/data-folders/services"
 BUCKET = "stored"
@@ -61,9 +65,7 @@ def write_objects(owner: Owner, key: str) -> list[dict[str, Any]]:
     ]
 
 
-def write_cluster(owner: Owner) -> dict[str, str]:
-    cluster = Cluster(owner)
-    cluster.begin(ZONES)
+def write_cluster(owner: Owner, cluster: Cluster) -> dict[str, str]:
     cluster.command("user", "create", "--username", "bob", "--role", "admin", "--password", PASSWORD, **cluster.admin)
     cluster.tool("--keygen", "--key-type", "AES:32", "--id", "01", "--label", "aes")
     cluster.tool("--keypairgen", "--key-type", "rsa:2048", "--id", "02", "--label", "rsa")
@@ -75,6 +77,20 @@ def write_cluster(owner: Owner) -> dict[str, str]:
     return {"cluster": cluster.id, "backup": backup}
 
 
+def check_cluster(cluster: Cluster, hsms: int, labels: set[str]) -> None:
+    folder = cluster.owner.folder
+    cluster.wait("ACTIVE", hsms)
+    for admin in ("admin", "bob"):
+        cluster.command("key", "list", CLOUDHSM_ROLE="admin", CLOUDHSM_PIN=f"{admin}:{PASSWORD}")
+    keys = cluster.command("key", "list", CLOUDHSM_ROLE="crypto-user", CLOUDHSM_PIN=f"alice:{PASSWORD}")
+    assert {key["attributes"]["label"] for key in keys["data"]["matched_keys"]} == labels
+    cluster.tool("--decrypt", *AES, "-i", "hsm.cipher", "-o", "output")
+    assert (folder / "output").read_bytes() == MESSAGE
+    # PKCS #1 v1.5 signatures are deterministic.
+    cluster.tool("--sign", "--id", "02", "--mechanism", "SHA256-RSA-PKCS", "-i", "message", "-o", "output")
+    assert (folder / "output").read_bytes() == (folder / "hsm.signature").read_bytes()
+
+
 def write(name: str, folder: pathlib.Path) -> None:
     (folder / "message").write_bytes(MESSAGE)
     owner = Owner(folder)
@@ -83,9 +99,37 @@ def write(name: str, folder: pathlib.Path) -> None:
         kms = boto3.client("kms", endpoint_url=owner.endpoint)
         key = kms.create_key()["KeyMetadata"]["Arn"]
         (folder / "kms.cipher").write_bytes(kms.encrypt(KeyId=key, Plaintext=MESSAGE)["CiphertextBlob"])
-        known = {"objects": write_objects(owner, key), **write_cluster(owner)}
+        cluster = Cluster(owner)
+        cluster.begin(ZONES)
+        known = {"objects": write_objects(owner, key), **write_cluster(owner, cluster)}
     finally:
         owner.stop()
+    pack(name, folder, known)
+
+
+def write_production(name: str, folder: pathlib.Path) -> None:
+    (folder / "message").write_bytes(MESSAGE)
+    server = Production(folder)
+    server.start()
+    try:
+        server.unseal()
+        kms = client(server.endpoint, "kms", credentials_in(server.credentials))
+        key = kms.create_key()["KeyMetadata"]["Arn"]
+        (folder / "kms.cipher").write_bytes(kms.encrypt(KeyId=key, Plaintext=MESSAGE)["CiphertextBlob"])
+        cluster = Cluster(server)
+        cluster.add_hsm(ZONES[0])
+        # A new HSM is sealed, and can be unsealed only once it runs.
+        until(cluster.shown, lambda shown: "unseal" in shown["Hsms"][0].get("StateMessage", ""))
+        server.give(*server.shares[:3])
+        cluster.initialize()
+        cluster.activate()
+        known = write_cluster(server, cluster)
+    finally:
+        server.stop()
+    pack(name, folder, {"root": credentials_in(server.credentials), "shares": server.shares, **known})
+
+
+def pack(name: str, folder: pathlib.Path, known: dict[str, Any]) -> None:
     (FOLDERS / f"{name}.json").write_text(json.dumps(known, indent=2) + "\n")
     # Each start writes these again.
     excluded = [f"--exclude={pattern}" for pattern in ("*.sock", "*-shm", "*.env", "data/pkcs11.toml", "reserve")]
@@ -96,4 +140,4 @@ def write(name: str, folder: pathlib.Path) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place:
-        write(sys.argv[1], pathlib.Path(place))
+        (write_production if sys.argv[1].endswith("-server") else write)(sys.argv[1], pathlib.Path(place))

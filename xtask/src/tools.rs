@@ -54,13 +54,13 @@ const FOR_TESTS: &[Tool] = &[
     ),
     CRYPTSETUP,
     tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
-    tool(&["curl", "--version"], "curl", "curl"),
-    tool(&["jq", "--version"], "jq", "jq"),
+    CURL,
+    JQ,
     tool(&["chromium", "--version"], "chromium", "Chromium"),
     STRACE,
     ETCD,
-    tool(&["etcdctl", "version"], "etcd-client", "etcdctl"),
-    tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy"),
+    ETCDCTL,
+    HAPROXY,
 ];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
@@ -90,6 +90,10 @@ const SYSTEMD: Tool = tool(&["systemd-analyze", "--version"], "systemd", "system
 const OPENSSL: Tool = tool(&["openssl", "version"], "openssl", "openssl 3 or newer");
 const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
+const ETCDCTL: Tool = tool(&["etcdctl", "version"], "etcd-client", "etcdctl");
+const HAPROXY: Tool = tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy");
+const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
+const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
 const VALGRIND: Tool = tool(
     &["valgrind", "--version"],
@@ -130,6 +134,11 @@ pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
 /// Makes sure of what the check of the Debian package needs.
 pub(crate) fn install_for_package() -> Outcome<()> {
     install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD, CRYPTSETUP])
+}
+
+/// Installs what the tests and the benchmark of several nodes need.
+pub(crate) fn install_for_nodes() -> Outcome<()> {
+    install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])
 }
 
 /// Makes sure of strace, by which the campaigns record what a server does to its disk and let calls fail.
