@@ -9,6 +9,7 @@ mod lab;
 mod lists;
 mod load;
 mod micro;
+mod nodes;
 mod openbao;
 mod peers;
 mod pkcs11;
@@ -78,6 +79,7 @@ const ROWS: &[Row] = &[
     Row::always("s3", s3::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
+    Row::asked("nodes", nodes::measure),
     Row::asked("lists", lists::measure),
     Row::asked("floor", symmetric::floor),
     Row::asked("profiled", profiled::measure),

@@ -1,0 +1,198 @@
+//! An etcd cluster and production servers on loopback. They end with their values.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::Outcome;
+use crate::bench::lab::{Lab, Other, Subject, free_address};
+use crate::run::output;
+use crate::server::empty;
+
+const MEMBERS: usize = 3;
+const READY_TIMEOUT: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The node that creates the store and invites the others.
+const FIRST: &str = "a";
+
+pub(super) struct Etcd {
+    addresses: Vec<String>,
+    _members: Vec<Other>,
+}
+
+/// The servers of one store, each in a folder of its name.
+pub(super) struct Deployment {
+    program: PathBuf,
+    folder: PathBuf,
+    is_on_etcd: bool,
+    /// The options that make a load sign as the root.
+    credentials: Vec<String>,
+}
+
+/// The addresses in a server's configuration.
+struct Addresses {
+    api: String,
+    metrics: String,
+}
+
+impl Etcd {
+    pub(super) fn start(folder: &Path) -> Outcome<Self> {
+        empty(folder)?;
+        let reserve = || {
+            (0..MEMBERS)
+                .map(|_| free_address())
+                .collect::<Outcome<Vec<_>>>()
+        };
+        let (addresses, peers) = (reserve()?, reserve()?);
+        let cluster = peers.iter().enumerate();
+        let cluster = cluster.map(|(name, peer)| format!("{name}=http://{peer}"));
+        let cluster = cluster.collect::<Vec<_>>().join(",");
+        let mut members = Vec::new();
+        for (name, (address, peer)) in addresses.iter().zip(&peers).enumerate() {
+            let mut command = Command::new("etcd");
+            command.current_dir(folder).args([
+                format!("--name={name}"),
+                format!("--initial-cluster={cluster}"),
+                format!("--listen-client-urls=http://{address}"),
+                format!("--advertise-client-urls=http://{address}"),
+                format!("--listen-peer-urls=http://{peer}"),
+                format!("--initial-advertise-peer-urls=http://{peer}"),
+                "--max-txn-ops=512".to_owned(),
+            ]);
+            members.push(Other::start(
+                &mut command,
+                &folder.join(format!("{name}.log")),
+            )?);
+        }
+        for address in &addresses {
+            wait_for(address, "/health")?;
+        }
+        Ok(Self {
+            addresses,
+            _members: members,
+        })
+    }
+
+    /// The gRPC messages per second that all members receive while `work` runs.
+    pub(super) fn calls_per_second(&self, work: impl FnOnce() -> Outcome<()>) -> Outcome<f64> {
+        let (before, start) = (self.received()?, Instant::now());
+        work()?;
+        let seconds = start.elapsed().as_secs_f64();
+        Ok((self.received()? - before) / seconds)
+    }
+
+    fn received(&self) -> Outcome<f64> {
+        let mut sum = 0.0;
+        for address in &self.addresses {
+            let metrics = get(address, "/metrics")?;
+            let series = metrics.lines();
+            let series = series.filter(|line| line.starts_with("grpc_server_msg_received_total"));
+            let values = series.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok());
+            sum += values.sum::<f64>();
+        }
+        Ok(sum)
+    }
+}
+
+impl Deployment {
+    /// Creates a store, in `etcd` or else in SQLite, and starts its first server.
+    pub(super) fn init(lab: &Lab, name: &str, etcd: Option<&Etcd>) -> Outcome<(Self, Subject)> {
+        let mut deployment = Self {
+            program: lab.program("strongroom"),
+            folder: lab.folder().join(name),
+            is_on_etcd: etcd.is_some(),
+            credentials: Vec::new(),
+        };
+        empty(&deployment.folder)?;
+        let addresses = deployment.configure(FIRST)?;
+        let mut init = deployment.command(FIRST, &["init", "--shares", "2", "--threshold", "2"]);
+        if let Some(etcd) = etcd {
+            init.arg(format!("--store=etcd://{}/bench", etcd.addresses.join(",")));
+        }
+        deployment.keep_secrets(&output(&mut init)?)?;
+        let server = deployment.serve(FIRST, &addresses)?;
+        Ok((deployment, server))
+    }
+
+    /// Adds a node, and waits until it serves.
+    pub(super) fn join(&self, name: &str) -> Outcome<Subject> {
+        let addresses = self.configure(name)?;
+        let invitation = format!("{name}.invitation");
+        output(&mut self.command(FIRST, &["node", "invite", "--output", &invitation]))?;
+        output(&mut self.command(name, &["join", &invitation]))?;
+        self.serve(name, &addresses)
+    }
+
+    pub(super) fn remove(&self, name: &str) -> Outcome<()> {
+        output(&mut self.command(FIRST, &["node", "remove", name])).map(drop)
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    fn configure(&self, name: &str) -> Outcome<Addresses> {
+        let (api, metrics, link) = (free_address()?, free_address()?, free_address()?);
+        let mut text = format!("data = \"{name}\"\nlisten = \"{api}\"\n");
+        text += &format!("[seal]\nfile = \"shares\"\n[metrics]\nlisten = \"{metrics}\"\n");
+        if self.is_on_etcd {
+            text += &format!("[cluster]\nname = \"{name}\"\nlisten = \"{link}\"\n");
+        }
+        let path = self.folder.join(format!("{name}.toml"));
+        fs::write(&path, text).map_err(|error| format!("{}: {error}", path.display()))?;
+        Ok(Addresses { api, metrics })
+    }
+
+    /// Keeps the credentials and the shares that `init` printed.
+    fn keep_secrets(&mut self, printed: &str) -> Outcome<()> {
+        for (option, variable) in [
+            ("--access-key", "AWS_ACCESS_KEY_ID="),
+            ("--secret-key", "AWS_SECRET_ACCESS_KEY="),
+        ] {
+            let mut words = printed.split_whitespace();
+            let value = words.find_map(|word| word.strip_prefix(variable));
+            let value = value.ok_or("init printed no credentials")?;
+            self.credentials.push(format!("{option}={value}"));
+        }
+        let shares = printed.lines().filter(|line| line.contains("srshare1-"));
+        let path = self.folder.join("shares");
+        fs::write(&path, shares.collect::<Vec<_>>().join("\n"))
+            .and_then(|()| fs::set_permissions(&path, fs::Permissions::from_mode(0o400)))
+            .map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    fn serve(&self, name: &str, addresses: &Addresses) -> Outcome<Subject> {
+        let log = self.folder.join(format!("{name}.log"));
+        let server = Other::start(&mut self.command(name, &["serve"]), &log)?;
+        wait_for(&addresses.metrics, "/ready")?;
+        let arguments: Vec<&str> = self.credentials.iter().map(String::as_str).collect();
+        let endpoint = format!("http://{}", addresses.api);
+        Ok(Subject::other(server, endpoint, &arguments))
+    }
+
+    fn command(&self, name: &str, words: &[&str]) -> Command {
+        let mut command = Command::new(&self.program);
+        command.current_dir(&self.folder).args(words);
+        command.arg(format!("--config={name}.toml"));
+        command
+    }
+}
+
+fn get(address: &str, path: &str) -> Outcome<String> {
+    let mut curl = Command::new("curl");
+    curl.args(["--silent", "--show-error", "--fail", "--noproxy", "*"]);
+    output(curl.args(["--max-time", "10", &format!("http://{address}{path}")]))
+}
+
+fn wait_for(address: &str, path: &str) -> Outcome<()> {
+    let start = Instant::now();
+    loop {
+        match get(address, path) {
+            Err(_) if start.elapsed() < READY_TIMEOUT => thread::sleep(POLL_INTERVAL),
+            outcome => return outcome.map(drop),
+        }
+    }
+}
