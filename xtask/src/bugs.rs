@@ -2,7 +2,7 @@
 //! in. Works on copies of the tree, each with a target folder of its own: never changes the files it was started from.
 //!
 //! A patch begins with two lines: `Fault: what is wrong` and `Caught by: PACKAGE BINARY TEST`, where the binary is `lib`
-//! or the name of an integration test.
+//! or the name of an integration test. `Caught by: conformance FILE TEST` names a Python test with a history checker.
 
 mod copy;
 

@@ -28,6 +28,7 @@ const SIGN: &str = "strongroom-sign";
 const SUITES: &[(&str, Client)] = &[
     ("boto3", Client::Python("python")),
     ("recipes", Client::Recipes),
+    ("nodes", Client::Python("nodes")),
     ("s3", Client::Python("s3")),
     ("hsm", Client::Python("hsm")),
     ("cli", Client::Python("cli")),
@@ -39,8 +40,9 @@ const SUITES: &[(&str, Client)] = &[
 ];
 
 /// Folders of `conformance/` that are suites of their own and take too long for every change: every operation in every state for
-/// every kind of key, the vectors of others, and recipes with programs that are slow.
+/// every kind of key, the vectors of others, recipes with programs that are slow, and faults on several nodes.
 const LONG: &[(&str, &str)] = &[
+    ("nodes-long", "nodes/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -104,6 +106,9 @@ pub(crate) fn conform(name: &str) -> Outcome<()> {
         .iter()
         .map(|(name, folder)| (*name, Client::Python(folder)));
     let mut suites = SUITES.iter().copied().chain(long).chain([RACES]);
+    if name.starts_with("nodes") {
+        tools::install_for_nodes()?;
+    }
     let total = match suites.find(|(known, _)| *known == name) {
         Some((name, client)) => run_suite(name, client, BY_HAND, &(BY_HAND.build)()?),
         None if name == "all" => queue::run_tests(jobs_for_a_change()?)?.tests,
@@ -218,6 +223,13 @@ fn command(client: Client) -> Outcome<Command> {
             path.push(std::env::var_os("PATH").unwrap_or_default());
             let mut command = pytest("programs")?;
             command.env("PATH", path);
+            Ok(command)
+        }
+        Client::Python("nodes/long") => {
+            install_node_packages()?;
+            let mut command = pytest("nodes/long")?;
+            // Only a test build has a clock that tests can move.
+            command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
         }
         Client::Python(folder) => pytest(folder),

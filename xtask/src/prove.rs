@@ -62,7 +62,7 @@ const PARTS: &[Part] = &[
     },
     Part {
         name: "all operations, and vectors of others",
-        minutes_max: Some(40),
+        minutes_max: Some(60),
         run: || conform::run_long().map(Proof::from),
     },
     Part {

@@ -7,8 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::Outcome;
-use crate::run::{cargo, files_of_git, output, root, run, shown, target};
+use crate::conform::python_programs;
+use crate::run::{cargo, files_of_git, output, root, run, run_beside, shown, target};
 use crate::server::SERVER;
+use crate::tools;
 
 use super::Test;
 
@@ -16,6 +18,11 @@ use super::Test;
 const SECONDS_MAX: &str = "240";
 /// Folders of a target folder that hold what other crates were built to.
 const BUILT: &[&str] = &[".fingerprint", "build", "deps"];
+
+/// The folder of the Python tests, which a patch names in place of a package.
+const CONFORMANCE: &str = "conformance";
+/// How the history checker fails. A Python test that fails otherwise has not caught the fault.
+const VIOLATION: &str = "history violation";
 
 /// How a test ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +65,9 @@ impl Copy {
 
     /// Builds and runs `test`.
     pub(super) fn test(&self, test: &Test) -> Outcome<Ended> {
+        if test.package == CONFORMANCE {
+            return self.test_history(test);
+        }
         // The package beside has no such binary. With it, crates have the features that they were built with for all others, or nearly.
         let (beside, chosen) = match test.binary.as_str() {
             "lib" => (SERVER, vec!["--lib"]),
@@ -78,6 +88,25 @@ impl Copy {
             .output()
             .map_err(|error| format!("timeout: {error}"))?;
         Ok(ended(&String::from_utf8_lossy(&done.stdout), &test.name))
+    }
+
+    /// Builds the server and runs a Python test against it.
+    fn test_history(&self, test: &Test) -> Outcome<Ended> {
+        tools::install_for_nodes()?;
+        let building = ["build", "--locked", "--package", SERVER];
+        run(&mut self.in_copy(&cargo().get_program().to_string_lossy(), &building))?;
+        let mut testing = Command::new(python_programs()?.join("python"));
+        testing.args(["-m", "pytest", &format!("{}::{}", test.binary, test.name)]);
+        testing.current_dir(self.tree.join(CONFORMANCE));
+        testing.env("STRONGROOM", self.target.join("debug").join(SERVER));
+        testing.env("NO_PROXY", "127.0.0.1");
+        let (printed, succeeded) = run_beside(&mut testing)?;
+        let is_violation = |line: &str| line.starts_with('E') && line.contains(VIOLATION);
+        Ok(match (succeeded, printed.lines().any(is_violation)) {
+            (true, _) => Ended::Passed,
+            (false, true) => Ended::Failed,
+            (false, false) => Ended::Nowhere,
+        })
     }
 
     fn bring_up_to_date(&self) -> Outcome<()> {

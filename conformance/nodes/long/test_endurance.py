@@ -1,0 +1,59 @@
+"""Three nodes behind the documented HAProxy configuration, one of which is killed every five seconds.
+
+It runs for `STRONGROOM_NODES_MINUTES`, by default three.
+"""
+
+import os
+import pathlib
+import random
+import time
+
+import pytest
+from node_workload import Workload
+from nodes import Nodes, running
+from pages import block, free_ports
+
+MINUTES = float(os.environ.get("STRONGROOM_NODES_MINUTES", "3"))
+KILL_INTERVAL_SECONDS = 5
+DOWNTIME_SECONDS = 2
+CALLS_PER_SECOND = 30
+
+
+@pytest.mark.timeout(MINUTES * 60 + 900)
+def test_calls_succeed_while_nodes_are_killed(folder: pathlib.Path) -> None:
+    choices = random.Random(1)
+    kills = round(MINUTES * 60 / KILL_INTERVAL_SECONDS)
+    with running(folder, members=3) as nodes:
+        workload = Workload(nodes, start_documented_haproxy(nodes), CALLS_PER_SECOND)
+        with workload.running():
+            workload.expect_progress()
+            start = time.monotonic()
+            for number in range(kills):
+                time.sleep(max(0, start + number * KILL_INTERVAL_SECONDS - time.monotonic()))
+                victim = choices.choice(nodes.all)
+                assert victim.process.poll() is None, victim.log()[-3000:]
+                was_leader = victim.is_leader()
+                victim.kill()
+                if was_leader:
+                    workload.note_leader_death()
+                time.sleep(DOWNTIME_SECONDS)
+                victim.spawn()
+            print(f"{kills} kills in {time.monotonic() - start:.0f} s")
+            workload.expect_progress()
+        figures = workload.check()
+    assert figures["failed_calls"] <= figures["calls"] / 10_000
+    assert figures["leader_deaths"] > 0
+    assert figures["outages_over_10_seconds"] == 0
+
+
+def start_documented_haproxy(nodes: Nodes) -> str:
+    [port] = free_ports(1)
+    configuration = block("docs/operations/high-availability.md", "listen strongroom", "haproxy")
+    replacements = {"bind :4599": f"bind 127.0.0.1:{port}"}
+    for number, node in enumerate(nodes, 1):
+        replacements[f"10.0.0.{number}:4599 check port 4600"] = f"127.0.0.1:{node.port} check port {node.metrics_port}"
+    for documented, local in replacements.items():
+        assert documented in configuration
+        configuration = configuration.replace(documented, local)
+    assert "10.0.0." not in configuration
+    return nodes.start_haproxy(configuration, port)

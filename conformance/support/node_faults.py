@@ -1,0 +1,141 @@
+"""Faults for a running workload. Each function injects one, waits until it has had its effect, and ends it."""
+
+import contextlib
+import pathlib
+import signal
+import time
+from collections.abc import Callable, Iterator
+
+from node_workload import Workload
+from nodes import Node, partition, running
+
+Fault = Callable[[Workload], None]
+
+# Longer than a lease, and than a takeover followed by a lease.
+OUTAGE_SECONDS = 9
+
+
+@contextlib.contextmanager
+def under_load(folder: pathlib.Path, members: int = 1) -> Iterator[Workload]:
+    """Runs a workload against three nodes with relays, and checks its history at the end."""
+    with running(folder, members=members, relays=True) as nodes:
+        workload = Workload(nodes, nodes.balance())
+        with workload.running():
+            workload.expect_progress()
+            yield workload
+            workload.expect_progress()
+        workload.check()
+
+
+def kill_leader(workload: Workload) -> None:
+    leader = workload.nodes.leader()
+    leader.kill()
+    workload.note_leader_death()
+    _go_on(workload)
+    leader.spawn()
+
+
+def kill_follower(workload: Workload) -> None:
+    follower = _follower(workload)
+    follower.kill()
+    _go_on(workload)
+    follower.spawn()
+
+
+def kill_all(workload: Workload) -> None:
+    for node in workload.nodes:
+        node.kill()
+    for node in workload.nodes:
+        node.spawn()
+
+
+def pause_leader(workload: Workload) -> None:
+    with workload.nodes.leader().paused():
+        _go_on(workload)
+
+
+def pause_follower(workload: Workload) -> None:
+    with _follower(workload).paused():
+        _go_on(workload)
+
+
+def isolate_follower(workload: Workload) -> None:
+    """Clients still reach the follower, which hears neither from etcd nor from the leader."""
+    follower = _follower(workload)
+    with partition(follower.etcd_relays + follower.link_relays):
+        _go_on(workload)
+
+
+def isolate_leader(workload: Workload) -> None:
+    """The leader's last transactions reach etcd after another node has taken over."""
+    leader = workload.nodes.leader()
+    with partition(leader.etcd_relays + leader.link_relays):
+        _go_on(workload)
+
+
+def cut_leader_from_etcd(workload: Workload) -> None:
+    with partition(workload.nodes.leader().etcd_relays):
+        _go_on(workload)
+
+
+def cut_all_links(workload: Workload) -> None:
+    with partition([relay for node in workload.nodes for relay in node.link_relays]):
+        time.sleep(OUTAGE_SECONDS)
+
+
+def kill_etcd_leader(workload: Workload) -> None:
+    etcd = workload.nodes.etcd
+    etcd.kill(etcd.leader())
+    _go_on(workload)
+    etcd.start()
+
+
+def pause_etcd_leader(workload: Workload) -> None:
+    etcd = workload.nodes.etcd
+    leader = etcd.leader()
+    etcd.signal(signal.SIGSTOP, leader)
+    _go_on(workload)
+    etcd.signal(signal.SIGCONT, leader)
+
+
+def lose_quorum(workload: Workload) -> None:
+    workload.nodes.etcd.kill(0, 1)
+    time.sleep(OUTAGE_SECONDS)
+    assert not any(node.is_ready() for node in workload.nodes), "a node serves without etcd's quorum"
+    workload.nodes.etcd.start()
+
+
+def compact_behind_follower(workload: Workload) -> None:
+    """The follower misses changes that etcd then discards, so it must read its copy again."""
+    with partition(_follower(workload).etcd_relays):
+        _go_on(workload)
+        workload.nodes.etcd.compact()
+
+
+def restore_snapshot(workload: Workload) -> None:
+    """etcd forgets acknowledged changes. Nodes must stop, and the runbook must recover every change."""
+    nodes = workload.nodes
+    snapshot = nodes.etcd.snapshot()
+    _go_on(workload)
+    nodes.etcd.replace(snapshot)
+    time.sleep(OUTAGE_SECONDS)
+    assert not any(node.is_ready() for node in nodes), "history violation: a node serves a restored etcd"
+    newest = max(nodes, key=lambda node: int(node.status()["node"]["index"]))
+    for node in nodes:
+        node.stop()
+    newest.command("move", "--abandon-etcd", "--to", nodes.etcd.location("recovered"))
+    newest.start()
+    for node in nodes:
+        if node is not newest:
+            node.data.rename(node.folder / "data.old")
+            nodes.join(node)
+            node.start()
+
+
+def _follower(workload: Workload) -> Node:
+    return workload.nodes.followers()[0]
+
+
+def _go_on(workload: Workload) -> None:
+    """Requires that rights are revoked in spite of the fault, and leaves time to probe them."""
+    assert workload.wait_for_revocations(3), "history violation: changes stopped although a majority works"
