@@ -29,10 +29,11 @@ pub(crate) enum Failure {
     /// A certificate or key file cannot be used.
     Credentials(String),
     Handshake(String),
-    /// The member closed a new TLS connection, which is how TLS 1.3 rejects a client certificate.
-    ClosedAfterHandshake,
-    /// The peer closed a new plain connection, or did not respond in HTTP/2.
-    ClosedAfterConnect,
+    /// A new TLS connection ended without a response. The member may have rejected the client
+    /// certificate, may not serve TLS, or may just be stopping.
+    ClosedTls,
+    /// A new plain connection ended without a response in HTTP/2.
+    ClosedPlain,
     NotEtcd,
     OtherCluster,
     Denied,
@@ -99,11 +100,11 @@ impl Failure {
             Self::Handshake(_) => {
                 "check that etcd serves TLS with a current certificate for this host, issued by `ca` in [cluster.etcd]"
             }
-            Self::ClosedAfterHandshake => {
-                "check that etcd's --trusted-ca-file issued `certificate` in [cluster.etcd] for client authentication"
+            Self::ClosedTls => {
+                "check that etcd runs and serves TLS, and that its --trusted-ca-file issued `certificate` in [cluster.etcd] for client authentication"
             }
-            Self::ClosedAfterConnect => {
-                "use etcd's client port, and set `ca`, `certificate` and `key` in [cluster.etcd] if it serves TLS"
+            Self::ClosedPlain => {
+                "check that etcd runs, use its client port, and set `ca`, `certificate` and `key` in [cluster.etcd] if it serves TLS"
             }
             Self::NotEtcd | Self::ResponseTooLarge | Self::Invalid(_) | Self::Compacted => {
                 "use the client port of etcd 3.4 or later"
@@ -130,12 +131,12 @@ impl Failure {
             | Self::Disconnected(_)
             | Self::Interrupted(_)
             | Self::NoLeader
+            | Self::ClosedTls
+            | Self::ClosedPlain
             | Self::NotEtcd
             | Self::ResponseTooLarge => SharedError::Unavailable(text),
             Self::Credentials(_)
             | Self::Handshake(_)
-            | Self::ClosedAfterHandshake
-            | Self::ClosedAfterConnect
             | Self::OtherCluster
             | Self::Denied
             | Self::TooManyOperations
@@ -158,10 +159,9 @@ impl fmt::Display for Failure {
             Self::NoLeader => out.write_str("has no quorum"),
             Self::Credentials(cause) => write!(out, "cannot be used: {cause}"),
             Self::Handshake(cause) => write!(out, "failed the TLS handshake: {cause}"),
-            Self::ClosedAfterHandshake => {
-                out.write_str("closed the connection after the TLS handshake")
+            Self::ClosedTls | Self::ClosedPlain => {
+                out.write_str("closed the connection without a response")
             }
-            Self::ClosedAfterConnect => out.write_str("does not accept plain gRPC"),
             Self::NotEtcd => out.write_str("does not serve the etcd v3 API"),
             Self::OtherCluster => out.write_str("belongs to another etcd cluster"),
             Self::Denied => out.write_str("denied access"),

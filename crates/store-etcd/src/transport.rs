@@ -56,11 +56,11 @@ impl Transport {
         }
     }
 
-    /// The likely cause when a member closes a new connection without any response.
+    /// The failure when a member closes a new connection without any response.
     pub(crate) fn closed_early(&self) -> Failure {
         match self {
-            Self::Loopback => Failure::ClosedAfterConnect,
-            Self::Tls(_) => Failure::ClosedAfterHandshake,
+            Self::Loopback => Failure::ClosedPlain,
+            Self::Tls(_) => Failure::ClosedTls,
         }
     }
 }
@@ -118,13 +118,16 @@ fn check_validity(path: &Path, der: &CertificateDer<'_>) -> Result<(), String> {
 }
 
 fn handshake_failure(error: io::Error) -> Failure {
-    let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
-    Failure::Handshake(match cause {
+    let cause = error
+        .get_ref()
+        .and_then(|cause| cause.downcast_ref::<rustls::Error>());
+    match cause {
         Some(rustls::Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },
-        )) => "its certificate has expired".to_owned(),
-        _ => error.to_string(),
-    })
+        )) => Failure::Handshake("its certificate has expired".to_owned()),
+        Some(cause) => Failure::Handshake(cause.to_string()),
+        None => Failure::ClosedTls,
+    }
 }
 
 fn unparsable(path: &Path) -> String {

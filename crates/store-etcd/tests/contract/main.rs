@@ -71,3 +71,13 @@ fn assert_rejected<T: std::fmt::Debug>(outcome: Result<T, SharedError>, expected
         assert!(message.contains(text), "{message}");
     }
 }
+
+/// A connection that merely closes may be a member that restarts, so the error is transient.
+#[track_caller]
+fn assert_closed<T: std::fmt::Debug>(outcome: Result<T, SharedError>, remedy: &str) {
+    let Err(SharedError::Unavailable(message)) = &outcome else {
+        panic!("not unavailable: {outcome:?}");
+    };
+    assert!(message.contains("closed the connection"), "{message}");
+    assert!(message.contains(remedy), "{message}");
+}

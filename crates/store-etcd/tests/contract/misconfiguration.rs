@@ -7,7 +7,7 @@ use strongroom_store::{SharedError, SharedStore};
 use strongroom_store_etcd::{Etcd, Options};
 
 use crate::cluster::{Cluster, Port, client};
-use crate::{assert_rejected, eventually, put, try_write, write};
+use crate::{assert_closed, assert_rejected, eventually, put, try_write, write};
 
 #[tokio::test]
 async fn an_unreachable_etcd_is_named_with_a_remedy() {
@@ -33,7 +33,7 @@ async fn a_web_server_is_not_taken_for_etcd() {
             .unwrap();
     });
     let etcd = client(&[&port], "a", &Options::default()).unwrap();
-    assert_rejected(etcd.check().await, &["use etcd's client port"]);
+    assert_closed(etcd.check().await, "use its client port");
     server.join().unwrap();
 }
 

@@ -8,7 +8,7 @@ use strongroom_store::SharedStore;
 use strongroom_store_etcd::{Etcd, Options};
 
 use crate::cluster::{Cluster, client};
-use crate::{assert_rejected, eventually, next, put, write};
+use crate::{assert_closed, assert_rejected, eventually, next, put, write};
 
 const PAST: i32 = 2001;
 const FUTURE: i32 = 3001;
@@ -92,7 +92,6 @@ async fn each_wrong_certificate_is_reported_with_its_cause() {
     Authority::new(folder, "other-ca").issue(folder, "stranger", FUTURE);
     for (files, expected) in [
         (["other-ca", "node", "node"], "UnknownIssuer"),
-        (["ca", "stranger", "stranger"], "--trusted-ca-file"),
         (
             ["ca", "node", "stranger"],
             "does not work with the certificate",
@@ -101,8 +100,10 @@ async fn each_wrong_certificate_is_reported_with_its_cause() {
     ] {
         assert_rejected(connect(&cluster, folder, files).check().await, &[expected]);
     }
+    let stranger = connect(&cluster, folder, ["ca", "stranger", "stranger"]);
+    assert_closed(stranger.check().await, "--trusted-ca-file");
     let plain = cluster.client(&[0], "a");
-    assert_rejected(plain.check().await, &["if it serves TLS"]);
+    assert_closed(plain.check().await, "if it serves TLS");
 
     // etcd reads its certificate for each connection.
     authority.issue(folder, "server", PAST);
