@@ -19,6 +19,8 @@ CALLS = {
     "cloudwatch": "list_metrics",
     "cloudhsmv2": "describe_clusters",
     "s3": "list_buckets",
+    "secretsmanager": "list_secrets",
+    "resourcegroupstaggingapi": "get_tag_keys",
 }
 
 

@@ -8,8 +8,9 @@ from pathlib import Path
 import dev_server
 import pytest
 from botocore.model import Shape
+from pages import free_ports
 
-from . import cloudhsm, cloudtrail, cloudwatch, iam, kms, sts
+from . import cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, sts, tagging
 from .engine import Server, Walk, error_of
 
 ROOT = Path(__file__).parents[3]
@@ -20,6 +21,8 @@ SERVICES = {
     "CloudTrail": cloudtrail.SERVICE,
     "CloudWatch": cloudwatch.SERVICE,
     "CloudHSM": cloudhsm.SERVICE,
+    "Secrets Manager": secretsmanager.SERVICE,
+    "Resource Groups Tagging": tagging.SERVICE,
 }
 
 
@@ -34,6 +37,8 @@ def served(title: str) -> list[str]:
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     support = ROOT / "conformance/support"
     options = ["--oidc", str(support / "oidc.toml"), "--attestation-roots", str(support / "attestation-root.pem")]
+    # Nothing listens at this port.
+    options += ["--rotation", f"{secretsmanager.FUNCTION}=http://127.0.0.1:{free_ports(1)[0]}"]
     folder = tmp_path_factory.mktemp("walk")
     with dev_server.running(folder, *options) as endpoint:
         yield Server(endpoint, folder / "data")

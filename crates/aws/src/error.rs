@@ -9,7 +9,7 @@ use crate::{s3, text};
 pub enum Origin {
     /// The model of the API: `message`.
     Modelled,
-    /// AWS's common errors, and the model of CloudHSM: `Message`.
+    /// AWS's common errors, and the models of CloudHSM and Secrets Manager: `Message`.
     Common,
 }
 
@@ -257,6 +257,27 @@ exceptions! {
     }
 }
 
+exceptions! {
+    /// An exception that an operation of Secrets Manager may answer with.
+    SecretsException;
+    Common 400 {
+        DecryptionFailure = "DecryptionFailure",
+        EncryptionFailure = "EncryptionFailure",
+        InvalidNextToken = "InvalidNextTokenException",
+        InvalidParameter = "InvalidParameterException",
+        InvalidRequest = "InvalidRequestException",
+        LimitExceeded = "LimitExceededException",
+        MalformedPolicyDocument = "MalformedPolicyDocumentException",
+        PreconditionNotMet = "PreconditionNotMetException",
+        PublicPolicy = "PublicPolicyException",
+        ResourceExists = "ResourceExistsException",
+        ResourceNotFound = "ResourceNotFoundException",
+    }
+    Modelled 400 {
+        Validation = "ValidationException",
+    }
+}
+
 /// An exception of any service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
@@ -268,6 +289,8 @@ pub enum Exception {
     CloudTrail(CloudTrailException),
     /// Of CloudHSM.
     CloudHsm(CloudHsmException),
+    /// Of Secrets Manager, or of the Resource Groups Tagging API.
+    Secrets(SecretsException),
     /// Of S3.
     S3(s3::Code),
 }
@@ -280,6 +303,7 @@ impl Exception {
             Self::Query(exception) => exception.name(),
             Self::CloudTrail(exception) => exception.name(),
             Self::CloudHsm(exception) => exception.name(),
+            Self::Secrets(exception) => exception.name(),
             Self::S3(code) => code.name(),
         }
     }
@@ -291,6 +315,7 @@ impl Exception {
             Self::Query(exception) => exception.status(),
             Self::CloudTrail(exception) => exception.status(),
             Self::CloudHsm(exception) => exception.status(),
+            Self::Secrets(exception) => exception.status(),
             Self::S3(code) => code.status(),
         }
     }
@@ -302,6 +327,7 @@ impl Exception {
             Self::Query(exception) => exception.origin(),
             Self::CloudTrail(exception) => exception.origin(),
             Self::CloudHsm(exception) => exception.origin(),
+            Self::Secrets(exception) => exception.origin(),
             Self::S3(_) => Origin::Modelled,
         }
     }
@@ -328,6 +354,12 @@ impl From<CloudTrailException> for Exception {
 impl From<CloudHsmException> for Exception {
     fn from(exception: CloudHsmException) -> Self {
         Self::CloudHsm(exception)
+    }
+}
+
+impl From<SecretsException> for Exception {
+    fn from(exception: SecretsException) -> Self {
+        Self::Secrets(exception)
     }
 }
 
@@ -376,6 +408,7 @@ impl Refusal {
             Exception::Kms(_)
             | Exception::CloudTrail(_)
             | Exception::CloudHsm(_)
+            | Exception::Secrets(_)
             | Exception::S3(_) => (QueryException::InternalFailure, text::INTERNAL_FAILURE),
         }
     }

@@ -12,9 +12,11 @@ pub mod kms;
 pub mod pem;
 pub mod query;
 pub mod s3;
+pub mod secretsmanager;
 pub mod shape;
 pub mod sigv4;
 pub mod sts;
+pub mod tagging;
 pub mod text;
 pub mod time;
 pub mod unsupported;
@@ -30,5 +32,7 @@ pub const APIS: &[(&str, &[shape::OperationModel])] = &[
     ("cloudwatch", cloudwatch::OPERATIONS),
     ("iam", iam::OPERATIONS),
     ("kms", kms::OPERATIONS),
+    ("resourcegroupstaggingapi", tagging::OPERATIONS),
+    ("secretsmanager", secretsmanager::OPERATIONS),
     ("sts", sts::OPERATIONS),
 ];

@@ -6,6 +6,7 @@
 use http::{HeaderMap, Method, Uri};
 
 mod authorization;
+mod bearer;
 mod canonical;
 mod date;
 mod failure;
@@ -15,6 +16,7 @@ pub mod s3;
 mod sign;
 mod verify;
 
+pub use bearer::BearerToken;
 pub use failure::{AuthFailure, CommonError};
 pub use key::SigningKey;
 pub use presigned::is_presigned;

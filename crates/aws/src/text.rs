@@ -9,7 +9,9 @@ pub mod cloudhsm;
 pub mod cloudtrail;
 pub mod iam;
 pub mod s3;
+pub mod secretsmanager;
 pub mod sts;
+pub mod tagging;
 
 mod aliases;
 mod cryptography;

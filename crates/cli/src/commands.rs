@@ -27,3 +27,4 @@ pub(crate) mod serve;
 pub(crate) mod status;
 pub(crate) mod unseal;
 pub(crate) mod usage;
+pub(crate) mod vault_token;

@@ -15,7 +15,7 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{Failed, cluster, documents, secret_source};
+use crate::{Failed, cluster, documents, rotation_functions, secret_source};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -66,6 +66,11 @@ pub(crate) struct Config {
     pub(crate) hsm: Hsm,
     /// How the server takes part in a cluster; a single server has no such table.
     pub(crate) cluster: Option<cluster::Configured>,
+    /// The functions that rotate secrets.
+    #[serde(default)]
+    pub(crate) rotation: Vec<rotation_functions::Function>,
+    /// The listener for clients of Vault's KV API.
+    pub(crate) vault: Option<Vault>,
     /// How the log is written.
     #[serde(default)]
     pub(crate) log: Log,
@@ -103,6 +108,15 @@ pub(crate) struct Cors {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Metrics {
     /// Where to listen. Nobody authenticates there.
+    #[serde(deserialize_with = "fields::listen")]
+    pub(crate) listen: SocketAddr,
+}
+
+/// The listener for clients of Vault's KV API.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Vault {
+    /// The address. It uses TLS if the API does.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
 }
@@ -213,6 +227,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
         cluster.place(folder)?;
     }
     place_keys(&mut config.oidc, folder)?;
+    for function in &mut config.rotation {
+        function.place(folder)?;
+    }
     for service in &mut config.service {
         place_file(&config.data, "[[service]] socket", &mut service.socket)?;
     }

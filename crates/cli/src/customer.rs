@@ -17,8 +17,8 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::Failed;
 pub(crate) use advice::Asked;
-pub(crate) use settings::credentials_of_environment;
 use settings::{Settings, without_login};
+pub(crate) use settings::{credentials_of_environment, region_of_environment};
 
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;

@@ -168,7 +168,7 @@ fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
 }
 
 /// The line in a file, which `setting` names, but for the white space around it.
-fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<String>, FileFault> {
+pub(crate) fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<String>, FileFault> {
     let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
     let read = saved::read_text(file, SECRET_BYTES_MAX);
     let read = read.map_err(|error| FileFault::unreadable(path, &error))?;

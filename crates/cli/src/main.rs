@@ -20,6 +20,7 @@ mod output;
 mod ownership;
 mod pkcs11;
 mod progress;
+mod rotation_functions;
 mod s3_process;
 mod secret_source;
 mod seed;
@@ -76,6 +77,8 @@ enum Command {
     Encrypt(commands::encrypt::Arguments),
     /// Decrypt a file
     Decrypt(commands::decrypt::Arguments),
+    /// Print the token with which a database reads secrets through the Vault listener
+    VaultToken(commands::vault_token::Arguments),
     /// Tell how a server is
     Status(commands::status::Arguments),
     /// Create accounts, list them, and limit what they may do
@@ -143,6 +146,7 @@ fn main() -> ExitCode {
         Command::Alias(arguments) => commands::alias::run(&arguments),
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
+        Command::VaultToken(arguments) => commands::vault_token::run(&arguments),
         Command::Status(arguments) => commands::status::run(&arguments),
         Command::Account(arguments) => commands::account::run(&arguments),
         Command::Explain(arguments) => commands::explain::run(&arguments),

@@ -38,6 +38,8 @@ pub(crate) struct Listen {
     pub(crate) gateway: Option<Arc<dyn Gateway>>,
     /// For programs that watch the server.
     pub(crate) metrics: Option<SocketAddr>,
+    /// For clients of Vault's KV API.
+    pub(crate) vault: Option<SocketAddr>,
     /// How many connections everybody may have at one time.
     pub(crate) connections_max: usize,
     /// The origins whose pages may call the APIs.
@@ -51,6 +53,14 @@ pub(crate) struct Addresses {
     pub(crate) public: SocketAddr,
     /// For programs that watch the server.
     pub(crate) metrics: Option<SocketAddr>,
+    /// For clients of Vault's KV API.
+    pub(crate) vault: Option<SocketAddr>,
+}
+
+/// Returns the part of the start message that names the Vault listener, if there is one.
+pub(crate) fn vault_note(scheme: &str, addresses: Addresses) -> String {
+    let note = |address| format!("; Vault API at {scheme}://{address}");
+    addresses.vault.map(note).unwrap_or_default()
 }
 
 /// The part of the start message that says where metrics are; empty when they are nowhere.
@@ -115,8 +125,13 @@ pub(crate) async fn run(
         Some(address) => Some(bind(address).await?),
         None => None,
     };
+    let vault = match listen.vault {
+        Some(address) => Some(bind(address).await?),
+        None => None,
+    };
     let addresses = Addresses {
         public: listener.local_addr()?,
+        vault: vault.as_ref().map(TcpListener::local_addr).transpose()?,
         metrics: metrics.as_ref().map(TcpListener::local_addr).transpose()?,
     };
     // In a container the kernel keeps signals from a first process that does not ask for them.
@@ -140,6 +155,7 @@ pub(crate) async fn run(
     let listeners = Listeners {
         gateway: listen.gateway,
         public: listener,
+        vault,
         tls: listen.tls,
         services,
         connections_max: listen.connections_max,

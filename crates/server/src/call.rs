@@ -120,6 +120,7 @@ pub(crate) struct Trail {
     resources: Vec<Resource>,
     names: Vec<KeyName>,
     foreign_bucket_owner: Option<AccountId>,
+    foreign_owner: Option<AccountId>,
     alias: Option<String>,
     response: Option<Value>,
     additional: Vec<(String, Value)>,
@@ -243,6 +244,7 @@ impl<'c> Call<'c> {
         owners
             .filter(|owner| *owner != self.caller.account)
             .chain(trail.foreign_bucket_owner)
+            .chain(trail.foreign_owner)
             .collect()
     }
 
@@ -278,6 +280,12 @@ impl<'c> Call<'c> {
     /// Notes the ARN of the role or bucket that the call is about.
     pub(crate) fn note_resource(&self, arn: String) {
         self.trail().resources = vec![Resource::new(arn)];
+    }
+
+    /// Notes the ARN and the owner of another account's resource that the call is about.
+    pub(crate) fn note_foreign_resource(&self, arn: String, owner: AccountId) {
+        self.note_resource(arn);
+        self.trail().foreign_owner = Some(owner);
     }
 
     /// Notes the owner of the call's bucket, so that its account gets the event too.
@@ -424,6 +432,10 @@ impl<'c> Call<'c> {
             Answer::KeyAsTyped => {
                 let typed = self.parameters.get()?.get("keyId")?;
                 typed.as_text().map(recorded::key_id)
+            }
+            Answer::Arn => {
+                let resource = trail.resources.first()?;
+                Some(Value::texts([("arn", resource.arn.as_str())]))
             }
             Answer::Noted => trail.response.clone(),
         }

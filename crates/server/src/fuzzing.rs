@@ -1,6 +1,8 @@
 //! What the fuzz targets reach of this crate and nobody else may: the request path without a server around it,
 //! tokens, stored records and where anchors are written. Compiled only with the feature `fuzzing`; changes nothing of what it shows.
 
+pub mod secrets;
+
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -97,4 +99,5 @@ pub type Reencode = fn(&[u8]) -> Option<Vec<u8>>;
 /// Every type of stored record: its name, and how it is read.
 pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(RECORD_LISTS);
 
-const RECORD_LISTS: &[&[(&str, Reencode)]] = &[records::ALL, cloudhsm::records::ALL];
+const RECORD_LISTS: &[&[(&str, Reencode)]] =
+    &[records::ALL, records::secrets::ALL, cloudhsm::records::ALL];

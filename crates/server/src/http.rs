@@ -75,12 +75,16 @@ struct Shared {
     bodies: Bodies,
     origins: AllowedOrigins,
     gateway: Option<Arc<dyn Gateway>>,
+    /// Whether the connections are those of the Vault listener.
+    is_vault: bool,
 }
 
 /// Where requests come in.
 pub struct Listeners {
     /// Everybody.
     pub public: TcpListener,
+    /// Clients of Vault's KV API. They share TLS and the connection limit with `public`.
+    pub vault: Option<TcpListener>,
     /// TLS for everybody; in clear without it.
     pub tls: Option<TlsAcceptor>,
     /// Services, each on a socket of its own.
@@ -107,6 +111,7 @@ pub fn serve(
 async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFuture<'_, ()>) {
     let Listeners {
         public: listener,
+        vault,
         tls,
         services,
         connections_max,
@@ -122,11 +127,19 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let all = with_descriptors(connections_max.saturating_add(of_services));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
+    let for_vault = Arc::new(Shared {
+        server: Arc::clone(&server),
+        bodies: Bodies::default(),
+        origins: AllowedOrigins::Listed(Vec::new()),
+        gateway: None,
+        is_vault: true,
+    });
     let shared = Arc::new(Shared {
         server,
         bodies: Bodies::default(),
         origins,
         gateway,
+        is_vault: false,
     });
     // Every connection holds a receiver: none is left when all have ended.
     let (stopping, _) = watch::channel(());
@@ -136,18 +149,29 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         tokio::spawn(serve_socket(shared, socket, places, stopping.subscribe()));
     }
     loop {
-        tokio::select! {
-            accepted = accept_for_worker(&listener) => match accepted {
-                // Who finds no place learns it by the end of the connection: there is nobody to speak TLS with it.
-                Ok((stream, from)) => if let Some(place) = places.take() {
-                    accept(&shared, stream, from, tls.clone(), place, stopping.subscribe());
-                },
-                Err(error) => {
-                    tracing::warn!(%error, "a connection could not be accepted");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            },
+        let (accepted, shared) = tokio::select! {
+            accepted = accept_for_worker(Some(&listener)) => (accepted, &shared),
+            accepted = accept_for_worker(vault.as_ref()) => (accepted, &for_vault),
             () = &mut stop => break,
+        };
+        match accepted {
+            // Who finds no place learns it by the end of the connection: there is nobody to speak TLS with it.
+            Ok((stream, from)) => {
+                if let Some(place) = places.take() {
+                    accept(
+                        shared,
+                        stream,
+                        from,
+                        tls.clone(),
+                        place,
+                        stopping.subscribe(),
+                    );
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "a connection could not be accepted");
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
         }
     }
     // Whoever is not done by then is cut off.
@@ -155,9 +179,13 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let _ = tokio::time::timeout(SHUTDOWN_TIME_MAX, stopping.closed()).await;
 }
 
+/// Never completes without a listener.
 async fn accept_for_worker(
-    listener: &TcpListener,
+    listener: Option<&TcpListener>,
 ) -> io::Result<(std::net::TcpStream, SocketAddr)> {
+    let Some(listener) = listener else {
+        return std::future::pending().await;
+    };
     let (stream, from) = listener.accept().await?;
     Ok((stream.into_std()?, from))
 }
@@ -372,7 +400,9 @@ async fn respond(
     request: http::Request<Incoming>,
     peer: Peer,
 ) -> Result<Response<Full<Bytes>>, Lost> {
-    if !matches!(peer.channel, Channel::Service(_))
+    let is_vault = shared.is_vault;
+    if !is_vault
+        && !matches!(peer.channel, Channel::Service(_))
         && let Some(rejection) = unsupported::rejection(&shared.server, &request)
     {
         let discarding = tokio::time::timeout(RECEIVE_TIME_MAX, unsupported::discard(request));
@@ -387,9 +417,13 @@ async fn respond(
     let server = Arc::clone(&shared.server);
     // What was begun is finished and audited even if the client goes away.
     let answered = Unbroken::new(async move {
-        let reply = match controls::answer(&server, &request).await {
-            Some(reply) => reply,
-            None => protocol::answer(&server, request).await,
+        let reply = if is_vault {
+            // Boxed, so that it does not enlarge the future of every API call.
+            Box::pin(protocol::vault::answer(&server, &request)).await
+        } else if let Some(reply) = controls::answer(&server, &request).await {
+            reply
+        } else {
+            protocol::answer(&server, request).await
         };
         drop(room);
         reply

@@ -32,8 +32,10 @@ use crate::usage::quotas::Quotas;
 use crate::usage::series::Measurements;
 
 mod hooks;
+mod rotation_functions;
 
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
+pub use rotation_functions::{FunctionOptions, RotationFunctions};
 
 /// What is fixed while the service runs, but for identity providers, whose keys are read again.
 #[derive(Clone)]
@@ -50,6 +52,8 @@ pub struct Settings {
     pub strictness: Strictness,
     /// How often accounts may call, and how much they may have. A development server has its own.
     pub quotas: Option<Arc<Quotas>>,
+    /// The functions that rotate secrets.
+    pub rotation_functions: Arc<RotationFunctions>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
 }
@@ -64,6 +68,7 @@ impl Settings {
             services: Arc::default(),
             strictness: Strictness::default(),
             quotas: None,
+            rotation_functions: Arc::default(),
             development: None,
         }
     }

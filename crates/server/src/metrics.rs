@@ -149,6 +149,7 @@ cache_names!(
     Materials "materials",
     PolicyUses "policy_uses",
     Roles "roles",
+    Secrets "secrets",
     Sessions "sessions",
     SigningKeys "signing_keys",
     Users "users",

@@ -70,6 +70,8 @@ pub struct JsonForm {
 pub enum ErrorForm {
     /// By the exception's name.
     Plain,
+    /// As `Plain`, with this name for internal errors.
+    PlainWith(&'static str),
     /// By the name of its shape, which this function knows, with the code that Query has for it in a header (Smithy 2.0,
     /// "aws.protocols#awsQueryCompatible").
     QueryCompatible(fn(QueryException) -> String),
@@ -175,6 +177,8 @@ pub enum Answer {
     LastKey,
     /// `keyId`: as the client wrote it.
     KeyAsTyped,
+    /// `arn`: the ARN of the resource.
+    Arn,
     /// What the operation noted before its commit.
     Noted,
 }

@@ -5,6 +5,7 @@ mod callers;
 pub(crate) mod forwarding;
 mod query_compatible;
 mod service_headers;
+pub(crate) mod vault;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -624,8 +625,11 @@ impl Protocol {
                 headers.push(error.header());
                 (error.status(), error.body(self))
             }
-            (Self::Json | Self::Cbor, ErrorForm::Plain) => {
-                let error = PlainError::of(unanswered);
+            (Self::Json | Self::Cbor, ErrorForm::Plain | ErrorForm::PlainWith(_)) => {
+                let mut error = PlainError::of(unanswered);
+                if let (ErrorForm::PlainWith(name), 500) = (service.errors, error.status) {
+                    (error.name, error.origin) = (name, Origin::Common);
+                }
                 (error.status, error.body(self))
             }
         };

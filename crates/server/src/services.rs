@@ -13,10 +13,13 @@ pub(crate) mod cloudwatch;
 pub(crate) mod gathering;
 pub(crate) mod iam;
 pub mod kms;
+mod page_tokens;
 pub mod quotas;
 pub mod reference;
 pub(crate) mod s3;
+pub(crate) mod secretsmanager;
 pub(crate) mod sts;
+mod tagging;
 
 /// Every service with the tables of its operations, in the order of documents. A service that is not in this list does not exist.
 // As a constant, it would have every operation compiled again in each crate that inlines a reader.
@@ -28,6 +31,8 @@ static SERVICES: &[(&Service, &[&[Row]])] = &[
     (&cloudwatch::SERVICE, &[cloudwatch::OPERATIONS]),
     (&cloudhsm::SERVICE, &[cloudhsm::OPERATIONS]),
     (&s3::SERVICE, &[s3::OPERATIONS]),
+    (&secretsmanager::SERVICE, &[secretsmanager::OPERATIONS]),
+    (&tagging::SERVICE, &[tagging::OPERATIONS]),
 ];
 
 /// An operation, and what carries it out.

@@ -8,5 +8,7 @@ pub(crate) mod managed_keys;
 pub(crate) mod records;
 pub(crate) mod repository;
 pub(crate) mod scan;
+pub(crate) mod secrets;
 pub(crate) mod spec;
 pub(crate) mod timers;
+pub(crate) mod views;

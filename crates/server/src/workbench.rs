@@ -4,6 +4,7 @@
 pub(crate) mod devices;
 pub(crate) mod meeting;
 pub(crate) mod people;
+mod secrets;
 
 use std::fs::File;
 use std::os::fd::{AsFd, OwnedFd};

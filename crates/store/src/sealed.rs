@@ -124,6 +124,14 @@ pub enum Table {
     Terms = 61,
     /// Nothing -> the nodes that share the store.
     Nodes = 62,
+    /// Account, Region, name -> secret of Secrets Manager, without its values.
+    Secrets = 80,
+    /// Id of a value -> the encrypted value of one version of a secret.
+    SecretValues = 81,
+    /// Account, Region, name -> when a secret needs attention.
+    SecretTimers = 82,
+    /// Id of a value -> values that no secret refers to any more.
+    DiscardedSecretValues = 83,
 }
 
 /// What a record is stored under, in clear.

@@ -39,6 +39,7 @@ mod s3_request;
 mod s3_xml;
 mod seal;
 mod sealed_value;
+mod secrets;
 mod sigv4;
 mod token;
 mod xml;
@@ -94,6 +95,7 @@ targets!(
     s3_xml,
     seal,
     sealed_value,
+    secrets,
     sigv4,
     token,
     xml,

@@ -263,6 +263,7 @@ pub(super) fn resource_type(arn: &str) -> Option<&'static str> {
         ("iam", "user") => Some("AWS::IAM::User"),
         ("cloudtrail", "trail") => Some("AWS::CloudTrail::Trail"),
         ("s3", _) => Some("AWS::S3::Bucket"),
+        ("secretsmanager", _) => Some("AWS::SecretsManager::Secret"),
         _ => None,
     }
 }

@@ -21,6 +21,8 @@ const NAMING: &[(&str, &str, &str)] = &[
     ("kms", "sourceKeyId", KEY),
     ("kms", "targetKeyId", KEY),
     ("s3", "bucketName", "AWS::S3::Bucket"),
+    ("secretsmanager", "name", "AWS::SecretsManager::Secret"),
+    ("secretsmanager", "secretId", "AWS::SecretsManager::Secret"),
     ("sts", "roleArn", ROLE),
 ];
 

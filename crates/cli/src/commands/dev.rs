@@ -30,7 +30,7 @@ use crate::operator::quoted;
 use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::{Failed, config, input, ownership, pkcs11, seed, server};
+use crate::{Failed, config, input, ownership, pkcs11, rotation_functions, seed, server};
 
 const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
@@ -78,6 +78,11 @@ pub(crate) struct Arguments {
     /// Where to tell metrics, health and readiness, to everyone who asks; port 0 chooses a free one
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
+    /// Where to serve secrets to clients of Vault's KV API; port 0 chooses a free one
+    #[arg(long, value_name = "ADDR", value_parser = input::listen)]
+    vault: Option<SocketAddr>,
+    #[command(flatten)]
+    rotation: rotation_functions::RotationArguments,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -121,6 +126,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let (faults, now) = (faults.transpose()?, arguments.now.as_deref());
     let development = Development::new(&env, faults.as_ref(), now)?;
     let development = development.with_seed(seed::read(&arguments.seed)?);
+    let rotation_functions = arguments.rotation.open()?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -142,6 +148,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             services: services.iter().map(|(name, _)| name.clone()).collect(),
             strictness: arguments.strict_audit.into(),
             quotas: None,
+            rotation_functions,
             development: Some(Arc::new(development)),
         },
         folder,
@@ -160,6 +167,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         gateway: gateway(data, &services, sockets),
         services,
         metrics: arguments.metrics,
+        vault: arguments.vault,
         connections_max: CONNECTIONS_MAX,
         origins: AllowedOrigins::Localhost,
     };
@@ -272,13 +280,17 @@ fn announce(
                 format!("http://{metrics}/metrics").into(),
             );
         }
+        if let (Some(vault), Some(ready)) = (addresses.vault, ready.as_object_mut()) {
+            ready.insert("vault".to_owned(), endpoint(vault).into());
+        }
         writeln!(out, "{ready}")?;
     } else {
         writeln!(
             out,
-            "Strongroom {} for DEVELOPMENT at {}{}",
+            "Strongroom {} for DEVELOPMENT at {}{}{}",
             env!("CARGO_PKG_VERSION"),
             endpoint(address),
+            server::vault_note("http", addresses),
             server::metrics_told(addresses)
         )?;
         writeln!(

@@ -29,7 +29,7 @@ use crate::key_sets::KeySets;
 use crate::secret_source::errand::ByErrand;
 use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
-use crate::{Failed, config, operator, output, ownership, server};
+use crate::{Failed, config, operator, output, ownership, rotation_functions, server};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
 const HSM_FOLDER: &str = "hsm";
@@ -68,6 +68,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
             .collect(),
         gateway: None,
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
+        vault: config.vault.as_ref().map(|vault| vault.listen),
         connections_max: config.connections_max,
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
@@ -83,6 +84,9 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
             None => "http",
         };
         warn_of_clear(scheme, addresses.public);
+        if let Some(address) = addresses.vault {
+            warn_of_clear(scheme, address);
+        }
         greet(scheme, addresses, &next);
         Ok(())
     })
@@ -118,6 +122,7 @@ fn options(
             services: services.map(|one| one.principal).collect(),
             strictness: config.audit.strict.into(),
             quotas: quotas.transpose()?.map(Arc::new),
+            rotation_functions: rotation_functions::open(&config.rotation)?,
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,
@@ -188,9 +193,10 @@ fn warn_of_clear(scheme: &str, address: SocketAddr) {
 
 fn greet(scheme: &str, addresses: Addresses, next: &str) {
     let greeting = format!(
-        "Strongroom {} at {scheme}://{}, sealed: {next}{}\n",
+        "Strongroom {} at {scheme}://{}, sealed: {next}{}{}\n",
         env!("CARGO_PKG_VERSION"),
         addresses.public,
+        server::vault_note(scheme, addresses),
         server::metrics_told(addresses)
     );
     // Whoever needs their keys needs no greeting: a full disk must not keep the server from them.

@@ -127,6 +127,11 @@ pub(crate) fn credentials_of_environment() -> Option<Credentials> {
     credentials(&variable)
 }
 
+/// Returns the Region that is set in the environment, if it is valid.
+pub(crate) fn region_of_environment() -> Option<Region> {
+    input::region(&REGION.iter().find_map(|name| variable(name))?).ok()
+}
+
 fn credentials(variable: &dyn Fn(&str) -> Option<String>) -> Option<Credentials> {
     Some(Credentials {
         access_key_id: variable(ACCESS_KEY_ID)?,

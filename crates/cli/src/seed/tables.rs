@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::{account_id, region, trim};
 use strongroom_server::development::seeds::{
-    KeyName, People, Seed, SeededAccessKey, SeededKey, SeededUser,
+    KeyName, People, Seed, SeededAccessKey, SeededKey, SeededSecret, SeededUser,
 };
 use strongroom_server::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use toml::Spanned;
@@ -40,6 +42,8 @@ struct Account {
     user: Vec<User>,
     #[serde(default)]
     key: Vec<Key>,
+    #[serde(default)]
+    secret: Vec<StoredSecret>,
 }
 
 #[derive(Deserialize)]
@@ -88,6 +92,23 @@ struct Key {
     grant: Vec<Grant>,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct StoredSecret {
+    name: Spanned<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
+    region: Option<String>,
+    value: Option<String>,
+    /// In base64.
+    binary: Option<String>,
+    description: Option<String>,
+    #[serde(default, deserialize_with = "fields::optional")]
+    kms_key: Option<String>,
+    policy: Option<String>,
+    #[serde(default)]
+    tags: BTreeMap<String, String>,
+}
+
 /// Material, in one of the ways to write it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
@@ -122,6 +143,8 @@ pub(super) fn read(source: &Source<'_>) -> Result<Seed, Failed> {
         for key in one.key {
             seed.keys.push(Arc::new(key.read(source, id)?));
         }
+        seed.secrets
+            .extend(all(one.secret, |secret| secret.read(source, id))?);
         seed.people.push(People {
             account: id,
             users: all(one.user, |user| user.read(source))?,
@@ -217,6 +240,39 @@ impl Key {
             ),
             ("Tags", Some(self.tags.iter().map(tag).collect())),
         ])
+    }
+}
+
+impl StoredSecret {
+    fn read(self, source: &Source<'_>, account: AccountId) -> Result<SeededSecret, Failed> {
+        let (place, name) = (source.place(self.name.span()), trim(self.name.get_ref()));
+        let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
+            .map_err(|reason| format!("{place}: {reason}"))?;
+        let binary = self
+            .binary
+            .map(|text| input::base64(&text).ok_or(format!("{place}: binary is not base64")));
+        let tag = |(key, value): (&String, &String)| json!({"Key": key, "Value": value});
+        let creation = members([
+            ("Name", Some(name.into())),
+            ("SecretString", self.value.map(Value::from)),
+            (
+                "SecretBinary",
+                binary
+                    .transpose()?
+                    .map(|bytes| STANDARD.encode(bytes).into()),
+            ),
+            ("Description", self.description.map(Value::from)),
+            ("KmsKeyId", self.kms_key.map(Value::from)),
+            ("Tags", Some(self.tags.iter().map(tag).collect())),
+        ]);
+        Ok(SeededSecret {
+            place,
+            account,
+            region,
+            name: name.to_owned(),
+            creation,
+            policy: self.policy,
+        })
     }
 }
 

@@ -6,6 +6,7 @@ mod decision;
 mod denial;
 mod entities;
 mod roles;
+pub(crate) mod secrets;
 mod told;
 
 use std::borrow::Cow;
@@ -31,11 +32,13 @@ use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, GrantRecord, Stored};
 use crate::storage::repository::{AliasName, Changes};
+use crate::storage::secrets::Secret;
 
 pub(crate) use buckets::denied_in_bucket;
 pub(crate) use conditions::{Keys, RequestContext};
 pub(crate) use decision::{Denied, Requester, Thing, Verdict};
 pub(crate) use entities::{Entity, NamedResource};
+pub(crate) use secrets::{require_on_arn, require_on_secret};
 
 /// An operation as authorization needs it: its types, what it needs permission for, and what it does with that.
 pub(crate) trait Operation: Sized + Send + Sync + 'static {
@@ -152,6 +155,15 @@ pub(crate) enum Target<'i> {
         /// One of the operation's actions; the input decides which of them are needed.
         action: &'static str,
     },
+    /// A secret by name or ARN, which need not exist.
+    Secret(&'i str),
+    /// A secret that is to be created; only identity policies decide.
+    NewSecret {
+        /// Its name.
+        name: &'i str,
+        /// One of the operation's actions; the input decides which of them are needed.
+        action: &'static str,
+    },
     /// A grant like [`Target::Grant`], named by one of its tokens.
     GrantOfToken {
         /// As the client wrote it.
@@ -221,13 +233,19 @@ enum Resource {
     Grant(Box<GrantRecord>, Arc<Key>),
     Role(Arc<Role>),
     Bucket(Arc<Bucket>),
+    /// `None` if the secret does not exist.
+    Secret(Option<Arc<Secret>>),
 }
 
 impl Resource {
     fn key(&self) -> Option<&Arc<Key>> {
         match self {
             Self::Key(key) | Self::Alias(_, _, key) | Self::Grant(_, key) => Some(key),
-            Self::Account | Self::NoRelatedKey | Self::Role(_) | Self::Bucket(_) => None,
+            Self::Account
+            | Self::NoRelatedKey
+            | Self::Role(_)
+            | Self::Bucket(_)
+            | Self::Secret(_) => None,
         }
     }
 }
@@ -342,6 +360,8 @@ impl<'r> Asking<'r, '_> {
             Target::Alias { name } => self.alias(name),
             Target::Bucket { name, owner } => self.bucket(name, owner).map(Resource::Bucket),
             Target::NewBucket { name, action } => Asking { action, ..*self }.new_bucket(name),
+            Target::Secret(reference) => self.secret(reference),
+            Target::NewSecret { name, action } => Asking { action, ..*self }.new_secret(name),
             Target::Grant { key_arn, id } => {
                 let key = self.key_of_grant(key_arn)?;
                 let grant = match grants::parse_id(id) {
@@ -662,7 +682,8 @@ impl<'r, O: Operation> Authorized<'r, O> {
             | Resource::NoRelatedKey
             | Resource::Grant(..)
             | Resource::Role(_)
-            | Resource::Bucket(_) => None,
+            | Resource::Bucket(_)
+            | Resource::Secret(_) => None,
         });
         found.ok_or_else(no_such_resource)
     }
@@ -683,6 +704,14 @@ impl<'r, O: Operation> Authorized<'r, O> {
         }
     }
 
+    /// The secret of the operation, if it exists.
+    pub(crate) fn secret(&self) -> Result<Option<&Arc<Secret>>, Failure> {
+        match self.resources.first() {
+            Some(Resource::Secret(secret)) => Ok(secret.as_ref()),
+            _ => Err(no_such_resource()),
+        }
+    }
+
     /// The grant of the operation.
     pub(crate) fn grant(&self) -> Result<&GrantRecord, Failure> {
         let found = self.resources.iter().find_map(|resource| match resource {
@@ -692,7 +721,8 @@ impl<'r, O: Operation> Authorized<'r, O> {
             | Resource::NoRelatedKey
             | Resource::Alias(..)
             | Resource::Role(_)
-            | Resource::Bucket(_) => None,
+            | Resource::Bucket(_)
+            | Resource::Secret(_) => None,
         });
         found.ok_or_else(no_such_resource)
     }

@@ -15,6 +15,7 @@ use crate::kms::Kms;
 use crate::request::Running;
 use crate::server::timers;
 use crate::services::cloudhsm::registry::HsmRegistry;
+use crate::services::secretsmanager;
 
 /// How far the clock may be moved at once: every rotation and deletion on the way happens.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
@@ -87,6 +88,7 @@ async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
         timers::look_at_due_keys(kms).await;
     }
     kms.move_domain_time(to);
+    secretsmanager::timers::run_due(kms).await?;
     // HSM backups may have expired.
     HsmRegistry::of(kms).request_reconcile();
     // Whoever reads the answer finds all of it in the audit log.

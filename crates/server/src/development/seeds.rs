@@ -18,10 +18,11 @@ use crate::key_process::CallError;
 use crate::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
 use crate::kms::Kms;
 use crate::operation::{Input, Service};
-use crate::services::{self, Row, iam, kms};
+use crate::services::{self, Row, iam, kms, secretsmanager};
 use crate::storage::key::Key;
 use crate::storage::records::KeyState;
 use crate::storage::repository::AliasName;
+use crate::storage::secrets::SecretName;
 
 pub use crate::storage::key::KeyName;
 
@@ -40,6 +41,8 @@ pub struct Seed {
     pub people: Vec<People>,
     /// KMS keys.
     pub keys: Vec<Arc<SeededKey>>,
+    /// Secrets of Secrets Manager.
+    pub secrets: Vec<SeededSecret>,
 }
 
 /// Who is in an account.
@@ -90,6 +93,22 @@ pub struct SeededKey {
     pub grants: Vec<Value>,
 }
 
+/// A secret.
+pub struct SeededSecret {
+    /// Where it stands in the file.
+    pub place: String,
+    /// The owning account.
+    pub account: AccountId,
+    /// The Region.
+    pub region: Region,
+    /// The name.
+    pub name: String,
+    /// The input of CreateSecret.
+    pub creation: Value,
+    /// The resource policy.
+    pub policy: Option<String>,
+}
+
 /// Why a seed could not be applied.
 #[derive(Debug)]
 pub struct SeedError {
@@ -125,6 +144,9 @@ pub(crate) async fn apply(kms: &Arc<Kms>, seed: &Seed) -> Result<(), SeedError> 
     }
     while !making.is_empty() {
         made(making.join_next().await)?;
+    }
+    for secret in &seed.secrets {
+        secret.make(kms).await.map_err(at(&secret.place))?;
     }
     Ok(())
 }
@@ -236,6 +258,31 @@ impl SeededKey {
     }
 }
 
+impl SeededSecret {
+    /// Creates the secret with its policy, unless it exists.
+    async fn make(&self, kms: &Kms) -> Result<(), Failure> {
+        let name = SecretName::at(&(self.account, self.region.clone()), &self.name);
+        if kms.records.secret(&name)?.is_some() {
+            return Ok(());
+        }
+        let root = Root::of(kms, self.account, self.region.clone());
+        let service = &secretsmanager::SERVICE;
+        let Some(policy) = &self.policy else {
+            return root
+                .json(service, "CreateSecret", &self.creation, None)
+                .await;
+        };
+        // Checked first, or the next start would keep the secret without its policy.
+        let input = json!({"ResourcePolicy": policy});
+        root.json(service, "ValidateResourcePolicy", &input, None)
+            .await?;
+        root.json(service, "CreateSecret", &self.creation, None)
+            .await?;
+        let input = json!({"SecretId": self.name, "ResourcePolicy": policy});
+        root.json(service, "PutResourcePolicy", &input, None).await
+    }
+}
+
 /// Whether a call succeeded; `expected` only says that it did not.
 fn unless(expected: QueryException, answer: Result<(), Failure>) -> Result<bool, Failure> {
     match answer {
@@ -269,10 +316,20 @@ impl<'k> Root<'k> {
         input: &Value,
         chosen: Option<Chosen>,
     ) -> Result<(), Failure> {
+        self.json(&kms::SERVICE, operation, input, chosen).await
+    }
+
+    async fn json(
+        &self,
+        service: &Service,
+        operation: &str,
+        input: &Value,
+        chosen: Option<Chosen>,
+    ) -> Result<(), Failure> {
         let text = input.to_string();
         let input = json::parse(text.as_bytes()).map_err(|_| unreadable())?;
         let input = Input::Json(input);
-        self.call(&kms::SERVICE, operation, input, chosen).await
+        self.call(service, operation, input, chosen).await
     }
 
     async fn iam(

@@ -1,6 +1,8 @@
 //! Accounts, access keys and sessions: who signed a request. A secret access key never comes here but to be
 //! handed out once: the key process gives the day's signing key, which is kept for a while.
 
+mod bearer;
+
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -73,22 +75,21 @@ impl Default for AccessKeyUses {
 
 impl AccessKeyUses {
     /// Notes a use, unless one of the same second is known.
-    fn note(&self, claim: &Claim<'_>, time: UnixMillis) {
-        let used = self.0.get(claim.access_key_id);
+    fn note(&self, access_key_id: &str, (service, region): (&str, &Region), time: UnixMillis) {
+        let used = self.0.get(access_key_id);
         let is_known = |used: &Arc<AccessKeyUse>| {
             let is_same_second = used.time.seconds() == time.seconds();
-            is_same_second && used.service == claim.service && used.region == claim.region
+            is_same_second && used.service == service && used.region == *region
         };
         if used.as_ref().is_some_and(is_known) {
             return;
         }
         let used = AccessKeyUse {
             time,
-            service: claim.service.to_owned(),
-            region: claim.region.clone(),
+            service: service.to_owned(),
+            region: region.clone(),
         };
-        self.0
-            .insert(claim.access_key_id.to_owned(), Arc::new(used));
+        self.0.insert(access_key_id.to_owned(), Arc::new(used));
     }
 }
 
@@ -203,7 +204,8 @@ impl Signers {
                 Ok(Some(Caller::root(account, key_id, home)))
             }
             Owner::AccessKey(key) => {
-                self.uses.note(claim, state.env.clock.now());
+                let (id, scope) = (claim.access_key_id, (claim.service, &claim.region));
+                self.uses.note(id, scope, state.env.clock.now());
                 let (records, key) = (&state.records, &key.record);
                 Ok(Caller::of_access_key(records, key, home)?)
             }

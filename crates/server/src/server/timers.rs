@@ -19,7 +19,7 @@ use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
-use crate::services::s3;
+use crate::services::{s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
@@ -58,6 +58,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
             kms.records.timers.refresh(&kms.records),
         ),
     }
+    log_failure("the secrets", secretsmanager::timers::tick(kms).await);
     log_failure(
         "the audit outbox",
         outbox::empty(kms, &kms.audit, &kms.outbox).await,
@@ -270,8 +271,9 @@ pub async fn settle(kms: &Kms) -> Result<(), Failure> {
 async fn flush_shared(kms: &Kms) -> Result<(), Failure> {
     let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
     let flushed = last_use::flush(kms, &kms.last_uses).await;
+    let accessed = secretsmanager::timers::settle(kms).await;
     kms.record_domain_time().await?;
-    emptied.and(flushed)
+    emptied.and(flushed).and(accessed)
 }
 
 #[cfg(test)]

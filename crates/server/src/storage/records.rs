@@ -11,6 +11,7 @@ mod identities;
 mod instance_profiles;
 mod mfa_devices;
 mod oidc_providers;
+pub(crate) mod secrets;
 mod selectors;
 mod series;
 mod service_keys;

@@ -13,6 +13,7 @@ mod mfa_devices;
 mod oidc_providers;
 mod policy_uses;
 mod replication;
+mod secrets;
 mod series;
 mod service_keys;
 mod trails;
@@ -43,7 +44,10 @@ use crate::storage::records::{
     TimerKind, TimerRecord, TrailRecord, text,
 };
 use crate::storage::scan::Listed;
+use crate::storage::secrets::SecretName;
 use crate::storage::timers::Timers;
+use crate::storage::views::tags::KeyTags;
+use crate::storage::views::{Current, Place, Views};
 
 pub(crate) use audit_keys::AUDIT_KEYS_MAX;
 use changing::Changing;
@@ -54,6 +58,7 @@ use identities::{Entities, TouchedEntity, table};
 pub(crate) use identities::{EntityName, EntityRecord};
 pub(crate) use mfa_devices::DeviceName;
 pub(crate) use policy_uses::PolicyUse;
+use secrets::Secrets;
 pub(crate) use series::{Series, Span};
 pub(crate) use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 
@@ -107,6 +112,8 @@ pub struct Repository {
     counts: Counts,
     grantees: Cache<GranteeName, Granted>,
     buckets: Cache<String, Bucket>,
+    secrets: Secrets,
+    key_tags: Views<KeyTags>,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
     /// When which key must be looked at.
     pub timers: Timers,
@@ -149,6 +156,8 @@ enum Touched {
     Bucket(#[n(0)] String),
     #[n(9)]
     Trails(#[cbor(n(0), with = "text")] AccountId),
+    #[n(20)]
+    Secret(#[n(0)] SecretName),
 }
 
 impl Repository {
@@ -170,6 +179,8 @@ impl Repository {
             counts: Counts::default(),
             grantees: Cache::new(CacheName::Grantees, CACHED_GRANTEES_MAX, metrics),
             buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MAX, metrics),
+            secrets: Secrets::new(metrics),
+            key_tags: Views::default(),
             data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAIL_ACCOUNTS_MAX, metrics),
             timers: Timers::default(),
         }
@@ -289,6 +300,11 @@ impl Repository {
             after,
             limit,
         )
+    }
+
+    /// Returns the tags of the keys in `place`.
+    pub(crate) async fn key_tags(&self, place: &Place) -> Result<Current<KeyTags>, Failure> {
+        self.key_tags.current(self, place).await
     }
 
     /// Keys of all accounts and Regions, with their versions.
@@ -531,6 +547,7 @@ impl Repository {
             Touched::Entity(touched) => self.entities.forget(touched),
             Touched::Grantee(name) => self.grantees.invalidate(name),
             Touched::Bucket(name) => self.buckets.invalidate(name),
+            Touched::Secret(name) => self.secrets.forget(name),
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
     }
@@ -539,6 +556,8 @@ impl Repository {
         for forget in FORGOTTEN_OF_KEY {
             forget(self, name);
         }
+        let place = (name.account, name.region.clone());
+        self.key_tags.note_change(&place, &name.id);
     }
 
     /// Reads a record, bypassing the caches.

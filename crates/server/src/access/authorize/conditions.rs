@@ -22,6 +22,7 @@ use crate::identity::{Caller, Identity, managed_with_arn, principal_with_id};
 use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{GrantTerms, KeyUsage, TagRecord};
+use crate::storage::secrets::qualified_key_id;
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
@@ -343,6 +344,13 @@ impl Context for RequestContext<'_, '_> {
                 Some(tag) => self.resource_tag(tag)?,
                 None => Values::Absent,
             },
+            Some(("secretsmanager", "kmskeyarn")) => self.secrets_key_arn()?,
+            Some(("secretsmanager", name)) if self.action.starts_with("secretsmanager:") => {
+                match name.strip_prefix("resourcetag/") {
+                    Some(tag) => self.resource_tag(tag)?,
+                    None => Values::Absent,
+                }
+            }
             _ => self.session_claim(key),
         };
         match found {
@@ -595,6 +603,23 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         };
         let (source, destination) = (named(source)?, named(destination)?);
         Ok(truth(source.is_some() && source == destination))
+    }
+
+    /// secretsmanager:KmsKeyArn: the key that the request's KmsKeyId names, also through an alias.
+    fn secrets_key_arn(&self) -> Result<Values<'_>, Undetermined> {
+        let Values::One(key_id) = self.keys().listed("secretsmanager:kmskeyid") else {
+            return Ok(Values::Absent);
+        };
+        let target = Target::Key {
+            reference: &qualified_key_id(self.owner, self.region, &key_id),
+            naming: Naming::KeyOrAlias,
+        };
+        match named(self.kms, &target, self.caller, self.region) {
+            Ok(Some(key)) => Ok(one(key.arn())),
+            // The operation refuses what names no key.
+            Ok(None) | Err(Failure::Refused(_)) => Ok(Values::Absent),
+            Err(_) => Err(Undetermined),
+        }
     }
 
     /// A principal that the request names, by its ARN: its unique id is but another name of it.

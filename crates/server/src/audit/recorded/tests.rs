@@ -29,8 +29,16 @@ fn shapes(op: &Op) -> Option<&'static OperationModel> {
 
 /// Members that sound as if they opened something: where a page goes on, whom a token is about, what credentials are called.
 const HARMLESS: &[&str] = &[
+    "ClientRequestToken",
     "ContinuationToken",
+    "ExternalSecretRotationRoleArn",
     "NextToken",
+    "PaginationToken",
+    "PrimarySecretARN",
+    "ReplicaSecretARN",
+    "SecretId",
+    "SecretIdList",
+    "SecretVersionsToStages",
     "ServiceCredentialAlias",
     "ServiceSpecificCredentialId",
     "SubjectFromWebIdentityToken",
@@ -100,6 +108,7 @@ fn recorded_of(service: &Service) -> String {
         writeln!(recorded, "{} asks {}", op.name, names(&asked)).unwrap();
         match op.answer {
             Answer::Unrecorded => {}
+            Answer::Arn => writeln!(recorded, "{} answers arn", op.name).unwrap(),
             Answer::Noted => {
                 let told = parameters(shapes.output, &filled(shapes.output, ""));
                 writeln!(recorded, "{} answers {}", op.name, names(&told)).unwrap();

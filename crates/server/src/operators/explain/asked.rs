@@ -11,7 +11,7 @@ use strongroom_policy::{Arn, Decision, MapContext, Outcome, Principal, folded};
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
-use crate::access::authorize::{Denied, Keys, Requester, Thing};
+use crate::access::authorize::{Denied, Keys, Requester, Thing, secrets};
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Source, Via};
 use crate::failure::Failure;
@@ -22,6 +22,7 @@ use crate::services::operations;
 use crate::storage::key::{Key, alias_arn};
 use crate::storage::records::{KeyState, Millis, SessionOf, SessionRecord, TagRecord};
 use crate::storage::repository::{EntityName, Repository};
+use crate::storage::secrets::Secret;
 
 /// The name of the session that a role is asked about as.
 const SESSION_NAME: &str = "explain";
@@ -51,6 +52,8 @@ pub(super) enum Resource {
     Role(String, Arc<Role>),
     /// A key, and the alias that the question names it by.
     Key(Arc<Key>, Option<String>),
+    /// A secret.
+    Secret(Arc<Secret>),
 }
 
 impl Resource {
@@ -60,6 +63,7 @@ impl Resource {
             Self::Nothing => "*",
             Self::Own(arn, _) | Self::Role(arn, _) => arn,
             Self::Key(key, _) => &key.arn,
+            Self::Secret(secret) => &secret.arn,
         }
     }
 
@@ -73,6 +77,7 @@ impl Resource {
                 Thing::Guarded(arn, account, &role.trust, &role.record.tags)
             }
             Self::Key(key, _) => Thing::Key(key),
+            Self::Secret(secret) => secrets::thing(secret),
         }
     }
 }
@@ -176,6 +181,9 @@ impl Posed {
         move |keys| {
             if let Resource::Key(_, Some(alias)) = &self.resource {
                 keys.one("kms:requestalias", alias.as_str());
+            }
+            if let Resource::Secret(secret) = &self.resource {
+                secrets::condition_keys(secret, keys);
             }
             if !self.pairs.0.is_empty() {
                 keys.encryption_context(Some(&self.pairs));
@@ -292,10 +300,10 @@ fn known_action(text: &str) -> Option<&'static str> {
         .copied()
 }
 
-/// The Region of a key that is named by ARN, otherwise the one that is said.
+/// The Region of a key or secret that is named by ARN, otherwise the one that is said.
 fn region(resource: &str, said: &str) -> Result<Region, Unexplained> {
     let arn: Option<Arn> = resource.parse().ok();
-    let of_key = arn.filter(|arn| arn.service() == "kms");
+    let of_key = arn.filter(|arn| matches!(arn.service(), "kms" | "secretsmanager"));
     let text = of_key.as_ref().map_or(said, Arn::region);
     let region = text.parse();
     region.map_err(|_| Unexplained::Question(format!("'{text}' is no Region")))
@@ -387,8 +395,22 @@ impl Finding<'_> {
         }
         match text.parse::<Arn>() {
             Ok(arn) if arn.service() == "iam" => self.entity(text, &arn),
+            Ok(arn) if arn.service() == "secretsmanager" => self.secret(text),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
             _ => self.key(text),
+        }
+    }
+
+    fn secret(&self, arn: &str) -> Result<Resource, Unexplained> {
+        match secrets::look_up(self.kms, (self.caller.account, self.region), arn)? {
+            Some(secret)
+                if secret.policy.is_none() && secret.record.account != self.caller.account =>
+            {
+                let text = "the secret has no resource policy, so no other account can use it";
+                Err(Unexplained::Question(text.to_owned()))
+            }
+            Some(secret) => Ok(Resource::Secret(secret)),
+            None => Ok(Resource::Own(arn.to_owned(), Vec::new())),
         }
     }
 

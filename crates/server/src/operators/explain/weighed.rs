@@ -150,6 +150,19 @@ fn of_resource(requester: &Requester<'_>, resource: &Resource) -> Result<Option<
                 Grammar::Key,
             )?)
         }
+        Resource::Secret(secret) => match &secret.record.policy {
+            Some(document) => {
+                let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+                let shown = show(
+                    &requester.kms.records,
+                    &policy,
+                    requester.region.partition(),
+                )?;
+                let name = format!("resource policy of {}", secret.arn);
+                Some(one(name, shown.to_pretty(), Grammar::Key)?)
+            }
+            None => None,
+        },
         Resource::Role(arn, role) => {
             let trust = Policy::parse_kept(&role.record.trust, Grammar::Trust);
             let trust = trust.map_err(|_| Unreadable)?;

@@ -15,7 +15,8 @@ pub(super) fn s3_error(failure: &Failure) -> Error {
         Exception::Kms(_)
         | Exception::Query(_)
         | Exception::CloudTrail(_)
-        | Exception::CloudHsm(_) => {
+        | Exception::CloudHsm(_)
+        | Exception::Secrets(_) => {
             return Code::InternalError.into();
         }
     };

@@ -1,0 +1,107 @@
+//! The subset of Vault's KV version 2 API that databases use to fetch their encryption keys.
+//!
+//! Each request becomes Secrets Manager calls of the IAM user whose token it carries, so it is
+//! authorized and audited like them. `/v1/MOUNT/data/PATH` is the secret `MOUNT/PATH`.
+
+mod client;
+mod error;
+mod reading;
+pub(crate) mod route;
+mod writing;
+
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, StatusCode};
+use serde_json::json;
+use strongroom_aws::sigv4::BearerToken;
+use strongroom_base::id::uuid;
+
+use super::{Reply, Request, header, source};
+use crate::kms::Kms;
+use crate::metrics::Rejection;
+use crate::server::Server;
+use client::Client;
+use error::Error;
+use route::Route;
+
+/// Headers that would change the meaning of a request.
+const UNSUPPORTED_HEADERS: [&str; 2] = ["x-vault-namespace", "x-vault-wrap-ttl"];
+
+/// Answers a request to the Vault listener.
+pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
+    let request_id = uuid(&*server.env.random);
+    let result = match server.kms() {
+        Some(kms) => answer_open(&kms, request, &request_id).await,
+        None => Err(Error::Sealed),
+    };
+    if let Some(rejection) = result.as_ref().err().and_then(rejection) {
+        server.metrics().note_rejection(rejection);
+    }
+    let (status, body) = match result {
+        Ok(body) => (StatusCode::OK, body),
+        Err(error) => error.response(&request_id),
+    };
+    Reply {
+        status,
+        content_type: "application/json",
+        headers: Vec::new(),
+        request_id,
+        body,
+        is_lost: false,
+    }
+}
+
+async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<Vec<u8>, Error> {
+    let token = token(&request.headers).and_then(BearerToken::parse);
+    let token = token.ok_or(Error::InvalidToken)?;
+    let caller = kms.signers.verify_bearer(kms, &token).await?;
+    let client = Client {
+        kms,
+        caller: caller.ok_or(Error::InvalidToken)?,
+        region: token.region.clone(),
+        source: source(request).map_err(|_| Error::InvalidToken)?,
+        request_id,
+    };
+    let is_set = |name: &&str| {
+        request
+            .headers
+            .get(*name)
+            .is_some_and(|value| !value.is_empty())
+    };
+    if UNSUPPORTED_HEADERS.iter().any(is_set) {
+        return Err(Error::Invalid(
+            "namespaces and response wrapping are not supported",
+        ));
+    }
+    match Route::parse(&request.method, &request.uri)? {
+        Route::Mount(name) => Ok(mount(&name)),
+        Route::Read { name, version } => reading::read(&client, &name, version).await,
+        Route::List { prefix } => reading::list(&client, &prefix).await,
+        Route::Write { name } => writing::write(&client, &name, &request.body).await,
+    }
+}
+
+fn token(headers: &HeaderMap) -> Option<&str> {
+    header(headers, "x-vault-token")
+        .or_else(|| header(headers, AUTHORIZATION)?.strip_prefix("Bearer "))
+}
+
+/// Every name is a mount. As in Vault, the description is both at the top and in `data`.
+fn mount(name: &str) -> Vec<u8> {
+    let data = json!({"type": "kv", "path": format!("{name}/"), "options": {"version": "2"}});
+    let body = json!({"type": "kv", "options": {"version": "2"}, "data": data});
+    body.to_string().into_bytes()
+}
+
+/// Returns what a request counts as if it did not become a call.
+fn rejection(error: &Error) -> Option<Rejection> {
+    match error {
+        Error::Sealed => Some(Rejection::Sealed),
+        Error::InvalidToken => Some(Rejection::Unauthenticated),
+        Error::Unsupported => Some(Rejection::UnknownOperation),
+        Error::Invalid(_) => Some(Rejection::Unreadable),
+        Error::NotFound | Error::Call(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,175 @@
+//! AWS Secrets Manager: secrets with versions and staging labels, their replicas, and rotation.
+//!
+//! A value is encrypted under a data key of its own, which only KMS calls with the caller's
+//! permissions create and decrypt. No plaintext is stored or cached.
+
+use strongroom_aws::error::{KmsException, Refusal, SecretsException};
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_aws::secretsmanager as wire;
+use strongroom_aws::shape::NotShape;
+
+use super::table;
+use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use crate::request::json;
+
+mod accesses;
+mod change;
+mod creation;
+mod cross_account;
+mod deletion;
+mod description;
+mod draft;
+mod encryption;
+mod filters;
+mod invocations;
+mod listing;
+mod passwords;
+mod policies;
+mod reading;
+mod replicas;
+mod replication;
+mod rotation;
+mod rules;
+mod runs;
+pub(crate) mod schedule;
+mod stages;
+mod tags;
+pub(crate) mod timers;
+mod versions;
+mod writing;
+
+pub(crate) use rules::is_valid_name;
+pub(crate) use versions::KEEP_VERSIONS_TAG;
+pub(crate) use writing::{CheckAndSet, EXPECTED_NUMBER};
+
+/// The resource type of most operations, in the API reference.
+const SECRET: &str = "the secret, of any account";
+
+/// The description of the service.
+pub(crate) static SERVICE: Service = Service {
+    name: "secretsmanager",
+    title: "Secrets Manager",
+    action_prefix: "secretsmanager",
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input,
+    errors: ErrorForm::PlainWith("InternalServiceError"),
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+table! {
+    "AssociateCrossAccountReplica" json::<cross_account::AssociateCrossAccountReplica>, Named("the secret") ["secretsmanager:AssociateCrossAccountReplica", "secretsmanager:GetSecretValue"], Mutation, Arn;
+    "BatchGetSecretValue" json::<reading::BatchGetSecretValue>, Account ["secretsmanager:BatchGetSecretValue"], Read;
+    "CancelRotateSecret" json::<rotation::CancelRotateSecret>, Named(SECRET) ["secretsmanager:CancelRotateSecret"], Mutation, Arn;
+    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions"], Mutation, Arn;
+    "DeleteResourcePolicy" json::<policies::DeleteResourcePolicy>, Named(SECRET) ["secretsmanager:DeleteResourcePolicy"], Mutation, Arn;
+    "DeleteSecret" json::<deletion::DeleteSecret>, Named(SECRET) ["secretsmanager:DeleteSecret"], Mutation, Arn;
+    "DescribeSecret" json::<description::DescribeSecret>, Named(SECRET) ["secretsmanager:DescribeSecret"], Read;
+    "DisassociateCrossAccountReplica" json::<cross_account::DisassociateCrossAccountReplica>, Named(SECRET) ["secretsmanager:DisassociateCrossAccountReplica"], Mutation, Arn;
+    "GetRandomPassword" json::<passwords::GetRandomPassword>, Account ["secretsmanager:GetRandomPassword"], Read;
+    "GetResourcePolicy" json::<policies::GetResourcePolicy>, Named(SECRET) ["secretsmanager:GetResourcePolicy"], Read;
+    "GetSecretValue" json::<reading::GetSecretValue>, Named(SECRET) ["secretsmanager:GetSecretValue"], Read;
+    "ListResourcePolicies" json::<policies::ListResourcePolicies>, Named(SECRET) ["secretsmanager:ListResourcePolicies"], Read;
+    "ListSecretVersionIds" json::<stages::ListSecretVersionIds>, Named(SECRET) ["secretsmanager:ListSecretVersionIds"], Read;
+    "ListSecrets" json::<listing::ListSecrets>, Account ["secretsmanager:ListSecrets"], Read;
+    "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn;
+    "PutSecretValue" json::<writing::PutSecretValue>, Named(SECRET) ["secretsmanager:PutSecretValue"], Mutation, Arn;
+    "RemoveRegionsFromReplication" json::<replicas::RemoveRegionsFromReplication>, Named(SECRET) ["secretsmanager:RemoveRegionsFromReplication"], Mutation, Arn;
+    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions"], Mutation, Arn;
+    "RestoreSecret" json::<deletion::RestoreSecret>, Named(SECRET) ["secretsmanager:RestoreSecret"], Mutation, Arn;
+    "RotateSecret" json::<rotation::RotateSecret>, Named("the secret") ["secretsmanager:RotateSecret"], Mutation, Arn;
+    "StopReplicationToReplica" json::<replicas::StopReplicationToReplica>, Named(SECRET) ["secretsmanager:StopReplicationToReplica"], Mutation, Arn;
+    "TagResource" json::<tags::TagResource>, Named(SECRET) ["secretsmanager:TagResource"], Mutation;
+    "UntagResource" json::<tags::UntagResource>, Named(SECRET) ["secretsmanager:UntagResource"], Mutation;
+    "UpdateSecret" json::<writing::UpdateSecret>, Named(SECRET) ["secretsmanager:UpdateSecret"], Mutation, Arn;
+    "UpdateSecretVersionStage" json::<stages::UpdateSecretVersionStage>, Named(SECRET) ["secretsmanager:UpdateSecretVersionStage"], Mutation, Arn;
+    "ValidateResourcePolicy" json::<policies::ValidateResourcePolicy>, Named(SECRET) ["secretsmanager:ValidateResourcePolicy", "secretsmanager:PutResourcePolicy"], Read;
+}
+
+/// The known differences from AWS, by operation.
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "AssociateCrossAccountReplica",
+        "ReplicaRestriction must be NoRestriction, and ReplicationRoleARN is refused. Only the caller's identity policies decide on secretsmanager:AcceptCrossAccountReplication.",
+    ),
+    (
+        "CreateSecret",
+        "Type is refused: there are no managed external secrets.",
+    ),
+    (
+        "DeleteSecret",
+        "With ForceDeleteWithoutRecovery, the name is free as soon as the call returns.",
+    ),
+    (
+        "PutSecretValue",
+        "A secret with the tag `strongroom:keep-versions` keeps its deprecated versions.",
+    ),
+    (
+        "ReplicateSecretToRegions",
+        "A new replica receives only the versions that have a staging label. Overwriting a secret also requires this permission on that secret.",
+    ),
+    (
+        "RotateSecret",
+        "The function must be in a `[[rotation]]` table of the configuration; the caller needs lambda:InvokeFunction on it. A rotation starts at the beginning of its window, and removes AWSPENDING when it succeeds. The members for managed external secrets are refused.",
+    ),
+    (
+        "StopReplicationToReplica",
+        "The promoted secret has no rotation configuration.",
+    ),
+    ("UpdateSecret", "Type is refused."),
+];
+
+/// The fixed limits, in the order of the API reference.
+const LIMITS: &[Limit] = &[
+    Limit(
+        "secrets of an account in a Region",
+        Most::Count(&creation::SECRETS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "value of a secret",
+        Most::Bytes(encryption::VALUE_BYTES_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "versions of a secret",
+        Most::Count(&versions::VERSIONS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "staging labels of a secret, besides AWSCURRENT",
+        Most::Count(&versions::LABELS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "tags of a secret",
+        Most::Count(&tags::TAGS_MAX),
+        "InvalidParameterException",
+    ),
+    Limit(
+        "replicas of a secret",
+        Most::Count(&replicas::REPLICAS_MAX),
+        "InvalidParameterException",
+    ),
+];
+
+/// Only ValidationException has its text in a lowercase `message`.
+fn refuse_input(error: &NotShape) -> Refusal {
+    let mut refusal = error.json();
+    if refusal.exception == KmsException::Validation.into() {
+        refusal.exception = SecretsException::Validation.into();
+    }
+    refusal
+}
+
+#[cfg(test)]
+mod tests;

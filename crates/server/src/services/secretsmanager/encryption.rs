@@ -1,0 +1,304 @@
+//! Envelope encryption of values. Every use of a KMS key is an authorized and audited KMS call with
+//! the caller's permissions, kms:ViaService, and the encryption context of the version.
+
+use std::net::Ipv4Addr;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use strongroom_aws::error::{Exception, KmsException, SecretsException};
+use strongroom_aws::json::Json;
+use strongroom_aws::kms::{
+    DecryptResponse, EncryptResponse, GenerateDataKeyResponse, PlaintextType,
+};
+use strongroom_aws::secretsmanager::{SecretBinaryType, SecretStringType};
+use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_base::Secret;
+use strongroom_base::id::uuid;
+use strongroom_crypto::aead;
+use zeroize::Zeroizing;
+
+use super::rules::invalid_parameter;
+use crate::call::{Call, Source, Via};
+use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::operation::Input;
+use crate::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
+use crate::storage::secrets::{SecretName, qualified_key_id};
+use crate::{request, services};
+
+/// The maximum size of a value.
+pub(super) const VALUE_BYTES_MAX: usize = 65_536;
+/// The alias of the AWS managed key.
+pub(super) const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
+
+const PRINCIPAL: &str = "secretsmanager.amazonaws.com";
+/// The SecretVersionId of the calls that test a key (Secrets Manager User Guide, "Secret encryption
+/// and decryption").
+const TEST_VERSION: &str = "RequestToValidateKeyAccess";
+/// A data key encrypts exactly one value, so the nonce never repeats under a key.
+const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
+
+/// The key of one value.
+pub(super) type DataKey = Secret<[u8; aead::KEY_BYTES]>;
+
+/// The value in a request.
+#[derive(Clone, Copy)]
+pub(super) struct Plaintext<'v> {
+    is_binary: bool,
+    bytes: &'v [u8],
+}
+
+impl<'v> Plaintext<'v> {
+    /// Returns the value in a request, if it has one.
+    pub(super) fn of(
+        string: Option<&'v SecretStringType>,
+        binary: Option<&'v SecretBinaryType>,
+    ) -> Result<Option<Self>, Failure> {
+        let (is_binary, bytes) = match (string, binary) {
+            (None, None) => return Ok(None),
+            (Some(_), Some(_)) => return Err(invalid_parameter(text::TWO_VALUES)),
+            (Some(string), None) => (false, string.0.expose().as_bytes()),
+            (None, Some(binary)) => (true, binary.0.expose().as_slice()),
+        };
+        // The shape counts characters.
+        if bytes.len() > VALUE_BYTES_MAX {
+            return Err(refuse_with(
+                SecretsException::Validation,
+                text::VALUE_TOO_LONG,
+            ));
+        }
+        Ok(Some(Self { is_binary, bytes }))
+    }
+}
+
+/// Calls KMS for one secret on behalf of a caller.
+#[derive(Clone, Copy)]
+pub(super) struct Keyring<'k> {
+    pub call: &'k Call<'k>,
+    /// The complete ARN of the secret.
+    pub arn: &'k str,
+}
+
+impl Keyring<'_> {
+    /// Encrypts the value of a new version under `key_id`, or under the AWS managed key.
+    pub(super) async fn encrypt(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+        plaintext: Plaintext<'_>,
+    ) -> Result<(SecretValueRecord, DataKey), Failure> {
+        let generated = self.generate(key_id, version_id).await;
+        let (data_key, key) = generated.map_err(encryption_failure)?;
+        let mut value = SecretValueRecord {
+            version_id: version_id.to_owned(),
+            is_binary: plaintext.is_binary,
+            ciphertext: Vec::new(),
+            keys: vec![key],
+        };
+        let (aad, out) = (associated_data(&value), &mut value.ciphertext);
+        aead::seal(data_key.expose(), &NONCE, &aad, plaintext.bytes, out);
+        Ok((value, data_key))
+    }
+
+    /// Decrypts a value.
+    pub(super) async fn decrypt(
+        self,
+        value: &SecretValueRecord,
+    ) -> Result<Secret<Vec<u8>>, Failure> {
+        let data_key = self.data_key(value).await?;
+        let aad = associated_data(value);
+        aead::open(data_key.expose(), &NONCE, &aad, &value.ciphertext)
+            .map_err(|_| Unreadable.into())
+    }
+
+    /// Returns whether `value` is `plaintext`, in constant time.
+    pub(super) async fn matches(
+        self,
+        value: &SecretValueRecord,
+        plaintext: Plaintext<'_>,
+    ) -> Result<bool, Failure> {
+        let is_same = self.decrypt(value).await?.matches(plaintext.bytes);
+        Ok(is_same && value.is_binary == plaintext.is_binary)
+    }
+
+    /// Decrypts the data key of a value with any of its KMS keys. Reports the error of the newest.
+    pub(super) async fn data_key(self, value: &SecretValueRecord) -> Result<DataKey, Failure> {
+        let mut first = None;
+        for key in &value.keys {
+            match self.unwrap(key, &value.version_id).await {
+                Err(refused @ Failure::Refused(_)) => first = first.or(Some(refused)),
+                result => return result,
+            }
+        }
+        let failure = first.ok_or(Unreadable)?;
+        Err(relay(
+            failure,
+            SecretsException::DecryptionFailure,
+            text::cannot_decrypt,
+        ))
+    }
+
+    /// Encrypts an existing data key under `key_id`, or under the AWS managed key.
+    pub(super) async fn wrap(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+        data_key: &DataKey,
+    ) -> Result<DataKeyRecord, Failure> {
+        let plaintext = Zeroizing::new(STANDARD.encode(data_key.expose()));
+        let response = self.call_kms("Encrypt", key_id, version_id, ("Plaintext", &plaintext));
+        let response: EncryptResponse = response.await.map_err(encryption_failure)?;
+        Ok(DataKeyRecord {
+            key_arn: response.key_id.ok_or(Unreadable)?.into_string(),
+            is_default: is_default(key_id),
+            ciphertext: response.ciphertext_blob.ok_or(Unreadable)?.0,
+        })
+    }
+
+    /// Checks that the caller can both write and read values under `key_id`.
+    pub(super) async fn test_key(self, key_id: &str) -> Result<(), Failure> {
+        let tested = async {
+            let (_, key) = self.generate(Some(key_id), TEST_VERSION).await?;
+            self.unwrap(&key, TEST_VERSION).await.map(drop)
+        };
+        tested
+            .await
+            .map_err(|failure| match failure.refusal().exception {
+                Exception::Kms(KmsException::Disabled) => invalid_parameter(text::KEY_DISABLED),
+                Exception::Kms(KmsException::KmsInvalidState) => relay(
+                    failure,
+                    SecretsException::PreconditionNotMet,
+                    text::cannot_encrypt,
+                ),
+                _ => encryption_failure(failure),
+            })
+    }
+
+    async fn generate(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+    ) -> Result<(DataKey, DataKeyRecord), Failure> {
+        let response = self.call_kms(
+            "GenerateDataKey",
+            key_id,
+            version_id,
+            ("KeySpec", "AES_256"),
+        );
+        let response: GenerateDataKeyResponse = response.await?;
+        let key = DataKeyRecord {
+            key_arn: response.key_id.ok_or(Unreadable)?.into_string(),
+            is_default: is_default(key_id),
+            ciphertext: response.ciphertext_blob.ok_or(Unreadable)?.0,
+        };
+        Ok((data_key(response.plaintext)?, key))
+    }
+
+    async fn unwrap(self, key: &DataKeyRecord, version_id: &str) -> Result<DataKey, Failure> {
+        let blob = STANDARD.encode(&key.ciphertext);
+        let member = ("CiphertextBlob", blob.as_str());
+        let response = self.call_kms("Decrypt", Some(&key.key_arn), version_id, member);
+        let response: DecryptResponse = response.await?;
+        data_key(response.plaintext)
+    }
+
+    /// Calls KMS in the Region of the secret. Errors: those of KMS.
+    async fn call_kms<Response: Shape>(
+        self,
+        operation: &str,
+        key_id: Option<&str>,
+        version_id: &str,
+        (name, value): (&str, &str),
+    ) -> Result<Response, Failure> {
+        let row = services::find(&services::kms::SERVICE, operation).ok_or(Unreadable)?;
+        let secret = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
+        let key_id = qualified_key_id(
+            secret.account,
+            &secret.region,
+            key_id.unwrap_or(DEFAULT_KEY),
+        );
+        let context = Json::Object(vec![
+            ("SecretARN".into(), Json::String(self.arn.into())),
+            ("SecretVersionId".into(), Json::String(version_id.into())),
+        ]);
+        let input = Input::Json(Json::Object(vec![
+            ("KeyId".into(), Json::String(key_id.into())),
+            ("EncryptionContext".into(), context),
+            (name.into(), Json::String(value.into())),
+        ]));
+        let (kms, caller) = (self.call.kms, self.call.caller.clone());
+        let request_id = uuid(&*kms.env.random);
+        let call = Call::new(
+            kms,
+            &row.op,
+            caller,
+            secret.region,
+            &request_id,
+            source(),
+            input,
+        );
+        let body = Zeroizing::new(request::answer(&call, row.run).await?);
+        shape::decode(&body).map_err(|_| Unreadable.into())
+    }
+}
+
+/// Returns whether `key_id` selects the AWS managed key by its alias.
+pub(super) fn is_default(key_id: Option<&str>) -> bool {
+    key_id.is_none_or(|id| id.rsplit(':').next() == Some(DEFAULT_KEY))
+}
+
+fn associated_data(value: &SecretValueRecord) -> Vec<u8> {
+    let kind = [u8::from(value.is_binary)];
+    [
+        b"strongroom secret value v1",
+        &kind[..],
+        value.version_id.as_bytes(),
+    ]
+    .concat()
+}
+
+fn data_key(plaintext: Option<PlaintextType>) -> Result<DataKey, Failure> {
+    let key = plaintext.and_then(|plaintext| DataKey::from_slice(plaintext.0.expose()));
+    Ok(key.ok_or(Unreadable)?)
+}
+
+fn encryption_failure(failure: Failure) -> Failure {
+    relay(
+        failure,
+        SecretsException::EncryptionFailure,
+        text::cannot_encrypt,
+    )
+}
+
+/// Converts an error of KMS into one of Secrets Manager.
+fn relay(failure: Failure, exception: SecretsException, message: fn(&str) -> String) -> Failure {
+    let Failure::Refused(refusal) = &failure else {
+        return failure;
+    };
+    match refusal.exception {
+        Exception::Kms(KmsException::AccessDenied) => {
+            refuse_with(KmsException::AccessDenied, text::KMS_DENIED)
+        }
+        Exception::Kms(KmsException::Throttling) => failure,
+        other if other.status() >= 500 => failure,
+        other => {
+            let cause = refusal.message.as_deref().unwrap_or(other.name());
+            refuse_with(exception, message(cause))
+        }
+    }
+}
+
+fn source() -> Source {
+    Source {
+        address: Ipv4Addr::LOCALHOST.into(),
+        user_agent: PRINCIPAL.to_owned(),
+        is_secure: true,
+        tls: None,
+        via: Some(Via {
+            principal: PRINCIPAL.to_owned(),
+            source_arn: None,
+            source_account: None,
+        }),
+        condition_keys: Vec::new(),
+    }
+}

@@ -1,0 +1,166 @@
+//! ListSecrets. A page costs as much as the secrets that it passes over in the catalog, and a
+//! selective prefix filter starts from its matches instead.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strongroom_aws::secretsmanager::{
+    self as wire, ListSecretsRequest, ListSecretsResponse, NextTokenType, SecretListType,
+    SortByType, SortOrderType,
+};
+
+use super::description;
+use super::filters::Filter;
+use super::rules::invalid_next_token;
+use crate::access::authorize::{Authorized, Operation, Target};
+use crate::call::Call;
+use crate::failure::Failure;
+use crate::services::page_tokens;
+use crate::storage::secrets::catalog::{Catalog, Entry, Position};
+use crate::storage::secrets::{Secret, SecretName};
+use crate::threads::aside::aside;
+
+const PAGE_SIZE: i32 = 100;
+/// A filter with more matches than this is applied while walking the order.
+const CANDIDATES_MAX: usize = 2_048;
+/// The number of entries that are examined before other work gets its turn.
+const ENTRIES_AT_ONCE: usize = 512;
+
+/// Secrets Manager API, ListSecrets.
+pub(super) struct ListSecrets;
+
+impl Operation for ListSecrets {
+    type Input = ListSecretsRequest;
+    type Output = ListSecretsResponse;
+
+    fn targets(_: &ListSecretsRequest) -> Vec<Target<'_>> {
+        vec![Target::AccountUnnamed]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ListSecretsResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let query = Query {
+            filters: input.filters.as_ref().map_or(&[], |filters| &filters.0),
+            includes_deleted: input.include_planned_deletion.is_some_and(|flag| flag.0),
+            order: (
+                input.sort_by.unwrap_or(SortByType::CreatedDate),
+                input.sort_order.unwrap_or(SortOrderType::Asc),
+            ),
+        };
+        let limit = input.max_results.map_or(PAGE_SIZE, |limit| limit.0);
+        let (secrets, next_token) = query.page(call, input.next_token.as_ref(), limit).await?;
+        let entries = secrets
+            .iter()
+            .map(|secret| description::entry(call.kms, secret));
+        Ok(ListSecretsResponse {
+            secret_list: Some(SecretListType(entries.collect())),
+            next_token,
+        })
+    }
+}
+
+/// Selects and orders the caller's secrets in the Region called.
+#[derive(Debug)]
+pub(super) struct Query<'q> {
+    pub filters: &'q [wire::Filter],
+    pub includes_deleted: bool,
+    pub order: (SortByType, SortOrderType),
+}
+
+impl Query<'_> {
+    /// Returns one page, and the token for the next if there is one.
+    pub(super) async fn page(
+        &self,
+        call: &Call<'_>,
+        token: Option<&NextTokenType>,
+        limit: i32,
+    ) -> Result<(Vec<Arc<Secret>>, Option<NextTokenType>), Failure> {
+        let filters: Vec<_> = self
+            .filters
+            .iter()
+            .map(Filter::parse)
+            .collect::<Result<_, _>>()?;
+        let (records, place) = (
+            &call.kms.records,
+            (call.caller.account, call.region.clone()),
+        );
+        let list = format!("{} {} {self:?}", place.0, place.1);
+        let after = token.map(|token| position(&list, token).ok_or_else(invalid_next_token));
+        let (after, limit) = (after.transpose()?, usize::try_from(limit).unwrap_or(1));
+        aside().await;
+        let catalog = records.secret_catalog(&place).await?;
+        let mut found = match self.find_by_index(&catalog, &filters, after.as_ref()) {
+            Some(found) => found,
+            None => {
+                self.find_in_order(&catalog, &filters, after.as_ref(), limit + 1)
+                    .await
+            }
+        };
+        drop(catalog);
+        let has_more = found.len() > limit;
+        found.truncate(limit);
+        let last = found.last().filter(|_| has_more);
+        let next = last.map(|(time, name)| page_tokens::issue(&list, &format!("{time} {name}")));
+        let mut secrets = Vec::new();
+        for (_, name) in &found {
+            secrets.extend(records.secret(&SecretName::at(&place, name))?);
+        }
+        Ok((secrets, next.map(Into::into)))
+    }
+
+    fn find_by_index(
+        &self,
+        catalog: &Catalog,
+        filters: &[Filter],
+        after: Option<&Position>,
+    ) -> Option<Vec<Position>> {
+        let mut narrowed = filters.iter();
+        let candidates = narrowed.find_map(|filter| filter.candidates(catalog, CANDIDATES_MAX))?;
+        let passing = candidates
+            .into_iter()
+            .filter(|entry| self.passes(filters, entry));
+        let positions: BTreeSet<_> = passing.map(|entry| entry.position(self.order.0)).collect();
+        let positions = positions.into_iter();
+        Some(match self.order.1 {
+            SortOrderType::Asc => positions
+                .filter(|it| after.is_none_or(|after| it > after))
+                .collect(),
+            SortOrderType::Desc => positions
+                .rev()
+                .filter(|it| after.is_none_or(|after| it < after))
+                .collect(),
+        })
+    }
+
+    async fn find_in_order(
+        &self,
+        catalog: &Catalog,
+        filters: &[Filter],
+        after: Option<&Position>,
+        limit: usize,
+    ) -> Vec<Position> {
+        let mut found = Vec::new();
+        for (count, entry) in (1..).zip(catalog.walk(self.order, after)) {
+            if self.passes(filters, entry) {
+                found.push(entry.position(self.order.0));
+            }
+            if found.len() == limit {
+                break;
+            }
+            if count % ENTRIES_AT_ONCE == 0 {
+                aside().await;
+            }
+        }
+        found
+    }
+
+    fn passes(&self, filters: &[Filter], entry: &Entry) -> bool {
+        (self.includes_deleted || !entry.is_deleted) && filters.iter().all(|one| one.passes(entry))
+    }
+}
+
+fn position(list: &str, token: &NextTokenType) -> Option<Position> {
+    let text = page_tokens::position(list, token.as_str())?;
+    let (time, name) = text.split_once(' ')?;
+    Some((time.parse().ok()?, name.into()))
+}

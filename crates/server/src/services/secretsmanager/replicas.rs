@@ -1,0 +1,258 @@
+//! Adding, removing and promoting replicas in other Regions.
+
+use strongroom_aws::secretsmanager::{
+    AddReplicaRegionListType, BooleanType, RemoveRegionsFromReplicationRequest,
+    RemoveRegionsFromReplicationResponse, ReplicateSecretToRegionsRequest,
+    ReplicateSecretToRegionsResponse, StopReplicationToReplicaRequest,
+    StopReplicationToReplicaResponse,
+};
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_base::id::Region;
+
+use super::change::{lock, save};
+use super::draft::Draft;
+use super::encryption::DEFAULT_KEY;
+use super::rules::{
+    invalid_parameter, invalid_request, is_regional_replica, require_active, require_writable,
+    targets,
+};
+use super::{description, replication};
+use crate::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
+use crate::call::Call;
+use crate::failure::Failure;
+use crate::storage::records::secrets::{PrimaryRecord, ReplicaRecord, SecretRecord};
+use crate::storage::secrets::SecretName;
+
+/// The maximum number of replicas of a secret.
+pub(super) const REPLICAS_MAX: usize = 16;
+/// The permission to add replicas.
+pub(super) const ACTION: &str = "secretsmanager:ReplicateSecretToRegions";
+
+/// Secrets Manager API, ReplicateSecretToRegions. Naming a Region again retries its replica.
+pub(super) struct ReplicateSecretToRegions;
+
+impl Operation for ReplicateSecretToRegions {
+    type Input = ReplicateSecretToRegionsRequest;
+    type Output = ReplicateSecretToRegionsResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        condition_keys(
+            Some(&input.add_replica_regions),
+            input.force_overwrite_replica_secret,
+            keys,
+        );
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (_guard, request, secret) = lock(request).await?;
+        require_writable(&secret.record)?;
+        let (call, input, mut draft) = (request.call(), request.input(), Draft::of(&secret));
+        add(
+            call,
+            &mut draft,
+            &input.add_replica_regions,
+            input.force_overwrite_replica_secret,
+        )?;
+        let record = save(&request, draft).await?;
+        Ok(ReplicateSecretToRegionsResponse {
+            arn: Some(secret.arn.as_str().into()),
+            replication_status: Some(description::replication_status(&record)),
+        })
+    }
+}
+
+/// Secrets Manager API, RemoveRegionsFromReplication. Regions without a replica are ignored.
+pub(super) struct RemoveRegionsFromReplication;
+
+impl Operation for RemoveRegionsFromReplication {
+    type Input = RemoveRegionsFromReplicationRequest;
+    type Output = RemoveRegionsFromReplicationResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (_guard, request, secret) = lock(request).await?;
+        require_writable(&secret.record)?;
+        let (call, regions) = (request.call(), &request.input().remove_replica_regions.0);
+        let mut draft = Draft::of(&secret);
+        let is_named = |replica: &mut ReplicaRecord| {
+            SecretName::of_arn(&replica.arn).is_some_and(|name| {
+                name.region != secret.record.region
+                    && regions
+                        .iter()
+                        .any(|region| region.as_str() == name.region.as_str())
+            })
+        };
+        let removed: Vec<_> = draft.record.replicas.extract_if(.., is_named).collect();
+        for replica in removed {
+            if let Some(copy) = replication::linked(&call.kms.records, &secret.arn, &replica.arn)? {
+                draft.change_other(call, Some(&copy), None)?;
+            }
+        }
+        let record = save(&request, draft).await?;
+        Ok(RemoveRegionsFromReplicationResponse {
+            arn: Some(secret.arn.as_str().into()),
+            replication_status: Some(description::replication_status(&record)),
+        })
+    }
+}
+
+/// Secrets Manager API, StopReplicationToReplica.
+pub(super) struct StopReplicationToReplica;
+
+impl Operation for StopReplicationToReplica {
+    type Input = StopReplicationToReplicaRequest;
+    type Output = StopReplicationToReplicaResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (_guard, request, secret) = lock(request).await?;
+        require_active(&secret.record)?;
+        let (call, mut draft) = (request.call(), Draft::of(&secret));
+        let link = draft.record.primary.take();
+        let link = link.ok_or_else(|| invalid_request(text::NOT_A_REPLICA))?;
+        // The function and the schedule belong to the primary's Region.
+        draft.record.rotation = None;
+        if !is_regional_replica(&secret.record) {
+            require_on_secret(
+                call,
+                "secretsmanager:DeleteResourcePolicy",
+                &secret,
+                &|_| {},
+            )?;
+        } else if let Some(primary) = call.kms.records.secret_with_arn(&link.arn)? {
+            let mut record = primary.record.clone();
+            record.replicas.retain(|replica| replica.arn != secret.arn);
+            draft.change_other(call, Some(&primary), Some(&record))?;
+        }
+        save(&request, draft).await?;
+        Ok(StopReplicationToReplicaResponse {
+            arn: Some(secret.arn.as_str().into()),
+        })
+    }
+}
+
+/// Adds the condition keys of a request that adds replicas.
+pub(super) fn condition_keys<'i>(
+    regions: Option<&'i AddReplicaRegionListType>,
+    force: Option<BooleanType>,
+    keys: &mut Keys<'i>,
+) {
+    if let Some(regions) = regions {
+        let names = regions
+            .0
+            .iter()
+            .filter_map(|one| Some(one.region.as_ref()?.as_str().into()));
+        keys.many("secretsmanager:addreplicaregions", names.collect());
+    }
+    keys.truth(
+        "secretsmanager:forceoverwritereplicasecret",
+        force.map(|force| force.0),
+    );
+}
+
+/// Adds replicas to `draft`. A Region that already has a secret of this name gets the status Failed,
+/// unless `force` is set.
+pub(super) fn add(
+    call: &Call<'_>,
+    draft: &mut Draft,
+    regions: &AddReplicaRegionListType,
+    force: Option<BooleanType>,
+) -> Result<(), Failure> {
+    let mut seen = vec![draft.record.region.clone()];
+    for wanted in &regions.0 {
+        let region = wanted
+            .region
+            .as_ref()
+            .and_then(|name| name.as_str().parse::<Region>().ok());
+        let region =
+            region.filter(|it| it.partition() == call.region.partition() && !seen.contains(it));
+        let region = region.ok_or_else(|| invalid_parameter(text::INVALID_REPLICA_REGION))?;
+        seen.push(region.clone());
+        let name = SecretName {
+            region,
+            ..draft.record.full_name()
+        };
+        let key_id = wanted
+            .kms_key_id
+            .as_ref()
+            .map(|id| id.as_str())
+            .filter(|id| !id.is_empty());
+        let mut replica = ReplicaRecord {
+            arn: name.arn(&draft.record.suffix),
+            kms_key_id: key_id.unwrap_or(DEFAULT_KEY).to_owned(),
+            is_behind: false,
+            error: None,
+            keys: Vec::new(),
+        };
+        let old = call.kms.records.secret(&name)?;
+        let linked = replication::linked(&call.kms.records, &draft.record.arn(), &replica.arn)?;
+        match (&old, linked) {
+            (_, Some(copy)) if copy.record.kms_key_id.as_ref() == Some(&replica.kms_key_id) => {
+                continue;
+            }
+            (_, Some(_)) => return Err(invalid_parameter(text::REPLICA_HAS_OTHER_KEY)),
+            (Some(old), None)
+                if !force.is_some_and(|force| force.0) || is_replicated(&old.record) =>
+            {
+                replica.error = Some(text::replica_name_taken(&name.name));
+            }
+            (_, None) => {
+                if let Some(old) = &old {
+                    require_on_secret(call, ACTION, old, &|keys| {
+                        condition_keys(Some(regions), force, keys)
+                    })?;
+                }
+                let copy = empty_copy(call, &draft.record, name, &replica);
+                draft.change_other(call, old.as_deref(), Some(&copy))?;
+                draft.new_replicas.push(replica.arn.clone());
+            }
+        }
+        draft
+            .record
+            .replicas
+            .retain(|known| known.arn != replica.arn);
+        draft.record.replicas.push(replica);
+        if draft.record.replicas.len() > REPLICAS_MAX {
+            return Err(invalid_parameter(text::too_many("replicas", REPLICAS_MAX)));
+        }
+    }
+    Ok(())
+}
+
+/// Such a secret is never overwritten, because other secrets refer to it.
+fn is_replicated(record: &SecretRecord) -> bool {
+    record.primary.is_some() || !record.replicas.is_empty()
+}
+
+/// The copy has the primary's policy and tags before it has any value.
+fn empty_copy(
+    call: &Call<'_>,
+    primary: &SecretRecord,
+    name: SecretName,
+    replica: &ReplicaRecord,
+) -> SecretRecord {
+    SecretRecord {
+        kms_key_id: Some(replica.kms_key_id.clone()),
+        tags: primary.tags.clone(),
+        policy: primary.policy.clone(),
+        primary: Some(Box::new(PrimaryRecord {
+            arn: primary.arn(),
+            was_associated: true,
+        })),
+        ..SecretRecord::new(
+            name,
+            primary.suffix.clone(),
+            call.kms.env.clock.now().into(),
+        )
+    }
+}

@@ -1,0 +1,86 @@
+//! What happens to secrets without a call: deletion at the end of the recovery window, rotation,
+//! delayed replication, and the storing of access dates. Decisions come from the records.
+
+use std::sync::Arc;
+
+use super::change::{lock_for_timer, save_for_timer};
+use super::draft::Draft;
+use super::{accesses, invocations, replication, runs};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::repository::Changes;
+use crate::storage::secrets::SecretName;
+
+/// The maximum number of due secrets that one round looks at.
+const DUE_SECRETS_MAX: usize = 1_024;
+/// The maximum number of secrets whose access dates one round stores.
+const ACCESSES_MAX: usize = 256;
+
+/// Does one round of everything.
+pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
+    run_due(kms).await?;
+    for name in due(kms).await? {
+        if let Some(secret) = kms.records.secret(&name)?
+            && invocations::is_due(kms, &secret)
+        {
+            invocations::spawn(kms, &secret);
+        }
+    }
+    if let Some(changes) = kms.records.sweep_secret_values()? {
+        kms.records.commit(changes).await?;
+    }
+    accesses::flush(kms, ACCESSES_MAX).await
+}
+
+/// Does what is due to secrets, except invoking functions.
+pub(crate) async fn run_due(kms: &Kms) -> Result<(), Failure> {
+    for name in due(kms).await? {
+        match look_at(kms, &name).await {
+            // The next round looks again.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => {
+                tracing::warn!(%failure, secret = name.name, "a change of a secret is delayed")
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Stores all access dates.
+pub(crate) async fn settle(kms: &Kms) -> Result<(), Failure> {
+    accesses::flush(kms, usize::MAX).await
+}
+
+async fn due(kms: &Kms) -> Result<Vec<SecretName>, Failure> {
+    let timers = kms.records.secret_timers().await?;
+    Ok(timers
+        .due(kms.domain_time())
+        .take(DUE_SECRETS_MAX)
+        .cloned()
+        .collect())
+}
+
+async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
+    let _guard = lock_for_timer(kms, name).await;
+    replication::synchronize(kms, name).await?;
+    let now = kms.domain_time().into();
+    let secret = kms.records.secret(name)?;
+    let Some(secret) = secret.filter(|it| it.record.next_due().is_some_and(|due| due <= now))
+    else {
+        return Ok(());
+    };
+    if secret.record.deletion.is_some() {
+        let changes = kms
+            .records
+            .change_secret(Changes::default(), Some(&secret), None)?;
+        let changes =
+            runs::put_event(kms, changes, &secret.record, "EndSecretVersionDelete", None)?;
+        kms.records.commit(changes).await?;
+        tracing::info!(secret = secret.arn, "secret deleted");
+    } else if runs::current(&secret.record).is_none() {
+        let mut draft = Draft::of(&secret);
+        runs::start_scheduled(kms, &mut draft)?;
+        save_for_timer(kms, draft).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! The rules for versions and staging labels, applied to a record in memory.
+
+use std::time::Duration;
+
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_base::UnixMillis;
+
+use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
+use crate::failure::Failure;
+use crate::storage::records::Millis;
+use crate::storage::records::secrets::{LabelRecord, SecretRecord, ValueId, VersionRecord};
+use crate::storage::secrets::{CURRENT, PENDING, PREVIOUS};
+
+/// A secret with this tag keeps all its versions, as databases need for their old keys.
+pub(crate) const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
+/// The maximum number of versions, including those that are too new to delete.
+pub(super) const VERSIONS_MAX: usize = 1_000;
+/// The maximum number of labels besides AWSCURRENT.
+pub(super) const LABELS_MAX: usize = 20;
+/// Beyond this number, the oldest versions without a label are deleted.
+const VERSIONS_KEPT: usize = 100;
+/// A version is kept at least this long.
+const VERSION_AGE_MIN: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Adds a version with a value, or gives its value to a version that has none.
+pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: Millis) {
+    record.versions.retain(|version| version.id != id);
+    record.last_number = record.last_number.saturating_add(1);
+    record.versions.push(VersionRecord {
+        id: id.to_owned(),
+        created,
+        value: Some(value),
+        number: Some(record.last_number),
+        accessed: None,
+    });
+}
+
+/// Adds the AWSPENDING version of a rotation. Only a test has a value at this point.
+pub(super) fn add_pending(
+    record: &mut SecretRecord,
+    id: &str,
+    value: Option<ValueId>,
+    created: Millis,
+) {
+    record.versions.push(VersionRecord {
+        id: id.to_owned(),
+        created,
+        value,
+        number: None,
+        accessed: None,
+    });
+    set_label(record, PENDING, id);
+}
+
+/// Moves `label` to the version `id`. AWSPREVIOUS goes to the version that loses AWSCURRENT.
+pub(super) fn attach(record: &mut SecretRecord, label: &str, id: &str) -> Result<(), Failure> {
+    let old = record.labelled(label).map(str::to_owned);
+    if old.as_deref() == Some(id) {
+        return Ok(());
+    }
+    if record
+        .version(id)
+        .is_none_or(|version| version.number.is_none())
+    {
+        return Err(invalid_request(text::VERSION_WITHOUT_VALUE));
+    }
+    if label == PREVIOUS && record.labelled(CURRENT) == Some(id) {
+        return Err(invalid_parameter(text::CURRENT_AND_PREVIOUS));
+    }
+    set_label(record, label, id);
+    if let (CURRENT, Some(old)) = (label, old) {
+        set_label(record, PREVIOUS, &old);
+    }
+    Ok(())
+}
+
+/// Removes `label`. A version that never got a value of its own goes with it.
+pub(super) fn detach(record: &mut SecretRecord, label: &str) {
+    let Some(id) = record.labelled(label).map(str::to_owned) else {
+        return;
+    };
+    record.labels.retain(|known| known.label != label);
+    record
+        .versions
+        .retain(|version| version.id != id || version.number.is_some());
+}
+
+/// Returns the version that has AWSPENDING but not AWSCURRENT, which means an unfinished rotation.
+pub(super) fn unfinished(record: &SecretRecord) -> Option<&str> {
+    let pending = record.labelled(PENDING);
+    pending.filter(|_| pending != record.labelled(CURRENT))
+}
+
+/// Deletes old versions without a label, and then checks the limits. AWSPENDING does not count as a
+/// label here, so that a scheduled rotation can always start.
+pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Result<(), Failure> {
+    let labels = record.labels.iter();
+    if labels
+        .filter(|known| ![CURRENT, PENDING].contains(&&*known.label))
+        .count()
+        > LABELS_MAX
+    {
+        return Err(limit_exceeded(text::too_many("staging labels", LABELS_MAX)));
+    }
+    if !record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG) {
+        delete_deprecated(record, now);
+    }
+    let numbered = record
+        .versions
+        .iter()
+        .filter(|version| version.number.is_some());
+    if numbered.count() > VERSIONS_MAX {
+        return Err(limit_exceeded(text::too_many("versions", VERSIONS_MAX)));
+    }
+    Ok(())
+}
+
+fn delete_deprecated(record: &mut SecretRecord, now: UnixMillis) {
+    let mut excess = record.versions.len().saturating_sub(VERSIONS_KEPT);
+    record.versions.retain(|version| {
+        let is_deleted = excess > 0
+            && now.since(version.created.into()) >= VERSION_AGE_MIN
+            && !record
+                .labels
+                .iter()
+                .any(|known| known.version_id == version.id);
+        excess -= usize::from(is_deleted);
+        !is_deleted
+    });
+}
+
+fn set_label(record: &mut SecretRecord, label: &str, id: &str) {
+    if record.labelled(label) == Some(id) {
+        return;
+    }
+    detach(record, label);
+    record.labels.push(LabelRecord {
+        label: label.to_owned(),
+        version_id: id.to_owned(),
+    });
+}

@@ -1,0 +1,129 @@
+use std::fmt::Debug;
+
+use strongroom_base::hex;
+
+use super::*;
+use crate::storage::records::Record;
+
+fn check<R: Record + PartialEq + Debug>(record: &R, bytes: &str) {
+    assert_eq!(hex::encode(&record.to_bytes()), bytes);
+    assert_eq!(
+        R::from_bytes(&hex::decode(bytes).unwrap()).as_ref(),
+        Ok(record)
+    );
+}
+
+fn key() -> DataKeyRecord {
+    DataKeyRecord {
+        key_arn: "k".into(),
+        is_default: true,
+        ciphertext: vec![1],
+    }
+}
+
+fn rotation() -> SecretRotationRecord {
+    SecretRotationRecord {
+        is_enabled: true,
+        function: Some("f".into()),
+        rules: Some(RulesRecord {
+            days: Some(1),
+            expression: Some("e".into()),
+            duration: Some("h".into()),
+        }),
+        last_rotated: Some(Millis(2)),
+        window: Some(WindowRecord {
+            start: Millis(3),
+            end: Millis(4),
+        }),
+        run: Some(RunRecord {
+            version_id: "v".into(),
+            token: "t".into(),
+            step: Step::Finish,
+            failures: 5,
+            due: Millis(6),
+            is_open: true,
+            is_test: false,
+        }),
+    }
+}
+
+#[test]
+fn a_secret_has_fixed_bytes() {
+    let secret = SecretRecord {
+        account: "111122223333".parse().unwrap(),
+        region: "us-east-1".parse().unwrap(),
+        name: "n".into(),
+        suffix: "s".into(),
+        created: Millis(1),
+        changed: Millis(2),
+        accessed: Some(Millis(3)),
+        description: Some("d".into()),
+        kms_key_id: Some("k".into()),
+        tags: vec![TagRecord {
+            key: "a".into(),
+            value: "b".into(),
+        }],
+        policy: Some("p".into()),
+        versions: vec![VersionRecord {
+            id: "v".into(),
+            created: Millis(4),
+            value: Some(ValueId([1; 16])),
+            number: Some(5),
+            accessed: Some(Millis(6)),
+        }],
+        labels: vec![LabelRecord {
+            label: "l".into(),
+            version_id: "v".into(),
+        }],
+        last_number: 7,
+        deletion: Some(DeletionRecord {
+            requested: Millis(8),
+            due: Millis(9),
+        }),
+        rotation: Some(Box::new(rotation())),
+        replicas: vec![ReplicaRecord {
+            arn: "r".into(),
+            kms_key_id: "k".into(),
+            is_behind: true,
+            error: Some("e".into()),
+            keys: vec![PendingKeyRecord {
+                version_id: "v".into(),
+                key: key(),
+            }],
+        }],
+        primary: Some(Box::new(PrimaryRecord {
+            arn: "p".into(),
+            was_associated: true,
+        })),
+    };
+    check(
+        &secret,
+        "01926c3131313132323232333333336975732d656173742d31616e61730102036164616b81826161616261708185617604500101010101010101010101010101010105068182616c61760782080986f56166830161656168028203048761766174030506f5f481856172616bf561658182617683616bf54101826170f5",
+    );
+}
+
+#[test]
+fn values_and_timers_have_fixed_bytes() {
+    let value = SecretValueRecord {
+        version_id: "v".into(),
+        is_binary: false,
+        ciphertext: vec![2],
+        keys: vec![key()],
+    };
+    check(&value, "01846176f441028183616bf54101");
+    let timer = SecretTimerRecord {
+        account: "111122223333".parse().unwrap(),
+        region: "us-east-1".parse().unwrap(),
+        name: "n".into(),
+        due: Millis(1),
+    };
+    check(
+        &timer,
+        "01846c3131313132323232333333336975732d656173742d31616e01",
+    );
+    let values = vec![ValueId([1; 16])];
+    check(
+        &DiscardedValuesRecord { values },
+        "0181815001010101010101010101010101010101",
+    );
+}

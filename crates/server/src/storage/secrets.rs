@@ -1,0 +1,216 @@
+//! A secret as it is kept in memory, its name and ARN, and questions about its record. Values stay
+//! encrypted here.
+
+pub(crate) mod catalog;
+pub(crate) mod timers;
+
+use std::sync::{Arc, OnceLock};
+
+use strongroom_base::id::{AccountId, Region};
+use strongroom_policy::{CompiledPolicy, Grammar};
+
+use super::entities::compile;
+use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
+use super::records::{Millis, Stored};
+use super::views::Place;
+use crate::failure::Unreadable;
+
+/// The label of the version that readers get by default.
+pub(crate) const CURRENT: &str = "AWSCURRENT";
+/// The label of the version that a rotation prepares.
+pub(crate) const PENDING: &str = "AWSPENDING";
+/// The label of the version that was current before.
+pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
+/// The number of random characters that end an ARN.
+pub(crate) const SUFFIX_LENGTH: usize = 6;
+
+/// Where a secret is.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct SecretName {
+    pub account: AccountId,
+    pub region: Region,
+    pub name: String,
+}
+
+impl SecretName {
+    /// Returns the name of a secret in `place`.
+    pub(crate) fn at((account, region): &Place, name: &str) -> Self {
+        Self {
+            account: *account,
+            region: region.clone(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// Parses an ARN, and takes all of its last part as the name.
+    pub(crate) fn of_partial_arn(arn: &str) -> Option<Self> {
+        let mut parts = arn.strip_prefix("arn:")?.splitn(6, ':');
+        let (partition, service) = (parts.next()?, parts.next()?);
+        let region: Region = parts.next()?.parse().ok()?;
+        let account = parts.next()?.parse().ok()?;
+        let (kind, name) = (parts.next()?, parts.next()?.to_owned());
+        ((partition, service, kind) == (region.partition(), "secretsmanager", "secret")).then_some(
+            Self {
+                account,
+                region,
+                name,
+            },
+        )
+    }
+
+    /// Parses an ARN that ends with a suffix.
+    pub(crate) fn of_arn(arn: &str) -> Option<Self> {
+        let (partial, suffix) = arn.rsplit_once('-')?;
+        Self::of_partial_arn(partial).filter(|_| suffix.len() == SUFFIX_LENGTH)
+    }
+
+    /// Returns the ARN with this suffix.
+    pub(crate) fn arn(&self, suffix: &str) -> String {
+        let Self {
+            account,
+            region,
+            name,
+        } = self;
+        let partition = region.partition();
+        format!("arn:{partition}:secretsmanager:{region}:{account}:secret:{name}-{suffix}")
+    }
+
+    /// Returns the account and the Region.
+    pub(crate) fn place(&self) -> Place {
+        (self.account, self.region.clone())
+    }
+}
+
+/// A secret.
+pub(crate) struct Secret {
+    /// The version of the record, which a change must rely on.
+    pub version: u64,
+    pub record: SecretRecord,
+    pub arn: String,
+    pub policy: Option<Box<CompiledPolicy>>,
+    /// The encrypted value of the current version, once it was read and if it is small.
+    pub(super) current: OnceLock<Arc<SecretValueRecord>>,
+}
+
+impl Secret {
+    /// Returns the secret that a record describes.
+    pub(crate) fn load(
+        Stored { version, record }: Stored<SecretRecord>,
+    ) -> Result<Self, Unreadable> {
+        let policy = record.policy.as_deref();
+        let policy = policy.map(|document| compile(document, Grammar::Key).map(Box::new));
+        Ok(Self {
+            version,
+            arn: record.arn(),
+            policy: policy.transpose()?,
+            record,
+            current: OnceLock::new(),
+        })
+    }
+}
+
+impl SecretRecord {
+    /// Returns a secret that has nothing but its name.
+    pub(crate) fn new(name: SecretName, suffix: String, created: Millis) -> Self {
+        Self {
+            account: name.account,
+            region: name.region,
+            name: name.name,
+            suffix,
+            created,
+            changed: created,
+            accessed: None,
+            description: None,
+            kms_key_id: None,
+            tags: Vec::new(),
+            policy: None,
+            versions: Vec::new(),
+            labels: Vec::new(),
+            last_number: 0,
+            deletion: None,
+            rotation: None,
+            replicas: Vec::new(),
+            primary: None,
+        }
+    }
+
+    /// Returns where the secret is.
+    pub(crate) fn full_name(&self) -> SecretName {
+        SecretName {
+            account: self.account,
+            region: self.region.clone(),
+            name: self.name.clone(),
+        }
+    }
+
+    /// Returns the ARN.
+    pub(crate) fn arn(&self) -> String {
+        self.full_name().arn(&self.suffix)
+    }
+
+    /// Returns the version with this id.
+    pub(crate) fn version(&self, id: &str) -> Option<&VersionRecord> {
+        self.versions.iter().rfind(|version| version.id == id)
+    }
+
+    /// Returns the id of the version that has `label`.
+    pub(crate) fn labelled(&self, label: &str) -> Option<&str> {
+        let found = self.labels.iter().find(|known| known.label == label);
+        found.map(|known| known.version_id.as_str())
+    }
+
+    /// Returns the labels of a version.
+    pub(crate) fn labels_of<'s>(&'s self, id: &'s str) -> impl Iterator<Item = &'s str> {
+        let own = self
+            .labels
+            .iter()
+            .filter(move |known| known.version_id == id);
+        own.map(|known| known.label.as_str())
+    }
+
+    /// Returns the ARN of the rotation function.
+    pub(crate) fn rotation_function(&self) -> Option<&str> {
+        self.rotation.as_ref()?.function.as_deref()
+    }
+
+    /// Returns the Region of the primary, if this secret has or is a replica in another Region.
+    pub(crate) fn primary_region(&self) -> Option<Region> {
+        if let Some(primary) = &self.primary {
+            let region = SecretName::of_arn(&primary.arn)?.region;
+            return (region != self.region).then_some(region);
+        }
+        let mut replicas = self
+            .replicas
+            .iter()
+            .filter_map(|one| SecretName::of_arn(&one.arn));
+        (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
+    }
+
+    /// Returns when the secret next needs attention, in domain time.
+    pub(crate) fn next_due(&self) -> Option<Millis> {
+        if self.replicas.iter().any(|replica| replica.is_behind) {
+            return Some(Millis(0));
+        }
+        if let Some(deletion) = self.deletion {
+            return Some(deletion.due);
+        }
+        let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none())?;
+        let run = rotation.run.as_ref().map(|run| run.due);
+        run.or(rotation.window.map(|window| window.start))
+    }
+}
+
+/// Returns the ARN that `key_id` means in the account and Region of a secret. A caller of another
+/// account would otherwise select a key of its own.
+pub(crate) fn qualified_key_id(account: AccountId, region: &Region, key_id: &str) -> String {
+    if key_id.starts_with("arn:") {
+        return key_id.to_owned();
+    }
+    let kind = if key_id.starts_with("alias/") {
+        ""
+    } else {
+        "key/"
+    };
+    let partition = region.partition();
+    format!("arn:{partition}:kms:{region}:{account}:{kind}{key_id}")
+}
