@@ -105,6 +105,7 @@ pub fn serve(
     stop: BoxFuture<'_, ()>,
 ) -> BoxFuture<'_, ()> {
     protocol::forwarding::register(&server);
+    protocol::vault::register(&server);
     Box::pin(accept_until(server, listeners, stop))
 }
 

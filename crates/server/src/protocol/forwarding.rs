@@ -35,7 +35,7 @@ const CLOSE: (&str, &str) = ("connection", "close");
 
 /// A request as it arrived.
 #[derive(Encode, Decode)]
-struct Forward {
+pub(super) struct Forward {
     #[n(0)]
     method: String,
     #[n(1)]
@@ -56,7 +56,7 @@ struct Forward {
 
 /// The leader's reply, without the type that follows from the request.
 #[derive(Encode, Decode)]
-struct Forwarded {
+pub(super) struct Forwarded {
     #[n(0)]
     status: u16,
     #[n(1)]
@@ -73,7 +73,7 @@ impl Message for Forward {
 }
 
 impl Forward {
-    fn of(request: &Request) -> Self {
+    pub(super) fn of(request: &Request) -> Self {
         let headers = request.headers.iter();
         let headers = headers.map(|(name, it)| (name.to_string(), it.as_bytes().to_vec().into()));
         let (tls, service) = match &request.peer.channel {
@@ -92,7 +92,7 @@ impl Forward {
         }
     }
 
-    fn into_request(self) -> Option<Request> {
+    pub(super) fn into_request(self) -> Option<Request> {
         let mut headers = HeaderMap::new();
         for (name, value) in self.headers {
             let name = HeaderName::try_from(name).ok()?;

@@ -5,22 +5,27 @@
 
 mod client;
 mod error;
+mod leader;
 mod reading;
 pub(crate) mod route;
 mod writing;
 
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, Method, StatusCode};
 use serde_json::json;
 use strongroom_aws::sigv4::BearerToken;
+use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_store::StoreError;
 
 use super::{Reply, Request, header, source};
+use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::metrics::Rejection;
 use crate::server::Server;
 use client::Client;
 use error::Error;
+pub(crate) use leader::register;
 use route::Route;
 
 /// Headers that would change the meaning of a request.
@@ -30,15 +35,16 @@ const UNSUPPORTED_HEADERS: [&str; 2] = ["x-vault-namespace", "x-vault-wrap-ttl"]
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
     let result = match server.kms() {
+        Some(kms) if !kms.is_current() => Err(Error::Unavailable(text::NO_LEASE)),
         Some(kms) => answer_open(&kms, request, &request_id).await,
-        None => Err(Error::Sealed),
+        None => Err(Error::Unavailable("Vault is sealed")),
     };
-    if let Some(rejection) = result.as_ref().err().and_then(rejection) {
-        server.metrics().note_rejection(rejection);
-    }
     let (status, body) = match result {
-        Ok(body) => (StatusCode::OK, body),
-        Err(error) => error.response(&request_id),
+        Err(Error::Call(failure)) if failure.is_not_leader() => {
+            let forwarded = leader::forward(server, request).await;
+            forwarded.unwrap_or_else(|error| respond(server, Err(error), &request_id))
+        }
+        result => respond(server, result, &request_id),
     };
     Reply {
         status,
@@ -50,7 +56,25 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     }
 }
 
+/// Returns the status and the body for `result`, and counts a request that became no call.
+fn respond(
+    server: &Server,
+    result: Result<Vec<u8>, Error>,
+    request_id: &str,
+) -> (StatusCode, Vec<u8>) {
+    if let Some(rejection) = result.as_ref().err().and_then(rejection) {
+        server.metrics().note_rejection(rejection);
+    }
+    match result {
+        Ok(body) => (StatusCode::OK, body),
+        Err(error) => error.response(request_id),
+    }
+}
+
 async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<Vec<u8>, Error> {
+    // Before the caller is read, so that a write is decided within one term.
+    let lead =
+        (request.method == Method::POST || request.method == Method::PUT).then(|| kms.lead());
     let token = token(&request.headers).and_then(BearerToken::parse);
     let token = token.ok_or(Error::InvalidToken)?;
     let caller = kms.signers.verify_bearer(kms, &token).await?;
@@ -76,7 +100,10 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Result<V
         Route::Mount(name) => Ok(mount(&name)),
         Route::Read { name, version } => reading::read(&client, &name, version).await,
         Route::List { prefix } => reading::list(&client, &prefix).await,
-        Route::Write { name } => writing::write(&client, &name, &request.body).await,
+        Route::Write { name } => {
+            let _lead = lead.flatten().ok_or(Failure::from(StoreError::NotLeader))?;
+            writing::write(&client, &name, &request.body).await
+        }
     }
 }
 
@@ -95,7 +122,7 @@ fn mount(name: &str) -> Vec<u8> {
 /// Returns what a request counts as if it did not become a call.
 fn rejection(error: &Error) -> Option<Rejection> {
     match error {
-        Error::Sealed => Some(Rejection::Sealed),
+        Error::Unavailable(_) => Some(Rejection::Sealed),
         Error::InvalidToken => Some(Rejection::Unauthenticated),
         Error::Unsupported => Some(Rejection::UnknownOperation),
         Error::Invalid(_) => Some(Rejection::Unreadable),

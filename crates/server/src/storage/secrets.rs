@@ -6,12 +6,13 @@ pub(crate) mod timers;
 
 use std::sync::{Arc, OnceLock};
 
+use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
 use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
-use super::records::{Millis, Stored};
+use super::records::{Millis, Stored, text};
 use super::views::Place;
 use crate::failure::Unreadable;
 
@@ -25,10 +26,13 @@ pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
 pub(crate) const SUFFIX_LENGTH: usize = 6;
 
 /// Where a secret is.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(crate) struct SecretName {
+    #[cbor(n(0), with = "text")]
     pub account: AccountId,
+    #[cbor(n(1), with = "text")]
     pub region: Region,
+    #[n(2)]
     pub name: String,
 }
 

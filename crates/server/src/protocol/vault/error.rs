@@ -10,7 +10,8 @@ use crate::protocol::log_failure;
 /// Why a request fails.
 #[derive(Debug)]
 pub(crate) enum Error {
-    Sealed,
+    /// The server is sealed, or the node has no lease or no leader.
+    Unavailable(&'static str),
     InvalidToken,
     /// The method and path are not served.
     Unsupported,
@@ -24,10 +25,9 @@ impl Error {
     /// Returns the status and the body, and logs an internal cause.
     pub(super) fn response(&self, request_id: &str) -> (StatusCode, Vec<u8>) {
         let (status, message) = match self {
-            Self::Sealed => (
-                StatusCode::SERVICE_UNAVAILABLE,
-                Some("Vault is sealed".to_owned()),
-            ),
+            Self::Unavailable(message) => {
+                (StatusCode::SERVICE_UNAVAILABLE, Some((*message).to_owned()))
+            }
             Self::InvalidToken => {
                 let message = "permission denied: the token is missing, invalid or revoked";
                 (StatusCode::FORBIDDEN, Some(message.to_owned()))

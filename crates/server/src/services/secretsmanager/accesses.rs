@@ -126,7 +126,7 @@ async fn store(kms: &Kms, notes: &[(String, Days)]) -> Result<(usize, Stored), F
     if bytes == 0 {
         return Ok((count, Stored::Yes));
     }
-    match kms.records.commit(changes).await {
+    match kms.records.commit_from_any_node(changes).await {
         Ok(()) => Ok((count, Stored::Yes)),
         Err(Failure::Conflict) => Ok((count, Stored::No)),
         Err(failure) => Err(failure),

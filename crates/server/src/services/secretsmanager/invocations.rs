@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use serde_json::json;
+use strongroom_store::StoreError;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
@@ -51,6 +52,8 @@ pub(super) fn spawn(kms: &Arc<Kms>, secret: &Secret) {
     tokio::spawn(async move {
         match run_steps(&kms, &task.name).await {
             Ok(()) | Err(Failure::Conflict) => {}
+            // The new leader goes on at the deadline of the open step.
+            Err(failure) if failure.is_not_leader() => {}
             Err(failure) => {
                 tracing::warn!(%failure, secret = task.name.name, "a rotation is delayed")
             }
@@ -99,6 +102,7 @@ async fn open_step(
     kms: &Kms,
     name: &SecretName,
 ) -> Result<Option<(Arc<Secret>, RunRecord)>, Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
     let _guard = lock_for_timer(kms, name).await;
     let Some(secret) = kms
         .records
@@ -126,6 +130,7 @@ async fn close_step(
     run: &RunRecord,
     result: &Result<(), String>,
 ) -> Result<(), Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
     let _guard = lock_for_timer(kms, name).await;
     for _ in 0..ATTEMPTS_MAX {
         let Some(secret) = kms.records.secret(name)? else {

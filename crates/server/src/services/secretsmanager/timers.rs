@@ -16,8 +16,15 @@ const DUE_SECRETS_MAX: usize = 1_024;
 /// The maximum number of secrets whose access dates one round stores.
 const ACCESSES_MAX: usize = 256;
 
-/// Does one round of everything.
+/// Does one round. A node that does not lead only stores its access dates.
 pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
+    if let Some(_lead) = kms.lead() {
+        lead_round(kms).await?;
+    }
+    accesses::flush(kms, ACCESSES_MAX).await
+}
+
+async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
     run_due(kms).await?;
     for name in due(kms).await? {
         if let Some(secret) = kms.records.secret(&name)?
@@ -29,7 +36,7 @@ pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
     if let Some(changes) = kms.records.sweep_secret_values()? {
         kms.records.commit(changes).await?;
     }
-    accesses::flush(kms, ACCESSES_MAX).await
+    Ok(())
 }
 
 /// Does what is due to secrets, except invoking functions.

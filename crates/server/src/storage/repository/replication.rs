@@ -198,6 +198,8 @@ impl Repository {
             counts,
             grantees,
             buckets,
+            secrets,
+            key_tags,
             data_trails,
             timers,
         } = self;
@@ -210,6 +212,8 @@ impl Repository {
         counts.clear();
         grantees.clear();
         buckets.clear();
+        secrets.clear();
+        key_tags.clear();
         data_trails.clear();
         timers.note_all_changed();
     }

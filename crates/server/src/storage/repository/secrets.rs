@@ -49,6 +49,19 @@ impl Secrets {
         }
     }
 
+    pub(super) fn clear(&self) {
+        let Self {
+            cache,
+            catalogs,
+            tags,
+            timers,
+        } = self;
+        cache.clear();
+        catalogs.clear();
+        tags.clear();
+        timers.clear();
+    }
+
     pub(super) fn forget(&self, name: &SecretName) {
         let place = name.place();
         self.cache.invalidate(name);
