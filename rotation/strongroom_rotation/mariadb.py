@@ -1,0 +1,108 @@
+"""Rotation functions for MariaDB."""
+
+import contextlib
+import hashlib
+import ssl
+from collections.abc import Iterator
+from typing import Any
+
+import pymysql
+from pymysql.constants import CLIENT
+from pymysql.cursors import Cursor
+
+from .errors import RotationError
+from .login import CONNECT_SECONDS_MAX, Engine, Login, trusted_certificates
+from .mariadb_accounts import Account, copy_account, find_account, quote, quote_account
+from .steps import AlternatingUsers, Database, LoginError, SingleUser
+
+ENGINE = Engine(names=("mariadb", "mysql"), default_port=3306, username_bytes_max=128)
+# Its message quotes the statement.
+ER_PARSE_ERROR = 1064
+# A password validation plugin, or an authentication plugin with another hash format, needs the password itself.
+ER_OPTION_PREVENTS_STATEMENT = 1290
+ER_PASSWD_LENGTH = 1372
+
+
+class TlsConnection(pymysql.Connection):
+    """Fails if the server does not offer TLS. PyMySQL 1.0 would continue without it."""
+
+    def _request_authentication(self) -> None:
+        if not self.server_capabilities & CLIENT.SSL:
+            raise LoginError('the server does not offer TLS: enable it, or set "ssl" to false')
+        super()._request_authentication()
+
+
+def single_user(event: dict[str, Any], _context: object) -> None:
+    SingleUser(MARIADB, event).run_step()
+
+
+def alternating_users(event: dict[str, Any], _context: object) -> None:
+    AlternatingUsers(MARIADB, event).run_step()
+
+
+def check_login(login: Login) -> None:
+    with session(login) as cursor:
+        cursor.execute("SELECT 1")
+
+
+def set_own_password(login: Login, password: str) -> None:
+    with session(login) as cursor:
+        execute_with_password(cursor, "SET PASSWORD =", password)
+
+
+def set_alternate(administrator: Login, original: str, clone: str, pending: Login) -> None:
+    with session(administrator) as cursor:
+        source, plugin = find_account(cursor, original)
+        target = Account(pending.username, source.host)
+        if pending.username == clone:
+            create = f"CREATE USER IF NOT EXISTS {quote_account(target)} IDENTIFIED VIA {quote(plugin)} USING"
+            execute_with_password(cursor, create, pending.password)
+            copy_account(cursor, source, target)
+        execute_with_password(cursor, f"SET PASSWORD FOR {quote_account(target)} =", pending.password)
+
+
+def execute_with_password(cursor: Cursor, statement: str, password: str) -> None:
+    """Appends only the password's hash where possible, which keeps the password out of the general query log."""
+    digest = hashlib.sha1(hashlib.sha1(password.encode()).digest()).hexdigest().upper()
+    try:
+        cursor.execute(f"{statement} '*{digest}'")
+    except pymysql.MySQLError as error:
+        if error.args[0] not in (ER_OPTION_PREVENTS_STATEMENT, ER_PASSWD_LENGTH):
+            raise
+        cursor.execute(f"{statement} PASSWORD({cursor.mogrify('%s', [password])})")
+
+
+@contextlib.contextmanager
+def session(login: Login) -> Iterator[Cursor]:
+    try:
+        connection = connect(login)
+    except pymysql.MySQLError as error:
+        raise LoginError(f"cannot log in to MariaDB: {error}") from None
+    try:
+        with connection, connection.cursor() as cursor:
+            # Fixes the syntax of statements and of SHOW GRANTS, whatever the server's defaults are.
+            cursor.execute("SET SESSION sql_mode = 'NO_AUTO_CREATE_USER', sql_quote_show_create = 1")
+            yield cursor
+    except pymysql.MySQLError as error:
+        reason = "a syntax error" if error.args[0] == ER_PARSE_ERROR else error
+        raise RotationError(f"MariaDB returned {reason}") from None
+
+
+def connect(login: Login) -> pymysql.Connection:
+    settings = {
+        "host": login.host,
+        "port": login.port,
+        "user": login.username,
+        # PyMySQL would encode a string as Latin-1.
+        "password": login.password.encode(),
+        "database": login.dbname,
+        "charset": "utf8mb4",
+        "autocommit": True,
+        "connect_timeout": CONNECT_SECONDS_MAX,
+    }
+    if login.uses_tls:
+        return TlsConnection(ssl=ssl.create_default_context(cafile=trusted_certificates()), **settings)
+    return pymysql.Connection(ssl_disabled=True, **settings)
+
+
+MARIADB = Database(ENGINE, check_login, set_own_password, set_alternate)
