@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use strongroom_aws::xml::uri_encode;
 
 use crate::operation::operation;
-use crate::request::{Api, CLOUDTRAIL, CLOUDWATCH, Call, IAM, KMS, Signer};
+use crate::request::{
+    Api, CLOUDTRAIL, CLOUDWATCH, Call, IAM, KMS, SECRETS_MANAGER, Signer, TAGGING,
+};
 use crate::set_up::{call_each, calls, exchange, make_keys};
 use crate::stream::Endpoint;
 use crate::{Outcome, fault};
@@ -45,12 +47,16 @@ const TOKEN: Next = Next {
     told: ("\"NextToken\":\"", "\""),
     asked: (",\"NextToken\":\"", "\""),
 };
+const PAGINATION_TOKEN: Next = Next {
+    told: ("\"PaginationToken\":\"", "\""),
+    asked: (",\"PaginationToken\":\"", "\""),
+};
 const FORM_MARKER: Next = Next {
     told: ("<Marker>", "</Marker>"),
     asked: ("&Marker=", ""),
 };
 
-/// All of them.
+/// The lists that [`fill`] fills.
 pub const LISTS: &[List] = &[
     list(
         "ListUsers",
@@ -90,6 +96,39 @@ pub const LISTS: &[List] = &[
         )
     },
 ];
+
+/// Lists of secrets, by a description instead of the operation. The filters select the prefix and tag value `rare`.
+pub const SECRET_LISTS: &[(&str, List)] = &[
+    ("ListSecrets", secrets(r#"{"MaxResults":100${next}}"#)),
+    (
+        "ListSecrets by last change",
+        secrets(r#"{"SortBy":"last-changed-date"${next}}"#),
+    ),
+    (
+        "ListSecrets with a name filter",
+        secrets(r#"{"Filters":[{"Key":"name","Values":["rare/"]}]${next}}"#),
+    ),
+    (
+        "ListSecrets with a tag filter",
+        secrets(r#"{"Filters":[{"Key":"tag-value","Values":["rare"]}]${next}}"#),
+    ),
+    (
+        "GetResources",
+        resources(r#"{"ResourcesPerPage":100${next}}"#),
+    ),
+    (
+        "GetResources with a tag filter",
+        resources(r#"{"TagFilters":[{"Key":"group","Values":["rare"]}]${next}}"#),
+    ),
+];
+
+const fn secrets(body: &'static str) -> List {
+    list("ListSecrets", SECRETS_MANAGER, body, TOKEN)
+}
+
+const fn resources(body: &'static str) -> List {
+    list("GetResources", TAGGING, body, PAGINATION_TOKEN)
+}
 
 const fn list(name: &'static str, api: Api, body: &'static str, next: Next) -> List {
     List {
@@ -149,7 +188,8 @@ impl Next {
         let (_, rest) = page.split_once(before)?;
         let (token, _) = rest.split_once(after)?;
         let (before, after) = self.asked;
-        Some(format!("{before}{}{after}", uri_encode(token)))
+        // The tagging API marks its last page with an empty token.
+        (!token.is_empty()).then(|| format!("{before}{}{after}", uri_encode(token)))
     }
 }
 

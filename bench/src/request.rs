@@ -64,6 +64,19 @@ pub const CLOUDWATCH: Api = Api {
     target_prefix: Some(cloudwatch::TARGET_PREFIX),
 };
 
+/// Secrets Manager.
+pub const SECRETS_MANAGER: Api = Api {
+    service: "secretsmanager",
+    content_type: kms::CONTENT_TYPE,
+    target_prefix: Some("secretsmanager"),
+};
+/// The Resource Groups Tagging API.
+pub const TAGGING: Api = Api {
+    service: "tagging",
+    content_type: kms::CONTENT_TYPE,
+    target_prefix: Some("ResourceGroupsTaggingAPI_20170126"),
+};
+
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
@@ -71,7 +84,7 @@ pub enum Call {
     Kms(String, String),
     /// An operation of this API with its body, signed.
     Aws(Api, String, String),
-    /// An unsigned POST: path, additional headers as `NAME: VALUE`, and body.
+    /// An unsigned POST, or GET if the body is empty: path, additional headers as `NAME: VALUE`, and body.
     Raw(String, Vec<String>, String),
     /// A request for an object: method, path and body, signed.
     Object(Method, String, String),
@@ -166,9 +179,10 @@ fn write_headers(headers: &HeaderMap, bytes: &mut Vec<u8>) {
 
 fn raw(host: &str, path: &str, headers: &[String], body: &str) -> Vec<u8> {
     let length = body.len();
+    let method = if body.is_empty() { "GET" } else { "POST" };
     let headers: String = headers.iter().flat_map(|line| [line, "\r\n"]).collect();
     format!(
-        "POST {path} HTTP/1.1\r\nhost: {host}\r\n{headers}content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
+        "{method} {path} HTTP/1.1\r\nhost: {host}\r\n{headers}content-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}"
     )
     .into_bytes()
 }

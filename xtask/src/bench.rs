@@ -15,6 +15,7 @@ mod peers;
 mod pkcs11;
 mod profiled;
 mod s3;
+mod secrets;
 mod signing;
 mod soak;
 mod start;
@@ -77,6 +78,7 @@ const ROWS: &[Row] = &[
     Row::always("peers", peers::measure),
     Row::always("openbao", openbao::measure),
     Row::always("s3", s3::measure),
+    Row::always("secrets", secrets::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::asked("nodes", nodes::measure),

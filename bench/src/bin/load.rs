@@ -16,10 +16,10 @@ use clap::Parser;
 use http::Method;
 use strongroom_bench::drive::{Group, Window, drive};
 use strongroom_bench::lists;
-use strongroom_bench::operation::{Operation, operation};
+use strongroom_bench::operation::{Operation, Places, fill, operation};
 use strongroom_bench::process::{Used, used, used_by_itself};
 use strongroom_bench::report::{Costs, Figures, Report};
-use strongroom_bench::request::{Call, Prepared, Signer};
+use strongroom_bench::request::{Call, Prepared, SECRETS_MANAGER, Signer};
 use strongroom_bench::set_up::{await_answer, call_each, calls, make_keys};
 use strongroom_bench::stream::Endpoint;
 use strongroom_bench::tally::Tally;
@@ -48,8 +48,14 @@ struct Arguments {
     /// A member, or another text, that good replies hold
     #[arg(long)]
     expect: Option<String>,
-    /// Instead of a KMS: the path that the body is posted to, not signed
-    #[arg(long, requires = "body")]
+    /// Instead of KMS: the service of the operation
+    #[arg(long, requires = "body", value_parser = ["secretsmanager"], conflicts_with_all = ["create", "path", "object"])]
+    service: Option<String>,
+    /// Instead of a load: a list of secrets that is read to its end, again and again
+    #[arg(long, conflicts_with = "body")]
+    walk: Option<String>,
+    /// Instead of a KMS: the path that the body is posted to, or that is read if there is none; not signed
+    #[arg(long, requires = "expect")]
     path: Option<String>,
     /// A header to send with --path, as NAME: VALUE. Can be repeated
     #[arg(long, requires = "path")]
@@ -135,6 +141,9 @@ fn run(arguments: &Arguments) -> Outcome<bool> {
         secret_access_key: arguments.secret_key.clone(),
         region: arguments.region.clone(),
     };
+    if let Some(name) = &arguments.walk {
+        return walk(&endpoint, &signer, name, arguments.seconds);
+    }
     let loads = loads(arguments, &endpoint, &signer)?;
     if arguments.only_keys {
         return Ok(true);
@@ -210,9 +219,18 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
         rate: arguments.rate,
     };
     let expect = arguments.expect.as_deref().unwrap_or_default();
-    if let (Some(path), Some(body)) = (&arguments.path, &body) {
-        let call = Call::Raw(path.clone(), arguments.header.clone(), body.clone());
+    if let Some(path) = &arguments.path {
+        let body = body.unwrap_or_default();
+        let call = Call::Raw(path.clone(), arguments.header.clone(), body);
         return Ok(load(vec![call], expect));
+    }
+    if let (Some(_), Some(body)) = (&arguments.service, &body) {
+        let calls = (0..arguments.calls.unwrap_or(arguments.prepared)).map(|number| {
+            let (key, first) = ("", "");
+            let body = fill(body, Places { key, number, first });
+            Call::Aws(SECRETS_MANAGER, arguments.operation.clone(), body)
+        });
+        return Ok(load(calls.collect(), expect));
     }
     if let Some(path) = &arguments.object {
         let method = body.as_ref().map_or(Method::GET, |_| Method::PUT);
@@ -242,6 +260,21 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
     let count = arguments.calls.unwrap_or(arguments.prepared);
     let calls = calls(endpoint, signer, &operation, &keys, count)?;
     Ok(load(calls, operation.member))
+}
+
+/// Prints the mean time of reading all pages of a list. The first pass fills caches and is not counted.
+fn walk(endpoint: &Endpoint, signer: &Signer, name: &str, seconds: f64) -> Outcome<bool> {
+    let found = lists::SECRET_LISTS.iter().find(|(known, _)| *known == name);
+    let (_, list) = found.ok_or_else(|| format!("{name}: no such list"))?;
+    list.walk(endpoint, signer, "")?;
+    let (mut count, mut total) = (0_u32, Duration::ZERO);
+    while count == 0 || total.as_secs_f64() < seconds {
+        total += list.walk(endpoint, signer, "")?;
+        count += 1;
+    }
+    let micros = (total / count).as_micros();
+    println!("{{\"errors_total\":0,\"good\":{count},\"walk_us\":{micros}}}");
+    Ok(true)
 }
 
 fn tell_answer(endpoint: &Endpoint, signer: &Signer, call: &Call) -> Outcome<bool> {

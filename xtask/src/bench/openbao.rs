@@ -1,4 +1,5 @@
-//! Compares Encrypt with the transit engine of OpenBao, for the same plaintext and context.
+//! Compares Encrypt with the transit engine of OpenBao, for the same plaintext and context. Also provides its KV engine
+//! to the `secrets` row.
 
 use std::fs;
 use std::path::Path;
@@ -18,6 +19,8 @@ const CONNECTIONS: [u64; 2] = [16, 64];
 const GOAL: Goal = Goal::AtLeast(10.0);
 /// The root token of the development server, which listens on loopback and keeps no data.
 const TOKEN: &str = "bench";
+/// A development server mounts KV version 2 at `secret/`.
+const KV_PATH: &str = "/v1/secret/data/load";
 /// The load generator's Encrypt in OpenBao's format: 64 bytes, and its context as associated data.
 const BODY: &str = concat!(
     r#"{"plaintext":"YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFh"#,
@@ -55,11 +58,30 @@ pub(super) fn compare(lab: &mut Lab, ours: &Rc<Subject>) -> Outcome<Vec<Finding>
     Ok(findings)
 }
 
+/// Starts a server that stores `data`, a JSON object, and returns it with the load that reads it.
+pub(super) fn start_kv(
+    lab: &Lab,
+    has_audit: bool,
+    data: &str,
+    load: Load,
+) -> Outcome<(Subject, Load)> {
+    let name = if has_audit { "kv-audited" } else { "kv" };
+    let subject = start(lab, name, has_audit)?;
+    let write = format!(r#"{{"data":{data}}}"#);
+    posting(load.clone(), KV_PATH, &write, "version")
+        .with("--calls", 1)
+        .prepare(&lab.program("strongroom-load"), &subject)?;
+    Ok((subject, getting(load, KV_PATH, data)))
+}
+
 /// Makes `load` post `body` to `path` with the root token, and expect `member` in each response.
 fn posting(load: Load, path: &str, body: &str, member: &str) -> Load {
+    getting(load, path, member).with("--body", body)
+}
+
+fn getting(load: Load, path: &str, member: &str) -> Load {
     load.with("--path", path)
         .with("--header", format!("x-vault-token: {TOKEN}"))
-        .with("--body", body)
         .with("--expect", member)
 }
 
