@@ -1,4 +1,4 @@
-"""Ansible's own modules for IAM and KMS: playbooks make, change and delete, and change nothing when they run again."""
+"""Ansible's own modules for IAM, KMS and secrets: playbooks make, change and delete, then change nothing more."""
 
 import json
 import os
@@ -59,3 +59,9 @@ def test_a_playbook_changes_only_what_differs(environment: dict[str, str]) -> No
     assert changes(environment, "present.yml", **CHANGED) == 0
     assert changes(environment, "absent.yml") > 0
     assert changes(environment, "absent.yml") == 0
+
+
+@pytest.mark.timeout(6 * SECONDS_MAX)
+def test_the_secret_module_changes_only_what_differs(environment: dict[str, str]) -> None:
+    for purpose, state in [("first", "present"), ("second", "present"), ("second", "absent"), ("third", "present")]:
+        assert [changes(environment, "secret.yml", purpose=purpose, state=state) for _ in range(2)] == [1, 0]

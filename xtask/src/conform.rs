@@ -29,6 +29,7 @@ const SUITES: &[(&str, Client)] = &[
     ("boto3", Client::Python("python")),
     ("recipes", Client::Recipes),
     ("nodes", Client::Python("nodes")),
+    ("secrets", Client::Python("secrets")),
     ("s3", Client::Python("s3")),
     ("hsm", Client::Python("hsm")),
     ("cli", Client::Python("cli")),
@@ -231,6 +232,10 @@ fn command(client: Client) -> Outcome<Command> {
             // Only a test build has a clock that tests can move.
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
+        }
+        Client::Python("secrets") => {
+            tools::install_databases()?;
+            pytest("secrets")
         }
         Client::Python(folder) => pytest(folder),
         Client::Recipes => {

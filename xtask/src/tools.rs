@@ -62,6 +62,35 @@ const FOR_TESTS: &[Tool] = &[
     ETCDCTL,
     HAPROXY,
 ];
+/// The database servers whose passwords and keys the `secrets` suite manages, and the modules of the rotation runner.
+const DATABASES: &[Tool] = &[
+    tool(
+        &["sh", "-c", "ls /usr/lib/postgresql/*/bin/postgres"],
+        "postgresql",
+        "PostgreSQL",
+    ),
+    tool(
+        &["sh", "-c", "command -v mariadb-install-db"],
+        "mariadb-server",
+        "MariaDB",
+    ),
+    tool(
+        &["ls", "/usr/lib/mysql/plugin/hashicorp_key_management.so"],
+        "mariadb-plugin-hashicorp-key-management",
+        "MariaDB's HashiCorp key management plugin",
+    ),
+    tool(
+        &["/usr/bin/python3", "-I", "-c", "import psycopg2"],
+        "python3-psycopg2",
+        "psycopg2 for the system's Python",
+    ),
+    tool(
+        &["/usr/bin/python3", "-I", "-c", "import pymysql"],
+        "python3-pymysql",
+        "PyMySQL for the system's Python",
+    ),
+    BOTO3,
+];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
     tool(&["c++", "--version"], "g++", "a C++ compiler"),
@@ -75,6 +104,11 @@ const PYTHON: Tool = tool(
     &["python3", "-c", "import venv, ensurepip"],
     "python3-venv",
     "Python 3 with venv",
+);
+const BOTO3: Tool = tool(
+    &["/usr/bin/python3", "-I", "-c", "import boto3"],
+    "python3-boto3",
+    "boto3 for the system's Python",
 );
 const OPENSC: Tool = tool(
     &["opensc-tool", "--info"],
@@ -103,7 +137,13 @@ const VALGRIND: Tool = tool(
 
 /// Makes sure of what `cargo xtask test` needs.
 pub(crate) fn install_for_tests() -> Outcome<()> {
-    install(FOR_TESTS)
+    install(FOR_TESTS)?;
+    install_databases()
+}
+
+/// Installs what the `secrets` suite runs.
+pub(crate) fn install_databases() -> Outcome<()> {
+    install(DATABASES)
 }
 
 /// Makes sure of what `cargo xtask prove` needs besides.
@@ -133,7 +173,7 @@ pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
 
 /// Makes sure of what the check of the Debian package needs.
 pub(crate) fn install_for_package() -> Outcome<()> {
-    install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD, CRYPTSETUP])
+    install(&[PYTHON, OPENSC, OPENSSL, SYSTEMD, CRYPTSETUP, BOTO3])
 }
 
 /// Installs what the tests and the benchmark of several nodes need.

@@ -1,0 +1,310 @@
+"""The shipped runner and functions rotate the passwords of real PostgreSQL and MariaDB servers."""
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import re
+import string
+import threading
+from collections.abc import Iterator
+
+import pytest
+from databases import ADMINISTRATOR_PASSWORD, Database, Secret
+from deployment import eventually
+from rotation_runner import ACTIONS, STEPS, Event, Response, Runner, Webhook, webhook
+from secret_clients import allow, await_rotation, labels, token, value
+from secret_server import SecretServer
+
+SINGLE, ALTERNATING = METHODS = ["single-user", "alternating-users"]
+# After a crash, the server waits this long before it repeats a step.
+TIMEOUT_SECONDS = 8
+FIRST_PASSWORD = "the-first-password"
+ORDERS = "SELECT id FROM orders"
+
+
+@dataclasses.dataclass
+class Site:
+    """A server whose invocations pass through `relay` to the runner."""
+
+    server: SecretServer
+    relay: Webhook
+    runner: Runner
+
+    def store(self, secret: Secret) -> str:
+        arn = str(self.server.secrets.create_secret(Name=token(), SecretString=json.dumps(secret))["ARN"])
+        self.relay.behaviours[arn] = self.runner.invoke
+        return arn
+
+    def enroll(self, database: Database, username: str | None = None, **fields: object) -> str:
+        """Creates a database user and its secret."""
+        secret = database.create_user(username or token(), FIRST_PASSWORD)
+        return self.store({**secret, "masterarn": self.store(database.administrator()), **fields})
+
+    def read(self, arn: str, stage: str = "AWSCURRENT") -> Secret:
+        return dict(json.loads(value(self.server.secrets, arn, VersionStage=stage)))
+
+    def begin(self, database: Database, method: str, arn: str) -> str:
+        function = self.server.function_arn(f"{database.name}-{method}")
+        rules = {"AutomaticallyAfterDays": 30}
+        started = self.server.secrets.rotate_secret(SecretId=arn, RotationLambdaARN=function, RotationRules=rules)
+        return str(started["VersionId"])
+
+    def rotate(self, database: Database, method: str, arn: str) -> Secret:
+        await_rotation(self.server.secrets, arn, self.begin(database, method, arn))
+        return self.read(arn)
+
+    def failure(self, database: Database, method: str, arn: str) -> str:
+        """Starts a rotation that must fail without moving AWSCURRENT, and returns the function's message."""
+        failures = []
+
+        def run(name: str, event: Event) -> Response:
+            response = self.runner.invoke(name, event)
+            if response.function_error:
+                failures.append(json.loads(response.body)["errorMessage"])
+            return response
+
+        before = labels(self.server.secrets, arn)["AWSCURRENT"]
+        self.relay.behaviours[arn] = run
+        self.begin(database, method, arn)
+        eventually(lambda: failures or labels(self.server.secrets, arn)["AWSCURRENT"] != before)
+        self.server.secrets.cancel_rotate_secret(SecretId=arn)
+        assert labels(self.server.secrets, arn)["AWSCURRENT"] == before
+        return str(failures[0])
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory, postgresql: Database, mariadb: Database) -> Iterator[Site]:
+    folder = tmp_path_factory.mktemp("s")
+    server, runner = SecretServer(folder), Runner(folder)
+    (folder / "ca.pem").write_text(postgresql.certificate.read_text() + mariadb.certificate.read_text())
+    # Every new password consists of characters that have a meaning in SQL.
+    excluded = set(string.printable) - set("'\"`\\%;-$aA1")
+    runner.environment |= {"SSL_CERT_FILE": "ca.pem", "EXCLUDE_CHARACTERS": "".join(excluded)}
+    with webhook() as relay:
+        for database in [postgresql, mariadb]:
+            for method in METHODS:
+                server.add_function(f"{database.name}-{method}", relay.url, TIMEOUT_SECONDS)
+        server.open()
+        runner.use(server.endpoint, server.create_user(allow(*(f"secretsmanager:{action}" for action in ACTIONS))))
+        with runner:
+            yield Site(server, relay, runner)
+        server.stop()
+
+
+@contextlib.contextmanager
+def connecting(site: Site, database: Database, arn: str, stages: list[str]) -> Iterator[set[str]]:
+    """Connects continually with one of the versions in `stages`, and collects the passwords that worked."""
+    ended, used = threading.Event(), set()
+
+    def connect() -> None:
+        for stage in stages:
+            with contextlib.suppress(database.error, site.server.secrets.exceptions.ResourceNotFoundException):
+                secret = site.read(arn, stage)
+                assert database.query(secret, ORDERS) == [(1,)]
+                used.add(secret["password"])
+                return
+        raise AssertionError(f"no login with {stages}")
+
+    def run() -> None:
+        while not ended.wait(0.02):
+            connect()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        client = pool.submit(run)
+        try:
+            eventually(lambda: used)
+            yield used
+        finally:
+            ended.set()
+            client.result()
+
+
+def test_a_single_user_rotates_while_clients_connect(site: Site, database: Database) -> None:
+    arn = site.enroll(database, note="kept")
+    first = site.read(arn)
+    # The label may move between a client's first two attempts.
+    stages = ["AWSCURRENT", "AWSPENDING", "AWSCURRENT"]
+    with contextlib.closing(database.connect(first)) as session, connecting(site, database, arn, stages) as used:
+        second = site.rotate(database, SINGLE, arn)
+        eventually(lambda: second["password"] in used)
+        session.cursor().execute(ORDERS)
+    assert second == {**first, "password": second["password"]}
+    assert not database.accepts(first)
+
+
+def test_alternating_users_rotate_without_a_failed_login(site: Site, database: Database) -> None:
+    arn = site.enroll(database)
+    secrets = [site.read(arn)]
+    with connecting(site, database, arn, ["AWSCURRENT"]) as used:
+        for _ in range(3):
+            secrets.append(site.rotate(database, ALTERNATING, arn))
+            eventually(lambda: secrets[-1]["password"] in used)
+    original = secrets[0]["username"]
+    assert [secret["username"] for secret in secrets] == [original, f"{original}_clone"] * 2
+    assert [database.accepts(secret) for secret in secrets] == [False, False, True, True]
+
+
+@pytest.mark.parametrize("victim", ["server", "runner"])
+@pytest.mark.parametrize("step", STEPS)
+def test_a_kill_at_each_step_leaves_a_usable_secret(
+    site: Site, postgresql: Database, mariadb: Database, step: str, victim: str
+) -> None:
+    """The step takes effect, but its response is lost in the kill."""
+    cases = {site.enroll(database): (database, method) for database in [postgresql, mariadb] for method in METHODS}
+    reached, killed = set(), threading.Event()
+
+    def run(name: str, event: Event) -> Response | None:
+        response = site.runner.invoke(name, event)
+        if event["Step"] != step or killed.is_set():
+            return response
+        reached.add(event["SecretId"])
+        killed.wait()
+        return None
+
+    site.relay.behaviours |= dict.fromkeys(cases, run)
+    first = {arn: site.read(arn) for arn in cases}
+    versions = {arn: site.begin(*case, arn) for arn, case in cases.items()}
+    eventually(lambda: len(reached) == len(cases))
+    (site.server if victim == "server" else site.runner).kill()
+    (site.server.open if victim == "server" else site.runner.start)()
+    try:
+        for arn, (database, method) in cases.items():
+            is_changing = method == SINGLE and step in ("setSecret", "testSecret")
+            assert database.query(site.read(arn, "AWSPENDING" if is_changing else "AWSCURRENT"), ORDERS) == [(1,)]
+    finally:
+        killed.set()
+    for arn, (database, method) in cases.items():
+        await_rotation(site.server.secrets, arn, versions[arn])
+        assert database.query(site.read(arn), ORDERS) == [(1,)]
+        assert site.read(arn, "AWSPREVIOUS") == first[arn]
+        assert database.accepts(first[arn]) == (method == ALTERNATING)
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_names_and_passwords_stay_data_and_out_of_logs(site: Site, database: Database, method: str) -> None:
+    arn = site.enroll(database, f"é'\"`\\%s TO `x`@`%`;--{method}", ssl=True)
+    rotated = site.rotate(database, method, arn)
+    assert database.query(rotated, ORDERS) == [(1,)]
+    logs = site.runner.log() + site.server.log()
+    assert "setSecret" in logs
+    assert "PASSWORD" in database.log()
+    # Quoting would alter the password, so compare what no quoting changes.
+    letters = str.maketrans("", "", "'\\\"")
+    assert rotated["password"].translate(letters) not in (logs + database.log()).translate(letters)
+    assert FIRST_PASSWORD not in logs
+    assert ADMINISTRATOR_PASSWORD not in logs
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_a_wrong_password_changes_no_user(site: Site, database: Database, method: str) -> None:
+    arn = site.enroll(database, password="not-the-password")
+    assert "cannot log in" in site.failure(database, method, arn)
+    assert database.accepts({**site.read(arn), "password": FIRST_PASSWORD})
+    assert not database.accepts(site.read(arn, "AWSPENDING"))
+    assert "not-the-password" not in site.runner.log()
+
+
+def test_the_certificate_is_verified(site: Site, database: Database) -> None:
+    assert "certificate" in site.failure(database, SINGLE, site.enroll(database, host="localhost", ssl=True))
+
+
+def test_tls_has_no_fallback(site: Site, database: Database) -> None:
+    arn = site.enroll(database, ssl=True)
+    with database.restarted("--ssl=0"):
+        assert re.search("does not (support SSL|offer TLS)", site.failure(database, SINGLE, arn))
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"engine": "oracle"}, '"engine" must be'),
+        ({"host": "127.0.0.1,127.0.0.1"}, '"host" must be'),
+        ({"port": True}, '"port" must be'),
+        ({"ssl": "perhaps"}, '"ssl" must be'),
+        ({"password": ""}, '"password" must be'),
+        ({"username": "u" * 60}, "at most 63 bytes"),
+        ({"masterarn": None}, '"masterarn" must be'),
+    ],
+    ids=str,
+)
+def test_an_invalid_secret_is_explained(site: Site, postgresql: Database, fields: Secret, message: str) -> None:
+    secret = postgresql.create_user(token(), FIRST_PASSWORD)
+    assert message in site.failure(postgresql, ALTERNATING, site.store({**secret, **fields}))
+
+
+def test_the_administrator_is_used_only_on_its_own_server(site: Site, postgresql: Database, mariadb: Database) -> None:
+    arn = site.enroll(postgresql, masterarn=site.store({**postgresql.administrator(), "port": mariadb.port}))
+    assert "must have the same host and port" in site.failure(postgresql, ALTERNATING, arn)
+
+
+def test_a_pending_version_cannot_name_another_user(site: Site, database: Database) -> None:
+    arn, other = site.enroll(database), database.create_user(token(), "untouched")
+    forged = json.dumps({**other, "password": "forged"})
+
+    def run(name: str, event: Event) -> Response:
+        version = {"ClientRequestToken": event["ClientRequestToken"], "VersionStages": ["AWSPENDING"]}
+        site.server.secrets.put_secret_value(SecretId=arn, SecretString=forged, **version)
+        responses.append(site.runner.invoke(name, event))
+        return responses[-1]
+
+    responses: list[Response] = []
+    site.relay.behaviours[arn] = run
+    site.begin(database, ALTERNATING, arn)
+    eventually(lambda: len(responses) > 1)
+    site.server.secrets.cancel_rotate_secret(SecretId=arn)
+    assert b"names another server or user" in responses[1].body
+    assert database.accepts(other)
+
+
+def test_postgresql_needs_no_superuser_and_the_original_owns_new_tables(site: Site, postgresql: Database) -> None:
+    administrator = postgresql.create_user("creator", "creator")
+    arn = site.enroll(postgresql, "owner", masterarn=site.store(administrator))
+    postgresql.administer("GRANT CREATE ON SCHEMA public TO owner", "ALTER ROLE creator CREATEROLE")
+    postgresql.administer("GRANT owner TO creator WITH ADMIN OPTION")
+    clone = site.rotate(postgresql, ALTERNATING, arn)
+    owner = "SELECT tableowner FROM pg_tables WHERE tablename = 'notes'"
+    assert postgresql.query(clone, "CREATE TABLE notes ()", owner) == [("owner",)]
+    assert postgresql.accepts(site.rotate(postgresql, SINGLE, arn))
+
+
+def test_postgresql_does_not_adopt_an_unrelated_role(site: Site, postgresql: Database) -> None:
+    unrelated = postgresql.create_user("taken_clone", "untouched")
+    assert "is not a member" in site.failure(postgresql, ALTERNATING, site.enroll(postgresql, "taken"))
+    assert postgresql.accepts(unrelated)
+
+
+def test_the_mariadb_clone_follows_grants_and_revocations(site: Site, mariadb: Database) -> None:
+    def grants(user: str) -> set[str]:
+        """The user's grants, without its name and password hash."""
+        return {re.sub(rf"`{user}`@|'\*\w+'", "", line) for (line,) in mariadb.administer(f"SHOW GRANTS FOR {user}")}
+
+    arn = site.enroll(mariadb, "shop", masterarn=site.store(mariadb.create_user("creator", "creator")))
+    mariadb.administer(
+        "CREATE ROLE reader",
+        "GRANT CREATE USER ON *.* TO creator WITH GRANT OPTION",
+        "GRANT SELECT, UPDATE ON mysql.* TO creator",
+        "GRANT ALL ON shop.* TO creator",
+        "GRANT reader TO creator WITH ADMIN OPTION",
+        "GRANT reader TO shop",
+        "SET DEFAULT ROLE reader FOR shop",
+        "GRANT UPDATE (id) ON orders TO shop WITH GRANT OPTION",
+        "ALTER USER shop WITH MAX_USER_CONNECTIONS 9",
+    )
+    site.rotate(mariadb, ALTERNATING, arn)
+    assert grants("shop_clone") == grants("shop")
+    mariadb.administer(
+        "REVOKE reader FROM shop", "REVOKE UPDATE (id) ON orders FROM shop", "GRANT DELETE ON shop.* TO shop"
+    )
+    mariadb.administer("SET DEFAULT ROLE NONE FOR shop")
+    for _ in range(2):
+        site.rotate(mariadb, ALTERNATING, arn)
+    assert grants("shop_clone") == grants("shop")
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_mariadb_with_password_validation(site: Site, mariadb: Database, method: str) -> None:
+    arn = site.enroll(mariadb)
+    rules = [f"--simple-password-check-{rule}=0" for rule in ["digits", "letters-same-case", "other-characters"]]
+    with mariadb.restarted("--plugin-load-add=simple_password_check", *rules):
+        assert mariadb.query(site.rotate(mariadb, method, arn), ORDERS) == [(1,)]

@@ -1,0 +1,162 @@
+"""Rotation schedules and other timed events, on a development server whose clock the tests advance."""
+
+import datetime
+import json
+import pathlib
+import urllib.request
+from collections.abc import Iterator
+
+import dev_server
+import pytest
+import secret_clients
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+from clients import refused
+from deployment import eventually
+from rotation_runner import STEPS, Webhook, replacing_value, webhook
+from secret_clients import await_rotation, labels, token, value
+
+ACCOUNT = "111122223333"
+FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
+# A Tuesday.
+START = "2030-09-24T10:30:00Z"
+
+
+class Server:
+    def __init__(self, endpoint: str, function: Webhook) -> None:
+        self.endpoint = endpoint
+        self.function = function
+        self.secrets = secret_clients.client(ACCOUNT, endpoint=endpoint)
+
+    def create_secret(self) -> str:
+        arn = str(self.secrets.create_secret(Name=token(), SecretString="first")["ARN"])
+        self.function.behaviours[arn] = replacing_value(self.secrets)
+        return arn
+
+    def rotate(self, arn: str, **rules: object) -> None:
+        started = self.secrets.rotate_secret(SecretId=arn, RotationLambdaARN=FUNCTION, RotationRules=rules)
+        await_rotation(self.secrets, arn, started["VersionId"])
+
+    def date(self, arn: str, member: str) -> str:
+        return f"{self.secrets.describe_secret(SecretId=arn)[member].astimezone(datetime.UTC):%Y-%m-%d %H:%M:%S}"
+
+    def advance(self, duration: str) -> None:
+        url, body = f"{self.endpoint}/_strongroom/clock", json.dumps({"advance": duration}).encode()
+        request = AWSRequest("POST", url, data=body)
+        SigV4Auth(Credentials("test", "test"), "kms", "us-east-1").add_auth(request)
+        urllib.request.urlopen(urllib.request.Request(url, body, dict(request.headers))).close()
+
+
+def run_server(folder: pathlib.Path) -> Iterator[Server]:
+    with (
+        webhook() as function,
+        dev_server.running(folder, "--now", START, "--rotation", f"{FUNCTION}={function.url}") as endpoint,
+    ):
+        yield Server(endpoint, function)
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    """A server whose clock stays near `START`."""
+    yield from run_server(tmp_path_factory.mktemp("s"))
+
+
+@pytest.fixture
+def own_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    yield from run_server(tmp_path_factory.mktemp("s"))
+
+
+@pytest.mark.parametrize(
+    ("rules", "window_end"),
+    [
+        ({"AutomaticallyAfterDays": 30}, "2030-10-24 23:59:59"),
+        ({"ScheduleExpression": "rate(10 days)"}, "2030-10-04 23:59:59"),
+        ({"ScheduleExpression": "rate(1 day)", "Duration": "3h"}, "2030-09-25 02:59:59"),
+        ({"ScheduleExpression": "cron(0 8 ? * SAT *)"}, "2030-09-28 23:59:59"),
+        ({"ScheduleExpression": "cron(0 16 1,15 * ? *)", "Duration": "2h"}, "2030-10-01 17:59:59"),
+        ({"ScheduleExpression": "cron(0 1 ? 1/3 SUN#1 *)"}, "2030-10-06 23:59:59"),
+        ({"ScheduleExpression": "cron(0 17 L * ? *)"}, "2030-09-30 23:59:59"),
+        ({"ScheduleExpression": "cron(0 2/8 * * ? *)"}, "2030-09-24 18:59:59"),
+    ],
+    ids=str,
+)
+def test_the_next_rotation_date_is_the_end_of_the_window(
+    server: Server, rules: dict[str, object], window_end: str
+) -> None:
+    arn = server.create_secret()
+    server.rotate(arn, **rules)
+    assert server.date(arn, "NextRotationDate") == window_end
+    assert server.secrets.describe_secret(SecretId=arn)["RotationRules"].items() >= rules.items()
+
+
+@pytest.mark.parametrize(
+    "rules",
+    [
+        {"AutomaticallyAfterDays": 0},
+        {"AutomaticallyAfterDays": 1001},
+        {"AutomaticallyAfterDays": 1, "ScheduleExpression": "rate(1 day)"},
+        {"ScheduleExpression": "rate(3 hours)"},
+        {"ScheduleExpression": "rate(0 days)"},
+        {"ScheduleExpression": "rate(600 minutes)"},
+        {"ScheduleExpression": "rate(99999999999999999999 days)"},
+        {"ScheduleExpression": "weekly"},
+        {"ScheduleExpression": "cron(0 8 * * ?)"},
+        {"ScheduleExpression": "cron(30 8 * * ? *)"},
+        {"ScheduleExpression": "cron(0 24 * * ? *)"},
+        {"ScheduleExpression": "cron(0 * * * ? *)"},
+        {"ScheduleExpression": "cron(0 0/0 * * ? *)"},
+        {"ScheduleExpression": "cron(0 8 1 * MON *)"},
+        {"ScheduleExpression": "cron(0 8 30 2 ? *)"},
+        {"ScheduleExpression": "cron(0 22 * * ? *)", "Duration": "3h"},
+        {"ScheduleExpression": "rate(4 hours)", "Duration": "5h"},
+        {"ScheduleExpression": "rate(1 day)", "Duration": "0h"},
+    ],
+    ids=str,
+)
+def test_an_invalid_schedule_changes_nothing(server: Server, rules: dict[str, object]) -> None:
+    arn = server.create_secret()
+    before = labels(server.secrets, arn)
+    with pytest.raises(server.secrets.exceptions.ClientError, match=r"\((InvalidParameter|Validation)Exception\)"):
+        server.secrets.rotate_secret(SecretId=arn, RotationLambdaARN=FUNCTION, RotationRules=rules)
+    assert "RotationEnabled" not in server.secrets.describe_secret(SecretId=arn)
+    assert labels(server.secrets, arn) == before
+
+
+def test_a_schedule_rotates_until_it_is_cancelled_or_the_secret_deleted(own_server: Server) -> None:
+    secrets = own_server.secrets
+    scheduled, cancelled, deleted = arns = [own_server.create_secret() for _ in range(3)]
+    for arn in arns:
+        own_server.rotate(arn, ScheduleExpression="rate(10 days)")
+    secrets.cancel_rotate_secret(SecretId=cancelled)
+    secrets.delete_secret(SecretId=deleted)
+    first = value(secrets, scheduled)
+    own_server.advance("9d")
+    assert labels(secrets, scheduled).keys() == {"AWSCURRENT", "AWSPREVIOUS"}
+    own_server.advance("1d")
+    eventually(lambda: own_server.date(scheduled, "NextRotationDate") == "2030-10-14 23:59:59")
+    eventually(lambda: value(secrets, scheduled, VersionStage="AWSPREVIOUS") == first)
+    assert [own_server.function.steps(arn) for arn in arns] == [STEPS * 2, STEPS, STEPS]
+    assert secrets.describe_secret(SecretId=cancelled)["RotationEnabled"] is False
+
+
+def test_a_secret_disappears_after_its_recovery_window(own_server: Server) -> None:
+    arn = own_server.create_secret()
+    own_server.secrets.delete_secret(SecretId=arn, RecoveryWindowInDays=7)
+    own_server.advance("6d")
+    assert own_server.secrets.describe_secret(SecretId=arn)["DeletedDate"]
+    own_server.advance("2d")
+    refused(own_server.secrets.restore_secret, "ResourceNotFoundException", SecretId=arn)
+
+
+def test_old_versions_without_labels_are_deleted(own_server: Server) -> None:
+    secrets, arn = own_server.secrets, own_server.create_secret()
+    oldest = labels(secrets, arn)["AWSCURRENT"]
+    kept = secrets.put_secret_value(SecretId=arn, SecretString="kept", VersionStages=["kept"])["VersionId"]
+    for number in range(105):
+        secrets.put_secret_value(SecretId=arn, SecretString=str(number))
+    assert value(secrets, arn, VersionId=oldest) == "first"
+    own_server.advance("2d")
+    secrets.put_secret_value(SecretId=arn, SecretString="last")
+    refused(secrets.get_secret_value, "ResourceNotFoundException", SecretId=arn, VersionId=oldest)
+    assert value(secrets, arn, VersionId=kept) == "kept"
