@@ -268,10 +268,12 @@ def test_postgresql_needs_no_superuser_and_the_original_owns_new_tables(site: Si
     assert postgresql.accepts(site.rotate(postgresql, SINGLE, arn))
 
 
-def test_postgresql_does_not_adopt_an_unrelated_role(site: Site, postgresql: Database) -> None:
-    unrelated = postgresql.create_user("taken_clone", "untouched")
-    assert "is not a member" in site.failure(postgresql, ALTERNATING, site.enroll(postgresql, "taken"))
-    assert postgresql.accepts(unrelated)
+@pytest.mark.parametrize(("own", "other"), [("", "_clone"), ("_clone", "")])
+def test_a_similar_name_gives_no_access_to_another_user(site: Site, database: Database, own: str, other: str) -> None:
+    name = token()
+    unrelated = database.create_user(name + other, "untouched")
+    assert "has the clone's name" in site.failure(database, ALTERNATING, site.enroll(database, name + own))
+    assert database.accepts(unrelated)
 
 
 def test_the_mariadb_clone_follows_grants_and_revocations(site: Site, mariadb: Database) -> None:

@@ -12,7 +12,7 @@ from pymysql.cursors import Cursor
 
 from .errors import RotationError
 from .login import CONNECT_SECONDS_MAX, Engine, Login, trusted_certificates
-from .mariadb_accounts import Account, copy_account, find_account, quote, quote_account
+from .mariadb_accounts import Account, claim_clone, copy_account, find_account, quote, quote_account
 from .steps import AlternatingUsers, Database, LoginError, SingleUser
 
 ENGINE = Engine(names=("mariadb", "mysql"), default_port=3306, username_bytes_max=128)
@@ -53,6 +53,7 @@ def set_own_password(login: Login, password: str) -> None:
 def set_alternate(administrator: Login, original: str, clone: str, pending: Login) -> None:
     with session(administrator) as cursor:
         source, plugin = find_account(cursor, original)
+        claim_clone(cursor, original, clone)
         target = Account(pending.username, source.host)
         if pending.username == clone:
             create = f"CREATE USER IF NOT EXISTS {quote_account(target)} IDENTIFIED VIA {quote(plugin)} USING"

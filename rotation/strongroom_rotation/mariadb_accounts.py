@@ -46,6 +46,19 @@ def find_account(cursor: Cursor, user: str) -> tuple[Account, str]:
     return Account(user, host), plugin
 
 
+def claim_clone(cursor: Cursor, original: str, clone: str) -> None:
+    """Refuses a user that merely has the clone's name, because either user's secret can obtain the other's login.
+
+    An empty role marks the pair. It is created before the clone, so an interruption cannot leave the clone unmarked.
+    """
+    marker = f"clone:{original}"
+    if cursor.execute("SELECT 1 FROM mysql.user WHERE User = %s AND is_role = 'Y'", [marker]):
+        return
+    if cursor.execute("SELECT 1 FROM mysql.user WHERE User = %s", [clone]):
+        raise RotationError("a user has the clone's name but was not created by rotation; rename it")
+    cursor.execute(f"CREATE ROLE {quote(marker)}")
+
+
 def copy_account(cursor: Cursor, source: Account, target: Account) -> None:
     copy_settings(cursor, source, target)
     wanted = grants_of(cursor, source)
