@@ -13,6 +13,7 @@ mod peers;
 mod roster;
 mod status;
 mod upkeep;
+mod witnesses;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -36,7 +37,7 @@ pub use status::{ClusterStatus, NodeStatus};
 pub use strongroom_store::replica::NodeId;
 
 use crate::threads::sharded::locked;
-use files::NodeFile;
+use files::{NodeFile, Standing};
 use link::{Link, LinkKeys};
 use peers::Peer;
 use roster::Roster;
@@ -98,6 +99,10 @@ pub struct Nodes {
     changing_roster: tokio::sync::Mutex<()>,
     usage: Mutex<Option<SharedUsage>>,
     problems: Mutex<Problems>,
+    /// Whether other nodes, or an operator, have confirmed that etcd has lost no commits.
+    is_established: AtomicBool,
+    /// Whether etcd was last found not to continue the copy.
+    is_stranded: AtomicBool,
     is_leaving: AtomicBool,
     tasks: Mutex<Option<AbortHandle>>,
 }
@@ -196,6 +201,8 @@ impl Nodes {
             changing_roster: tokio::sync::Mutex::default(),
             usage: Mutex::default(),
             problems: Mutex::default(),
+            is_established: AtomicBool::new(false),
+            is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             tasks: Mutex::default(),
         }))
@@ -294,6 +301,19 @@ impl Nodes {
     /// Returns the index of each change of the copy that may have touched `table`.
     pub(crate) fn changes(&self, table: Table) -> watch::Receiver<u64> {
         locked(&self.tables).entry(table).or_default().subscribe()
+    }
+
+    /// Returns what `strongroom move` must know about this node, unless that is not yet known.
+    pub(crate) fn standing(&self) -> Option<Standing> {
+        use MemberState::{Removed, Retired};
+        let roster = self.roster();
+        if (roster.member(self.id())).is_some_and(|own| matches!(own.state, Removed | Retired)) {
+            Some(Standing::Removed)
+        } else if self.is_stranded.load(Ordering::Relaxed) {
+            Some(Standing::Stranded)
+        } else {
+            self.check_lease().then_some(Standing::Member)
+        }
     }
 
     /// Returns the `hsm.seal` that all nodes must have, if this one has another.

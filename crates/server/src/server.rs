@@ -4,7 +4,7 @@
 pub mod domain;
 pub mod gateway_health;
 mod hsms;
-mod node;
+pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
 pub mod renewal;

@@ -8,6 +8,7 @@ mod head;
 mod layout;
 mod leading;
 mod reloading;
+mod repairing;
 mod terms;
 pub mod transfer;
 
@@ -116,6 +117,7 @@ pub struct Replica {
     confirmed: watch::Sender<u64>,
     /// Why the copy last failed to follow, until it follows again.
     lag: Mutex<Option<Fault>>,
+    altered: Mutex<repairing::Altered>,
     proposals: mpsc::Sender<Proposal>,
     queue: Mutex<Option<mpsc::Receiver<Proposal>>>,
     observer: std::sync::OnceLock<Observer>,
@@ -149,6 +151,7 @@ impl Replica {
             index: AtomicU64::new(0),
             confirmed: watch::Sender::default(),
             lag: Mutex::default(),
+            altered: Mutex::default(),
             proposals,
             queue: Mutex::new(Some(queue)),
             observer: std::sync::OnceLock::new(),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use strongroom_base::Env;
-use strongroom_server::nodes::files::NodeFile;
+use strongroom_server::nodes::files::{NodeFile, Standing};
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;
@@ -51,6 +51,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let old = NodeFile::read(folder.path())?;
     if old.is_none() && (arguments.abandon_etcd || matches!(arguments.to, Target::Sqlite)) {
         return Err("this data folder is a single server's, and has no etcd to leave".into());
+    }
+    if Standing::read(folder.path())? == Standing::Removed {
+        return Err(
+            "this node was removed from its cluster; move one of the remaining nodes".into(),
+        );
     }
     let copy = Sqlite::open(&folder, SqliteOptions::default())?;
     if copy.scan(&[], None, 1)?.entries.is_empty() {
@@ -108,20 +113,30 @@ async fn close(
 ) -> Result<(), Failed> {
     let etcd = cluster::required(config.cluster.as_ref()).and_then(|it| it.connect_to(old));
     let node = (&old.history, old.id);
+    let closing = match (arguments.abandon_etcd, Standing::read(&config.data)?) {
+        (false, _) => Closing::IfCurrent,
+        (true, Standing::Stranded) => Closing::Regardless,
+        (true, _) => Closing::UnlessBehind,
+    };
+    let cause = match etcd {
+        Ok(etcd) => match transfer::close(copy, &etcd, node, closing).await {
+            Ok(()) => return Ok(()),
+            // The history goes on elsewhere, so it is not lost.
+            Err(
+                error @ (TransferError::Moved | TransferError::Running | TransferError::Behind),
+            ) => {
+                return Err(error.into());
+            }
+            Err(error) => error.to_string(),
+        },
+        Err(error) => error.to_string(),
+    };
     if !arguments.abandon_etcd {
-        return match transfer::close(copy, &etcd?, node, Closing::IfCurrent).await {
-            Err(error @ TransferError::Moved) => Err(error.into()),
-            closed => Ok(closed.map_err(|error| {
-                format!("{error}; if etcd has lost its data, add --abandon-etcd")
-            })?),
-        };
+        return Err(format!("{cause}; if etcd has lost its data, add --abandon-etcd").into());
     }
-    let closed = async { Ok(transfer::close(copy, &etcd?, node, Closing::Regardless).await?) };
-    closed.await.or_else(|error: Failed| {
-        output::note(&format!(
-            "strongroom: warning: {} was not closed ({error}); never start another node of that cluster again",
-            old.store
-        ));
-        Ok(())
-    })
+    output::note(&format!(
+        "strongroom: warning: {} was not closed ({cause}); never start another node of that cluster again",
+        old.store
+    ));
+    Ok(())
 }

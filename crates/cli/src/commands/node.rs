@@ -1,4 +1,4 @@
-//! `strongroom node invite` and `remove`: the members of a cluster.
+//! `strongroom node invite`, `remove` and `resume`: the members of a cluster.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -34,12 +34,18 @@ enum Action {
         /// Its name, as `strongroom status --all` shows it
         name: String,
     },
+    /// Serve although the nodes that were present are gone; never after restoring a snapshot of etcd
+    Resume {
+        #[command(flatten)]
+        server: Server,
+    },
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Invite { server, output } => invite(server, output),
         Action::Remove { server, name } => remove(server, name),
+        Action::Resume { server } => resume(server),
     }
 }
 
@@ -75,9 +81,20 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     };
     writeln!(
         Standard,
-        "Removed {name}; it no longer serves. If you do not trust its machine, revoke its access to etcd,\n\
-         run `{}` and retire the old epoch.",
+        "Removed {name}; it no longer serves. Keep its folder audit/: LookupEvents no longer shows those events.\n\
+         If you do not trust its machine, revoke its access to etcd, run `{}` and retire the old epoch.",
         server.command("domain rotate")
+    )?;
+    Ok(())
+}
+
+fn resume(server: &Server) -> Result<(), Failed> {
+    let Answer::Done = server.ask(&Question::ResumeNode)? else {
+        return Err(unexpected());
+    };
+    writeln!(
+        Standard,
+        "This node serves. Remove the nodes that are gone with `strongroom node remove`."
     )?;
     Ok(())
 }

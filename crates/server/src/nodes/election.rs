@@ -2,7 +2,6 @@
 //! store's order decides who leads.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strongroom_store::replica::Confirmation;
@@ -33,6 +32,14 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         if nodes.replica.progress().is_leading {
             // A missed pulse only risks a takeover.
             let _sent = timeout(PULSE_TIMEOUT, nodes.replica.pulse()).await;
+            if nodes.replica.is_altered() {
+                let repaired = timeout(PULSE_TIMEOUT, nodes.replica.repair()).await;
+                let is_done = matches!(repaired, Ok(Ok(())));
+                tracing::warn!(
+                    is_done,
+                    "restoring records that something else changed in etcd"
+                );
+            }
         } else if is_vacant && nodes.may_lead() {
             match nodes.replica.take_over().await {
                 Ok(true) => tracing::info!(index = nodes.index(), "this node is the leader"),
@@ -48,7 +55,7 @@ impl Nodes {
         let roster = self.roster();
         let own = roster.member(self.id());
         own.is_some_and(|own| own.has_joined() && own.key == self.keys.own.public)
-            && !self.is_leaving.load(Ordering::SeqCst)
+            && self.may_act()
             // Work of an earlier term must end first.
             && Arc::strong_count(&self.leads) == 1
     }

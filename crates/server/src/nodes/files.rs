@@ -16,6 +16,8 @@ use super::link::{LinkKey, LinkKeys};
 pub const NODE_FILE: &str = "node.json";
 /// The node's sealed link key.
 const KEY_FILE: &str = "node.key";
+/// Holds a [`Standing`] other than that of a member.
+const STANDING_FILE: &str = "node.standing";
 /// The number of the node that begins a history.
 pub const FIRST_NODE: NodeId = 1;
 
@@ -51,6 +53,38 @@ pub struct Invitation {
     pub seal: Vec<u8>,
     /// When it expires, in milliseconds since the epoch.
     pub expires: i64,
+}
+
+/// What a node last found out while it was unsealed, for commands that have no key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// Nothing unusual.
+    Member,
+    /// etcd does not continue its copy.
+    Stranded,
+    /// It was removed from the cluster.
+    Removed,
+}
+
+impl Standing {
+    /// Reads the standing of the data folder `folder`.
+    pub fn read(folder: &Path) -> io::Result<Self> {
+        Ok(
+            match read_file(&folder.join(STANDING_FILE), FILE_BYTES_MAX)?.as_deref() {
+                None => Self::Member,
+                Some(b"stranded\n") => Self::Stranded,
+                Some(_) => Self::Removed,
+            },
+        )
+    }
+
+    pub(crate) fn write(self, folder: &Path) -> io::Result<()> {
+        match self {
+            Self::Member => remove_if_present(&folder.join(STANDING_FILE)),
+            Self::Stranded => replace_file(folder, STANDING_FILE, b"stranded\n"),
+            Self::Removed => replace_file(folder, STANDING_FILE, b"removed\n"),
+        }
+    }
 }
 
 impl NodeFile {
@@ -90,13 +124,15 @@ impl NodeFile {
     /// Makes `folder` this node.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
         remove_if_present(&folder.join(KEY_FILE))?;
-        replace_file(folder, NODE_FILE, &serde_json::to_vec_pretty(self)?)
+        replace_file(folder, NODE_FILE, &serde_json::to_vec_pretty(self)?)?;
+        Standing::Member.write(folder)
     }
 
     /// Makes `folder` a single server.
     pub fn remove(folder: &Path) -> io::Result<()> {
         remove_if_present(&folder.join(NODE_FILE))?;
         remove_if_present(&folder.join(KEY_FILE))?;
+        Standing::Member.write(folder)?;
         std::fs::File::open(folder)?.sync_all()
     }
 

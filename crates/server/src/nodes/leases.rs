@@ -6,13 +6,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_store::replica::{Confirmation, Fault, Position, Relation};
+use strongroom_store::replica::{Confirmation, Fault, Relation};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::files::FIRST_NODE;
+use super::peers::Peer;
 use super::status::Problem;
-use super::{MemberState, Nodes};
+use super::{Member, MemberState, Nodes};
 
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval while this node has no lease.
@@ -21,6 +22,9 @@ const WAITING_INTERVAL: Duration = Duration::from_millis(100);
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long a confirmation waits for the copy to reach it.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+const ALTERED: &str = "records in etcd were changed by something other than a node; the leader \
+    restores them from its copy; find out who else can write to this prefix";
 
 /// The right to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +48,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let sent = nodes.now();
         let confirmed = nodes.confirm().await;
         if let Ok(confirmation) = &confirmed {
+            nodes.is_stranded.store(false, Ordering::Relaxed);
             nodes.renew(sent, confirmation.position.index);
         }
         let is_lasting = confirmed.as_ref().is_err_and(|problem| problem.is_lasting);
@@ -52,6 +57,11 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         }
         (nodes.confirmation).send_replace(confirmed.as_ref().ok().copied());
         nodes.set_problem(|problems| &mut problems.store, confirmed.err());
+        let altered = nodes
+            .replica
+            .is_altered()
+            .then(|| Problem::lasting(ALTERED));
+        nodes.set_problem(|problems| &mut problems.rows, altered);
         match is_lasting || nodes.check_lease() {
             true => later.await,
             false => soon.await,
@@ -80,7 +90,7 @@ impl Nodes {
 
     /// Checks the copy against etcd and against the other nodes.
     async fn confirm(&self) -> Result<Confirmation, Problem> {
-        let reported = self.reported_positions()?;
+        let peers = self.known_peers();
         let confirmed = timeout(CONFIRM_TIMEOUT, self.replica.confirm()).await;
         let confirmation = match confirmed {
             Ok(Err(Fault::Empty)) if self.id() == FIRST_NODE && self.index() == 0 => {
@@ -92,7 +102,7 @@ impl Nodes {
                 self.end_lease();
                 return Err(Fault::Moved.into());
             }
-            Ok(confirmed) => confirmed?,
+            Ok(confirmed) => confirmed.map_err(|fault| self.note_fault(fault))?,
             Err(_) => {
                 return Err(Problem::passing(
                     "etcd does not answer; check that a majority of its members run, and that this node reaches them",
@@ -102,42 +112,55 @@ impl Nodes {
         if !self.reach(confirmation.position.index, APPLY_TIMEOUT).await {
             return Err(self.explain_lag());
         }
-        for (name, position) in reported {
-            let relation = self.replica.relation_to(position);
+        for (Member { name, .. }, Peer { position, .. }) in &peers {
+            let relation = self.replica.relation_to(*position);
             if position.index > confirmation.position.index || relation == Relation::Diverged {
                 return Err(Problem::lasting(format!(
                     "node {name} has changes that etcd lacks, as after restoring a snapshot; stop \
-                     all nodes and run `strongroom move --abandon-etcd --to etcd://…` with an \
-                     unused prefix on node {name}"
+                     all nodes, keep their data folders, and run `strongroom move --abandon-etcd \
+                     --to etcd://…` with an unused prefix on node {name}, which drops any changes \
+                     made since the restore"
                 )));
             }
         }
+        self.check_witnesses(&peers)?;
         Ok(confirmation)
     }
 
-    /// Returns the position that each other member has reported, by name.
-    fn reported_positions(&self) -> Result<Vec<(String, Position)>, Problem> {
+    /// Returns what is known of each other member.
+    fn known_peers(&self) -> Vec<(Member, Peer)> {
         let roster = self.roster();
         let peers = self.peers.borrow();
         let others = roster.joined().filter(|member| member.id != self.id());
-        let reported = others.map(|member| {
-            let peer = peers.get(&member.id).copied().unwrap_or_default();
-            // Before its first lease, a node asks everyone whether etcd is showing it the past.
-            (peer.was_asked || self.check_lease())
-                .then(|| (member.name.clone(), peer.position))
-                .ok_or_else(|| Problem::passing("the other nodes have not been asked yet"))
-        });
-        reported.collect()
+        let known = others.map(|it| (it.clone(), peers.get(&it.id).copied().unwrap_or_default()));
+        known.collect()
+    }
+
+    /// Notes whether `fault` means that etcd will never continue the copy.
+    fn note_fault(&self, fault: Fault) -> Problem {
+        use Fault::{Altered, Diverged, Foreign, Outdated, RolledBack};
+        if matches!(
+            fault,
+            Altered | Diverged | Foreign | Outdated | RolledBack { .. }
+        ) {
+            self.is_stranded.store(true, Ordering::Relaxed);
+        }
+        fault.into()
     }
 
     fn explain_lag(&self) -> Problem {
         match (self.replica.lag(), self.missing_seal()) {
-            (Some(fault), _) => fault.into(),
+            (Some(fault), _) => self.note_fault(fault),
             (None, Some(_)) => Problem::passing(
                 "this node lacks the current hsm.seal; if this lasts, copy it from another node",
             ),
             (None, None) => Problem::passing("this node is catching up with etcd"),
         }
+    }
+
+    /// Returns whether this node may begin a lease or a term.
+    pub(super) fn may_act(&self) -> bool {
+        self.is_established.load(Ordering::SeqCst) && !self.is_leaving.load(Ordering::SeqCst)
     }
 
     fn renew(&self, sent: Instant, index: u64) {
@@ -147,7 +170,7 @@ impl Nodes {
             let own = roster
                 .member(self.id())
                 .filter(|own| own.state == MemberState::Present && own.key == self.keys.own.public);
-            let Some(own) = own.filter(|_| !self.is_leaving.load(Ordering::SeqCst)) else {
+            let Some(own) = own.filter(|_| self.may_act()) else {
                 return false;
             };
             // Other nodes wait for as long as the roster says.

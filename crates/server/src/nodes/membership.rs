@@ -7,7 +7,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
 use strongroom_store::replica::{Fault, transfer};
-use strongroom_store::{Engine, Outcome, StoreError};
+use strongroom_store::{Commit, Engine, Outcome, StoreError};
 use tokio::time::{sleep, timeout};
 
 use super::files::{NodeFile, new_seed};
@@ -207,8 +207,14 @@ impl Nodes {
     }
 
     /// Removes the node or invitation called `name`, and returns when it no longer serves.
-    pub(crate) async fn remove(&self, name: &str, asking: NodeId) -> Result<(), Unchanged> {
-        let removed = self.change_roster(|roster| {
+    /// `audit` is committed with the removal.
+    pub(crate) async fn remove(
+        &self,
+        name: &str,
+        asking: NodeId,
+        audit: Commit,
+    ) -> Result<(), Unchanged> {
+        let removed = self.change_roster_with(audit, |roster| {
             let mut members = roster.members.iter_mut().filter(|it| it.name == name);
             let Some(member) = members.rfind(|it| it.has_joined() || it.expires.is_some()) else {
                 let is_removed = roster.members.iter().any(|it| it.name == name);
@@ -294,7 +300,7 @@ impl Nodes {
         let (roster, enroll) = (self.roster(), self.enrollment());
         let refused = |cause: &str| {
             Err(Problem::lasting(format!(
-                "{cause}; stop this node, and join again with a new invitation and an empty data folder"
+                "{cause}; stop this node and keep its audit log, then join with a new invitation and a new data folder"
             )))
         };
         let Some(own) = roster.member(self.id()) else {
@@ -392,6 +398,15 @@ impl Nodes {
         &self,
         change: impl FnOnce(&mut Roster) -> Result<T, String>,
     ) -> Result<T, Unchanged> {
+        self.change_roster_with(Commit::default(), change).await
+    }
+
+    /// As [`Nodes::change_roster`], together with the writes of `more`.
+    async fn change_roster_with<T>(
+        &self,
+        more: Commit,
+        change: impl FnOnce(&mut Roster) -> Result<T, String>,
+    ) -> Result<T, Unchanged> {
         let _changing = self.changing_roster.lock().await;
         // Like a `Lead`, but also for a leader that is absent or leaving and so has no lease.
         let _owner = Arc::clone(&self.leads);
@@ -404,7 +419,8 @@ impl Nodes {
         if roster == *old {
             return Ok(result);
         }
-        let commit = roster.replacement(self.replica.records())?;
+        let mut commit = roster.replacement(self.replica.records())?;
+        commit.writes.extend(more.writes);
         match self.replica.commit_with_note(commit, &Vec::new).await? {
             Outcome::Committed { .. } => Ok(result),
             Outcome::Conflict { .. } => Err(StoreError::Busy.into()),

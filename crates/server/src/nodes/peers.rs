@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
@@ -38,6 +39,9 @@ pub(super) struct Compared {
     /// Whether its key process has the domain keys of that position.
     #[n(1)]
     has_seal: bool,
+    /// Whether it has made sure that etcd has lost no commits.
+    #[n(2)]
+    is_established: bool,
 }
 
 impl Message for Compare {
@@ -56,6 +60,9 @@ pub(super) struct Peer {
     pub(super) heard: Option<Instant>,
     /// Whether this node has tried to reach it.
     pub(super) was_asked: bool,
+    /// Whether it has ever answered, and whether it was then established.
+    pub(super) has_answered: bool,
+    pub(super) is_established: bool,
 }
 
 pub(super) fn register(nodes: &Arc<Nodes>) {
@@ -70,6 +77,7 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
             Some(Compared {
                 position: view.position,
                 has_seal: view.has_seal(),
+                is_established: nodes.is_established.load(Ordering::SeqCst),
             })
         }
     });
@@ -109,6 +117,8 @@ async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
         let keeps_up = acknowledged >= Some(position.index);
         nodes.note_peer(id, |peer| {
             peer.was_asked = true;
+            peer.has_answered |= reply.is_some();
+            peer.is_established |= reply.as_ref().is_some_and(|it| it.is_established);
             peer.report(reply.map(|reply| reply.position).unwrap_or_default());
             peer.acknowledged = acknowledged.unwrap_or(peer.acknowledged);
             peer.heard = keeps_up.then(|| nodes.now()).or(peer.heard);

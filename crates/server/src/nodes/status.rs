@@ -84,6 +84,8 @@ pub(super) struct Problems {
     pub(super) store: Option<Problem>,
     pub(super) election: Option<Problem>,
     pub(super) membership: Option<Problem>,
+    /// Does not keep the node from serving.
+    pub(super) rows: Option<Problem>,
 }
 
 /// Asks a node for its status and the digests of its settings.
@@ -136,7 +138,10 @@ impl Nodes {
         let (roster, usage) = (self.roster(), self.usage());
         let leader = self.leader().and_then(|leader| roster.member(leader));
         let own = roster.member(self.id());
-        let problem = locked(&self.problems).first().map(|it| it.text.clone());
+        let problems = locked(&self.problems);
+        let problem = problems.first().or(problems.rows.as_ref());
+        let problem = problem.map(|it| it.text.clone());
+        drop(problems);
         let is_leading = self.replica.progress().is_leading;
         NodeStatus {
             id: self.id(),

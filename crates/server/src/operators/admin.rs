@@ -175,6 +175,8 @@ pub enum Question {
         /// Its name.
         name: String,
     },
+    /// Serve without waiting for other nodes to confirm that etcd has lost no changes.
+    ResumeNode,
     /// Seal every node that answers.
     SealAll,
 }
@@ -564,6 +566,9 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         Question::RemoveNode { name } => {
             let removed = nodes::remove(server, &name, asking).await;
             removed.map_or_else(refused, |()| Answer::Done)
+        }
+        Question::ResumeNode => {
+            (nodes::resume(server).await).map_or_else(refused, |()| Answer::Done)
         }
         Question::SealAll => {
             let sealed = nodes::seal_all(server).await;

@@ -13,6 +13,7 @@ use crate::kms::Kms;
 use crate::nodes::files::Invitation;
 use crate::nodes::{Message, NodeId, Nodes};
 use crate::server::Server;
+use crate::server::node::{DRAIN_TIMEOUT, Drain};
 
 const SEAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that a reply gets to leave before sealing closes the link.
@@ -74,11 +75,26 @@ pub(super) async fn invite(server: &Server) -> Result<String, String> {
 /// Removes the node `name`, on the leader, for an operator at the node `asking`.
 pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Result<(), String> {
     let (kms, nodes) = open(server)?;
-    nodes
-        .remove(name, asking)
-        .await
-        .map_err(|it| it.to_string())?;
-    audit(&kms, "RemoveNode", name).await
+    let members = nodes.members();
+    if let Some(member) = members.iter().find(|it| it.name == name && it.id != asking) {
+        // A node that does not answer has what it did not deliver in its audit log.
+        let _drained = nodes.ask(member.id, &Drain, DRAIN_TIMEOUT).await;
+    }
+    // Not in this node's log, since this may be the node that is removed.
+    let audit = record(&kms, "RemoveNode", name)
+        .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
+    let removed = nodes.remove(name, asking, audit.map_err(|it| it.to_string())?);
+    removed.await.map_err(|it| it.to_string())
+}
+
+/// Lets this node serve although the others have not confirmed etcd's history.
+pub(super) async fn resume(server: &Server) -> Result<(), String> {
+    let (kms, nodes) = open(server)?;
+    if !nodes.resume_alone() {
+        return Err("this node is not waiting for other nodes; see `strongroom status`".to_owned());
+    }
+    audit(&kms, "ResumeNode", &nodes.status().name).await?;
+    nodes.wait_until_serving().await
 }
 
 /// Seals every node that answers, this one last. Returns the others, each with the cause.
@@ -107,16 +123,18 @@ pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
     Ok(unreached.collect())
 }
 
+fn record(kms: &Kms, operation: &str, node: &str) -> Result<Record, Failure> {
+    // Nodes belong to no account.
+    let account = "000000000000".parse().map_err(|_| Unreadable)?;
+    Ok(Record {
+        details: Some(Value::texts([("node", node)])),
+        ..server_events::of_account(&kms.env, operation, &account)?
+    })
+}
+
 async fn audit(kms: &Kms, operation: &str, node: &str) -> Result<(), String> {
-    let encode = || {
-        // Nodes belong to no account.
-        let account = "000000000000".parse().map_err(|_| Unreadable)?;
-        encoded(&Record {
-            details: Some(Value::texts([("node", node)])),
-            ..server_events::of_account(&kms.env, operation, &account)?
-        })
-    };
-    let record = encode().map_err(|failure: Failure| failure.to_string())?;
+    let record = record(kms, operation, node).and_then(|record| encoded(&record));
+    let record = record.map_err(|failure| failure.to_string())?;
     let appended = kms.audit.append(record, Durability::Synced).await;
     appended.map_err(|_| "it is done, but the audit log cannot be written; check its disk".into())
 }

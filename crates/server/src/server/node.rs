@@ -3,7 +3,9 @@
 
 use std::io;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use minicbor::{Decode, Encode};
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
 use strongroom_store::{
     Engine, Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys, Table,
@@ -11,14 +13,26 @@ use strongroom_store::{
 use tokio::sync::watch;
 
 use super::domain::distribution;
-use super::{Parts, Server, StartError, audit_folder, domain, key_process_failed};
+use super::{Parts, Server, StartError, audit_folder, domain, key_process_failed, timers};
 use crate::access::managed_keys;
-use crate::audit;
 use crate::key_process::Client;
 use crate::key_process::anchor::AnchorError;
 use crate::kms::Kms;
 use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes};
 use crate::services::gathering;
+use crate::{audit, delivery};
+
+/// How long the removal of a node waits for it to deliver its audit log.
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Asks a node that is about to be removed to store and deliver what only it has.
+#[derive(Encode, Decode)]
+pub(crate) struct Drain;
+
+impl Message for Drain {
+    const KIND: &'static str = "drain";
+    type Reply = ();
+}
 
 /// Why `anchor accept` is refused on a node.
 pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because it would differ \
@@ -138,6 +152,7 @@ impl Server {
         managed_keys::register(kms);
         gathering::register(kms);
         distribution::register(self);
+        self.handle(|server, _, Drain| async move { server.drain().await });
         let weak = Arc::downgrade(kms);
         tokio::spawn(follow_records(
             self.itself.clone(),
@@ -163,6 +178,18 @@ impl Server {
     pub(super) fn stop_node(&self) {
         if let Some(nodes) = self.running_node.swap(None) {
             nodes.stop();
+        }
+    }
+
+    async fn drain(&self) {
+        let Some(kms) = self.kms() else { return };
+        let mut drained = timers::settle(&kms).await;
+        if let Some(delivery) = &self.delivery {
+            let log = audit_folder(self.folder.path());
+            drained = drained.and(delivery::deliver_now(&kms, delivery, &log).await);
+        }
+        if let Err(failure) = drained {
+            tracing::warn!(%failure, "not all of the audit log was delivered before the removal");
         }
     }
 
@@ -207,7 +234,7 @@ impl Watched {
 
 /// Keeps what this node holds outside its caches up to date, until it is sealed.
 async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watched) {
-    let mut is_prepared = false;
+    let (mut is_prepared, mut noted) = (false, None);
     loop {
         let changed = tokio::select! {
             changed = watched.lease.changed() => changed.map(|()| None),
@@ -223,6 +250,10 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
         let Some(nodes) = kms.nodes() else { return };
         if let Err(error) = distribution::install(&kms, nodes, &server.folder).await {
             tracing::error!(%error, "the new hsm.seal cannot be installed");
+        }
+        if let Some(standing) = nodes.standing().filter(|it| Some(*it) != noted) {
+            // After a failure, the next round tries again.
+            noted = (standing.write(server.folder.path()).is_ok()).then_some(standing);
         }
         let lead = nodes.lead();
         match table {

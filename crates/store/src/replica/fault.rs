@@ -6,9 +6,9 @@ use crate::engine::StoreError;
 use crate::shared::SharedError;
 
 /// The remedy when etcd no longer holds the cluster's history.
-const START_OVER: &str = "check the etcd address; if the data is lost, stop all nodes and run \
-    `strongroom move --abandon-etcd --to etcd://…` with an unused prefix on the node with the \
-    highest index";
+const START_OVER: &str = "check the etcd address; if the data is lost, stop all nodes, keep their \
+    data folders, and run `strongroom move --abandon-etcd --to etcd://…` with an unused prefix on \
+    the node with the highest index among those that report this";
 
 /// Why a copy cannot follow its shared store. Nothing in the copy was changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,8 +85,8 @@ impl fmt::Display for Fault {
                  continues its copy; remove the node and join it again",
             ),
             Self::Moved => out.write_str(
-                "the store was moved away from this prefix in etcd; stop this node, and join it \
-                 to the new cluster with an empty data folder",
+                "`strongroom move` on another node has closed this prefix in etcd; stop this node \
+                 and keep its audit log, then join that node with a new data folder",
             ),
             Self::Newer => out.write_str(
                 "a newer version of Strongroom wrote the store in etcd; upgrade this node",

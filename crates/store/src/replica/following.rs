@@ -99,7 +99,7 @@ impl Replica {
         let (mut writes, others): (Vec<_>, Vec<_>) =
             (commit.writes.into_iter()).partition(|(key, _)| key.starts_with(layout::ROWS));
         let Some((_, sealed)) = others.into_iter().find(|(key, _)| key == layout::HEAD) else {
-            return Ok(());
+            return Ok(self.note_foreign(writes)?);
         };
         let sealed = sealed.ok_or(Fault::Empty)?;
         let head = self.open_head(&sealed)?;
@@ -114,6 +114,7 @@ impl Replica {
         if digest(&mut writes) != head.writes {
             return Err(Fault::Altered);
         }
+        locked(&self.altered).forget(&writes);
         let rows = writes.iter().map(layout::decode).collect::<Option<_>>();
         let rows = rows.ok_or(Fault::Altered)?;
         Ok(self.apply(rows, (head, sealed), commit.revision).await?)

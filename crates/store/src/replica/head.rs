@@ -46,9 +46,11 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// Format (1) ‖ CBOR, sealed as a value of `history`.
+    /// Index (8, big-endian), then format (1) ‖ CBOR sealed as a value of `history`.
     pub(super) fn seal(&self, records: &SealedStore, history: &HistoryId) -> Vec<u8> {
-        records.seal_value(&[PURPOSE, history].concat(), &self.to_bytes())
+        let index = self.position.index.to_be_bytes();
+        let sealed = records.seal_value(&[PURPOSE, history, &index].concat(), &self.to_bytes());
+        [&index[..], &sealed].concat()
     }
 
     pub(super) fn open(
@@ -56,7 +58,8 @@ impl Head {
         history: &HistoryId,
         sealed: &[u8],
     ) -> Result<Self, Fault> {
-        let bytes = records.open_value(&[PURPOSE, history].concat(), sealed);
+        let (index, sealed) = sealed.split_first_chunk::<8>().ok_or(Fault::Foreign)?;
+        let bytes = records.open_value(&[PURPOSE, history, index].concat(), sealed);
         Self::from_bytes(&bytes.ok_or(Fault::Foreign)?)
     }
 
@@ -71,6 +74,11 @@ impl Head {
         let body = bytes.strip_prefix(&[FORMAT]).ok_or(Fault::Newer)?;
         minicbor::decode(body).map_err(|_| Fault::Newer)
     }
+}
+
+/// Returns the index that a sealed head claims, for those who have no key.
+pub(super) fn claimed_index(sealed: &[u8]) -> u64 {
+    sealed.first_chunk().map_or(0, |it| u64::from_be_bytes(*it))
 }
 
 /// Sorts `writes` by key, and returns the SHA-256 of their keys and values, each after its length.

@@ -404,7 +404,7 @@ impl Replica {
         Ok(())
     }
 
-    fn last_commit(&self) -> Option<(Arc<Head>, Revision)> {
+    pub(super) fn last_commit(&self) -> Option<(Arc<Head>, Revision)> {
         let held = locked(&self.held);
         held.head.clone().zip(held.revision)
     }

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use super::head::Head;
 use super::terms::{Relation, Terms};
-use super::{Fault, Replica, layout};
+use super::{Fault, Replica, layout, locked};
 use crate::anchor::{Identity, Root, Rooted};
 use crate::engine::{Engine, Entry, SCAN_ENTRIES_MAX, StoreError};
 use crate::shared::Revision;
@@ -62,6 +62,7 @@ impl Replica {
         let written = writing.await.unwrap_or(Err(StoreError::Closed));
         compared?;
         written?;
+        std::mem::take(&mut *locked(&self.altered));
         self.announce(head, row.revision, None)?;
         Ok(page.revision)
     }

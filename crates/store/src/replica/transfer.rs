@@ -2,9 +2,11 @@
 //! invitation. Nothing here has a key, so these checks prevent mistakes, not attacks.
 
 use std::fmt;
+use std::time::Duration;
 
 use strongroom_crypto::digest::sha256;
 
+use super::head::claimed_index;
 use super::{HistoryId, NodeId, layout};
 use crate::engine::{Engine, StoreError};
 use crate::shared::{
@@ -14,6 +16,9 @@ use crate::shared::{
 
 /// The rows that are read from either store at a time.
 const PAGE_ROWS: usize = 256;
+/// How long a running node may take to write, after a leader has died and after one has stopped.
+const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+const HANDOVER_TIME: Duration = Duration::from_millis(1500);
 
 /// Why a transfer failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +33,11 @@ pub enum TransferError {
     Foreign,
     /// The shared store did not return the rows that it was given.
     Incomplete,
-    /// The shared store and the copy are at different commits.
+    /// Nodes still use the shared store.
+    Running,
+    /// The shared store has later commits than the copy.
+    Behind,
+    /// The shared store lacks the copy's last commit.
     Different,
     /// Another node has already moved the store.
     Moved,
@@ -52,12 +61,16 @@ impl fmt::Display for TransferError {
                 "etcd did not return the records that it was given; make sure that nothing else \
                  writes to this prefix",
             ),
-            Self::Different => out.write_str(
-                "this node's copy is not at etcd's last commit; start and unseal this node, and \
+            Self::Running => out.write_str(
+                "other nodes of this cluster are running; stop them all, and this node last",
+            ),
+            Self::Different => out.write_str("etcd lacks this node's last commit"),
+            Self::Behind => out.write_str(
+                "etcd has later changes than this node's copy; start and unseal this node, and \
                  stop it after all others",
             ),
             Self::Moved => out.write_str(
-                "another node has already moved this store; join that node with an empty data folder",
+                "another node has already moved this store; join that node with a new data folder, or if it is lost, use `strongroom backup` and `strongroom restore` here",
             ),
             Self::InvitationUsed => out.write_str(
                 "this invitation was already used or withdrawn; create another with \
@@ -143,7 +156,9 @@ pub async fn check_claim(
 pub enum Closing {
     /// It holds the shared store's last commit.
     IfCurrent,
-    /// Nothing.
+    /// The shared store has no later commits.
+    UnlessBehind,
+    /// Nothing: the node has found that the shared store does not continue it.
     Regardless,
 }
 
@@ -162,14 +177,19 @@ pub async fn close(
     let head = get(shared, layout::HEAD).await?;
     match &head {
         Some(head) if head.value == marker => return Ok(()),
-        _ if closing == Closing::Regardless => {}
         Some(head) if head.value.starts_with(layout::MOVED) => return Err(TransferError::Moved),
-        Some(head) if head.value != own => return Err(TransferError::Different),
-        _ => {}
+        _ => check_idle(shared).await?,
+    }
+    let theirs = head.as_ref().map_or(&[][..], |head| &head.value);
+    if closing != Closing::Regardless && claimed_index(theirs) > claimed_index(&own) {
+        return Err(TransferError::Behind);
+    }
+    if closing == Closing::IfCurrent && head.is_some() && theirs != own {
+        return Err(TransferError::Different);
     }
     let guard = (layout::HEAD, head.map_or(0, |head| head.revision));
     let written = write(shared, guard, vec![(layout::HEAD.to_vec(), Some(marker))]).await?;
-    written.map(drop).ok_or(TransferError::Different)
+    written.map(drop).ok_or(TransferError::Running)
 }
 
 /// Marks the invitation of `node` as open.
@@ -186,6 +206,14 @@ pub async fn use_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<()
     let guard = (&*key, open.ok_or(TransferError::InvitationUsed)?.revision);
     let written = write(shared, guard, vec![(key.clone(), None)]).await?;
     written.map(drop).ok_or(TransferError::InvitationUsed)
+}
+
+/// Fails if a node leads, or takes over while this waits.
+async fn check_idle(shared: &dyn SharedStore) -> Result<(), TransferError> {
+    let before = get(shared, layout::PULSE).await?;
+    tokio::time::sleep(before.as_ref().map_or(HANDOVER_TIME, |_| TAKEOVER_TIME)).await;
+    let is_idle = get(shared, layout::PULSE).await? == before;
+    is_idle.then_some(()).ok_or(TransferError::Running)
 }
 
 fn invitation_key(node: NodeId) -> Vec<u8> {

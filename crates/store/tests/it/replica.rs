@@ -130,6 +130,12 @@ async fn records_that_the_shared_store_alters_never_reach_a_copy() {
         let joining = Node::start(&shared, 3, anchored(Memory::new()).await);
         assert_eq!(joining.catch_up().await, Err(Fault::Altered));
         assert_eq!(joining.rows(), []);
+        assert!(a.replica.is_altered() && b.replica.is_altered());
+        a.replica.repair().await.unwrap();
+        let joining = Node::start(&shared, 4, anchored(Memory::new()).await);
+        joining.catch_up().await.unwrap();
+        assert_eq!(joining.rows(), a.rows());
+        assert!(!a.replica.is_altered() && !b.replica.is_altered());
     }
 }
 
@@ -180,9 +186,15 @@ async fn only_one_current_copy_can_take_the_store_away() {
     let close = async |node: &Node, id| {
         transfer::close(&*node.copy, &shared, (&HISTORY, id), Closing::IfCurrent).await
     };
-    assert_eq!(close(&c, 3).await, Err(TransferError::Different));
+    assert_eq!(close(&c, 3).await, Err(TransferError::Behind));
+    let abandoned = transfer::close(&*c.copy, &shared, (&HISTORY, 3), Closing::UnlessBehind);
+    assert_eq!(abandoned.await, Err(TransferError::Behind));
+    let (closed, pulsed) = tokio::join!(close(&b, 2), a.replica.pulse());
+    assert_eq!((closed, pulsed), (Err(TransferError::Running), Ok(())));
     assert_eq!((close(&b, 2).await, close(&b, 2).await), (Ok(()), Ok(())));
     assert_eq!(close(&a, 1).await, Err(TransferError::Moved));
+    let forced = transfer::close(&*a.copy, &shared, (&HISTORY, 1), Closing::Regardless);
+    assert_eq!(forced.await, Err(TransferError::Moved));
     assert_eq!(a.set("k", None).await, Err(StoreError::NotLeader));
     assert_eq!(a.catch_up().await, Err(Fault::Moved));
     let again = transfer::upload(&*b.copy, &shared, &[9; 16]).await;

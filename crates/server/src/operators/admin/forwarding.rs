@@ -87,6 +87,7 @@ fn place(question: &Question) -> Place {
         | Question::UnsealHsm { .. }
         | Question::Seal
         | Question::SealAll
+        | Question::ResumeNode
         | Question::ListNodes
         | Question::ShowAnchor
         | Question::AcceptRollback { .. }

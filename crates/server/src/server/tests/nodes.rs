@@ -7,6 +7,7 @@ use std::fs::File;
 
 use serde_json::{Value, json};
 use strongroom_audit::{LogReader, Record};
+use strongroom_store::Commit;
 
 use crate::audit::log::segments;
 use crate::protocol::forwarding::is_for_leader;
@@ -106,8 +107,10 @@ async fn etcd_cannot_hide_a_revocation_or_a_removal_from_a_node() {
         cluster.nodes[node].view.fork().await;
     }
     let leader = cluster.nodes[0].nodes();
-    let (disabled, removed) =
-        tokio::join!(cluster.kms(0, "DisableKey", key), leader.remove("n3", 1));
+    let (disabled, removed) = tokio::join!(
+        cluster.kms(0, "DisableKey", key),
+        leader.remove("n3", 1, Commit::default())
+    );
     assert!(disabled.is_ok() && removed.is_ok());
     for node in [1, 2] {
         let refusal = cluster.kms(node, "Encrypt", encrypt.clone()).await;
@@ -129,6 +132,25 @@ async fn another_node_takes_over_from_a_leader_that_dies() {
     cluster.kms(1, "DisableKey", key).await.unwrap();
     let refusal = cluster.kms(2, "Encrypt", encrypt).await;
     assert_eq!(refusal.unwrap_err(), "DisabledException");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_starting_node_does_not_trust_etcd_alone() {
+    let cluster = Cluster::of(2).await;
+    let returning = &cluster.nodes[1];
+    cluster.nodes[0].nodes().stop();
+    returning.server.open_anew().await;
+    let nodes = returning.nodes();
+    until(|| {
+        nodes
+            .status()
+            .problem
+            .is_some_and(|it| it.contains("do not answer: n1"))
+    })
+    .await;
+    assert!(!nodes.check_lease() && nodes.leader() == Some(1));
+    assert!(nodes.resume_alone());
+    until(|| nodes.lead().is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -141,6 +141,14 @@ impl Repository {
         })
     }
 
+    /// Returns the commit that puts an audit record into the outbox, for whichever node leads next.
+    pub(crate) fn unowned_outbox(&self, event_id: &str, record: &[u8]) -> Result<Commit, Failure> {
+        let changes = Changes::default().put_outbox(event_id, record);
+        Ok(self
+            .store
+            .seal_transaction(changes.with_outbox(None).transaction)?)
+    }
+
     /// Drops what the caches hold of the records that `applied` replaced.
     pub(crate) fn invalidate(&self, applied: &Applied<'_>) {
         if !applied.is_own {
