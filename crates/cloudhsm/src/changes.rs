@@ -4,6 +4,7 @@
 
 mod draft;
 mod head;
+mod staged;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,6 +25,7 @@ use crate::sealing::IDENTITY_LENGTH;
 use draft::Draft;
 
 pub(crate) use head::Head;
+pub(crate) use staged::Staged;
 
 /// The maximum number of queued changes.
 const WAITING_MAX: usize = 4096;
@@ -121,8 +123,10 @@ pub(crate) struct Change {
     pub(crate) reads: ReadSet,
     pub(crate) event: Option<AuditEvent>,
     /// Called with the outcome of the commit.
-    pub(crate) done: Box<dyn FnOnce(Result<(), CommitError>) + Send>,
+    pub(crate) done: Done,
 }
+
+type Done = Box<dyn FnOnce(Result<(), CommitError>) + Send>;
 
 impl Change {
     /// A change that only adds `event` to the audit log.
@@ -170,6 +174,10 @@ struct Inner {
     zeroizations: VecDeque<Change>,
     /// The transaction that the service has taken and not yet settled.
     transaction: Option<Transaction>,
+    /// The committed changes that wait for their release, with the sequence number of each.
+    held: VecDeque<(u64, Done)>,
+    /// The sequence number of the committed zeroization.
+    zeroized_at: Option<u64>,
 }
 
 impl Inner {
@@ -188,6 +196,14 @@ impl Inner {
         };
         for change in transaction.changes.into_iter().rev() {
             queue.push_front(change);
+        }
+    }
+
+    /// Moves to the head of another HSM, which supersedes any unsettled transaction.
+    fn advance(&mut self, head: Head) {
+        self.head = head;
+        if let Some(transaction) = self.transaction.take() {
+            self.requeue(transaction);
         }
     }
 
@@ -213,6 +229,8 @@ impl CommitQueue {
             waiting: VecDeque::new(),
             zeroizations: VecDeque::new(),
             transaction: None,
+            held: VecDeque::new(),
+            zeroized_at: None,
         };
         Self {
             inner: Mutex::new(inner),
@@ -225,7 +243,7 @@ impl CommitQueue {
     /// Queues a change. If the queue is full or the HSM is zeroized, the change fails immediately.
     pub(crate) fn submit(&self, change: Change) {
         let mut inner = self.inner();
-        if inner.waiting.len() >= WAITING_MAX || self.is_zeroized() {
+        if inner.waiting.len() + inner.held.len() >= WAITING_MAX || self.is_zeroized() {
             drop(inner);
             return (change.done)(Err(CommitError::NotStored));
         }
@@ -234,9 +252,10 @@ impl CommitQueue {
         self.submitted.notify_one();
     }
 
-    /// The number of changes that the service has not taken yet.
+    /// The number of changes that the service has not taken yet, or not released.
     pub(crate) fn backlog(&self) -> usize {
-        self.inner().len()
+        let inner = self.inner();
+        inner.len() + inner.held.len()
     }
 
     /// Zeroizes the HSM. It stops serving at once, and calls `reply` when the service has durably
@@ -309,13 +328,35 @@ impl CommitQueue {
             }
             records.put(record, identity);
         }
-        inner.head = head;
-        if let Some(transaction) = inner.transaction.take() {
-            inner.requeue(transaction);
-        }
+        inner.advance(head);
         drop((records, inner));
         self.submitted.notify_one();
         Ok(uses_arena)
+    }
+
+    /// Like [`Self::apply`], for the combined result of any number of transactions.
+    ///
+    /// # Errors
+    /// [`Code::AnchorRefused`] unless `head` is newer than the current head and matches the records
+    /// after the change. Nothing is applied in that case.
+    pub(crate) fn catch_up(
+        &self,
+        (staged, head): (Staged, &[u8]),
+        records: &RwLock<Records>,
+        keys: &ClusterKeys,
+    ) -> Result<(), Code> {
+        let mut inner = self.inner();
+        let mut records = records.write().unwrap_or_else(PoisonError::into_inner);
+        let root = staged.root(inner.head.root, &records, keys);
+        let head = Head::read(head, &keys.heads, root).map_err(|Malformed| Code::AnchorRefused)?;
+        if head.sequence <= inner.head.sequence {
+            return Err(Code::AnchorRefused);
+        }
+        staged.apply(&mut records, keys)?;
+        inner.advance(head);
+        drop((records, inner));
+        self.submitted.notify_one();
+        Ok(())
     }
 
     /// Blocks until there are changes, or a transaction is unsettled.
@@ -363,11 +404,20 @@ impl CommitQueue {
     /// # Errors
     /// [`Code::NothingPending`] if that transaction is not the unsettled one.
     pub(crate) fn confirm(&self, sequence: u64, records: &RwLock<Records>) -> Result<(), Code> {
+        self.commit(sequence, records)?;
+        self.release(sequence);
+        Ok(())
+    }
+
+    /// Applies the transaction `sequence`, and holds back its outcome until [`Self::release`].
+    ///
+    /// # Errors
+    /// The same as [`Self::confirm`].
+    pub(crate) fn commit(&self, sequence: u64, records: &RwLock<Records>) -> Result<(), Code> {
         let mut inner = self.inner();
         let transaction = inner.settle(sequence)?;
         inner.head = transaction.head;
         let mut identities = transaction.identities.into_iter();
-        let mut callbacks = Vec::with_capacity(transaction.changes.len());
         let mut records = records.write().unwrap_or_else(PoisonError::into_inner);
         for change in transaction.changes {
             for edit in change.edits {
@@ -379,14 +429,24 @@ impl CommitQueue {
                     None => records.remove(edit.id),
                 }
             }
-            callbacks.push(change.done);
+            inner.held.push_back((sequence, change.done));
         }
-        drop((records, inner));
-        callbacks.into_iter().for_each(|done| done(Ok(())));
-        // The process may exit from here on, so the replies go first.
-        self.is_terminated
-            .fetch_or(transaction.is_zeroization, Ordering::Release);
+        if transaction.is_zeroization {
+            inner.zeroized_at.get_or_insert(sequence);
+        }
         Ok(())
+    }
+
+    /// Reports success to the changes of all committed transactions up to `sequence`.
+    pub(crate) fn release(&self, sequence: u64) {
+        let mut inner = self.inner();
+        let count = inner.held.partition_point(|(held, _)| *held <= sequence);
+        let released: Vec<_> = inner.held.drain(..count).collect();
+        let is_final = inner.zeroized_at.is_some_and(|last| last <= sequence);
+        drop(inner);
+        released.into_iter().for_each(|(_, done)| done(Ok(())));
+        // The process may exit from here on, so the replies go first.
+        self.is_terminated.fetch_or(is_final, Ordering::Release);
     }
 
     /// Fails the changes of the transaction `sequence`, which the service did not store. A

@@ -1,7 +1,7 @@
 //! The HSM's side of the control protocol, with which the service unseals it, loads its records and
 //! stores its transactions.
 
-use std::sync::{Arc, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_crypto::Unauthentic;
 use strongroom_hsm::arena::with_root_keys;
@@ -75,9 +75,17 @@ impl Hsm {
             api::CreateInitialUsers::NUMBER => {
                 run(request, out, |command| self.create_initial_users(&command))
             }
-            api::LoadRecords::NUMBER => run(request, out, |command| self.load_records(&command)),
+            api::LoadRecords::NUMBER => run(request, out, |api::LoadRecords { records }| {
+                self.load(&records.0, &[])
+            }),
             api::Serve::NUMBER => run(request, out, |command| self.serve(&command)),
             api::Apply::NUMBER => run(request, out, |command| self.apply(&command)),
+            api::Stage::NUMBER => run(request, out, |command| self.stage(&command)),
+            api::CatchUp::NUMBER => run(request, out, |command| self.catch_up(&command)),
+            api::Lease::NUMBER => run(request, out, |api::Lease { until }| {
+                self.lease.set(until);
+                Ok(())
+            }),
             api::GetUsage::NUMBER => run(request, out, |api::GetUsage {}| {
                 let state = self.require_state()?;
                 Ok(usage(state))
@@ -96,6 +104,14 @@ impl Hsm {
             }),
             api::Abandon::NUMBER => run(request, out, |command: api::Abandon| {
                 self.require_state()?.changes.abandon(command.sequence)
+            }),
+            api::Commit::NUMBER => run(request, out, |command: api::Commit| {
+                let state = self.require_state()?;
+                state.changes.commit(command.sequence, &state.records)
+            }),
+            api::Release::NUMBER => run(request, out, |command: api::Release| {
+                self.require_state()?.changes.release(command.sequence);
+                Ok(())
             }),
             _ => Err(Code::UnknownCommand),
         }
@@ -125,6 +141,34 @@ impl Hsm {
             state.applications.release_memory(is_memory_low);
         }
         Ok(())
+    }
+
+    fn stage(&self, command: &api::Stage<'_>) -> Outcome<()> {
+        let Some(state) = self.state.get() else {
+            return self.load(&command.records.0, &command.deleted.0);
+        };
+        let mut staged = state.staged.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_room = self.budget.check_for_staging(staged.bytes);
+        has_room.map_err(|_| Code::NoRoom)?;
+        staged.add(self.budget.heap(), (&state.records(), &state.keys), command)
+    }
+
+    /// Applies the staged records. As in [`Hsm::apply`], one transaction is never refused for lack
+    /// of memory. A larger backlog that does not fit makes the service restart the HSM.
+    fn catch_up(&self, command: &api::CatchUp<'_>) -> Outcome<()> {
+        let state = self.require_state()?;
+        let staged =
+            std::mem::take(&mut *state.staged.lock().unwrap_or_else(PoisonError::into_inner));
+        let growth = staged.arena_bytes;
+        let is_memory_low = || self.budget.check_for_growth(growth).is_err();
+        if growth > 0 && is_memory_low() {
+            state.vault.clear();
+            state.applications.release_memory(is_memory_low);
+            if growth > api::RECORDS_LENGTH_MAX && is_memory_low() {
+                return Err(Code::NoRoom);
+            }
+        }
+        (state.changes).catch_up((staged, command.head), &state.records, &state.keys)
     }
 
     fn require_state(&self) -> Outcome<&ClusterState> {
@@ -250,10 +294,13 @@ impl Hsm {
         taken.ok_or(Code::Failed)
     }
 
-    fn load_records(&self, command: &api::LoadRecords<'_>) -> Outcome<()> {
+    fn load(&self, records: &[api::StoredRecord<'_>], deleted: &[u64]) -> Outcome<()> {
         let mut startup = self.startup();
         let loading = startup.loading.as_mut().ok_or(Code::Sealed)?;
-        for stored in &command.records.0 {
+        for id in deleted {
+            loading.records.remove(*id);
+        }
+        for stored in records {
             self.budget.check_for_loading().map_err(|_| Code::NoRoom)?;
             let record = Record::open(&loading.keys.records, stored.id, stored.value);
             let record = record.map_err(|Unauthentic| Code::TokenRefused)?;
@@ -282,6 +329,7 @@ impl Hsm {
             certificate: command.certificate.to_vec(),
             records,
             changes: CommitQueue::new(head),
+            staged: Mutex::default(),
             vault: Vault::new(self.key_cache_bytes, Arc::clone(&self.budget)),
             applications: Applications::default(),
             attempts: Attempts::default(),

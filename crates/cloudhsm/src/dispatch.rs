@@ -43,6 +43,11 @@ impl Hsm {
     ) -> Result<(), ChannelError> {
         let now = self.clock.monotonic();
         self.serving().ok_or(ChannelError)?;
+        // INVARIANT: `now` is read after the message, so a valid lease covers every change that was
+        // acknowledged before the client sent it.
+        if !self.lease.is_valid(now) {
+            return Err(ChannelError);
+        }
         connection.activity().record_bytes(now);
         let mut channel = connection.channel();
         let outgoing = channel.receive(message)?;
@@ -137,6 +142,10 @@ impl Hsm {
 
     /// Whether a connection has timed out or may be evicted.
     pub fn standing(&self, connection: &Connection) -> Standing {
+        let now = self.clock.monotonic();
+        if !self.lease.is_valid(now) {
+            return Standing::TimedOut;
+        }
         let stage = match (self.state.get(), connection.application.get()) {
             (Some(state), Some(application)) => match state.revalidate(application).login {
                 Some(_) => Stage::LoggedIn,
@@ -144,9 +153,7 @@ impl Hsm {
             },
             _ => Stage::Connected,
         };
-        connection
-            .activity()
-            .standing(stage, self.clock.monotonic())
+        connection.activity().standing(stage, now)
     }
 
     /// Waits for the next job in the pool's queue and runs it.

@@ -16,9 +16,10 @@ use strongroom_hsm_api::error::ErrorCode;
 
 use crate::applications::{Application, Applications, LoginState};
 use crate::attempts::{Attempt, Attempts};
-use crate::changes::CommitQueue;
+use crate::changes::{CommitQueue, Staged};
 use crate::cluster::ClusterKeys;
 use crate::jobs::{Job, Worker};
+use crate::lease::Lease;
 use crate::memory::MemoryBudget;
 use crate::records::Records;
 use crate::users::User;
@@ -46,6 +47,7 @@ pub struct Hsm {
     pub(crate) startup: Mutex<Startup>,
     /// Set once, when the HSM starts serving applications.
     pub(crate) state: OnceLock<ClusterState>,
+    pub(crate) lease: Lease,
     memory: Mutex<Box<dyn WorkingMemory>>,
     /// The number of open connections.
     pub(crate) connection_count: AtomicUsize,
@@ -80,6 +82,7 @@ pub(crate) struct ClusterState {
     pub(crate) certificate: Vec<u8>,
     pub(crate) records: Arc<RwLock<Records>>,
     pub(crate) changes: CommitQueue,
+    pub(crate) staged: Mutex<Staged>,
     pub(crate) vault: Vault,
     pub(crate) applications: Applications,
     pub(crate) attempts: Attempts,
@@ -101,6 +104,7 @@ impl Hsm {
             rsa: RsaPool::default(),
             startup: Mutex::default(),
             state: OnceLock::new(),
+            lease: Lease::unlimited(),
             memory: Mutex::new(setup.working_memory),
             connection_count: AtomicUsize::new(0),
             pooled: Queue::new(POOLED_MAX, POOLED_BYTES_MAX),

@@ -17,6 +17,7 @@ mod disclosure;
 mod dispatch;
 mod hsm;
 mod jobs;
+mod lease;
 mod material;
 mod mechanisms;
 mod memory;

@@ -74,12 +74,28 @@ impl MemoryBudget {
     /// # Errors
     /// [`ErrorCode::DeviceMemory`] if the arena is low or ordinary memory is exhausted.
     pub(crate) fn check_for_loading(&self) -> Result<(), ErrorCode> {
+        self.check_for_staging(0)?;
+        self.check_for_small_allocation()
+    }
+
+    /// Checks that staged records of `bytes` in total may be applied.
+    ///
+    /// # Errors
+    /// [`ErrorCode::DeviceMemory`] if they would exhaust ordinary memory.
+    pub(crate) fn check_for_staging(&self, bytes: usize) -> Result<(), ErrorCode> {
+        let needed = LOADING_RESERVE_BYTES.saturating_add(bytes);
         match self.heap {
-            Some(heap) if heap.free_ordinary_bytes() < LOADING_RESERVE_BYTES => {
-                Err(ErrorCode::DeviceMemory)
-            }
-            _ => self.check_for_small_allocation(),
+            Some(heap) if heap.free_ordinary_bytes() < needed => Err(ErrorCode::DeviceMemory),
+            _ => Ok(()),
         }
+    }
+
+    /// Checks that stored objects may add `bytes` to the arena.
+    ///
+    /// # Errors
+    /// [`ErrorCode::DeviceMemory`] if less than an eighth would remain free.
+    pub(crate) fn check_for_growth(&self, bytes: usize) -> Result<(), ErrorCode> {
+        self.check_reserve((self.total / 8).saturating_add(bytes))
     }
 
     /// Checks that `caller` may retain more memory. The last third is reserved for connections and

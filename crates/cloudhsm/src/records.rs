@@ -404,7 +404,7 @@ impl Records {
 }
 
 /// Runs `work` with its allocations in ordinary memory. They must hold no secrets.
-fn in_ordinary<T>(heap: Option<&'static Heap>, work: impl FnOnce() -> T) -> T {
+pub(crate) fn in_ordinary<T>(heap: Option<&'static Heap>, work: impl FnOnce() -> T) -> T {
     match heap {
         Some(heap) => heap.in_ordinary(work),
         None => work(),

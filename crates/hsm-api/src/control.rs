@@ -69,6 +69,25 @@ commands! {
     } -> ();
     /// Returns usage counts for metrics.
     22 GetUsage {} -> Usage;
+    /// Stages the stored state of some records for the next CatchUp. Before Serve, it loads them. A
+    /// later Stage of the same record replaces the earlier one.
+    23 Stage<'a> {
+        /// The records that exist.
+        records: List<StoredRecord<'a>>,
+        /// The ids of the records that do not exist.
+        deleted: List<u64>,
+    } -> ();
+    /// Applies all staged records at once. It acts like Apply, for any number of transactions.
+    24 CatchUp<'a> {
+        /// The stored head, which must be newer than the HSM's.
+        head: &'a [u8],
+    } -> ();
+    /// Sets the time from which the HSM closes connections instead of executing commands. An HSM
+    /// that never receives a lease serves indefinitely.
+    25 Lease {
+        /// The deadline in milliseconds of CLOCK_BOOTTIME.
+        until: u64,
+    } -> ();
 
     /// Waits for the next transaction and returns it. It blocks its socket, so the service sends it
     /// on the second one.
@@ -82,6 +101,18 @@ commands! {
     /// Reports that a transaction was not stored and never will be.
     34 Abandon {
         /// The sequence number of the transaction.
+        sequence: u64,
+    } -> ();
+    /// The first half of Confirm: reports that a transaction is durable. Its changes take effect,
+    /// and later transactions may follow, but its clients wait for Release.
+    35 Commit {
+        /// The sequence number of the transaction.
+        sequence: u64,
+    } -> ();
+    /// The second half of Confirm: reports that no HSM of the cluster serves without these
+    /// transactions, so their clients get a reply.
+    36 Release {
+        /// The sequence number of the last such transaction.
         sequence: u64,
     } -> ();
 }

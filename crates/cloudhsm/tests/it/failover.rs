@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, RwLock};
 
 use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, Shutdown, SocketAddrUnix, SocketFlags, SocketType, accept,
@@ -22,6 +22,8 @@ struct Proxy {
     listener: Arc<OwnedFd>,
     /// Both ends of every connection.
     sockets: Arc<Mutex<Vec<Arc<OwnedFd>>>>,
+    /// While a test holds this for writing, the proxy forwards nothing, like a server that hangs.
+    gate: Arc<RwLock<()>>,
 }
 
 fn socket() -> OwnedFd {
@@ -58,9 +60,10 @@ impl Proxy {
             endpoint,
             listener: Arc::clone(&listener),
             sockets: Arc::clone(&sockets),
+            gate: Arc::default(),
         };
-        let hsm = harness.socket();
-        std::thread::spawn(move || forward(&listener, &sockets, &hsm));
+        let (hsm, gate) = (harness.socket(), Arc::clone(&proxy.gate));
+        std::thread::spawn(move || forward(&listener, &sockets, &hsm, &gate));
         proxy
     }
 
@@ -77,7 +80,12 @@ impl Proxy {
     }
 }
 
-fn forward(listener: &OwnedFd, sockets: &Mutex<Vec<Arc<OwnedFd>>>, hsm: &PathBuf) {
+fn forward(
+    listener: &OwnedFd,
+    sockets: &Mutex<Vec<Arc<OwnedFd>>>,
+    hsm: &PathBuf,
+    gate: &Arc<RwLock<()>>,
+) {
     while let Ok(application) = accept(listener) {
         let hsm_end = socket();
         connect(&hsm_end, &SocketAddrUnix::new(hsm).unwrap()).unwrap();
@@ -85,14 +93,17 @@ fn forward(listener: &OwnedFd, sockets: &Mutex<Vec<Arc<OwnedFd>>>, hsm: &PathBuf
         sockets.lock().unwrap().extend(pair.iter().cloned());
         let [application, hsm_end] = pair;
         let back = (Arc::clone(&hsm_end), Arc::clone(&application));
-        std::thread::spawn(move || copy(&application, &hsm_end));
-        std::thread::spawn(move || copy(&back.0, &back.1));
+        for (from, to) in [(application, hsm_end), back] {
+            let gate = Arc::clone(gate);
+            std::thread::spawn(move || copy(&from, &to, &gate));
+        }
     }
 }
 
-fn copy(from: &OwnedFd, to: &OwnedFd) {
+fn copy(from: &OwnedFd, to: &OwnedFd, gate: &RwLock<()>) {
     let mut buffer = vec![0; 128 << 10];
     while let Ok((_, length @ 1..)) = recv(from, buffer.as_mut_slice(), RecvFlags::empty()) {
+        drop(gate.read());
         let mut rest = &buffer[..length];
         while !rest.is_empty() {
             let Ok(sent) = send(to, rest, SendFlags::NOSIGNAL) else {
@@ -179,6 +190,28 @@ fn an_unresponsive_hsm_is_skipped() {
     ]);
     let logged_in = application.log_in(Role::CryptoUser, "alice", PASSWORD);
     assert_eq!(logged_in, Ok(()));
+}
+
+#[test]
+fn a_command_moves_on_from_a_server_that_hangs() {
+    let harness = Harness::with_users();
+    let proxies = [Proxy::tcp(&harness), Proxy::tcp(&harness)];
+    let alice = log_in(&harness, &proxies.each_ref());
+    let key = generate_aes(&alice, Template::new().flag(cka::TOKEN, true)).handle;
+    let used = proxies.iter().find(|proxy| proxy.is_used()).unwrap();
+    let _hanging = used.gate.write().unwrap();
+    assert_eq!(encrypt(&alice, key, &[0; 16]), Ok(16));
+    assert!(proxies.iter().all(Proxy::is_used));
+}
+
+#[test]
+fn a_slow_command_stays_with_a_server_that_responds() {
+    let harness = Harness::with_users();
+    let proxies = [Proxy::tcp(&harness), Proxy::tcp(&harness)];
+    let alice = log_in(&harness, &proxies.each_ref());
+    harness.disk.lock().unwrap().latency = std::time::Duration::from_secs(6);
+    generate_aes(&alice, Template::new().flag(cka::TOKEN, true));
+    assert!(!proxies.iter().all(Proxy::is_used));
 }
 
 #[test]

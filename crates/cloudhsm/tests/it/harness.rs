@@ -72,7 +72,9 @@ pub(crate) struct Disk {
     pub(crate) records: BTreeMap<u64, Vec<u8>>,
     pub(crate) head: Vec<u8>,
     pub(crate) events: Vec<(String, u16)>,
-    sequence: u64,
+    pub(crate) sequence: u64,
+    /// Whether transactions are only committed, so that a test must release them.
+    pub(crate) holds_replies: bool,
     /// The duration of each commit.
     pub(crate) latency: Duration,
     /// The heap of the HSMs that start from this state, instead of [`HEAP`].
@@ -215,7 +217,10 @@ fn store_changes(
         let events = changes.events.0.into_iter();
         disk.events
             .extend(events.map(|event| (event.operation, event.outcome)));
-        send_control(commits, &api::Confirm { sequence }).unwrap();
+        match disk.holds_replies {
+            true => send_control(commits, &api::Commit { sequence }).unwrap(),
+            false => send_control(commits, &api::Confirm { sequence }).unwrap(),
+        }
         if is_zeroization {
             members
                 .lock()

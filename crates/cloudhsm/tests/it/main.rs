@@ -13,6 +13,7 @@ mod failover;
 mod keys;
 mod malformed;
 mod mtls;
+mod nodes;
 mod objects;
 mod persistence;
 mod quorum;
