@@ -8,7 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::io::Errno;
-use rustix::net::sockopt::{Timeout, set_socket_timeout, socket_peercred};
+use rustix::net::sockopt::{
+    Timeout, set_socket_keepalive, set_socket_timeout, set_tcp_keepidle, set_tcp_keepintvl,
+    set_tcp_user_timeout, socket_peercred,
+};
 use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType, connect, recv,
     send, socket_with,
@@ -26,6 +29,15 @@ use crate::configuration::{Endpoint, Trust};
 /// The timeout for a reply. It is long because an HSM generates RSA keys for all clients in turn.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// How long a reply may take before the client checks that its server still responds.
+const PROBE_INTERVAL: Duration = Duration::from_secs(3);
+
+/// How long a machine may leave data or keepalive probes unacknowledged.
+const USER_TIMEOUT_MILLIS: u32 = 5000;
+/// The idle time before the first keepalive probe, and the time between probes.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(2);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The timeout for sending a request.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -39,6 +51,8 @@ pub(crate) struct Connection {
     /// Holds one received message.
     buffer: Vec<u8>,
     watch: Watch,
+    /// How often a wait for a reply is interrupted to probe the server.
+    probes_max: u64,
     pub(crate) endpoint: Arc<Endpoint>,
 }
 
@@ -48,6 +62,8 @@ pub(crate) enum Disconnect {
     BeforeSend,
     /// The request may have reached the HSM.
     AfterSend,
+    /// Like `AfterSend`, and the server does not respond on any connection.
+    Unresponsive,
 }
 
 impl Connection {
@@ -73,6 +89,7 @@ impl Connection {
             channel: Channel::new(config).map_err(io::Error::other)?,
             buffer: vec![0; MESSAGE_LENGTH_MAX],
             watch: Watch::of(SPIN_TIME),
+            probes_max: 0,
             endpoint: Arc::clone(endpoint),
         };
         connection.handshake()?;
@@ -83,6 +100,19 @@ impl Connection {
     pub(crate) fn set_request_timeouts(&self) -> io::Result<()> {
         set_socket_timeout(&self.socket, Timeout::Recv, Some(REPLY_TIMEOUT))?;
         set_socket_timeout(&self.socket, Timeout::Send, Some(SEND_TIMEOUT))?;
+        Ok(())
+    }
+
+    /// Makes a TCP connection fail within seconds if its machine dies or its server hangs. This
+    /// costs the session objects after a short outage, so it is only for clients that can fail over.
+    pub(crate) fn detect_failures(&mut self) -> io::Result<()> {
+        set_socket_keepalive(&self.socket, true)?;
+        set_tcp_keepidle(&self.socket, KEEPALIVE_IDLE)?;
+        set_tcp_keepintvl(&self.socket, KEEPALIVE_INTERVAL)?;
+        // tcp(7): with keepalive, this timeout also replaces the count of probes.
+        set_tcp_user_timeout(&self.socket, USER_TIMEOUT_MILLIS)?;
+        set_socket_timeout(&self.socket, Timeout::Recv, Some(PROBE_INTERVAL))?;
+        self.probes_max = REPLY_TIMEOUT.as_secs() / PROBE_INTERVAL.as_secs() - 1;
         Ok(())
     }
 
@@ -112,15 +142,33 @@ impl Connection {
         }
     }
 
-    /// Sends a request frame and waits for the reply.
-    pub(crate) fn round_trip(&mut self, request: &[u8]) -> Result<Secret<Vec<u8>>, Disconnect> {
+    /// Sends a request frame and waits for the reply. After [`Connection::detect_failures`], it
+    /// calls `is_responsive` while the reply is late, and gives up if that returns false.
+    pub(crate) fn round_trip(
+        &mut self,
+        request: &[u8],
+        is_responsive: impl Fn(&Arc<Endpoint>) -> bool,
+    ) -> Result<Secret<Vec<u8>>, Disconnect> {
         let bytes = self
             .channel
             .encrypt(request)
             .map_err(|_| Disconnect::BeforeSend)?;
         self.send(&bytes).map_err(|_| Disconnect::BeforeSend)?;
+        let mut probes = 0;
         loop {
-            self.receive().map_err(|_| Disconnect::AfterSend)?;
+            match self.receive().map_err(|error| error.kind()) {
+                Ok(()) => {}
+                Err(ErrorKind::WouldBlock) if probes < self.probes_max => {
+                    probes += 1;
+                    if !is_responsive(&self.endpoint) {
+                        return Err(Disconnect::Unresponsive);
+                    }
+                }
+                Err(ErrorKind::TimedOut | ErrorKind::HostUnreachable) => {
+                    return Err(Disconnect::Unresponsive);
+                }
+                Err(_) => return Err(Disconnect::AfterSend),
+            }
             if let Some(reply) = self.channel.reply() {
                 return Ok(reply.into());
             }

@@ -39,6 +39,12 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// correct password at once than the user has attempts, the user is locked until the first
 /// finishes.
 const LOCKED_RETRIES_MAX: u32 = 5;
+/// The further retries if the cluster spans several servers, where each check takes two distributed
+/// commits. Together, the retries last two seconds.
+const SLOW_LOCKED_RETRIES_MAX: u32 = 7;
+const SLOW_RETRY_DELAY: Duration = Duration::from_millis(250);
+/// The timeout of the handshake that tells a slow command from a server that hangs.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A client for the HSMs of one cluster.
 pub struct Hsm {
@@ -154,18 +160,41 @@ impl Hsm {
         }
         for _ in 0..ATTEMPTS_MAX {
             let mut connection = self.connection()?;
-            match connection.round_trip(request.expose()) {
+            match connection.round_trip(request.expose(), |at| self.is_responsive(at)) {
                 Ok(reply) => {
                     self.release(connection);
                     return decode_reply(reply.expose());
                 }
                 // The idle connection was dead: the HSM closed it or has restarted.
                 Err(Disconnect::BeforeSend) => {}
-                Err(Disconnect::AfterSend) if is_retryable(C::NUMBER) => {}
-                Err(Disconnect::AfterSend) => return Err(ClientError::OutcomeUnknown),
+                Err(lost @ (Disconnect::AfterSend | Disconnect::Unresponsive)) => {
+                    if matches!(lost, Disconnect::Unresponsive) {
+                        // Each idle connection to that server would cost the same wait.
+                        lock(&self.idle).retain(|idle| idle.endpoint != connection.endpoint);
+                    }
+                    if !is_retryable(C::NUMBER) {
+                        return Err(ClientError::OutcomeUnknown);
+                    }
+                }
             }
         }
         Err(ClientError::Unreachable)
+    }
+
+    /// Whether the client can fail over to another server.
+    fn has_several_servers(&self) -> bool {
+        let endpoints = &self.cluster.endpoints;
+        let is_remote = |endpoint| matches!(endpoint, &Endpoint::Address { .. });
+        endpoints.len() > 1 && endpoints.iter().any(is_remote)
+    }
+
+    /// Whether a server reacts to a new connection. A refusal counts, because a full server may
+    /// still serve the connections that it has.
+    fn is_responsive(&self, endpoint: &Arc<Endpoint>) -> bool {
+        let error = self.open(endpoint, PROBE_TIMEOUT).err();
+        !error.is_some_and(|error| {
+            matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut)
+        })
     }
 
     /// Opens a connection, and returns the HSM's description and the login status.
@@ -237,11 +266,13 @@ impl Hsm {
             password,
         };
         let mut logged_in = self.call(&login);
-        for _ in 0..LOCKED_RETRIES_MAX {
+        let quick = (0..LOCKED_RETRIES_MAX).map(|_| RETRY_DELAY);
+        let slow = (0..SLOW_LOCKED_RETRIES_MAX).map(|_| SLOW_RETRY_DELAY);
+        for delay in quick.chain(slow.filter(|_| self.has_several_servers())) {
             if !matches!(logged_in, Err(ClientError::Refused(ErrorCode::PinLocked))) {
                 break;
             }
-            pause();
+            pause(delay);
             logged_in = self.call(&login);
         }
         let logged_in = logged_in?;
@@ -304,7 +335,7 @@ impl Hsm {
                 Err(ConnectError::NotListening)
                     if was_connected && SystemClock.monotonic().since(start) < CONNECT_TIMEOUT =>
                 {
-                    pause();
+                    pause(RETRY_DELAY);
                 }
                 connected => return Ok(connected?),
             }
@@ -399,7 +430,7 @@ impl Hsm {
                 None => ticket.expose(),
             },
         });
-        let reply = connection.round_trip(request.expose());
+        let reply = connection.round_trip(request.expose(), |_| true);
         let reply =
             reply.map_err(|_| self.unreachable(endpoint, diagnosis::rejection(&self.cluster)))?;
         let mut greeting: api::Greeting = decode_reply(reply.expose())?;
@@ -412,6 +443,10 @@ impl Hsm {
         connection
             .set_request_timeouts()
             .map_err(|_| ClientError::Unreachable)?;
+        if matches!(**endpoint, Endpoint::Address { .. }) && self.has_several_servers() {
+            let enabled = connection.detect_failures();
+            enabled.map_err(|_| ClientError::Unreachable)?;
+        }
         let fresh = std::mem::replace(&mut greeting.state.ticket, Secret::new(Vec::new()));
         // Keep the ticket of a login or logout that happened in the meantime.
         let mut current = lock(&self.ticket);
@@ -447,8 +482,8 @@ impl Hsm {
     clippy::disallowed_methods,
     reason = "a client without threads must poll for a restarted server or a lifted lockout"
 )]
-fn pause() {
-    std::thread::sleep(RETRY_DELAY);
+fn pause(delay: Duration) {
+    std::thread::sleep(delay);
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
