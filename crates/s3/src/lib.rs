@@ -26,6 +26,7 @@ mod sealing;
 mod service;
 mod spool;
 pub mod store;
+mod store_check;
 mod time;
 mod xml;
 

@@ -16,7 +16,7 @@ use http::{HeaderValue, Method, Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use strongroom_aws::s3::admission::Message;
+use strongroom_aws::s3::admission::{Message, STORE_HEADER};
 use strongroom_aws::s3::{Code, Error};
 use strongroom_base::{Clock, Secret};
 use strongroom_workers::PerWorker;
@@ -35,6 +35,8 @@ const RESPONSE_BYTES_MAX: usize = 2 << 20;
 /// A client for the service.
 pub struct Service {
     socket: PathBuf,
+    /// The name of the gateway's store, which accompanies every request.
+    store: Option<HeaderValue>,
     pool: ConnectionPool<SendRequest<Full<Bytes>>>,
     queue: PerWorker<Queue>,
 }
@@ -44,9 +46,22 @@ impl Service {
     pub fn new(socket: PathBuf, clock: Arc<dyn Clock>) -> Self {
         Self {
             socket,
+            store: None,
             pool: ConnectionPool::new(clock),
             queue: PerWorker::new(Queue::default),
         }
+    }
+
+    /// Names the gateway's store to the service, as [`STORE_HEADER`] describes.
+    #[must_use]
+    pub fn with_store(self, name: HeaderValue) -> Self {
+        let store = Some(name);
+        Self { store, ..self }
+    }
+
+    /// Whether the service knows which store the gateway uses.
+    pub(crate) fn names_store(&self) -> bool {
+        self.store.is_some()
     }
 
     /// Sends a message and returns its reply.
@@ -73,6 +88,9 @@ impl Service {
         headers.insert(HOST, HeaderValue::from_static("localhost"));
         let json = HeaderValue::from_static("application/x-amz-json-1.1");
         headers.insert(CONTENT_TYPE, json);
+        if let Some(store) = &self.store {
+            headers.insert(STORE_HEADER, store.clone());
+        }
         let response = timeout(RESPONSE_TIMEOUT, self.exchange(request)).await;
         response.unwrap_or_else(|_| Err(unavailable(&"the request timed out")))
     }

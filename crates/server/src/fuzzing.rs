@@ -20,7 +20,7 @@ use crate::kms::{Kms, Settings};
 use crate::protocol::{self, Reply, Request};
 use crate::server::audit_folder;
 use crate::server::domain::{self, NewSeal};
-use crate::services::cloudhsm;
+use crate::services::{cloudhsm, s3};
 use crate::state::AccountRule;
 use crate::storage::records;
 
@@ -99,5 +99,9 @@ pub type Reencode = fn(&[u8]) -> Option<Vec<u8>>;
 /// Every type of stored record: its name, and how it is read.
 pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(RECORD_LISTS);
 
-const RECORD_LISTS: &[&[(&str, Reencode)]] =
-    &[records::ALL, records::secrets::ALL, cloudhsm::records::ALL];
+const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
+    records::ALL,
+    records::secrets::ALL,
+    cloudhsm::records::ALL,
+    s3::object_store::ALL,
+];

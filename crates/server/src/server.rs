@@ -696,6 +696,7 @@ impl Server {
             let (kms, delivery) = (Arc::downgrade(&kms), Arc::clone(delivery));
             tokio::spawn(delivery::run(kms, delivery, log));
         }
+        crate::services::s3::messages::serve_nodes(&kms);
         if let Some(hosting) = &self.hosting {
             let standby = self.standby_hsms.take_all();
             hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);

@@ -118,6 +118,8 @@ pub enum Table {
     HsmBackups = 54,
     /// Content of backups, part -> what HSMs kept.
     HsmBackupParts = 55,
+    /// Nothing -> the object store that the S3 gateways of all nodes use.
+    ObjectStore = 56,
     /// Nothing -> the last commit of the shared store that this copy holds.
     Head = 60,
     /// Nothing -> the terms of the shared store's leaders.

@@ -41,7 +41,33 @@ messages! {
     VerifyChunks, "/strongroom/s3/verify-chunks" -> Done;
     GenerateOwnedKey, "/strongroom/s3/make-owned-key" -> OwnedKey;
     UnwrapOwnedKey, "/strongroom/s3/open-owned-key" -> OwnedKey;
+    CheckStore, "/strongroom/s3/check-store" -> StoreCheck;
+    ClaimStore, "/strongroom/s3/claim-store" -> Done;
 }
+
+/// The header in which every message names the gateway's store: [`FOLDER_PREFIX`] and the ID of a
+/// folder, or the URL of a remote store. The nodes of a cluster accept only one store.
+pub const STORE_HEADER: &str = "x-strongroom-store";
+/// The beginning of a folder's name in [`STORE_HEADER`].
+pub const FOLDER_PREFIX: &str = "folder ";
+
+/// Asks whether the gateway may use its store. Unlike other messages, it does not record the store.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct CheckStore {}
+
+/// The reply to [`CheckStore`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum StoreCheck {
+    /// The name is acceptable. One URL can lead to different stores, so the store must also hold one
+    /// of these buckets, if there are any.
+    Accepted(Vec<Bucket>),
+    /// The cluster uses another store. The text is for operators, not for clients.
+    Refused(String),
+}
+
+/// Records the gateway's store, if it is the first.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ClaimStore {}
 
 /// A request as the client sent it, without its body.
 #[derive(Clone, Debug, Serialize, Deserialize)]

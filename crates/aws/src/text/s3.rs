@@ -136,3 +136,7 @@ pub fn public_policy_blocked(caller: &str, arn: &str) -> String {
 
 /// OWN
 pub const NO_CHUNKS: &str = "Bucket operations do not accept chunked bodies.";
+
+/// A request to a gateway whose store is not the one that the cluster has recorded.
+pub const OTHER_STORE: &str = "This gateway does not use the object store of its cluster. Use \
+    another gateway, and have an operator check the --store or --folder option of this one.";

@@ -9,7 +9,10 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
+use http::HeaderValue;
+use strongroom_aws::s3::admission::FOLDER_PREFIX;
 use strongroom_base::Env;
 use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
 use strongroom_s3::store::Store;
@@ -26,11 +29,14 @@ use tokio::sync::oneshot;
 use tracing::Level;
 
 use self::location::{Backend, Location, read_credentials};
+use crate::operator::Server;
 use crate::output::Standard;
 use crate::{Failed, input, server};
 
 /// A descriptor for each connection, and as many for files and connections to the store.
 const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
+/// How long the start waits for the server to accept the store. Requests are checked in any case.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -76,6 +82,8 @@ enum Action {
     Buckets(Box<adopt::Targets>),
     /// Attach a bucket of a folder or store to the server, for example after a restore
     Adopt(Box<adopt::Adopt>),
+    /// Let a cluster accept another folder or store; stop all of its gateways first
+    ForgetStore(Box<Server>),
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -83,6 +91,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let service = match &arguments.action {
         Some(Action::Buckets(targets)) => return adopt::list(targets),
         Some(Action::Adopt(bucket)) => return adopt::adopt(bucket),
+        Some(Action::ForgetStore(server)) => return adopt::forget_store(server),
         None => arguments
             .service
             .as_deref()
@@ -104,15 +113,24 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     // it handles.
     let mut stop = pin!(server::told_to_end()?);
     let (hangup, mut renewals) = (signal(SignalKind::hangup())?, Vec::new());
-    let store = store(&arguments.location, &env, &mut renewals)?;
+    let (store, name) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
     tokio::spawn(renewal::keep_up(renewals, Arc::default(), hangup));
     let gateway = Gateway::new(Options {
-        service: Service::new(service.to_owned(), Arc::clone(&env.clock)),
+        service: Service::new(service.to_owned(), Arc::clone(&env.clock))
+            .with_store(HeaderValue::try_from(name)?),
         env,
         store,
         domains: arguments.domain.clone(),
     });
+    // A server that starts its own gateway is a single machine.
+    if !arguments.until_input_ends && tokio::net::UnixStream::connect(service).await.is_ok() {
+        tokio::select! {
+            claimed = gateway.claim_store() => claimed?,
+            () = tokio::time::sleep(CLAIM_TIMEOUT) => {}
+            () = &mut stop => return Ok(()),
+        }
+    }
     let mut out = BufWriter::new(Standard);
     writeln!(
         out,
@@ -168,16 +186,19 @@ async fn stdin_closed() {
     let _ = receiver.await;
 }
 
-/// Opens the store, and adds its credentials to the files that are reloaded.
+/// Opens the store, and adds its credentials to the files that are reloaded. Also returns the name
+/// by which the server knows the store.
 fn store(
     location: &Location,
     env: &Env,
     renewals: &mut Vec<Renewal>,
-) -> Result<Arc<dyn Store>, Failed> {
+) -> Result<(Arc<dyn Store>, String), Failed> {
     match location.backend(env)? {
         Backend::Folder(folder) => {
             let describe = |error| format!("{}: {error}", folder.display());
-            Ok(Arc::new(Folder::open(folder, env).map_err(describe)?))
+            let folder = Folder::open(folder, env).map_err(describe)?;
+            let name = format!("{FOLDER_PREFIX}{}", folder.id());
+            Ok((Arc::new(folder), name))
         }
         Backend::Remote(remote, file) => {
             let remote = Arc::new(remote);
@@ -187,7 +208,7 @@ fn store(
                 Ok(())
             };
             renewals.push(Renewal::new(vec![file.to_owned()], Box::new(reload)));
-            Ok(remote)
+            Ok((remote, location.canonical_url()))
         }
     }
 }

@@ -71,6 +71,7 @@ async fn change(
     if !is_success(&dry_run) {
         return Ok(dry_run);
     }
+    gateway.require_shared_store().await?;
     let mut reply = None;
     let no_bucket = || StoreError::Failed("the service returned no bucket".to_owned());
     let commit = async {

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use rusqlite::Connection;
 use rustix::fs::statvfs;
 use strongroom_aws::s3::admission::{Bucket, Versioning};
-use strongroom_base::{Clock, Env, UnixMillis};
+use strongroom_base::{Clock, Env, UnixMillis, hex};
 
 use self::buckets::Buckets;
 use self::content::{Segment, Segments};
@@ -98,6 +98,7 @@ impl From<io::Error> for OpenError {
 
 /// A [`Store`] in a local directory.
 pub struct Folder {
+    id: String,
     path: PathBuf,
     clock: Arc<dyn Clock>,
     buckets: Arc<Buckets>,
@@ -123,6 +124,7 @@ impl Folder {
             readers,
             run,
         } = Database::open(path)?;
+        let id = database::identify(&connection, &hex::encode(&env.id::<16>()))?;
         let files = Arc::new(Files::open(path, run)?);
         files.sweep(&connection)?;
         let (waker, wakeups) = removal::waker();
@@ -136,6 +138,7 @@ impl Folder {
         };
         let remover = Remover::start(removal, waker, wakeups)?;
         Ok(Self {
+            id,
             path: path.to_owned(),
             clock: Arc::clone(&env.clock),
             buckets: Arc::new(Buckets::new()),
@@ -146,6 +149,11 @@ impl Folder {
             writer,
             _lock: lock,
         })
+    }
+
+    /// Returns the folder's random ID, which its backups share.
+    pub fn id(&self) -> &str {
+        &self.id
     }
 
     /// Fails unless `more` bytes can be written without using the reserve.

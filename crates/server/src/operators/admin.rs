@@ -41,8 +41,8 @@ use crate::operators::usage_report::StandingKey;
 use crate::server::Server;
 use crate::server::notices::ForClients;
 use crate::services::cloudhsm::registry::HsmRegistry;
-use crate::services::s3::adoption;
 pub use crate::services::s3::adoption::Adoption;
+use crate::services::s3::{adoption, object_store};
 use crate::storage::records::{AccountRecord, Strictness, TimerKind};
 
 /// The socket's name in the data folder.
@@ -145,6 +145,8 @@ pub enum Question {
     },
     /// Attach a bucket that exists in an object store.
     AdoptBucket(Adoption),
+    /// Let the next S3 gateway record its folder or store.
+    ForgetObjectStore,
     /// Where store and anchor are.
     ShowAnchor,
     /// Go on with a store that does not fit its anchor.
@@ -537,6 +539,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         Question::Explain(question) => explanation(server, &question),
         Question::GetBucketId { name } => bucket_id(server, &name),
         Question::AdoptBucket(bucket) => adopt_bucket(server, bucket).await,
+        Question::ForgetObjectStore => forget_object_store(server).await,
         Question::ShowAnchor => match server.show_anchor().await {
             Ok(found) => Answer::Anchor(anchor_answer(&found)),
             Err(error) => refused(error.to_string()),
@@ -800,6 +803,17 @@ async fn adopt_bucket(server: &Server, bucket: Adoption) -> Answer {
         return sealed();
     };
     match adoption::adopt(&kms, bucket).await {
+        Ok(()) => Answer::Done,
+        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
+        Err(Unchanged::Failed(failure)) => failed(&failure),
+    }
+}
+
+async fn forget_object_store(server: &Server) -> Answer {
+    let Some(kms) = server.kms() else {
+        return sealed();
+    };
+    match object_store::forget(&kms).await {
         Ok(()) => Answer::Done,
         Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
         Err(Unchanged::Failed(failure)) => failed(&failure),

@@ -26,6 +26,7 @@ mod keys;
 pub(crate) mod messages;
 mod object_encryption;
 mod object_request;
+pub(crate) mod object_store;
 pub(crate) mod owned_keys;
 mod permissions;
 mod policies;

@@ -1,5 +1,6 @@
 //! `strongroom s3 buckets` and `strongroom s3 adopt`: attach a store's buckets to a server that
-//! does not know them. The gateway can keep running.
+//! does not know them. The gateway can keep running. `strongroom s3 forget-store` detaches a
+//! cluster from its whole store.
 
 use std::io::Write;
 
@@ -150,6 +151,16 @@ pub(super) fn adopt(arguments: &Adopt) -> Result<(), Failed> {
     };
     match server.ask(&Question::AdoptBucket(adoption))? {
         Answer::Done => Ok(writeln!(Standard, "{message}")?),
+        _ => Err(unexpected()),
+    }
+}
+
+pub(super) fn forget_store(server: &Server) -> Result<(), Failed> {
+    match server.ask(&Question::ForgetObjectStore)? {
+        Answer::Done => Ok(writeln!(
+            Standard,
+            "The cluster will record the folder or store of the next gateway that contacts it."
+        )?),
         _ => Err(unexpected()),
     }
 }

@@ -46,6 +46,15 @@ pub(super) enum Backend<'l> {
 }
 
 impl Location {
+    /// Returns `--store` without the differences of spelling that select no other store.
+    pub(super) fn canonical_url(&self) -> String {
+        let url = self.store.clone().unwrap_or_default();
+        let (scheme, host) = (url.scheme_str().unwrap_or("http"), url.host().unwrap_or(""));
+        let port = (url.port_u16()).unwrap_or(if scheme == "https" { 443 } else { 80 });
+        let (host, path) = (host.to_ascii_lowercase(), url.path().trim_end_matches('/'));
+        format!("{scheme}://{host}:{port}{path}")
+    }
+
     pub(super) fn backend(&self, env: &Env) -> Result<Backend<'_>, Failed> {
         match (&self.folder, &self.store, &self.store_credentials) {
             (Some(folder), None, _) => Ok(Backend::Folder(folder)),

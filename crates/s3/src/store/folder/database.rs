@@ -65,6 +65,9 @@ CREATE TABLE tombstones(number INTEGER PRIMARY KEY, digest BLOB NOT NULL UNIQUE,
   position INTEGER NOT NULL) STRICT;
 ";
 
+/// The folder's random ID, by which a cluster recognizes it. Earlier releases ignore it too.
+const IDENTITY: &str = "CREATE TABLE IF NOT EXISTS identity(id TEXT NOT NULL) STRICT";
+
 /// An exclusive lock on a folder, released on drop.
 pub(super) struct Lock(File);
 
@@ -144,6 +147,14 @@ impl Database {
             run,
         })
     }
+}
+
+/// Returns the ID of the folder. If it has none yet, `fresh` becomes its ID.
+pub(super) fn identify(connection: &Connection, fresh: &str) -> Result<String, OpenError> {
+    connection.execute_batch(IDENTITY)?;
+    let insert = "INSERT INTO identity SELECT ?1 WHERE NOT EXISTS (SELECT 1 FROM identity)";
+    connection.execute(insert, [fresh])?;
+    Ok(connection.query_row("SELECT id FROM identity", [], |row| row.get(0))?)
 }
 
 /// Opens the existing index of `folder` without taking its lock.

@@ -106,6 +106,7 @@ fn place(question: &Question) -> Place {
         | Question::RemoveGuardrail { .. }
         | Question::SetStrictAudit { .. }
         | Question::AdoptBucket(_)
+        | Question::ForgetObjectStore
         | Question::RotateDomain
         | Question::RetireEpoch { .. }
         | Question::InviteNode

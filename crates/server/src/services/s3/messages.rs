@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::StatusCode;
+use http::{HeaderMap, StatusCode};
+use minicbor::{Decode, Encode};
 use serde::de::DeserializeOwned;
 use strongroom_aws::s3::admission::{
-    AdmitAll, BucketRequest, BucketResponse, Done, DryRun, FindRegion, GenerateOwnedKey, MatchCors,
-    Message, OwnedKey, ReportOutcome, UnwrapOwnedKey, VerifyChunks,
+    AdmitAll, BucketRequest, BucketResponse, CheckStore, ClaimStore, Done, DryRun, FindRegion,
+    GenerateOwnedKey, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER, UnwrapOwnedKey,
+    VerifyChunks,
 };
 use strongroom_aws::s3::operation::{Executor, Level};
 use strongroom_aws::s3::wire::{self, Response};
@@ -24,10 +26,11 @@ use zeroize::Zeroize;
 use super::admission::{admit, find, region_of, to_gateway_bucket};
 use super::authentication::Authentication;
 use super::errors::s3_error;
-use super::{SERVICE, cors, events, owned_keys};
+use super::{SERVICE, cors, events, object_store, owned_keys};
 use crate::call::Call;
 use crate::identity::Caller;
 use crate::kms::Kms;
+use crate::nodes;
 use crate::operation::{AuditClass, Input};
 use crate::request;
 use crate::services;
@@ -36,9 +39,51 @@ use crate::storage::buckets::Bucket;
 /// The path prefix of all messages.
 pub(crate) const PREFIX: &str = "/strongroom/s3/";
 
+/// A gateway's message that changes a bucket, on its way to the leader.
+#[derive(Encode, Decode)]
+struct ChangeBucket {
+    #[n(0)]
+    path: String,
+    #[cbor(n(1), with = "minicbor::bytes")]
+    body: Vec<u8>,
+}
+
+impl nodes::Message for ChangeBucket {
+    const KIND: &'static str = "s3.change-bucket";
+    /// The reply for the gateway.
+    type Reply = Option<String>;
+}
+
+/// Handles what other nodes leave to the leader. Does nothing on a single machine.
+pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
+    owned_keys::serve(kms);
+    kms.handle(|kms, ChangeBucket { path, body }| async move {
+        let _lead = kms.lead()?;
+        let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
+        // As for any change, a retry must not be answered before all nodes have its result.
+        kms.nodes()?.settle().await;
+        Some(serde_json::to_string(&reply).unwrap_or_default())
+    });
+}
+
 /// Handles the message posted to `path`, and returns the status and body of the reply.
-pub(crate) async fn handle(kms: &Kms, path: &str, body: &[u8]) -> (StatusCode, Vec<u8>) {
+pub(crate) async fn handle(
+    kms: &Kms,
+    (path, headers): (&str, &HeaderMap),
+    body: &[u8],
+) -> (StatusCode, Vec<u8>) {
+    let store = headers.get(STORE_HEADER).and_then(|it| it.to_str().ok());
+    if path != CheckStore::PATH
+        && let Err(error) = object_store::require(kms, store).await
+    {
+        return refusal(&error);
+    }
     let result = match path {
+        CheckStore::PATH => match object_store::check(kms, store) {
+            Ok(check) => encode::<CheckStore>(&check),
+            Err(failure) => Err(s3_error(&failure)),
+        },
+        ClaimStore::PATH => encode::<ClaimStore>(&Done {}),
         AdmitAll::PATH => admit_all(kms, body).await,
         FindRegion::PATH => find_region(kms, body),
         ReportOutcome::PATH => report_outcome(kms, body).await,
@@ -125,19 +170,38 @@ fn encode_and_zeroize(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
     body
 }
 
-/// Executes a bucket operation. Its errors become part of the response for the client.
+/// Executes a bucket operation: a read here, and a change on the leader.
 async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     let message: BucketRequest = decode(body)?;
+    let Some(nodes) = kms.nodes().filter(|_| is_change(&message)) else {
+        return encode::<BucketRequest>(&answer_bucket_request(kms, path, &message).await);
+    };
+    let (path, body) = (path.to_owned(), body.to_vec());
+    match nodes.ask_leader(&ChangeBucket { path, body }).await {
+        Ok(reply) => Ok(reply.into_bytes()),
+        Err(nodes::LinkError::NotSent(_)) => Err(Code::ServiceUnavailable.into()),
+        Err(nodes::LinkError::Lost) => Err(Code::InternalError.into()),
+    }
+}
+
+fn is_change(message: &BucketRequest) -> bool {
+    let request = Request::parse(&message.head).ok();
+    let known = request.and_then(|it| services::find(&SERVICE, it.route.operation.name()));
+    known.is_some_and(|known| known.op.audit == AuditClass::Mutation)
+}
+
+/// Errors become part of the response for the client.
+async fn answer_bucket_request(kms: &Kms, path: &str, message: &BucketRequest) -> BucketResponse {
     let request_id = uuid(&*kms.env.random);
     let host_id = STANDARD.encode(sha256(&[request_id.as_bytes()]));
-    let mut response = match execute(kms, path, &message, &request_id).await {
+    let mut response = match execute(kms, path, message, &request_id).await {
         Ok(response) => response,
-        Err(error) => error_response(kms, &message, &error, &request_id, &host_id),
+        Err(error) => error_response(kms, message, &error, &request_id, &host_id),
     };
     let ids = [("x-amz-request-id", request_id), ("x-amz-id-2", host_id)];
     let ids = ids.map(|(name, id)| (name.to_owned(), id));
     response.headers.extend(ids);
-    encode::<BucketRequest>(&response)
+    response
 }
 
 fn error_response(

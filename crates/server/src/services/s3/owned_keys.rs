@@ -1,8 +1,11 @@
 //! SSE-S3 wrapping keys, encrypted under a key that S3 itself owns. That key appears in no
 //! account's listings, and is usable only through the gateway's socket.
 
+use std::sync::Arc;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use minicbor::{Decode, Encode};
 use strongroom_aws::s3::PRINCIPAL;
 use strongroom_aws::s3::admission::OwnedKey;
 use strongroom_hsm_api::Code as HsmCode;
@@ -15,6 +18,7 @@ use strongroom_store::Expect;
 use crate::failure::Failure;
 use crate::key_process::CallError;
 use crate::kms::Kms;
+use crate::nodes::Message;
 use crate::request::ATTEMPTS_MAX;
 use crate::storage::records::ServiceKeyRecord;
 use crate::storage::repository::Changes;
@@ -25,11 +29,35 @@ const IDENTITY: &[u8] = b"service/s3.amazonaws.com";
 const BUCKET: &str = "strongroom:s3:bucket";
 const WRAPPING_KEY_BYTES: u16 = 32;
 
+/// Asks the leader to create the service's key.
+#[derive(Encode, Decode)]
+struct CreateKey;
+
+impl Message for CreateKey {
+    const KIND: &'static str = "s3.create-key";
+    /// Whether the key exists. All nodes then have it.
+    type Reply = Option<bool>;
+}
+
+/// Creates the service's key for other nodes while this node leads.
+pub(super) fn serve(kms: &Arc<Kms>) {
+    kms.handle(|kms, CreateKey| async move {
+        let _lead = kms.lead()?;
+        let created = create_key(&kms).await;
+        kms.nodes()?.settle().await;
+        let log = |failure: &Failure| tracing::warn!(%failure, "cannot create the SSE-S3 key");
+        Some(created.inspect_err(log).is_ok())
+    });
+}
+
 /// Creates the service's key if S3 is configured, so that even a backup from before the first
 /// object can open SSE-S3 objects. Otherwise the key is created on first use.
 pub(crate) async fn prepare(kms: &Kms) -> Result<(), Failure> {
-    if kms.hooks().is_none() && kms.services.iter().any(|it| it == PRINCIPAL) {
-        token(kms).await?;
+    if kms.hooks().is_none()
+        && kms.services.iter().any(|it| it == PRINCIPAL)
+        && let Some(_lead) = kms.lead()
+    {
+        create_key(kms).await?;
     }
     Ok(())
 }
@@ -105,6 +133,18 @@ fn context(bucket: &str) -> Vec<u8> {
 
 /// Returns the token of the service's key, and creates the key on first use.
 async fn token(kms: &Kms) -> Result<Vec<u8>, Failure> {
+    let Some(nodes) = kms.nodes() else {
+        return create_key(kms).await;
+    };
+    let mut known = kms.records.service_key(PRINCIPAL)?;
+    if known.is_none() && matches!(nodes.ask_leader(&CreateKey).await, Ok(true)) {
+        known = kms.records.service_key(PRINCIPAL)?;
+    }
+    Ok(known.ok_or(Failure::Conflict)?.record.token)
+}
+
+/// Creates the service's key unless it exists, and returns its token.
+async fn create_key(kms: &Kms) -> Result<Vec<u8>, Failure> {
     if let Some(known) = kms.records.service_key(PRINCIPAL)? {
         return Ok(known.record.token);
     }
