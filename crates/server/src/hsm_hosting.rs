@@ -6,6 +6,7 @@
 
 mod backups;
 mod commits;
+mod distributed;
 mod events;
 mod lifecycle;
 mod metrics;
@@ -95,6 +96,8 @@ enum HsmError {
     Storage(Failure),
     /// The HSM did not apply or confirm a change in time.
     Lagging,
+    /// An HSM of another node created the cluster first.
+    Superseded,
     /// The HSM or its cluster was deleted or zeroized, and must not run.
     Retired,
 }
@@ -109,6 +112,7 @@ impl fmt::Display for HsmError {
                 write!(out, "its records could not be read or written: {failure}")
             }
             Self::Lagging => out.write_str("it fell behind the other HSMs of its cluster"),
+            Self::Superseded => out.write_str("another HSM created its cluster first"),
             Self::Retired => out.write_str("it was deleted or zeroized"),
         }
     }

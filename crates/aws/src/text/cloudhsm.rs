@@ -30,6 +30,14 @@ pub fn unknown_zone(zone: &str, cluster: &str) -> String {
     format!("Cluster {cluster} has no subnet in Availability Zone {zone}.")
 }
 
+/// CreateHsm in a zone where no node runs.
+pub fn zone_without_node(zone: &str) -> String {
+    format!(
+        "No node runs in Availability Zone {zone}. Choose another zone, or have an operator add a \
+         node with this zone in its [cluster] section."
+    )
+}
+
 /// OWN
 pub fn too_many(resources: &str, max: usize) -> String {
     format!("You have reached the limit of {max} {resources}.")

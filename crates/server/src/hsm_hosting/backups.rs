@@ -3,13 +3,13 @@
 //! A backup is a copy of the records as the HSMs sealed them, which only an HSM of this domain can
 //! open. Clusters are backed up daily, and before an HSM is added or deleted.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::Expect;
 
-use super::HsmError;
 use super::events;
 use super::lifecycle::{cluster, commit};
 use crate::audit::server_events::encoded;
@@ -19,7 +19,7 @@ use crate::services::cloudhsm::ids::{self, IdKind};
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     BackupContentRecord, ClusterStage, HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord,
-    HsmRecord, LastBackupRecord,
+    HsmHeadRecord, HsmRecord, LastBackupRecord,
 };
 use crate::services::cloudhsm::registry::HsmRegistry;
 use crate::storage::records::Stored;
@@ -47,19 +47,47 @@ pub(super) async fn create_if_changed(kms: &Kms, name: &ResourceName) -> Result<
     let Some(found) = cluster(kms, name)? else {
         return Ok(());
     };
-    let head = kms.records.hsm_head(&found.record.storage_id)?;
-    if let (Some(last), Some(head)) = (found.record.last_backup, head)
-        && last.sequence == head.record.sequence
-    {
-        let id = last.id;
-        let last = kms
-            .records
-            .hsm_backup(&ResourceName { id, ..name.clone() })?;
-        if last.is_some_and(|last| last.record.purge_at.is_none()) {
-            return Ok(());
-        }
+    match current_content(kms, &found.record)? {
+        Some(_) => Ok(()),
+        None => create(kms, name).await.map(drop),
     }
-    create(kms, name).await.map(drop)
+}
+
+/// Returns the content of a cluster's last backup, if it is still current and not deleted.
+pub(super) fn current_content(
+    kms: &Kms,
+    cluster: &HsmClusterRecord,
+) -> Result<Option<BackupContentRecord>, Failure> {
+    let head = kms.records.hsm_head(&cluster.storage_id)?;
+    let sequence = head.map(|head| head.record.sequence);
+    let last = cluster.last_backup.as_ref();
+    let Some(last) = last.filter(|last| Some(last.sequence) == sequence) else {
+        return Ok(None);
+    };
+    let name = ResourceName {
+        id: last.id.clone(),
+        ..ResourceName::of_cluster(cluster)
+    };
+    let backup = kms.records.hsm_backup(&name)?.map(|stored| stored.record);
+    let backup = backup.filter(|backup| backup.purge_at.is_none());
+    Ok(backup.map(|backup| backup.content))
+}
+
+/// Estimates the size of all backups. Shared content counts once.
+pub(super) fn stored_bytes(kms: &Kms) -> Result<u64, Failure> {
+    let backups = kms.records.all_hsm_backups()?.into_iter();
+    let contents = backups.map(|backup| (backup.record.content.id, backup.record.content.parts));
+    let mut bytes = 0_usize;
+    for (id, parts) in contents.collect::<BTreeMap<_, _>>() {
+        let full_parts = parts.saturating_sub(1);
+        let last = kms.records.hsm_backup_part(&id, full_parts)?;
+        let records = last.iter().flat_map(|part| &part.record.records);
+        let full_parts = usize::try_from(full_parts).unwrap_or(usize::MAX);
+        bytes = bytes
+            .saturating_add(full_parts.saturating_mul(PART_BYTES_MIN))
+            .saturating_add(records.map(|record| record.value.len()).sum());
+    }
+    Ok(u64::try_from(bytes).unwrap_or(u64::MAX))
 }
 
 /// Backs up a cluster, and returns the backup's id, or `None` if the cluster is empty.
@@ -78,8 +106,19 @@ pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<Stri
     let id = next_content_id(&found.record);
     delete_parts(kms, &id).await?;
     kms.check_room()?;
-    let parts = copy_records(kms, &found.record.storage_id, &id).await?;
-    let head = head.record;
+    // etcd holds a few gigabytes in all, so there an unchanged cluster's backups share one copy.
+    let shared = current_content(kms, &found.record)?.filter(|_| kms.nodes().is_some());
+    let content = match shared {
+        Some(content) => content,
+        None => BackupContentRecord {
+            id,
+            parts: copy_records(kms, &found.record.storage_id, &id).await?,
+            head: HsmHeadRecord {
+                journal: None,
+                ..head.record
+            },
+        },
+    };
     let now = kms.env.clock.now().into();
     let backup = HsmBackupRecord {
         account: name.account,
@@ -87,7 +126,7 @@ pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<Stri
         id: ids::new(&kms.env, IdKind::Backup),
         cluster: name.id.clone(),
         created: kms.later_time().into(),
-        content: BackupContentRecord { id, parts, head },
+        content,
         identity,
         hsm_type: found.record.hsm_type.clone(),
         is_fips: found.record.is_fips,
@@ -117,6 +156,19 @@ pub(super) async fn create(kms: &Kms, name: &ResourceName) -> Result<Option<Stri
     })
     .await?;
     Ok(Some(backup.id))
+}
+
+/// Describes the result of [`create`] for an operator.
+pub(super) fn outcome(
+    cluster: &HsmClusterRecord,
+    result: &Result<Option<String>, Failure>,
+) -> Result<String, String> {
+    match result {
+        Ok(Some(id)) => Ok(id.clone()),
+        Ok(None) if cluster.stage == ClusterStage::Zeroized => Err("it is zeroized".to_owned()),
+        Ok(None) => Err("it is empty until you activate it".to_owned()),
+        Err(failure) => Err(failure.to_string()),
+    }
 }
 
 /// Returns the id for the parts of a cluster's next backup. It changes only when a backup is
@@ -171,14 +223,14 @@ async fn put_part(
 }
 
 /// Copies a backup into a new cluster, after deleting the records of any interrupted attempt.
-pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), HsmError> {
+pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), Failure> {
     let Some(content) = &record.restoring else {
-        return Err(Failure::from(Unreadable).into());
+        return Err(Unreadable.into());
     };
     delete_records(kms, &record.storage_id).await?;
     for part in 0..content.parts {
         let stored = kms.records.hsm_backup_part(&content.id, part)?;
-        let stored = stored.ok_or(Unreadable).map_err(Failure::from)?;
+        let stored = stored.ok_or(Unreadable)?;
         for batch in stored.record.records.chunks(PAGE_SIZE) {
             let changes = batch.iter().fold(Changes::default(), |changes, entry| {
                 changes.put_hsm_record(&record.storage_id, Expect::Absent, entry)

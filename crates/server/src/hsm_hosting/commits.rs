@@ -9,7 +9,9 @@ use super::events;
 use crate::audit::server_events::encoded;
 use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
-use crate::services::cloudhsm::records::{HsmClusterRecord, HsmHeadRecord, HsmRecord};
+use crate::services::cloudhsm::records::{
+    HsmClusterRecord, HsmHeadRecord, HsmJournalRecord, HsmRecord,
+};
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
@@ -44,13 +46,25 @@ impl RecordVersions {
     pub(super) fn to_commit(
         &self,
         kms: &Kms,
+        origin: (&HsmClusterRecord, &str),
+        changes: &HsmChanges,
+    ) -> Result<Changes, Failure> {
+        self.to_commit_with_journal(kms, origin, changes, None)
+    }
+
+    /// Like [`Self::to_commit`], with the journal that HSMs on other nodes follow.
+    pub(super) fn to_commit_with_journal(
+        &self,
+        kms: &Kms,
         (cluster, hsm): (&HsmClusterRecord, &str),
         changes: &HsmChanges,
+        journal: Option<HsmJournalRecord>,
     ) -> Result<Changes, Failure> {
         let id = &cluster.storage_id;
         let head = HsmHeadRecord {
             sequence: changes.sequence,
             head: changes.head.clone(),
+            journal,
         };
         let mut commit = Changes::default().put_hsm_head(id, expected(self.head), &head);
         for record in &changes.records.0 {
@@ -97,7 +111,9 @@ pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
         Failure::Refused(_) | Failure::Conflict | Failure::Long | Failure::Stale(_) => true,
         Failure::Internal(cause) => matches!(
             cause,
-            Cause::Store(StoreError::Full | StoreError::Busy | StoreError::TooLarge)
+            Cause::Store(
+                StoreError::Full | StoreError::SharedFull | StoreError::Busy | StoreError::TooLarge
+            )
         ),
     }
 }

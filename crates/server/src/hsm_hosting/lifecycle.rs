@@ -3,9 +3,10 @@
 
 use strongroom_store::Expect;
 
-use super::DEVELOPMENT;
+use super::{DEVELOPMENT, HsmError};
 use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
+use crate::services::cloudhsm::placement;
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
@@ -73,6 +74,21 @@ pub(super) fn may_run(cluster: &HsmClusterRecord, hsm: &str) -> bool {
         .iter()
         .any(|entry| entry.id == hsm && is_live(entry));
     cluster.stage == ClusterStage::Available && (is_listed || hsm == DEVELOPMENT)
+}
+
+/// Reads the cluster of a local HSM. Fails with [`HsmError::Retired`] if the HSM must not run here.
+pub(super) fn own_cluster(
+    kms: &Kms,
+    name: &ResourceName,
+    hsm: &str,
+) -> Result<HsmClusterRecord, HsmError> {
+    let record = cluster(kms, name)?.ok_or(HsmError::Retired)?.record;
+    let is_elsewhere =
+        |entry: &HostedHsmRecord| entry.id == hsm && !placement::is_local(kms, entry);
+    match may_run(&record, hsm) && !record.hsms.iter().any(is_elsewhere) {
+        true => Ok(record),
+        false => Err(HsmError::Retired),
+    }
 }
 
 /// Records the first start of an HSM, and `identity` if the cluster has none yet. Changes nothing

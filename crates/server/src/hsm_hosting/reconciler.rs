@@ -1,6 +1,6 @@
 //! Reconciles running HSMs with the stored clusters, and schedules backups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,15 +11,18 @@ use strongroom_store::Expect;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::lifecycle::{is_live, remove_hsm};
+use super::lifecycle::{is_live, may_run, remove_hsm, update_cluster};
 use super::process::{Process, Task};
 use super::replication::Replicator;
 use super::sockets::{self, Socket};
 use super::standby::Standby;
 use super::supervisor::{Supervisor, record_failure};
-use super::{DEVELOPMENT, HostContext, Hosting, HsmError, backups, relay, retention, roster};
+use super::{
+    DEVELOPMENT, HostContext, Hosting, HsmError, backups, distributed, relay, retention, roster,
+};
 use crate::failure::Failure;
 use crate::kms::Kms;
+use crate::services::cloudhsm::placement::local_clusters;
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{
     ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage,
@@ -54,6 +57,8 @@ struct Reconciler {
     standby: Standby,
     /// Whether a commit of this pass conflicted with a request.
     has_conflict: bool,
+    /// The task that a node runs for the clusters as a whole.
+    _upkeep: Option<Task>,
 }
 
 /// Hosts HSMs until the server is sealed.
@@ -74,6 +79,7 @@ pub(crate) fn start(
     if let Err(failure) = register_stored_hsms(kms) {
         tracing::warn!(%failure, "cannot read the HSM clusters");
     }
+    let upkeep = distributed::start(kms);
     let reconciler = Reconciler {
         kms_handle: Arc::downgrade(kms),
         context,
@@ -81,12 +87,13 @@ pub(crate) fn start(
         running: RunningClusters::new(),
         standby,
         has_conflict: false,
+        _upkeep: upkeep,
     };
     tokio::spawn(reconciler.run(development));
 }
 
 fn register_stored_hsms(kms: &Kms) -> Result<(), Failure> {
-    for Stored { record, .. } in kms.records.all_hsm_clusters()? {
+    for Stored { record, .. } in local_clusters(kms)? {
         for hsm in &record.hsms {
             let state = match hsm.stage {
                 HsmStage::New | HsmStage::Started => RunState::Starting,
@@ -112,7 +119,10 @@ impl Reconciler {
                 }
             }
             while let Some(kms) = self.kms_handle.upgrade() {
-                self.reconcile(&kms).await;
+                match kms.nodes() {
+                    Some(_) => self.reconcile_node(&kms),
+                    None => self.reconcile(&kms).await,
+                }
                 drop(self.standby.take_all());
                 let registry = HsmRegistry::of(&kms);
                 drop(kms);
@@ -185,11 +195,7 @@ impl Reconciler {
                 return reply_to_all(backup_requests, &Err(failure.to_string()));
             }
         };
-        if let Some(context) = self.context.upgrade()
-            && let Err(error) = context.write_roster(&roster::encode(&clusters))
-        {
-            tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
-        }
+        self.write_roster(&clusters);
         for stored in clusters {
             let id = stored.record.id.clone();
             let backup_requests: Vec<_> = backup_requests
@@ -211,6 +217,77 @@ impl Reconciler {
             Err(Failure::Conflict) => self.has_conflict = true,
             Err(failure) => {
                 tracing::warn!(%failure, "cannot delete expired HSM backups")
+            }
+        }
+    }
+
+    fn write_roster(&self, clusters: &[Stored<HsmClusterRecord>]) {
+        if let Some(context) = self.context.upgrade()
+            && let Err(error) = context.write_roster(&roster::encode(clusters))
+        {
+            tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
+        }
+    }
+
+    /// Starts and stops the HSMs of this node. It stores nothing, so it needs no leader.
+    fn reconcile_node(&mut self, kms: &Arc<Kms>) {
+        distributed::forward_backup_requests(kms);
+        let clusters = match local_clusters(kms) {
+            Ok(clusters) => clusters,
+            Err(failure) => return tracing::warn!(%failure, "cannot read the HSM clusters"),
+        };
+        self.write_roster(&clusters);
+        self.stop_departed_hsms(kms, &clusters);
+        for Stored { record, .. } in &clusters {
+            let name = ResourceName::of_cluster(record);
+            if let Some(running) = self.running.get(&name) {
+                running.changed.notify_waiters();
+            }
+            let hsms = record.hsms.iter();
+            let hsms = hsms.filter(|hsm| !is_live(hsm) || may_run(record, &hsm.id));
+            self.start_missing_hsms(kms, &name, hsms);
+        }
+    }
+
+    /// Stops the HSMs that were deleted, and removes the folders of deleted clusters. A zeroized HSM
+    /// exits by itself, after it has replied.
+    fn stop_departed_hsms(&mut self, kms: &Kms, clusters: &[Stored<HsmClusterRecord>]) {
+        let hsms = clusters.iter().flat_map(|cluster| &cluster.record.hsms);
+        let hsms = hsms.filter(|hsm| hsm.stage != HsmStage::Deleting);
+        let kept: BTreeSet<_> = hsms.map(|hsm| &hsm.id).collect();
+        let registry = HsmRegistry::of(kms);
+        for (id, _) in registry.all().iter().filter(|(id, _)| !kept.contains(id)) {
+            registry.remove(id);
+        }
+        self.running.retain(|_, running| {
+            running.hsms.retain(|id, _| kept.contains(id));
+            !running.hsms.is_empty()
+        });
+        let is_stored = |id: &str| clusters.iter().any(|cluster| cluster.record.id == id);
+        for id in sockets::cluster_folders(&self.hosting.folder) {
+            if !is_stored(&id)
+                && let Err(error) = sockets::remove_cluster_folder(&self.hosting.folder, &id)
+            {
+                tracing::warn!(cluster = id, %error, "cannot remove a deleted cluster's folder");
+            }
+        }
+    }
+
+    fn start_missing_hsms<'h>(
+        &mut self,
+        kms: &Kms,
+        name: &ResourceName,
+        hsms: impl Iterator<Item = &'h HostedHsmRecord>,
+    ) {
+        for hsm in hsms {
+            if hsm.stage == HsmStage::Zeroized {
+                HsmRegistry::of(kms).set_state(&hsm.id, RunState::Zeroized);
+            } else if is_live(hsm)
+                && !self.is_running(name, &hsm.id)
+                && let Err(error) = self.start_hsm(kms, name, hsm)
+            {
+                tracing::error!(hsm = hsm.id, %error, "an HSM cannot start");
+                record_failure(kms, &hsm.id, &error.into());
             }
         }
     }
@@ -249,18 +326,15 @@ impl Reconciler {
         }
         // A failed backup, as on a full disk, must not keep the other HSMs from starting.
         let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
-        for hsm in hsms {
-            if hsm.stage == HsmStage::Zeroized {
-                HsmRegistry::of(kms).set_state(&hsm.id, RunState::Zeroized);
-            } else if is_live(hsm)
-                && !self.is_running(&name, &hsm.id)
-                && let Err(error) = self.start_hsm(kms, &name, hsm)
-            {
-                tracing::error!(hsm = hsm.id, %error, "an HSM cannot start");
-                record_failure(kms, &hsm.id, &error.into());
-            }
-        }
+        self.start_missing_hsms(kms, &name, hsms.iter());
         backed_up?;
+        // The store has moved here from etcd, and the ids of its nodes have lost their meaning.
+        if hsms.iter().any(|hsm| hsm.node.is_some()) {
+            let forget_nodes = |record: &mut HsmClusterRecord| {
+                record.hsms.iter_mut().for_each(|hsm| hsm.node = None);
+            };
+            update_cluster(kms, &name, forget_nodes).await?;
+        }
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
             remove_hsm(kms, &name, &hsm.id).await?;
             // A zeroized cluster can be erased now.
@@ -289,15 +363,7 @@ impl Reconciler {
         };
         if !backup_requests.is_empty() || backups::is_due(kms, cluster) {
             let result = replicator.exclusively(backups::create(kms, &name)).await;
-            let outcome = match &result {
-                Ok(Some(id)) => Ok(id.clone()),
-                Ok(None) if cluster.stage == ClusterStage::Zeroized => {
-                    Err("it is zeroized".to_owned())
-                }
-                Ok(None) => Err("it is empty until you activate it".to_owned()),
-                Err(failure) => Err(failure.to_string()),
-            };
-            reply_to_all(backup_requests, &outcome);
+            reply_to_all(backup_requests, &backups::outcome(cluster, &result));
             result?;
         } else if cluster.hsms.iter().any(is_changing) {
             replicator

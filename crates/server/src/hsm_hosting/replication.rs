@@ -30,9 +30,9 @@ use crate::storage::records::Stored;
 /// How long an HSM may take to apply or confirm a change before it is restarted.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay before retrying a zeroization that could not be stored.
-const ZEROIZE_RETRY_DELAY: Duration = Duration::from_millis(100);
+pub(super) const ZEROIZE_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The number of records per read.
-const PAGE_SIZE: usize = 64;
+pub(super) const PAGE_SIZE: usize = 64;
 /// The size of a record in a message, excluding its value.
 const RECORD_HEADER_BYTES: usize = 16;
 
@@ -275,7 +275,7 @@ fn apply_command(changes: &HsmChanges) -> Apply<'_> {
     }
 }
 
-fn to_wire(record: &HsmRecord) -> StoredRecord<'_> {
+pub(super) fn to_wire(record: &HsmRecord) -> StoredRecord<'_> {
     StoredRecord {
         id: record.number,
         value: &record.value,
@@ -283,7 +283,7 @@ fn to_wire(record: &HsmRecord) -> StoredRecord<'_> {
 }
 
 /// Splits `records` into batches that each fit in one message.
-fn batches(records: &[Stored<HsmRecord>]) -> Vec<&[Stored<HsmRecord>]> {
+pub(super) fn batches(records: &[Stored<HsmRecord>]) -> Vec<&[Stored<HsmRecord>]> {
     let (mut batches, mut rest) = (Vec::new(), records);
     while !rest.is_empty() {
         let mut bytes = 0;

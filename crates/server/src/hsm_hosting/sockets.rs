@@ -183,6 +183,14 @@ fn too_long(path: &Path) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text)
 }
 
+/// Returns the ids of the clusters that have a folder.
+pub(super) fn cluster_folders(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let folders = entries.filter(|entry| entry.path().join(CONFIGURATION_FILE).is_file());
+    let names = folders.filter_map(|entry| entry.file_name().into_string().ok());
+    names.filter(|name| name.starts_with("cluster-")).collect()
+}
+
 /// Removes the folder of a deleted cluster.
 pub(super) fn remove_cluster_folder(folder: &Path, cluster: &str) -> io::Result<()> {
     match fs::remove_dir_all(folder.join(cluster)) {

@@ -19,7 +19,8 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::commits::RecordVersions;
-use super::lifecycle::{cluster, mark_started, may_run};
+use super::distributed::{self, Replica};
+use super::lifecycle::{cluster, mark_started, own_cluster};
 use super::process::Process;
 use super::replication::{CommitOutcome, Replicator};
 use super::sockets::Socket;
@@ -137,10 +138,7 @@ impl Supervisor {
 
     /// Reads the cluster. Fails with [`HsmError::Retired`] if this HSM was zeroized or deleted.
     fn own_cluster(&self) -> Result<HsmClusterRecord, HsmError> {
-        let stored = cluster(&*self.kms()?, &self.replicator.name)?.map(|stored| stored.record);
-        stored
-            .filter(|record| may_run(record, &self.id))
-            .ok_or(HsmError::Retired)
+        own_cluster(&*self.kms()?, &self.replicator.name, &self.id)
     }
 
     async fn run(
@@ -161,9 +159,7 @@ impl Supervisor {
         self.create_initial_users(&process.control).await?;
         let trust_anchor = process.while_running(self.wait_for_certificate()).await??;
         let evicted = Arc::new(Notify::new());
-        (self.replicator)
-            .join(&self.kms_handle, &self.id, &process.control, &evicted)
-            .await?;
+        let replica = self.join(&process, &evicted).await?;
         if let Some(trust_anchor) = trust_anchor {
             let trust_anchor = certificates::certificate(&trust_anchor);
             socket.write_client_files(&self.label, &trust_anchor)?;
@@ -171,11 +167,33 @@ impl Supervisor {
         socket.publish()?;
         self.set_state(RunState::Serving);
         *delay = RESTART_DELAY_MIN;
+        let replicating = async {
+            match &replica {
+                Some(replica) => replica.run().await,
+                None => self.commit_changes(&process).await,
+            }
+        };
         tokio::select! {
-            result = self.commit_changes(&process) => result,
+            result = replicating => result,
             never = self.collect_metrics(&process.control) => match never {},
             () = evicted.notified() => Err(HsmError::Lagging),
         }
+    }
+
+    /// Loads the records and tells the HSM to serve. Returns its replica if this is a node.
+    async fn join<'s>(
+        &'s self,
+        process: &'s Process,
+        evicted: &Arc<Notify>,
+    ) -> Result<Option<Replica<'s>>, HsmError> {
+        if self.kms()?.nodes().is_some() {
+            let hsm = (&self.replicator.name, self.id.as_str());
+            return Ok(Some(Replica::join(&self.kms_handle, hsm, process).await?));
+        }
+        (self.replicator)
+            .join(&self.kms_handle, &self.id, &process.control, evicted)
+            .await?;
+        Ok(None)
     }
 
     async fn start(&self, socket: &Socket) -> Result<Process, HsmError> {
@@ -206,7 +224,6 @@ impl Supervisor {
     /// both creating one.
     async fn open_cluster(&self, control: &Client) -> Result<(), HsmError> {
         let opening = async {
-            let kms = self.kms()?;
             let stored = self.own_cluster()?;
             let identity = stored.identity.as_ref();
             let opened = control
@@ -225,7 +242,14 @@ impl Supervisor {
             }
             let identity = identity.cloned();
             let identity = identity.unwrap_or_else(|| new_identity(opened));
-            Ok(mark_started(&kms, &self.replicator.name, &self.id, &identity).await?)
+            drop(context);
+            let name = &self.replicator.name;
+            if self.kms()?.nodes().is_some() {
+                let hsm = (name, self.id.as_str());
+                return distributed::announce_start(&self.kms_handle, hsm, identity).await;
+            }
+            let kms = self.kms()?;
+            Ok(mark_started(&kms, name, &self.id, &identity).await?)
         };
         self.replicator.exclusively(opening).await
     }

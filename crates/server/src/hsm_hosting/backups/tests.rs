@@ -16,6 +16,7 @@ pub(in crate::hsm_hosting) async fn fill(bench: &Bench, storage_id: &[u8; 16]) {
     let head = HsmHeadRecord {
         sequence: 1,
         head: vec![1],
+        journal: None,
     };
     let mut changes = Changes::default().put_hsm_head(storage_id, Expect::Absent, &head);
     for number in 1..=RECORDS {

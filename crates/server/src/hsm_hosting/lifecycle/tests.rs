@@ -12,6 +12,7 @@ pub(in crate::hsm_hosting) async fn store_cluster(bench: &Bench, hsms: &[&str]) 
         interface: String::new(),
         address: String::new(),
         stage: HsmStage::Started,
+        node: None,
     };
     let record = HsmClusterRecord {
         account: bench.root().account,

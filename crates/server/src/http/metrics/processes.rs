@@ -2,6 +2,7 @@
 //! counted by state, because the metrics name no resource of an account.
 
 use std::fmt;
+use std::sync::atomic::Ordering;
 
 use super::Families;
 use crate::key_process::failures::Failures;
@@ -14,6 +15,8 @@ pub(super) struct Processes {
     key_process: Failures,
     hsms: Vec<(String, HsmEntry)>,
     hsm_failures: u64,
+    /// Absent on a single machine.
+    skipped_backups: Option<usize>,
     gateway: (GatewayState, Failures),
 }
 
@@ -26,6 +29,13 @@ impl Processes {
                 .map(|kms| HsmRegistry::of(&kms).all())
                 .unwrap_or_default(),
             hsm_failures: server.metrics().hsm_failures(),
+            skipped_backups: (server.kms())
+                .filter(|kms| kms.nodes().is_some())
+                .map(|kms| {
+                    HsmRegistry::of(&kms)
+                        .skipped_backups
+                        .load(Ordering::Relaxed)
+                }),
             gateway: server.gateway_health.current(),
         }
     }
@@ -40,6 +50,11 @@ impl Processes {
             "hsm_failures",
             "Unexpected exits and failed starts of HSMs.",
             self.hsm_failures,
+        )?;
+        families.gauge(
+            "hsm_backups_skipped",
+            "CloudHSM clusters whose daily backup the leader skips to save space in etcd.",
+            self.skipped_backups,
         )?;
         families.gauge(
             "s3_gateway_up",

@@ -20,8 +20,8 @@ use super::quotas::{CLUSTERS_PER_ACCOUNT_MAX, CloudHsmQuotas};
 use super::records::{ClusterStage, HsmBackupRecord, HsmClusterRecord, SubnetRecord};
 use super::registry::HsmRegistry;
 use super::{
-    authorization, certificates, cluster, cluster_target, invalid, lock_clusters, not_found,
-    pagination, responses, tags,
+    authorization, certificates, cluster, cluster_target, health, invalid, lock_clusters,
+    not_found, pagination, responses, tags,
 };
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::recorded;
@@ -233,6 +233,7 @@ impl Operation for DescribeClusters {
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeClustersResponse, Failure> {
         let (call, input) = (request.call(), request.input());
+        health::refresh(call.kms).await;
         let filters = input.filters.as_ref();
         let mut stored = Vec::new();
         for record in clusters(call)? {
@@ -342,6 +343,7 @@ impl Operation for ModifyCluster {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ModifyClusterResponse, Failure> {
+        health::refresh(request.call().kms).await;
         let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut stored = cluster(call, input.cluster_id.as_str())?;

@@ -14,11 +14,15 @@ use super::ids::{self, IdKind};
 use super::quotas::CloudHsmQuotas;
 use super::records::{ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage, SubnetRecord};
 use super::registry::{HsmRegistry, RunState};
-use super::{cluster, cluster_target, invalid, lock_clusters, not_found, responses};
+use super::{
+    cluster, cluster_target, health, invalid, lock_clusters, not_found, placement, responses,
+};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
+use crate::nodes::NodeId;
+use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
 /// The usable host numbers. AWS reserves the others (Amazon VPC User Guide, "Subnet sizing").
@@ -47,34 +51,68 @@ impl Operation for CreateHsm {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CreateHsmResponse, Failure> {
+        health::refresh(request.call().kms).await;
         let (_guard, request) = lock_clusters(request).await?;
         let (call, input) = (request.call(), request.input());
         let mut stored = cluster(call, input.cluster_id.as_str())?;
         require_accepts_hsms(call, &stored.record)?;
-        check_quotas(call)?;
-        let hsm = new_hsm(call, input, &stored.record)?;
+        let all = call.kms.records.all_hsm_clusters()?;
+        let node = choose_node(call, &all, &stored.record, input.availability_zone.as_str())?;
+        check_quotas(call, &all, node)?;
+        let hsm = HostedHsmRecord {
+            node,
+            ..new_hsm(call, input, &stored.record)?
+        };
         let response = CreateHsmResponse {
             hsm: Some(responses::hsm(call.kms, &stored.record, &hsm)),
         };
-        let id = hsm.id.clone();
+        let (id, is_local) = (hsm.id.clone(), placement::is_local(call.kms, &hsm));
         stored.record.hsms.push(hsm);
         let changes =
             Changes::default().put_hsm_cluster(Expect::At(stored.version), &stored.record);
         call.note_response(recorded::output(&response));
         request.commit(changes).await?;
         // A `strongroom unseal` that follows at once must wait for the new HSM.
-        HsmRegistry::of(call.kms).register(&id, &stored.record.id, RunState::Starting);
+        if is_local {
+            HsmRegistry::of(call.kms).register(&id, &stored.record.id, RunState::Starting);
+        }
         HsmRegistry::of(call.kms).request_reconcile();
         Ok(response)
     }
 }
 
+/// Returns the node for a new HSM, or `None` on a single machine. Errors:
+/// CloudHsmInvalidRequestException.
+fn choose_node(
+    call: &Call<'_>,
+    all: &[Stored<HsmClusterRecord>],
+    cluster: &HsmClusterRecord,
+    zone: &str,
+) -> Result<Option<NodeId>, Refusal> {
+    let Some(nodes) = call.kms.nodes() else {
+        return Ok(None);
+    };
+    subnet(cluster, zone)?;
+    let hsms_max = CloudHsmQuotas::of(call.kms).hsms_per_server();
+    let node = placement::choose(
+        &placement::candidates(nodes),
+        (all, hsms_max),
+        cluster,
+        zone,
+    );
+    node.map(Some)
+        .ok_or_else(|| invalid(text::zone_without_node(zone)))
+}
+
 /// Checks that the account and the server may have another HSM. All Regions count together, because
 /// they share one machine. Errors: CloudHsmServiceException.
-fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
-    let (mut of_account, mut of_server) = (0, 0);
-    for stored in call.kms.records.all_hsm_clusters()? {
-        of_server += stored.record.hsms.len();
+fn check_quotas(
+    call: &Call<'_>,
+    all: &[Stored<HsmClusterRecord>],
+    node: Option<NodeId>,
+) -> Result<(), Failure> {
+    let (mut of_account, of_server) = (0, placement::count_on(all, node));
+    for stored in all {
         if stored.record.account == call.caller.account {
             of_account += stored.record.hsms.len();
         }
@@ -112,9 +150,7 @@ fn new_hsm(
     cluster: &HsmClusterRecord,
 ) -> Result<HostedHsmRecord, Refusal> {
     let zone = input.availability_zone.as_str();
-    let mut subnets = cluster.subnets.iter().enumerate();
-    let subnet = subnets.find(|(_, subnet)| subnet.zone == zone);
-    let subnet = subnet.ok_or_else(|| invalid(text::unknown_zone(zone, &cluster.id)))?;
+    let subnet = subnet(cluster, zone)?;
     let id = ids::new(&call.kms.env, IdKind::Hsm);
     let in_use: BTreeSet<&str> = cluster
         .hsms
@@ -134,8 +170,19 @@ fn new_hsm(
         interface: responses::ec2_id("eni", &[&id]),
         address,
         stage: HsmStage::New,
+        node: None,
         id,
     })
+}
+
+/// Returns the cluster's subnet in a zone, and its index.
+fn subnet<'c>(
+    cluster: &'c HsmClusterRecord,
+    zone: &str,
+) -> Result<(usize, &'c SubnetRecord), Refusal> {
+    let mut subnets = cluster.subnets.iter().enumerate();
+    let subnet = subnets.find(|(_, subnet)| subnet.zone == zone);
+    subnet.ok_or_else(|| invalid(text::unknown_zone(zone, &cluster.id)))
 }
 
 fn free_address((number, _): (usize, &SubnetRecord), in_use: &BTreeSet<&str>) -> Option<String> {

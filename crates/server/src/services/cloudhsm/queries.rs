@@ -1,6 +1,7 @@
 //! Reads and writes the records of CloudHSM. Nothing is cached: an HSM loads its records when it
 //! starts, and keeps them in its own memory.
 
+use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
@@ -8,7 +9,7 @@ use super::records::{
     HsmBackupPartRecord, HsmBackupRecord, HsmClusterRecord, HsmHeadRecord, HsmRecord,
 };
 use crate::failure::Failure;
-use crate::storage::records::{Record, Stored};
+use crate::storage::records::{Record, Stored, text};
 use crate::storage::repository::{Changes, Repository};
 use crate::storage::scan::Listed;
 
@@ -16,13 +17,16 @@ use crate::storage::scan::Listed;
 const PAGE_SIZE: usize = 200;
 
 /// The full name of a cluster or backup.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(crate) struct ResourceName {
     /// The owning account.
+    #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The Region.
+    #[cbor(n(1), with = "text")]
     pub region: Region,
     /// `cluster-…` or `backup-…`.
+    #[n(2)]
     pub id: String,
 }
 
@@ -157,6 +161,15 @@ impl Repository {
         storage_id: &[u8; 16],
     ) -> Result<Option<Stored<HsmHeadRecord>>, Failure> {
         self.read(&head_store_name(storage_id))
+    }
+
+    /// Reads one record of a cluster.
+    pub(crate) fn hsm_record(
+        &self,
+        storage_id: &[u8; 16],
+        number: u64,
+    ) -> Result<Option<Stored<HsmRecord>>, Failure> {
+        self.read(&record_store_name(storage_id, number))
     }
 
     /// Returns one page of a cluster's records.

@@ -32,7 +32,7 @@ pub struct CloudHsmQuotas {
 
 impl CloudHsmQuotas {
     /// Returns the quotas in force.
-    pub(super) fn of(kms: &Kms) -> Self {
+    pub(crate) fn of(kms: &Kms) -> Self {
         (kms.quotas()).map_or_else(Self::default, |quotas| quotas.section())
     }
 
@@ -59,7 +59,7 @@ impl CloudHsmQuotas {
     }
 
     /// The default is never lower than the quota of one account.
-    pub(super) fn hsms_per_server(self) -> usize {
+    pub(crate) fn hsms_per_server(self) -> usize {
         let default = HSMS_PER_SERVER_DEFAULT.max(self.hsms_per_account());
         self.hsms_per_server.unwrap_or(default)
     }

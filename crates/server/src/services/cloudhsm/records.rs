@@ -157,6 +157,9 @@ pub(crate) struct HostedHsmRecord {
     /// The lifecycle stage.
     #[n(5)]
     pub stage: HsmStage,
+    /// The id of the node that runs it. Absent on a single machine.
+    #[n(6)]
+    pub node: Option<u32>,
 }
 
 /// The lifecycle stage of an HSM.
@@ -288,7 +291,7 @@ pub(crate) struct HsmRecord {
 }
 
 /// The head of a cluster, with which an HSM verifies that no record is missing, stale or added.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct HsmHeadRecord {
     /// The sequence number of the last commit that it covers.
     #[n(0)]
@@ -296,6 +299,31 @@ pub(crate) struct HsmHeadRecord {
     /// The head, authenticated with the cluster's key.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub head: Vec<u8>,
+    /// The latest transactions. Absent on a single machine and in backups.
+    #[n(2)]
+    pub journal: Option<HsmJournalRecord>,
+}
+
+/// What the HSMs of other nodes need to know about the transactions up to a head.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct HsmJournalRecord {
+    /// The ids that each of the latest transactions wrote or deleted, oldest first.
+    #[n(0)]
+    pub changed: Vec<Vec<u64>>,
+    /// The last stored transaction of each HSM.
+    #[n(1)]
+    pub origins: Vec<HsmOriginRecord>,
+}
+
+/// The last stored transaction of an HSM.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct HsmOriginRecord {
+    /// `hsm-…`.
+    #[n(0)]
+    pub hsm: String,
+    /// The SHA-256 hash that identifies the transaction.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub digest: [u8; 32],
 }
 
 records!(

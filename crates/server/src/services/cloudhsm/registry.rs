@@ -2,6 +2,7 @@
 //! It also carries requests to the reconciler, and unseal secrets to HSMs.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use strongroom_hsm_api::command::UnsealProgress;
@@ -117,6 +118,8 @@ pub(crate) struct HsmRegistry {
     /// Held while an HSM process starts. Processes that obtain secret memory at the same time can
     /// each get too little of it.
     pub(crate) start_lock: tokio::sync::Mutex<()>,
+    /// The number of clusters whose daily backup this node skips, as the leader, to save space.
+    pub(crate) skipped_backups: AtomicUsize,
 }
 
 impl HsmRegistry {

@@ -11,11 +11,11 @@ use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
 
 use super::certificates;
+use super::health::{self, Health};
 use super::queries::ResourceName;
 use super::records::{
     ClusterStage, HostedHsmRecord, HsmBackupRecord, HsmClusterRecord, HsmIdentityRecord, HsmStage,
 };
-use super::registry::{HsmRegistry, RunState};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::TagRecord;
@@ -89,11 +89,8 @@ pub(super) fn state(kms: &Kms, record: &HsmClusterRecord) -> Result<ClusterState
 
 /// Returns whether at least one HSM serves applications, or the cluster has no HSMs.
 fn is_serving(kms: &Kms, record: &HsmClusterRecord) -> bool {
-    let mut states = record
-        .hsms
-        .iter()
-        .map(|hsm| HsmRegistry::of(kms).state(&hsm.id));
-    record.hsms.is_empty() || states.any(|item| matches!(item, Some(RunState::Serving)))
+    let mut hsms = record.hsms.iter();
+    record.hsms.is_empty() || hsms.any(|hsm| health::of(kms, hsm) == Health::Serving)
 }
 
 /// AWS CloudHSM API, Certificates: the CSR and the hardware chain before initialization, and the
@@ -148,14 +145,12 @@ fn hsm_state(kms: &Kms, record: &HostedHsmRecord) -> (HsmState, Option<String>) 
         HsmStage::New => HsmState::CreateInProgress,
         HsmStage::Started => HsmState::Degraded,
     };
-    match HsmRegistry::of(kms).state(&record.id) {
-        None | Some(RunState::Idle | RunState::Starting | RunState::Fetching(_)) => {
-            (HsmState::CreateInProgress, None)
-        }
-        Some(RunState::Serving | RunState::Uninitialized) => (HsmState::Active, None),
-        Some(RunState::Sealed(_)) => (unhealthy, Some(HSM_SEALED.to_owned())),
-        Some(RunState::Failing(reason)) => (unhealthy, Some(reason)),
-        Some(RunState::Zeroized) => (HsmState::Degraded, Some(HSM_ZEROIZED.to_owned())),
+    match health::of(kms, record) {
+        Health::Starting => (HsmState::CreateInProgress, None),
+        Health::Serving | Health::Uninitialized => (HsmState::Active, None),
+        Health::Sealed => (unhealthy, Some(HSM_SEALED.to_owned())),
+        Health::Failing(reason) => (unhealthy, Some(reason)),
+        Health::Zeroized => (HsmState::Degraded, Some(HSM_ZEROIZED.to_owned())),
     }
 }
 

@@ -61,6 +61,7 @@ impl Bench {
                 head: HsmHeadRecord {
                     sequence: 1,
                     head: vec![1],
+                    journal: None,
                 },
             },
             identity,

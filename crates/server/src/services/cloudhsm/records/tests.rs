@@ -22,6 +22,7 @@ fn content() -> BackupContentRecord {
         head: HsmHeadRecord {
             sequence: 3,
             head: vec![4],
+            journal: None,
         },
     }
 }
@@ -55,6 +56,7 @@ fn record_bytes_do_not_change() {
             interface: "i".into(),
             address: "a".into(),
             stage: HsmStage::New,
+            node: None,
         }],
         hsm_type: "t".into(),
         is_fips: true,
@@ -125,6 +127,39 @@ fn record_bytes_do_not_change() {
     let head = HsmHeadRecord {
         sequence: 1,
         head: vec![2],
+        journal: None,
     };
     check(&head, "0182014102");
+}
+
+#[test]
+fn the_bytes_that_nodes_add_do_not_change() {
+    let hsm = HostedHsmRecord {
+        id: "h".into(),
+        zone: "z".into(),
+        subnet: "s".into(),
+        interface: "i".into(),
+        address: "a".into(),
+        stage: HsmStage::New,
+        node: Some(7),
+    };
+    let bytes = minicbor::to_vec(&hsm).unwrap();
+    assert_eq!(hex::encode(&bytes), "876168617a6173616961610107");
+    let origin = HsmOriginRecord {
+        hsm: "h".into(),
+        digest: [0; 32],
+    };
+    let head = HsmHeadRecord {
+        sequence: 1,
+        head: vec![2],
+        journal: Some(HsmJournalRecord {
+            changed: vec![vec![3, 4], Vec::new()],
+            origins: vec![origin],
+        }),
+    };
+    let digest = "00".repeat(32);
+    check(
+        &head,
+        &format!("0183014102828282030480818261685820{digest}"),
+    );
 }

@@ -1,0 +1,88 @@
+//! Assigns HSMs to nodes by Availability Zone. On a single machine, every HSM is local.
+
+use super::records::{HostedHsmRecord, HsmClusterRecord};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::nodes::{Member, MemberState, NodeId, Nodes};
+use crate::storage::records::Stored;
+
+/// A node that could run a new HSM.
+pub(crate) struct Candidate {
+    id: NodeId,
+    zone: Option<String>,
+    is_present: bool,
+}
+
+/// Returns all nodes, for [`choose`].
+pub(crate) fn candidates(nodes: &Nodes) -> Vec<Candidate> {
+    let candidate = |member: Member| Candidate {
+        id: member.id,
+        is_present: member.state == MemberState::Present,
+        zone: member.zone,
+    };
+    nodes.members().into_iter().map(candidate).collect()
+}
+
+/// Returns the node that runs an HSM, or `None` if that node was removed. The HSMs of a machine
+/// that has moved to etcd belong to the first node, which is that machine.
+pub(crate) fn node_of(nodes: &Nodes, hsm: &HostedHsmRecord) -> Option<Member> {
+    let members = nodes.members().into_iter();
+    members
+        .filter(|member| hsm.node.is_none_or(|node| node == member.id))
+        .min_by_key(|member| member.id)
+}
+
+/// Returns whether an HSM runs on this machine.
+pub(crate) fn is_local(kms: &Kms, hsm: &HostedHsmRecord) -> bool {
+    kms.nodes()
+        .is_none_or(|nodes| node_of(nodes, hsm).is_some_and(|node| node.id == nodes.id()))
+}
+
+/// Returns all clusters, each with only the HSMs of this machine. Never store the result.
+pub(crate) fn local_clusters(kms: &Kms) -> Result<Vec<Stored<HsmClusterRecord>>, Failure> {
+    let mut clusters = kms.records.all_hsm_clusters()?;
+    for cluster in &mut clusters {
+        cluster.record.hsms.retain(|hsm| is_local(kms, hsm));
+    }
+    Ok(clusters)
+}
+
+/// Chooses the node for an HSM of `cluster` in an Availability Zone such as `us-east-1a`. `all` are
+/// the clusters of all accounts.
+///
+/// It prefers a node with fewer than `hsms_max` HSMs, then one that is present, then the fewest
+/// HSMs of this cluster, and then the fewest in total. If no node has a zone, any node qualifies.
+pub(crate) fn choose(
+    members: &[Candidate],
+    (all, hsms_max): (&[Stored<HsmClusterRecord>], usize),
+    cluster: &HsmClusterRecord,
+    zone: &str,
+) -> Option<NodeId> {
+    let has_zones = members.iter().any(|member| member.zone.is_some());
+    let names = [Some(zone), zone.strip_prefix(cluster.region.as_str())];
+    let is_in_zone = |member: &&Candidate| match member.zone.as_deref() {
+        Some(own) => names.contains(&Some(own)),
+        None => !has_zones,
+    };
+    let rank = |member: &&Candidate| {
+        let total = count_on(all, Some(member.id));
+        let own = cluster
+            .hsms
+            .iter()
+            .filter(|hsm| hsm.node == Some(member.id));
+        let is_away = !member.is_present;
+        (total >= hsms_max, is_away, own.count(), total, member.id)
+    };
+    let chosen = members.iter().filter(is_in_zone).min_by_key(rank);
+    chosen.map(|member| member.id)
+}
+
+/// Counts the HSMs on a node, or all of them on a single machine.
+pub(crate) fn count_on(all: &[Stored<HsmClusterRecord>], node: Option<NodeId>) -> usize {
+    let hsms = all.iter().flat_map(|stored| &stored.record.hsms);
+    hsms.filter(|hsm| node.is_none() || hsm.node == node)
+        .count()
+}
+
+#[cfg(test)]
+mod tests;

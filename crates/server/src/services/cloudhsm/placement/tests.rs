@@ -1,0 +1,68 @@
+use super::*;
+use crate::services::cloudhsm::records::{ClusterStage, HsmStage};
+use crate::storage::records::Millis;
+
+const HSMS_MAX: usize = 3;
+
+fn cluster(nodes: &[NodeId]) -> Stored<HsmClusterRecord> {
+    let hsm = |node: &NodeId| HostedHsmRecord {
+        id: String::new(),
+        zone: String::new(),
+        subnet: String::new(),
+        interface: String::new(),
+        address: String::new(),
+        stage: HsmStage::Started,
+        node: Some(*node),
+    };
+    let record = HsmClusterRecord {
+        account: "111122223333".parse().unwrap(),
+        region: "us-east-1".parse().unwrap(),
+        id: String::new(),
+        created: Millis(0),
+        storage_id: [0; 16],
+        stage: ClusterStage::Available,
+        identity: None,
+        hsms: nodes.iter().map(hsm).collect(),
+        hsm_type: String::new(),
+        is_fips: false,
+        is_dualstack: false,
+        subnets: Vec::new(),
+        retention_days: 7,
+        source_backup: None,
+        tags: Vec::new(),
+        last_backup: None,
+        restoring: None,
+    };
+    Stored { version: 1, record }
+}
+
+/// Nodes are numbered from 1. An empty zone is none, and `!` marks an absent node. `own` and
+/// `others` are the nodes of the HSMs of this cluster and of another.
+#[track_caller]
+fn check(zones: &[&str], own: &[NodeId], others: &[NodeId], expected: Option<NodeId>) {
+    let member = |(id, zone): (NodeId, &&str)| Candidate {
+        id,
+        zone: Some(zone.replace('!', "")).filter(|zone| !zone.is_empty()),
+        is_present: !zone.contains('!'),
+    };
+    let members: Vec<_> = (1..).zip(zones).map(member).collect();
+    let all = [cluster(own), cluster(others)];
+    let chosen = choose(&members, (&all, HSMS_MAX), &all[0].record, "us-east-1b");
+    assert_eq!(chosen, expected);
+}
+
+#[test]
+fn an_hsm_runs_in_its_zone() {
+    check(&["a", "b", "c"], &[2], &[], Some(2));
+    check(&["a", "us-east-1b"], &[], &[], Some(2));
+    check(&["a", "b!"], &[], &[], Some(2));
+    check(&["a", "eu-west-1b", "1b", ""], &[], &[], None);
+}
+
+#[test]
+fn hsms_are_spread_over_the_nodes() {
+    check(&["", "", ""], &[1, 2], &[3, 3], Some(3));
+    check(&["b", "b"], &[], &[1], Some(2));
+    check(&["b!", "b"], &[2], &[], Some(2));
+    check(&["b", "b"], &[2], &[1, 1, 1], Some(2));
+}
