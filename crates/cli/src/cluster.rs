@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use strongroom_base::Env;
 use strongroom_server::nodes::files::NodeFile;
+use strongroom_server::server::domain::staged_seals;
 use strongroom_store::Engine;
 use strongroom_store::replica::transfer;
 use strongroom_store_etcd::{Etcd, Location, Options};
@@ -99,6 +100,11 @@ impl Configured {
         (self.advertise.clone()).unwrap_or_else(|| self.listen.to_string())
     }
 
+    /// Returns whether the configuration replaces the members that the data folder has recorded.
+    pub(crate) fn has_endpoints(&self) -> bool {
+        self.etcd.endpoints.is_some()
+    }
+
     pub(crate) fn lease(&self) -> Duration {
         Duration::from_secs(self.lease_seconds.unwrap_or(LEASE_SECONDS_DEFAULT))
     }
@@ -186,6 +192,18 @@ pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, Fail
     cluster.ok_or_else(|| {
         "a node of a cluster needs the table [cluster] in its configuration; add it, with at least `name` and `listen`".into()
     })
+}
+
+/// Fails if the records in the data folder `data` may need a newer seal than its `hsm.seal`.
+pub(crate) fn check_seal(data: &Path) -> Result<(), Failed> {
+    match staged_seals(data)?.first() {
+        None => Ok(()),
+        Some(staged) => Err(format!(
+            "a change of the domain keys is unfinished; start and unseal this node; if it serves and {} remains, that change failed and you can delete the file",
+            staged.display()
+        )
+        .into()),
+    }
 }
 
 fn check_name(setting: &str, name: &str) -> Result<(), Failed> {

@@ -97,6 +97,9 @@ pub struct Nodes {
     /// Has one more owner for each [`Lead`].
     leads: Arc<()>,
     changing_roster: tokio::sync::Mutex<()>,
+    /// When another node last sent this one a message.
+    last_reached: Mutex<Instant>,
+    has_room: AtomicBool,
     usage: Mutex<Option<SharedUsage>>,
     problems: Mutex<Problems>,
     /// Whether other nodes, or an operator, have confirmed that etcd has lost no commits.
@@ -199,6 +202,8 @@ impl Nodes {
             awaited: watch::Sender::default(),
             leads: Arc::default(),
             changing_roster: tokio::sync::Mutex::default(),
+            last_reached: Mutex::new(now),
+            has_room: AtomicBool::new(true),
             usage: Mutex::default(),
             problems: Mutex::default(),
             is_established: AtomicBool::new(false),

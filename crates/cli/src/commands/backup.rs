@@ -8,13 +8,15 @@ use std::path::{Path, PathBuf};
 use strongroom_aws::s3;
 use strongroom_aws::time::iso8601;
 use strongroom_base::Env;
+use strongroom_server::nodes::files::NODE_FILE;
+use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::backup::{Backup, NotMade, Summary};
 
 use crate::files::{Existing, Output, Readers};
 use crate::operator::Server;
 use crate::progress::Meter;
 use crate::table::size;
-use crate::{Failed, files, object_backup, output};
+use crate::{Failed, cluster, files, object_backup, output};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -30,6 +32,9 @@ pub(crate) struct Arguments {
     /// Also back up the S3 objects in this folder of the gateway; the backup is then a directory
     #[arg(long, value_name = "DIR", conflicts_with = "force")]
     objects: Option<PathBuf>,
+    /// Back up a node of a cluster that does not serve, although its copy may lack recent changes
+    #[arg(long)]
+    allow_stale: bool,
     #[command(flatten)]
     server: Server,
 }
@@ -44,7 +49,10 @@ enum Action {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
-    let data = || arguments.server.data();
+    let data = || {
+        let data = arguments.server.data()?;
+        check_current(arguments, &data).map(|()| data)
+    };
     match (&arguments.action, &arguments.file) {
         (Some(Action::Verify { file }), _) => verify::run(file),
         (None, Some(file)) if files::is_standard(file) => match arguments.objects {
@@ -71,6 +79,20 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             Ok(())
         }
         (None, None) => Err("which file is to be made?".into()),
+    }
+}
+
+/// Fails if `data` is a node whose copy may be behind, so that a scheduled backup does not keep
+/// succeeding with old records.
+fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
+    // `Backup::begin` explains a folder that cannot be read.
+    if !data.join(NODE_FILE).exists() {
+        return Ok(());
+    }
+    match arguments.server.ask(&Question::Status) {
+        Ok(Answer::Status(status)) if status.node.as_ref().is_some_and(|it| it.state == "serving") => Ok(()),
+        _ if arguments.allow_stale => cluster::check_seal(data),
+        _ => Err("this node does not serve, so its copy may lack recent keys\n  back up a node that serves, or add --allow-stale".into()),
     }
 }
 

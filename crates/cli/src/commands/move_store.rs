@@ -57,6 +57,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             "this node was removed from its cluster; move one of the remaining nodes".into(),
         );
     }
+    cluster::check_seal(folder.path())?;
     let copy = Sqlite::open(&folder, SqliteOptions::default())?;
     if copy.scan(&[], None, 1)?.entries.is_empty() {
         return Err(
@@ -99,6 +100,11 @@ async fn move_store(
         let _withdrawn = transfer::withdraw(&destination.etcd, &file.history).await;
     }
     switched?;
+    if config.cluster.as_ref().is_some_and(|it| it.has_endpoints()) {
+        output::note(
+            "strongroom: warning: [cluster.etcd] endpoints overrides these members; update or remove it",
+        );
+    }
     Ok(format!(
         "Moved {rows} records to {location}. This is the cluster's first node; invite others once it serves."
     ))

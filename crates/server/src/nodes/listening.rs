@@ -24,6 +24,7 @@ use super::link::{PING_INTERVAL, PING_TIMEOUT, read};
 use super::membership::Enroll;
 use super::peers::Compare;
 use super::{MemberState, Message, NodeId, Nodes};
+use crate::threads::sharded::locked;
 
 /// The most handshakes at a time. One more cancels the oldest, so that idle connections of
 /// strangers cannot keep nodes out.
@@ -129,6 +130,7 @@ async fn answer(
     request: Request<Incoming>,
 ) -> Result<Bytes, StatusCode> {
     let sender = sender.ok_or(StatusCode::FORBIDDEN)?;
+    *locked(&nodes.last_reached) = nodes.now();
     let kind = kind(&request).to_owned();
     let body = read(request.into_body()).await;
     let body = body.ok_or(StatusCode::BAD_REQUEST)?;

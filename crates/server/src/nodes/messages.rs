@@ -16,6 +16,8 @@ use crate::threads::sharded::locked;
 /// How long a message waits for a leader, and how often it looks for one.
 const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
+/// How long a former leader may take to reply, beyond waiting for one lease.
+const FORMER_LEADER_WAIT: Duration = Duration::from_secs(2);
 /// How long a read waits for the part that another node has.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -84,7 +86,8 @@ impl Nodes {
     }
 
     /// Asks the leader, and waits for one if necessary. A handler replies `None` if its node does
-    /// not lead and it has done nothing. The wait for a reply ends only if the link fails.
+    /// not lead and it has done nothing. The wait for a reply ends if the link fails, or some
+    /// time after another node has taken over.
     pub(crate) async fn ask_leader<M, R>(&self, message: &M) -> Result<R, LinkError>
     where
         M: Message<Reply = Option<R>>,
@@ -94,7 +97,11 @@ impl Nodes {
         loop {
             let mut cause = "no node is the leader".to_owned();
             if let Some(leader) = self.leader() {
-                match self.send(leader, M::KIND, encode(message)).await {
+                let reply = tokio::select! {
+                    reply = self.send(leader, M::KIND, encode(message)) => reply,
+                    () = self.outlast(leader) => Err(LinkError::Lost),
+                };
+                match reply {
                     Ok(reply) => {
                         if let Some(reply) = decode::<Option<R>>(&reply)? {
                             return Ok(reply);
@@ -170,6 +177,16 @@ impl Nodes {
         let sending = (self.link).send((self.link_key(), peer), M::KIND, encode(message));
         let reply = timeout(time_max, sending).await;
         decode(&reply.unwrap_or(Err(LinkError::Lost))?)
+    }
+
+    /// Completes a while after another node has taken over from `leader`.
+    async fn outlast(&self, leader: NodeId) {
+        let mut progress = self.replica.subscribe();
+        let _replaced = progress
+            .wait_for(|it| it.leader != Some(leader))
+            .await
+            .is_ok();
+        sleep(self.options.lease + FORMER_LEADER_WAIT).await;
     }
 
     async fn send(&self, id: NodeId, kind: &str, body: Vec<u8>) -> Result<Vec<u8>, LinkError> {

@@ -33,6 +33,8 @@ use crate::kms::Kms;
 use crate::storage::records::{AccessKeyRecord, AuditKeyRecord, KeyRecord, Stored};
 use crate::storage::repository::Changes;
 
+pub use distribution::staged_seals;
+
 /// The file that holds the sealed root key and ring, beside the store.
 pub const SEAL_FILE: &str = "hsm.seal";
 

@@ -255,6 +255,7 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
             // After a failure, the next round tries again.
             noted = (standing.write(server.folder.path()).is_ok()).then_some(standing);
         }
+        nodes.set_has_room(kms.audit.has_room());
         let lead = nodes.lead();
         match table {
             Some(Table::AuditKeys) => server.follow_audit_keys(&kms).await,

@@ -70,7 +70,7 @@ impl fmt::Display for TransferError {
                  stop it after all others",
             ),
             Self::Moved => out.write_str(
-                "another node has already moved this store; join that node with a new data folder, or if it is lost, use `strongroom backup` and `strongroom restore` here",
+                "another node has already moved this store; join that node with a new data folder, or if it is lost, use `strongroom backup --allow-stale` and `strongroom restore` here",
             ),
             Self::InvitationUsed => out.write_str(
                 "this invitation was already used or withdrawn; create another with \

@@ -3,6 +3,7 @@
 //! effect when a commit names its digest.
 
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use strongroom_store::Folder;
 use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, write_audit_record};
 use crate::key_process::KeyProcess;
 use crate::kms::Kms;
-use crate::nodes::{Message, Nodes, SealVersion};
+use crate::nodes::{MemberState, Message, Nodes, SealVersion};
 use crate::server::Server;
 
 /// The pause before a failed installation is tried again.
@@ -86,7 +87,9 @@ pub(in crate::server) async fn install(
         .restate()
         .await
         .map_err(DomainError::NotStated)?;
-    remove_staged(folder)?;
+    for staged in staged_seals(folder.path())? {
+        std::fs::remove_file(staged)?;
+    }
     nodes.set_seal(required);
     Ok(())
 }
@@ -117,6 +120,9 @@ pub(super) async fn commit(
         index: nodes.index(),
     };
     let members = nodes.members();
+    if let Some(away) = members.iter().find(|it| it.state != MemberState::Present) {
+        return Err(refuse(format!("node {} is absent", away.name)));
+    }
     let ids = members.iter().map(|member| member.id).collect();
     for (id, reply) in nodes.ask_each(ids, &stage, STAGE_TIMEOUT).await {
         let cause = match reply {
@@ -152,12 +158,14 @@ fn staged_name(seal: SealVersion) -> String {
     format!("{STAGED}{}", hex::encode(&seal.digest))
 }
 
-fn remove_staged(folder: &Folder) -> io::Result<()> {
-    for entry in std::fs::read_dir(folder.path())? {
+/// Returns the seals in the data folder `folder` that the records may need, but `hsm.seal` is not.
+pub fn staged_seals(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut staged = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_name().to_string_lossy().starts_with(STAGED) {
-            std::fs::remove_file(entry.path())?;
+            staged.push(entry.path());
         }
     }
-    Ok(())
+    Ok(staged)
 }

@@ -154,6 +154,16 @@ async fn a_starting_node_does_not_trust_etcd_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_nobody_reaches_steps_down() {
+    let cluster = Cluster::of(3).await;
+    let (key, _) = new_key(&cluster, 0).await;
+    cluster.nodes[0].relay.abort();
+    until(|| cluster.nodes[1].nodes().leader() != Some(1)).await;
+    cluster.kms(1, "DisableKey", key).await.unwrap();
+    until(|| !cluster.nodes[0].nodes().check_lease()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_invitation_admits_one_node() {
     let cluster = Cluster::of(1).await;
     let file = cluster.invite().await;

@@ -1,6 +1,7 @@
 //! Whole servers as nodes in one process: a shared store in memory, and the real link on loopback.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -14,6 +15,9 @@ use strongroom_store::{
     Feed, Folder, Kind, MemoryShared, Revision, SharedCall, SharedPage, SharedStore,
     SharedTransaction, SharedUsage, Sqlite, SqliteOptions,
 };
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{JoinHandle, JoinSet};
 
 use super::super::{Cores, KEY, LONG, make_domain, start_as};
 use crate::nodes::files::NodeFile;
@@ -38,6 +42,8 @@ pub(super) struct Cluster {
 pub(super) struct Node {
     pub(super) server: Arc<Server>,
     pub(super) view: Arc<View>,
+    /// Carries what other nodes send to this one.
+    pub(super) relay: JoinHandle<()>,
     _folder: tempfile::TempDir,
 }
 
@@ -134,10 +140,13 @@ impl Node {
             }
         }
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let public = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = public.local_addr().unwrap().to_string();
+        let relay = tokio::spawn(relay(public, listener.local_addr().unwrap()));
         let view = Arc::new(View(Mutex::new(shared.clone())));
         let options = NodeOptions {
             name: format!("n{}", file.id),
-            address: listener.local_addr().unwrap().to_string(),
+            address,
             zone: None,
             lease: LEASE,
             listener,
@@ -152,6 +161,7 @@ impl Node {
         Self {
             server,
             view,
+            relay,
             _folder: directory,
         }
     }
@@ -263,6 +273,19 @@ impl Cluster {
             },
         };
         Some(protocol::answer(&self.nodes[node].server, request).await)
+    }
+}
+
+/// Connects whoever arrives at `public` to `target`, until it is dropped.
+async fn relay(public: TcpListener, target: SocketAddr) {
+    let mut connections = JoinSet::new();
+    while let Ok((mut outer, _)) = public.accept().await {
+        let mut inner = TcpStream::connect(target).await.unwrap();
+        outer
+            .set_nodelay(true)
+            .and(inner.set_nodelay(true))
+            .unwrap();
+        connections.spawn(async move { copy_bidirectional(&mut outer, &mut inner).await });
     }
 }
 
