@@ -89,13 +89,17 @@ def test_a_trail_has_each_call_once_in_one_chain_of_digests(nodes: Nodes) -> Non
 
     trails = last.connect("cloudtrail")
     trails.stop_logging(Name="all")
-    keys = {"PublicKeyList": [
-        {"Fingerprint": one["Fingerprint"], "Value": base64.b64encode(one["Value"]).decode()}
-        for one in trails.list_public_keys()["PublicKeyList"]
-    ]}
+    keys = {
+        "PublicKeyList": [
+            {"Fingerprint": one["Fingerprint"], "Value": base64.b64encode(one["Value"]).decode()}
+            for one in trails.list_public_keys()["PublicKeyList"]
+        ]
+    }
     (nodes.folder / "keys.json").write_text(json.dumps(keys))
     verify = [last.program, "audit", "verify", str(folder), "--public-key", str(nodes.folder / "keys.json")]
-    until(lambda: subprocess.run(verify, capture_output=True, text=True, check=False), lambda done: done.returncode == 0)
+    until(
+        lambda: subprocess.run(verify, capture_output=True, text=True, check=False), lambda done: done.returncode == 0
+    )
 
 
 def test_metrics_survive_restarts_and_moves_and_are_listed_once(nodes: Nodes) -> None:
