@@ -21,7 +21,7 @@ use crate::secret_source::kms::is_here;
 pub(crate) struct Function {
     /// The ARN by which callers name it.
     #[serde(deserialize_with = "fields::trimmed")]
-    function: String,
+    pub(crate) function: String,
     url: String,
     /// The name in the request path, instead of the one in the ARN.
     #[serde(default, deserialize_with = "fields::optional")]

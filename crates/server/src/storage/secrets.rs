@@ -11,7 +11,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
-use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
+use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
 use super::records::{Millis, Stored, text};
 use super::views::Place;
 use crate::failure::Unreadable;
@@ -191,16 +191,24 @@ impl SecretRecord {
     }
 
     /// Returns when the secret next needs attention, in domain time.
-    pub(crate) fn next_due(&self) -> Option<Millis> {
-        if self.replicas.iter().any(|replica| replica.is_behind) {
-            return Some(Millis(0));
-        }
-        if let Some(deletion) = self.deletion {
-            return Some(deletion.due);
-        }
-        let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none())?;
-        let run = rotation.run.as_ref().map(|run| run.due);
-        run.or(rotation.window.map(|window| window.start))
+    pub(crate) fn timer(&self) -> Option<SecretTimerRecord> {
+        let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none());
+        let (due, function) = if self.replicas.iter().any(|replica| replica.is_behind) {
+            (Millis(0), None)
+        } else if let Some(deletion) = self.deletion {
+            (deletion.due, None)
+        } else if let Some(run) = &rotation?.run {
+            (run.due, rotation?.function.clone())
+        } else {
+            (rotation?.window?.start, None)
+        };
+        Some(SecretTimerRecord {
+            account: self.account,
+            region: self.region.clone(),
+            name: self.name.clone(),
+            due,
+            function,
+        })
     }
 }
 

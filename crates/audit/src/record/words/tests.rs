@@ -31,6 +31,10 @@ const GOLDEN: &[(usize, &str)] = &[
         762,
         "9b26cbddf33d1a088e2ff2428a44c43ee3298bec3429223e831f761b694215fd",
     ),
+    (
+        840,
+        "6d6ccae289d4021d83c06529173486275c6031e046962269ba9e84ef7bc67ae1",
+    ),
 ];
 
 /// A record that was written says the same for ever.

@@ -48,11 +48,14 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
 fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     let mut services: Vec<_> = config.service.iter().map(|it| &it.principal).collect();
     services.sort();
+    let mut functions: Vec<_> = config.rotation.iter().map(|it| &it.function).collect();
+    functions.sort();
     let fixed = [
         ("[audit] strict", json!(config.audit.strict)),
         ("[delivery]", json!(config.delivery.is_some())),
         ("[quotas]", json!(config.quotas)),
         ("[tls]", json!(config.tls.is_some())),
+        ("[[rotation]]", json!(functions)),
         ("[[service]]", json!(services)),
     ];
     let providers = config.oidc.iter();

@@ -85,7 +85,8 @@ impl Operation for CreateSecret {
                 &mut draft,
                 regions,
                 input.force_overwrite_replica_secret,
-            )?;
+            )
+            .await?;
         }
         call.note_resource(arn);
         let record = save(&request, draft).await?;

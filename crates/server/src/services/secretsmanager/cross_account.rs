@@ -16,7 +16,7 @@ use super::rules::{invalid_parameter, invalid_request, not_found, require_writab
 use crate::access::authorize::{Authorized, Operation, Target, require_on_arn};
 use crate::call::Call;
 use crate::failure::Failure;
-use crate::storage::records::secrets::{PrimaryRecord, ReplicaRecord};
+use crate::storage::records::secrets::PrimaryRecord;
 use crate::storage::secrets::SecretName;
 
 /// Secrets Manager API, AssociateCrossAccountReplica.
@@ -55,23 +55,10 @@ impl Operation for AssociateCrossAccountReplica {
         let copy = replication::linked(&call.kms.records, &secret.arn, arn)?;
         let copy = copy.filter(|copy| copy.record.deletion.is_none());
         let kms_key_id = copy.and_then(|copy| copy.record.kms_key_id.clone());
-        draft.record.replicas.push(ReplicaRecord {
-            arn: arn.to_owned(),
-            kms_key_id: kms_key_id.ok_or_else(|| not_found(text::CROSS_ACCOUNT_REPLICA))?,
-            is_behind: false,
-            error: None,
-            keys: Vec::new(),
-        });
-        // Unlike other changes, an association fails as a whole if KMS refuses.
-        replication::prepare(call, &mut draft).await?;
-        if let Some(error) = draft
-            .record
-            .replicas
-            .last()
-            .and_then(|replica| replica.error.clone())
-        {
-            return Err(invalid_request(error));
-        }
+        let key_id = kms_key_id.ok_or_else(|| not_found(text::CROSS_ACCOUNT_REPLICA))?;
+        let mut replica = replication::new_replica(&secret.record, arn.to_owned(), &key_id);
+        replication::admit(call, &draft, &mut replica).await?;
+        draft.record.replicas.push(replica);
         save(&request, draft).await?;
         Ok(AssociateCrossAccountReplicaResponse {
             arn: Some(secret.arn.as_str().into()),

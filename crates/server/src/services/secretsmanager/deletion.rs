@@ -44,7 +44,10 @@ impl Operation for DeleteSecret {
     async fn run(request: Authorized<'_, Self>) -> Result<DeleteSecretResponse, Failure> {
         let (kms, input) = (request.kms(), request.input());
         let (window, now) = (recovery_window(input)?, kms.env.clock.now());
-        if window.is_none() && request.secret()?.is_none() {
+        let named = SecretName::of_partial_arn(input.secret_id.as_str());
+        // A secret of another Region may well exist.
+        let is_elsewhere = named.is_some_and(|name| name.region != request.call().region);
+        if window.is_none() && !is_elsewhere && request.secret()?.is_none() {
             return Ok(deleted_already(&request, now));
         }
         let (_guard, request, secret) = lock(request).await?;

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::error::{Exception, KmsException, SecretsException};
+use strongroom_aws::error::{Exception, KmsException, Refusal, SecretsException};
 use strongroom_aws::json::Json;
 use strongroom_aws::kms::{
     DecryptResponse, EncryptResponse, GenerateDataKeyResponse, PlaintextType,
@@ -22,9 +22,10 @@ use super::rules::invalid_parameter;
 use crate::call::{Call, Source, Via};
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::operation::Input;
+use crate::request::{self, Run};
+use crate::services::{self, kms::uses};
 use crate::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
 use crate::storage::secrets::{SecretName, qualified_key_id};
-use crate::{request, services};
 
 /// The maximum size of a value.
 pub(super) const VALUE_BYTES_MAX: usize = 65_536;
@@ -35,6 +36,8 @@ const PRINCIPAL: &str = "secretsmanager.amazonaws.com";
 /// The SecretVersionId of the calls that test a key (Secrets Manager User Guide, "Secret encryption
 /// and decryption").
 const TEST_VERSION: &str = "RequestToValidateKeyAccess";
+/// Stands for a plaintext or ciphertext, which no policy depends on.
+const PLACEHOLDER: &str = "AA==";
 /// A data key encrypts exactly one value, so the nonce never repeats under a key.
 const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
 
@@ -202,15 +205,53 @@ impl Keyring<'_> {
         data_key(response.plaintext)
     }
 
-    /// Calls KMS in the Region of the secret. Errors: those of KMS.
+    /// Checks that the caller may decrypt values under `key_id`, without using the key.
+    pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<(), Failure> {
+        let input = self.input(key_id, TEST_VERSION, ("CiphertextBlob", PLACEHOLDER))?;
+        let request_id = uuid(&*self.call.kms.env.random);
+        let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
+        let result = uses::require_decryption(&call, &input).await;
+        result.map_err(|failure| {
+            relay(
+                failure,
+                SecretsException::DecryptionFailure,
+                text::cannot_decrypt,
+            )
+        })
+    }
+
+    /// Checks that the caller may encrypt data keys under `key_id`, without using the key.
+    pub(super) async fn require_encryption(self, key_id: &str) -> Result<(), Failure> {
+        let input = self.input(Some(key_id), TEST_VERSION, ("Plaintext", PLACEHOLDER))?;
+        let request_id = uuid(&*self.call.kms.env.random);
+        let (call, _) = self.kms_call("Encrypt", &request_id, Json::Null)?;
+        uses::require_encryption(&call, &input)
+            .await
+            .map_err(encryption_failure)
+    }
+
+    /// Errors: those of KMS.
     async fn call_kms<Response: Shape>(
         self,
         operation: &str,
         key_id: Option<&str>,
         version_id: &str,
-        (name, value): (&str, &str),
+        member: (&str, &str),
     ) -> Result<Response, Failure> {
-        let row = services::find(&services::kms::SERVICE, operation).ok_or(Unreadable)?;
+        let input = self.input(key_id, version_id, member)?;
+        let request_id = uuid(&*self.call.kms.env.random);
+        let (call, run) = self.kms_call(operation, &request_id, input)?;
+        let body = Zeroizing::new(request::answer(&call, run).await?);
+        shape::decode(&body).map_err(|_| Unreadable.into())
+    }
+
+    /// Returns the input of a KMS call, with one member besides the key and the context.
+    fn input<'i>(
+        &'i self,
+        key_id: Option<&str>,
+        version_id: &'i str,
+        (name, value): (&'i str, &'i str),
+    ) -> Result<Json<'i>, Failure> {
         let secret = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
         let key_id = qualified_key_id(
             secret.account,
@@ -221,25 +262,31 @@ impl Keyring<'_> {
             ("SecretARN".into(), Json::String(self.arn.into())),
             ("SecretVersionId".into(), Json::String(version_id.into())),
         ]);
-        let input = Input::Json(Json::Object(vec![
+        Ok(Json::Object(vec![
             ("KeyId".into(), Json::String(key_id.into())),
             ("EncryptionContext".into(), context),
             (name.into(), Json::String(value.into())),
-        ]));
-        let (kms, caller) = (self.call.kms, self.call.caller.clone());
-        let request_id = uuid(&*kms.env.random);
-        let call = Call::new(
-            kms,
-            &row.op,
-            caller,
-            secret.region,
-            &request_id,
-            source(),
-            input,
-        );
-        let body = Zeroizing::new(request::answer(&call, row.run).await?);
-        shape::decode(&body).map_err(|_| Unreadable.into())
+        ]))
     }
+
+    /// Returns a call of KMS in the Region of the secret.
+    fn kms_call<'c>(
+        &'c self,
+        operation: &str,
+        request_id: &'c str,
+        input: Json<'c>,
+    ) -> Result<(Call<'c>, Run), Failure> {
+        let row = services::find(&services::kms::SERVICE, operation).ok_or(Unreadable)?;
+        let region = SecretName::of_arn(self.arn).ok_or(Unreadable)?.region;
+        let (kms, caller, input) = (self.call.kms, self.call.caller.clone(), Input::Json(input));
+        let call = Call::new(kms, &row.op, caller, region, request_id, source(), input);
+        Ok((call, row.run))
+    }
+}
+
+/// Returns whether repeating the call would get the same refusal.
+pub(super) fn is_permanent(refusal: &Refusal) -> bool {
+    refusal.exception != KmsException::Throttling.into() && refusal.exception.status() < 500
 }
 
 /// Returns whether `key_id` selects the AWS managed key by its alias.

@@ -1,5 +1,8 @@
 //! The filters of ListSecrets and BatchGetSecretValue.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use strongroom_aws::secretsmanager::{self as wire, FilterNameStringType as Key};
 use strongroom_aws::text::secretsmanager as text;
 
@@ -38,48 +41,56 @@ impl Filter {
         })
     }
 
+    /// Returns the number of values, each of which may be compared with all of an entry.
+    pub(super) fn weight(&self) -> usize {
+        self.wanted.len() + self.excluded.len()
+    }
+
     /// Returns whether `entry` passes.
     pub(super) fn passes(&self, entry: &Entry) -> bool {
-        let matches = |value: &String| self.matches(entry, value);
-        (self.wanted.is_empty() || self.wanted.iter().any(matches))
-            && !self.excluded.iter().any(matches)
+        match self.key {
+            Key::Description => self.decide(|value| has_word_prefix(&entry.description, value)),
+            Key::All => {
+                let terms: Vec<&str> = entry.terms().map(|(_, term)| term).collect();
+                let text = terms.join(" ").to_lowercase();
+                let known: BTreeSet<&str> = words(&text).collect();
+                let is_known = |word| {
+                    known
+                        .range(word..)
+                        .next()
+                        .is_some_and(|it| it.starts_with(word))
+                };
+                self.decide(|value| words(value).all(is_known))
+            }
+            key => self.decide(|value| {
+                let mut terms = entry.terms();
+                terms.any(|(of, term)| Some(of) == field(key) && term.starts_with(value))
+            }),
+        }
     }
 
     /// Returns a superset of the secrets that pass, possibly with repeats, if the index can narrow
     /// them down to `limit`.
-    pub(super) fn candidates<'c>(
-        &'c self,
-        catalog: &'c Catalog,
-        limit: usize,
-    ) -> Option<Vec<&'c Entry>> {
+    pub(super) fn candidates(&self, catalog: &Catalog, limit: usize) -> Option<Vec<Arc<Entry>>> {
         let field = field(self.key).filter(|_| !self.wanted.is_empty())?;
-        let mut found = Vec::new();
+        let mut prefixes = Vec::new();
         for value in &self.wanted {
-            let prefix = match field {
-                Field::Description => words(value).next()?,
-                _ => value,
-            };
-            found.extend(catalog.with_prefix(field, prefix).take(limit + 1));
-            if found.len() > limit {
-                return None;
-            }
+            prefixes.push(match field {
+                Field::Description => (field, words(value).next()?),
+                _ => (field, value.as_str()),
+            });
         }
-        Some(found)
+        prefixes.extend((field == Field::Description).then_some((Field::LongDescription, "")));
+        let found = prefixes
+            .into_iter()
+            .flat_map(|(field, prefix)| catalog.with_prefix(field, prefix));
+        let found: Vec<_> = found.take(limit + 1).collect();
+        (found.len() <= limit).then(|| found.into_iter().cloned().collect())
     }
 
-    fn matches(&self, entry: &Entry, value: &str) -> bool {
-        match self.key {
-            Key::Description => has_word_prefix(&entry.description, value),
-            Key::All => words(value).all(|word| {
-                entry
-                    .terms()
-                    .any(|(_, term)| has_word_prefix(&term.to_lowercase(), word))
-            }),
-            key => {
-                let mut terms = entry.terms();
-                terms.any(|(of, term)| Some(of) == field(key) && term.starts_with(value))
-            }
-        }
+    fn decide<'f>(&'f self, matches: impl Fn(&'f str) -> bool) -> bool {
+        (self.wanted.is_empty() || self.wanted.iter().any(|value| matches(value)))
+            && !self.excluded.iter().any(|value| matches(value))
     }
 }
 

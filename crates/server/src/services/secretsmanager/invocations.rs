@@ -19,7 +19,7 @@ use crate::storage::secrets::{Secret, SecretName};
 use crate::threads::sharded::locked;
 
 /// The maximum number of concurrent invocations of one function.
-const INVOCATIONS_PER_FUNCTION_MAX: usize = 8;
+pub(super) const INVOCATIONS_PER_FUNCTION_MAX: usize = 8;
 
 /// The secrets that have a task, each with the ARN of its function.
 #[derive(Default)]

@@ -1,7 +1,8 @@
 //! ListSecrets. A page costs as much as the secrets that it passes over in the catalog, and a
 //! selective prefix filter starts from its matches instead.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use strongroom_aws::secretsmanager::{
@@ -16,15 +17,19 @@ use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::services::page_tokens;
+use crate::storage::repository::Repository;
 use crate::storage::secrets::catalog::{Catalog, Entry, Position};
 use crate::storage::secrets::{Secret, SecretName};
+use crate::storage::views::Place;
 use crate::threads::aside::aside;
 
 const PAGE_SIZE: i32 = 100;
 /// A filter with more matches than this is applied while walking the order.
 const CANDIDATES_MAX: usize = 2_048;
-/// The number of entries that are examined before other work gets its turn.
-const ENTRIES_AT_ONCE: usize = 512;
+/// The number of entries that are taken from the catalog at a time.
+const ENTRIES_AT_ONCE: usize = 256;
+/// The number of bytes that filters examine before other work gets its turn.
+const BYTES_AT_ONCE: usize = 64 * 1024;
 
 /// Secrets Manager API, ListSecrets.
 pub(super) struct ListSecrets;
@@ -87,16 +92,9 @@ impl Query<'_> {
         let list = format!("{} {} {self:?}", place.0, place.1);
         let after = token.map(|token| position(&list, token).ok_or_else(invalid_next_token));
         let (after, limit) = (after.transpose()?, usize::try_from(limit).unwrap_or(1));
-        aside().await;
-        let catalog = records.secret_catalog(&place).await?;
-        let mut found = match self.find_by_index(&catalog, &filters, after.as_ref()) {
-            Some(found) => found,
-            None => {
-                self.find_in_order(&catalog, &filters, after.as_ref(), limit + 1)
-                    .await
-            }
-        };
-        drop(catalog);
+        let mut found = self
+            .find(records, &place, &filters, after, limit + 1)
+            .await?;
         let has_more = found.len() > limit;
         found.truncate(limit);
         let last = found.last().filter(|_| has_more);
@@ -108,50 +106,77 @@ impl Query<'_> {
         Ok((secrets, next.map(Into::into)))
     }
 
-    fn find_by_index(
+    /// Returns the first `limit` secrets that pass. The catalog is not locked while filters run.
+    async fn find(
         &self,
-        catalog: &Catalog,
+        records: &Repository,
+        place: &Place,
         filters: &[Filter],
-        after: Option<&Position>,
-    ) -> Option<Vec<Position>> {
-        let mut narrowed = filters.iter();
-        let candidates = narrowed.find_map(|filter| filter.candidates(catalog, CANDIDATES_MAX))?;
-        let passing = candidates
-            .into_iter()
-            .filter(|entry| self.passes(filters, entry));
-        let positions: BTreeSet<_> = passing.map(|entry| entry.position(self.order.0)).collect();
-        let positions = positions.into_iter();
-        Some(match self.order.1 {
-            SortOrderType::Asc => positions
-                .filter(|it| after.is_none_or(|after| it > after))
-                .collect(),
-            SortOrderType::Desc => positions
-                .rev()
-                .filter(|it| after.is_none_or(|after| it < after))
-                .collect(),
-        })
+        mut after: Option<Position>,
+        limit: usize,
+    ) -> Result<Vec<Position>, Failure> {
+        let weight: usize = filters.iter().map(Filter::weight).sum();
+        let (mut found, mut work) = (Vec::new(), 0);
+        aside().await;
+        let mut narrowed = self.narrow(
+            &*records.secret_catalog(place).await?,
+            filters,
+            after.as_ref(),
+        );
+        loop {
+            let is_narrowed = narrowed.is_some();
+            let batch = match narrowed.take() {
+                Some(candidates) => candidates,
+                None => {
+                    let catalog = records.secret_catalog(place).await?;
+                    catalog
+                        .walk(self.order, after.as_ref())
+                        .take(ENTRIES_AT_ONCE)
+                        .cloned()
+                        .collect()
+                }
+            };
+            for entry in &batch {
+                if self.passes(filters, entry) {
+                    found.push(entry.position(self.order.0));
+                }
+                if found.len() == limit {
+                    return Ok(found);
+                }
+                work += weight * entry.size();
+                if work > BYTES_AT_ONCE {
+                    work = 0;
+                    aside().await;
+                }
+            }
+            if is_narrowed || batch.len() < ENTRIES_AT_ONCE {
+                return Ok(found);
+            }
+            after = batch.last().map(|last| last.position(self.order.0));
+            aside().await;
+        }
     }
 
-    async fn find_in_order(
+    /// Returns the candidates after `after`, in order, if one of `filters` has few.
+    fn narrow(
         &self,
         catalog: &Catalog,
         filters: &[Filter],
         after: Option<&Position>,
-        limit: usize,
-    ) -> Vec<Position> {
-        let mut found = Vec::new();
-        for (count, entry) in (1..).zip(catalog.walk(self.order, after)) {
-            if self.passes(filters, entry) {
-                found.push(entry.position(self.order.0));
-            }
-            if found.len() == limit {
-                break;
-            }
-            if count % ENTRIES_AT_ONCE == 0 {
-                aside().await;
-            }
-        }
-        found
+    ) -> Option<Vec<Arc<Entry>>> {
+        let candidates = filters
+            .iter()
+            .find_map(|filter| filter.candidates(catalog, CANDIDATES_MAX))?;
+        let positioned = candidates
+            .into_iter()
+            .map(|entry| (entry.position(self.order.0), entry));
+        let sorted: BTreeMap<_, _> = positioned.collect();
+        let after = after.map_or(Unbounded, Excluded);
+        let entry = |(_, entry): (&Position, &Arc<Entry>)| Arc::clone(entry);
+        Some(match self.order.1 {
+            SortOrderType::Asc => sorted.range((after, Unbounded)).map(entry).collect(),
+            SortOrderType::Desc => sorted.range((Unbounded, after)).rev().map(entry).collect(),
+        })
     }
 
     fn passes(&self, filters: &[Filter], entry: &Entry) -> bool {

@@ -56,7 +56,8 @@ impl Operation for ReplicateSecretToRegions {
             &mut draft,
             &input.add_replica_regions,
             input.force_overwrite_replica_secret,
-        )?;
+        )
+        .await?;
         let record = save(&request, draft).await?;
         Ok(ReplicateSecretToRegionsResponse {
             arn: Some(secret.arn.as_str().into()),
@@ -160,9 +161,8 @@ pub(super) fn condition_keys<'i>(
     );
 }
 
-/// Adds replicas to `draft`. A Region that already has a secret of this name gets the status Failed,
-/// unless `force` is set.
-pub(super) fn add(
+/// Adds replicas to `draft`, or retries those that it has.
+pub(super) async fn add(
     call: &Call<'_>,
     draft: &mut Draft,
     regions: &AddReplicaRegionListType,
@@ -182,51 +182,63 @@ pub(super) fn add(
             region,
             ..draft.record.full_name()
         };
-        let key_id = wanted
-            .kms_key_id
-            .as_ref()
-            .map(|id| id.as_str())
-            .filter(|id| !id.is_empty());
-        let mut replica = ReplicaRecord {
-            arn: name.arn(&draft.record.suffix),
-            kms_key_id: key_id.unwrap_or(DEFAULT_KEY).to_owned(),
-            is_behind: false,
-            error: None,
-            keys: Vec::new(),
-        };
-        let old = call.kms.records.secret(&name)?;
-        let linked = replication::linked(&call.kms.records, &draft.record.arn(), &replica.arn)?;
-        match (&old, linked) {
-            (_, Some(copy)) if copy.record.kms_key_id.as_ref() == Some(&replica.kms_key_id) => {
-                continue;
-            }
-            (_, Some(_)) => return Err(invalid_parameter(text::REPLICA_HAS_OTHER_KEY)),
-            (Some(old), None)
-                if !force.is_some_and(|force| force.0) || is_replicated(&old.record) =>
-            {
-                replica.error = Some(text::replica_name_taken(&name.name));
-            }
-            (_, None) => {
-                if let Some(old) = &old {
-                    require_on_secret(call, ACTION, old, &|keys| {
-                        condition_keys(Some(regions), force, keys)
-                    })?;
-                }
-                let copy = empty_copy(call, &draft.record, name, &replica);
-                draft.change_other(call, old.as_deref(), Some(&copy))?;
-                draft.new_replicas.push(replica.arn.clone());
-            }
-        }
-        draft
+        let key_id = wanted.kms_key_id.as_ref().map(|id| id.as_str());
+        let key_id = key_id.filter(|id| !id.is_empty()).unwrap_or(DEFAULT_KEY);
+        let arn = name.arn(&draft.record.suffix);
+        let known = draft
             .record
             .replicas
-            .retain(|known| known.arn != replica.arn);
+            .extract_if(.., |known| known.arn == arn)
+            .next();
+        let is_linked =
+            replication::linked(&call.kms.records, &draft.record.arn(), &arn)?.is_some();
+        let replica = match known.filter(|_| is_linked) {
+            Some(known) if known.kms_key_id != key_id => {
+                return Err(invalid_parameter(text::REPLICA_HAS_OTHER_KEY));
+            }
+            Some(mut known) => replication::admit(call, draft, &mut known)
+                .await
+                .map(|()| known)?,
+            None => {
+                let mut replica = replication::new_replica(&draft.record, arn, key_id);
+                replica.error = create(call, draft, &mut replica, name, (regions, force)).await?;
+                replica
+            }
+        };
         draft.record.replicas.push(replica);
         if draft.record.replicas.len() > REPLICAS_MAX {
             return Err(invalid_parameter(text::too_many("replicas", REPLICAS_MAX)));
         }
     }
     Ok(())
+}
+
+/// Creates the secret of a new replica, or returns why it has the status Failed. Then nothing changes
+/// in its Region.
+async fn create(
+    call: &Call<'_>,
+    draft: &mut Draft,
+    replica: &mut ReplicaRecord,
+    name: SecretName,
+    (regions, force): (&AddReplicaRegionListType, Option<BooleanType>),
+) -> Result<Option<String>, Failure> {
+    let old = call.kms.records.secret(&name)?;
+    if let Some(old) = &old {
+        if !force.is_some_and(|force| force.0) || is_replicated(&old.record) {
+            return Ok(Some(text::replica_name_taken(&name.name)));
+        }
+        require_on_secret(call, ACTION, old, &|keys| {
+            condition_keys(Some(regions), force, keys)
+        })?;
+    }
+    if let Err(failure) = replication::admit(call, draft, replica).await {
+        replica.keys.clear();
+        return replication::status_message(failure).map(Some);
+    }
+    let copy = empty_copy(call, &draft.record, name, replica);
+    draft.change_other(call, old.as_deref(), Some(&copy))?;
+    draft.new_replicas.push(replica.arn.clone());
+    Ok(None)
 }
 
 /// Such a secret is never overwritten, because other secrets refer to it.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use strongroom_aws::text::secretsmanager as text;
 
 use super::draft::Draft;
-use super::encryption::Keyring;
+use super::encryption::{Keyring, is_permanent};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
@@ -18,7 +18,7 @@ use crate::storage::records::secrets::{
     PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
 };
 use crate::storage::repository::{Changes, Repository};
-use crate::storage::secrets::{Secret, SecretName};
+use crate::storage::secrets::{CURRENT, Secret, SecretName};
 
 /// The maximum number of values that one commit copies.
 const COPIED_VALUES_MAX: usize = 4;
@@ -31,6 +31,42 @@ pub(super) fn linked(
 ) -> Result<Option<Arc<Secret>>, Failure> {
     let replica = records.secret_with_arn(replica_arn)?;
     Ok(replica.filter(|one| (one.record.primary.as_ref()).is_some_and(|it| it.arn == primary_arn)))
+}
+
+/// Returns the entry for a replica that is not added yet.
+pub(super) fn new_replica(primary: &SecretRecord, arn: String, kms_key_id: &str) -> ReplicaRecord {
+    ReplicaRecord {
+        arn,
+        kms_key_id: kms_key_id.to_owned(),
+        is_behind: false,
+        error: None,
+        keys: Vec::new(),
+        last_number_before: primary.last_number,
+    }
+}
+
+/// Checks that the caller may read the values of `draft` and write them under the replica's key,
+/// and adds the data keys of all labelled versions. Errors: those of [`Keyring`].
+// INVARIANT: a replica is linked only after this succeeded. Later changes copy values with the
+// permissions of other callers, who must not open the secret to whoever chose the replica's key.
+pub(super) async fn admit(
+    call: &Call<'_>,
+    draft: &Draft,
+    replica: &mut ReplicaRecord,
+) -> Result<(), Failure> {
+    let (arn, key_id) = (&draft.record.arn(), draft.record.kms_key_id.as_deref());
+    Keyring { call, arn }.require_decryption(key_id).await?;
+    Keyring {
+        call,
+        arn: &replica.arn,
+    }
+    .require_encryption(&replica.kms_key_id)
+    .await?;
+    let copy = linked(&call.kms.records, arn, &replica.arn)?;
+    for version in missing(&draft.record, replica, copy.as_deref()) {
+        add_key(call, draft, replica, version).await?;
+    }
+    Ok(())
 }
 
 /// Marks the replicas of `draft` as behind, and adds the data keys that they lack. If KMS refuses,
@@ -46,19 +82,34 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
         replica
             .keys
             .retain(|key| draft.record.version(&key.version_id).is_some());
-        replica.error = match add_keys(call, draft, replica, copy.as_deref()).await {
-            Ok(()) => None,
-            Err(Failure::Refused(refusal)) => {
-                let cause = refusal.message.as_deref();
-                Some(text::replication_failed(
-                    cause.unwrap_or(refusal.exception.name()),
-                ))
+        replica.error = None;
+        for version in missing(&draft.record, replica, copy.as_deref()) {
+            if !may_copy(draft, replica, version) {
+                replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
+            } else if let Err(failure) = add_key(call, draft, replica, version).await {
+                replica.error = Some(status_message(failure)?);
             }
-            Err(failure) => return Err(failure),
-        };
+        }
+        if let Some(reason) = &replica.error {
+            tracing::warn!(replica = replica.arn, reason, "a replica is out of date");
+        }
     }
     draft.record.replicas = replicas;
     Ok(())
+}
+
+/// Returns the StatusMessage for a permanent refusal. Any other failure fails the call, which the
+/// client then repeats.
+pub(super) fn status_message(failure: Failure) -> Result<String, Failure> {
+    match &failure {
+        Failure::Refused(refusal) if is_permanent(refusal) => {
+            let cause = refusal.message.as_deref();
+            Ok(text::replication_failed(
+                cause.unwrap_or(refusal.exception.name()),
+            ))
+        }
+        _ => Err(failure),
+    }
 }
 
 /// Updates every replica of the secret that is behind. The secret must be locked.
@@ -83,42 +134,49 @@ pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Fail
     Ok(())
 }
 
-async fn add_keys(
+/// Returns the labelled versions that `replica` neither has nor is about to get.
+fn missing<'r>(
+    primary: &'r SecretRecord,
+    replica: &ReplicaRecord,
+    copy: Option<&Secret>,
+) -> Vec<&'r VersionRecord> {
+    let is_missing = |version: &&VersionRecord| {
+        replica.keys.iter().all(|key| key.version_id != version.id)
+            && !copy.is_some_and(|copy| has_version(&copy.record, version))
+    };
+    labelled_versions(primary).filter(is_missing).collect()
+}
+
+/// Whoever added the replica may have had no access to an older version. Such a version is copied
+/// only with the permissions of the caller who gives it a label.
+fn may_copy(draft: &Draft, replica: &ReplicaRecord, version: &VersionRecord) -> bool {
+    let had_label = |old: &Arc<Secret>| old.record.labels_of(&version.id).next().is_some();
+    version.number > Some(replica.last_number_before) || !draft.old.as_ref().is_some_and(had_label)
+}
+
+async fn add_key(
     call: &Call<'_>,
     draft: &Draft,
     replica: &mut ReplicaRecord,
-    copy: Option<&Secret>,
+    version: &VersionRecord,
 ) -> Result<(), Failure> {
-    for version in labelled_versions(&draft.record) {
-        let is_pending = replica.keys.iter().any(|key| key.version_id == version.id);
-        if is_pending || copy.is_some_and(|copy| has_version(&copy.record, version)) {
-            continue;
+    let decrypted;
+    let data_key = match &draft.new_version {
+        Some((id, data_key)) if *id == version.id => data_key,
+        _ => {
+            let old = draft.old.as_ref().ok_or(Unreadable)?;
+            let value = value_of(&call.kms.records, old, &version.id)?.ok_or(Unreadable)?;
+            let arn = &old.arn;
+            decrypted = Keyring { call, arn }.data_key(&value).await?;
+            &decrypted
         }
-        let decrypted;
-        let data_key = match &draft.new_version {
-            Some((id, data_key)) if *id == version.id => data_key,
-            _ => {
-                let old = draft.old.as_ref().ok_or(Unreadable)?;
-                let value = value_of(&call.kms.records, old, &version.id)?.ok_or(Unreadable)?;
-                decrypted = Keyring {
-                    call,
-                    arn: &old.arn,
-                }
-                .data_key(&value)
-                .await?;
-                &decrypted
-            }
-        };
-        let keyring = Keyring {
-            call,
-            arn: &replica.arn,
-        };
-        let key = keyring
-            .wrap(Some(&replica.kms_key_id), &version.id, data_key)
-            .await?;
-        let version_id = version.id.clone();
-        replica.keys.push(PendingKeyRecord { version_id, key });
-    }
+    };
+    let (arn, key_id) = (&replica.arn, Some(replica.kms_key_id.as_str()));
+    let key = Keyring { call, arn }
+        .wrap(key_id, &version.id, data_key)
+        .await?;
+    let version_id = version.id.clone();
+    replica.keys.push(PendingKeyRecord { version_id, key });
     Ok(())
 }
 
@@ -182,12 +240,14 @@ fn copy_metadata(primary: &SecretRecord, copy: &mut SecretRecord) {
     }
 }
 
-/// A replica that lacks a labelled version keeps its labels, so that it stays readable.
+/// A replica that lacks the current version keeps its labels, so that it stays readable.
 fn copy_labels(primary: &SecretRecord, copy: &mut SecretRecord) {
-    if labelled_versions(primary).all(|version| has_version(copy, version)) {
-        let labels = primary.labels.iter();
-        let labels =
-            labels.filter(|one| labelled_versions(primary).any(|it| it.id == one.version_id));
+    let is_copied = |id: &str| primary.version(id).is_some_and(|it| has_version(copy, it));
+    if primary.labelled(CURRENT).is_none_or(is_copied) {
+        let labels = primary
+            .labels
+            .iter()
+            .filter(|one| is_copied(&one.version_id));
         copy.labels = labels.cloned().collect();
     }
     copy.versions.retain(|version| {
@@ -199,10 +259,10 @@ fn copy_labels(primary: &SecretRecord, copy: &mut SecretRecord) {
 /// Returns the versions that have a label and a value of their own.
 fn labelled_versions(record: &SecretRecord) -> impl Iterator<Item = &VersionRecord> {
     let versions = record
-        .labels
+        .versions
         .iter()
-        .filter_map(|one| record.version(&one.version_id));
-    versions.filter(|version| version.number.is_some())
+        .filter(|version| version.number.is_some());
+    versions.filter(|version| record.labels_of(&version.id).next().is_some())
 }
 
 /// The id of a deleted version can be used again, but not its number.

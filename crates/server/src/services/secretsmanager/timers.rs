@@ -26,7 +26,13 @@ pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
     run_due(kms).await?;
-    for name in due(kms).await? {
+    let limit = invocations::INVOCATIONS_PER_FUNCTION_MAX;
+    let due = kms
+        .records
+        .secret_timers()
+        .await?
+        .due_steps(kms.domain_time(), limit);
+    for name in due {
         if let Some(secret) = kms.records.secret(&name)?
             && invocations::is_due(kms, &secret)
         {
@@ -41,7 +47,12 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 /// Does what is due to secrets, except invoking functions.
 pub(crate) async fn run_due(kms: &Kms) -> Result<(), Failure> {
-    for name in due(kms).await? {
+    let due = kms
+        .records
+        .secret_timers()
+        .await?
+        .due(kms.domain_time(), DUE_SECRETS_MAX);
+    for name in due {
         match look_at(kms, &name).await {
             // The next round looks again.
             Ok(()) | Err(Failure::Conflict) => {}
@@ -58,21 +69,12 @@ pub(crate) async fn settle(kms: &Kms) -> Result<(), Failure> {
     accesses::flush(kms, usize::MAX).await
 }
 
-async fn due(kms: &Kms) -> Result<Vec<SecretName>, Failure> {
-    let timers = kms.records.secret_timers().await?;
-    Ok(timers
-        .due(kms.domain_time())
-        .take(DUE_SECRETS_MAX)
-        .cloned()
-        .collect())
-}
-
 async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     let _guard = lock_for_timer(kms, name).await;
     replication::synchronize(kms, name).await?;
     let now = kms.domain_time().into();
     let secret = kms.records.secret(name)?;
-    let Some(secret) = secret.filter(|it| it.record.next_due().is_some_and(|due| due <= now))
+    let Some(secret) = secret.filter(|it| it.record.timer().is_some_and(|timer| timer.due <= now))
     else {
         return Ok(());
     };

@@ -1,6 +1,6 @@
 //! PutSecretValue and UpdateSecret. A request that repeats a token and its value adds no version.
 
-use strongroom_aws::error::{KmsException, Refusal, SecretsException};
+use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::secretsmanager::{
     ClientRequestTokenType, DescriptionType, KmsKeyIdType, MedeaTypeType, PutSecretValueRequest,
@@ -11,7 +11,7 @@ use strongroom_base::id::uuid;
 
 use super::change::{lock, save};
 use super::draft::Draft;
-use super::encryption::{Keyring, Plaintext};
+use super::encryption::{Keyring, Plaintext, is_permanent};
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
 use super::{description, schedule, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
@@ -197,7 +197,7 @@ pub(super) fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// A repeated request still retries the replicas that failed.
+/// A repeated request is saved only to retry the replicas that failed.
 async fn save_if_changed<O: Operation>(
     request: &Authorized<'_, O>,
     secret: &Secret,
@@ -300,9 +300,4 @@ async fn change_key(
     }
     draft.record.kms_key_id = key_id;
     Ok(())
-}
-
-/// Returns whether repeating the call would get the same refusal.
-fn is_permanent(refusal: &Refusal) -> bool {
-    refusal.exception != KmsException::Throttling.into() && refusal.exception.status() < 500
 }

@@ -196,6 +196,9 @@ pub(crate) struct ReplicaRecord {
     /// The data keys of the versions that are still to be copied, encrypted for the replica.
     #[n(4)]
     pub keys: Vec<PendingKeyRecord>,
+    /// The highest version number when the replica was added.
+    #[n(5)]
+    pub last_number_before: u32,
 }
 
 /// The data key of a version that a replica lacks.
@@ -255,6 +258,9 @@ pub(crate) struct SecretTimerRecord {
     pub name: String,
     #[n(3)]
     pub due: Millis,
+    /// The ARN of the function to invoke, if a step of a rotation is what is due.
+    #[n(4)]
+    pub function: Option<String>,
 }
 
 /// Values to delete, which were too many for the commit that removed their versions.

@@ -186,16 +186,10 @@ impl Repository {
         };
         let unused = &value_ids(old_record) - &value_ids(new);
         let mut changes = changes.discard_values(unused.into_iter().collect(), DELETED_VALUES_MAX);
-        let due = new.and_then(SecretRecord::next_due);
-        if due != old_record.and_then(SecretRecord::next_due) {
+        let timer = new.and_then(SecretRecord::timer);
+        if timer != old_record.and_then(SecretRecord::timer) {
             let row = store_name(Table::SecretTimers, &name);
             let version = self.secret_timer(&name)?.map(|stored| stored.version);
-            let timer = due.map(|due| SecretTimerRecord {
-                account: name.account,
-                region: name.region.clone(),
-                name: name.name.clone(),
-                due,
-            });
             changes = match (timer, version) {
                 (Some(timer), _) => {
                     changes.put(row, version.map_or(Expect::Absent, Expect::At), &timer)

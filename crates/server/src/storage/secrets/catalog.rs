@@ -17,6 +17,9 @@ use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
 use crate::storage::views::{Place, View};
 
+/// The maximum number of words of a description that are indexed.
+const INDEXED_WORDS_MAX: usize = 16;
+
 /// A place in one order: a time, or 0 in the order of names, and the name.
 pub(crate) type Position = (i64, Arc<str>);
 
@@ -39,6 +42,8 @@ pub(crate) enum Field {
     Name,
     /// A word of the description, in lowercase.
     Description,
+    /// The empty term, in place of the words of a description that has too many to index.
+    LongDescription,
     TagKey,
     TagValue,
     PrimaryRegion,
@@ -47,7 +52,7 @@ pub(crate) enum Field {
 /// The secrets of an account in a Region.
 #[derive(Default)]
 pub(crate) struct Catalog {
-    entries: HashMap<Arc<str>, Entry>,
+    entries: HashMap<Arc<str>, Arc<Entry>>,
     orders: HashMap<SortByType, BTreeSet<Position>>,
     /// Fields, terms and the names of their secrets.
     terms: BTreeSet<(Field, Arc<str>, Arc<str>)>,
@@ -77,8 +82,19 @@ impl Entry {
             .chain(region.map(|region| (Field::PrimaryRegion, region.as_str())))
     }
 
+    /// Returns the number of bytes that a filter may examine.
+    pub(crate) fn size(&self) -> usize {
+        let tags = self.tags.iter().map(|tag| tag.key.len() + tag.value.len());
+        self.name.len() + self.description.len() + tags.sum::<usize>()
+    }
+
     fn index_entries(&self) -> impl Iterator<Item = (Field, Arc<str>, Arc<str>)> {
-        self.terms().map(|(field, term)| match field {
+        let is_long = words(&self.description).nth(INDEXED_WORDS_MAX).is_some();
+        let terms = self
+            .terms()
+            .filter(move |(field, _)| !is_long || *field != Field::Description);
+        let terms = terms.chain(is_long.then_some((Field::LongDescription, "")));
+        terms.map(|(field, term)| match field {
             Field::Name => (field, Arc::clone(&self.name), Arc::clone(&self.name)),
             _ => (field, term.into(), Arc::clone(&self.name)),
         })
@@ -102,7 +118,7 @@ impl Catalog {
         &self,
         (order, direction): (SortByType, SortOrderType),
         after: Option<&Position>,
-    ) -> Box<dyn Iterator<Item = &Entry> + Send + '_> {
+    ) -> Box<dyn Iterator<Item = &Arc<Entry>> + Send + '_> {
         let Some(positions) = self.orders.get(&order) else {
             return Box::new(std::iter::empty());
         };
@@ -121,7 +137,7 @@ impl Catalog {
         &'c self,
         field: Field,
         prefix: &'c str,
-    ) -> impl Iterator<Item = &'c Entry> {
+    ) -> impl Iterator<Item = &'c Arc<Entry>> {
         let terms = self.terms.range((field, prefix.into(), "".into())..);
         let terms = terms.take_while(move |(of, term, _)| *of == field && term.starts_with(prefix));
         terms.filter_map(|(_, _, name)| self.entries.get(name))
@@ -166,7 +182,8 @@ impl View for Catalog {
             positions.insert(entry.position(*order));
         }
         self.terms.extend(entry.index_entries());
-        self.entries.insert(Arc::clone(&entry.name), entry);
+        self.entries
+            .insert(Arc::clone(&entry.name), Arc::new(entry));
     }
 
     fn remove(&mut self, name: &String) {

@@ -1,7 +1,7 @@
 //! The secrets of all accounts that need attention, by time. The view says when to look at a
 //! secret; its record says what to do.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use strongroom_base::UnixMillis;
 use strongroom_store::Cursor;
@@ -13,19 +13,40 @@ use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
 use crate::storage::views::View;
 
-/// The timers of secrets.
+type Queue = BTreeSet<(UnixMillis, SecretName)>;
+
+/// The timers of secrets. Each rotation function has a queue of its own, so that one that hangs
+/// delays nothing else.
 #[derive(Default)]
 pub(crate) struct SecretTimers {
-    by_time: BTreeSet<(UnixMillis, SecretName)>,
-    by_name: HashMap<SecretName, UnixMillis>,
+    queues: BTreeMap<Option<String>, Queue>,
+    by_name: HashMap<SecretName, (Option<String>, UnixMillis)>,
 }
 
 impl SecretTimers {
-    /// Returns the secrets that are due at `now`, the longest overdue first.
-    pub(crate) fn due(&self, now: UnixMillis) -> impl Iterator<Item = &SecretName> {
-        let due = self.by_time.iter().take_while(move |(due, _)| *due <= now);
-        due.map(|(_, name)| name)
+    /// Returns the first `limit` secrets that are due at `now` and wait for no function.
+    pub(crate) fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queue = self.queues.get(&None).into_iter();
+        queue
+            .flat_map(|queue| first_due(queue, now, limit))
+            .collect()
     }
+
+    /// Returns the first `limit` secrets of each function with a step that is due at `now`.
+    pub(crate) fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queues = self
+            .queues
+            .iter()
+            .filter(|(function, _)| function.is_some());
+        queues
+            .flat_map(|(_, queue)| first_due(queue, now, limit))
+            .collect()
+    }
+}
+
+fn first_due(queue: &Queue, now: UnixMillis, limit: usize) -> impl Iterator<Item = SecretName> {
+    let due = queue.iter().take_while(move |(due, _)| *due <= now);
+    due.take(limit).map(|(_, name)| name.clone())
 }
 
 impl View for SecretTimers {
@@ -52,13 +73,18 @@ impl View for SecretTimers {
 
     fn insert(&mut self, timer: SecretTimerRecord) {
         let name = SecretName::at(&(timer.account, timer.region), &timer.name);
-        self.by_time.insert((timer.due.into(), name.clone()));
-        self.by_name.insert(name, timer.due.into());
+        let queue = self.queues.entry(timer.function.clone()).or_default();
+        queue.insert((timer.due.into(), name.clone()));
+        self.by_name
+            .insert(name, (timer.function, timer.due.into()));
     }
 
     fn remove(&mut self, name: &SecretName) {
-        if let Some((name, due)) = self.by_name.remove_entry(name) {
-            self.by_time.remove(&(due, name));
+        if let Some((name, (function, due))) = self.by_name.remove_entry(name) {
+            self.queues
+                .entry(function)
+                .or_default()
+                .remove(&(due, name));
         }
     }
 }

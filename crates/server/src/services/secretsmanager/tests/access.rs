@@ -289,3 +289,60 @@ async fn a_batch_authorizes_and_audits_each_secret() {
             .contains("ListSecrets")
     );
 }
+
+#[tokio::test]
+async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key() {
+    let bench = Bench::new().await;
+    let input = json!({"Name": "s", "SecretString": "one", "KmsKeyId": key(&bench, json!({})).await, "ClientRequestToken": token(1)});
+    bench.secrets("CreateSecret", input).await.unwrap();
+    let user = bench.user_with("u", allow("secretsmanager:*")).await;
+    let as_user = async |region, operation, mut input: Value| {
+        input["SecretId"] = "s".into();
+        bench.secrets_as(&user, region, operation, input).await
+    };
+    let replicate = json!({"AddReplicaRegions": [{"Region": "eu-west-1"}]});
+    as_user(HOME, "ReplicateSecretToRegions", replicate.clone())
+        .await
+        .unwrap();
+    super::put(&bench, 2, "two", Value::Null).await.unwrap();
+    assert!(
+        as_user("eu-west-1", "DescribeSecret", json!({}))
+            .await
+            .is_err()
+    );
+    // The user hides the old versions, adds the replica, and then labels one of them again.
+    as_user(
+        HOME,
+        "UpdateSecret",
+        json!({"KmsKeyId": "", "SecretString": "own"}),
+    )
+    .await
+    .unwrap();
+    let hide = json!({"VersionStage": "AWSPREVIOUS", "RemoveFromVersionId": token(2)});
+    let show = json!({"VersionStage": "old", "MoveToVersionId": token(1)});
+    as_user(HOME, "UpdateSecretVersionStage", hide)
+        .await
+        .unwrap();
+    as_user(HOME, "ReplicateSecretToRegions", replicate)
+        .await
+        .unwrap();
+    as_user(HOME, "UpdateSecretVersionStage", show)
+        .await
+        .unwrap();
+    super::put(&bench, 3, "three", Value::Null).await.unwrap();
+    assert_eq!(
+        as_user("eu-west-1", "GetSecretValue", json!({}))
+            .await
+            .unwrap()["SecretString"],
+        "three"
+    );
+    assert!(
+        as_user(
+            "eu-west-1",
+            "GetSecretValue",
+            json!({"VersionId": token(1)})
+        )
+        .await
+        .is_err()
+    );
+}

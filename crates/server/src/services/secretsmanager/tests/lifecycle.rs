@@ -126,3 +126,16 @@ async fn no_record_holds_a_value() {
     let stored = values.unwrap().records[0].to_bytes();
     assert!(!String::from_utf8_lossy(&stored).contains(CANARY));
 }
+
+#[tokio::test]
+async fn a_forced_deletion_in_another_region_does_not_report_success() {
+    let bench = Bench::new().await;
+    let input = json!({"SecretId": bench.create_secret("s", "one").await, "ForceDeleteWithoutRecovery": true});
+    let result = bench
+        .secrets_as(&bench.root(), "eu-west-1", "DeleteSecret", input)
+        .await;
+    assert_eq!(
+        result.unwrap_err().exception.name(),
+        "ResourceNotFoundException"
+    );
+}

@@ -123,3 +123,24 @@ async fn versions_are_listed_newest_first() {
         assert_eq!(ids, expected.into_iter().map(token).collect::<Vec<_>>());
     }
 }
+
+#[tokio::test]
+async fn long_descriptions_and_long_lists_are_searched_completely() {
+    let bench = Bench::new().await;
+    for number in 0..300 {
+        bench
+            .secrets("CreateSecret", json!({"Name": format!("{number:03}")}))
+            .await
+            .unwrap();
+    }
+    let input = json!({"Name": "long", "Description": "a ".repeat(1000) + "zebra"});
+    bench.secrets("CreateSecret", input).await.unwrap();
+    for key in ["description", "all"] {
+        check(
+            &bench,
+            json!({"Filters": [{"Key": key, "Values": ["zeb"]}]}),
+            "long",
+        )
+        .await;
+    }
+}

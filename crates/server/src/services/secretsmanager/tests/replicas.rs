@@ -94,6 +94,10 @@ async fn a_secret_in_the_way_is_overwritten_only_on_request() {
             .await
             .is_err()
     );
+    assert_eq!(
+        replicate(&bench, &"alias/typo".into(), true).await,
+        "Failed"
+    );
     assert_eq!(value_away(&bench).await, "theirs");
     assert_eq!(replicate(&bench, &Value::Null, true).await, "InSync");
     assert_eq!(value_away(&bench).await, "two");

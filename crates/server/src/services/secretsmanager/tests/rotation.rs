@@ -315,3 +315,20 @@ async fn only_configured_functions_are_invoked_and_only_with_permission() {
     }
     assert_eq!(describe(&bench).await["RotationEnabled"], Value::Null);
 }
+
+#[tokio::test]
+async fn the_backlog_of_a_function_is_apart_from_other_timers() {
+    let (bench, function) = rotating(json!({})).await;
+    for number in 0..20 {
+        let input = json!({"SecretId": bench.create_secret(&number.to_string(), "a").await, "RotationLambdaARN": function.arn});
+        bench.secrets("RotateSecret", input).await.unwrap();
+    }
+    bench
+        .secrets("DeleteSecret", json!({"SecretId": "s"}))
+        .await
+        .unwrap();
+    bench.clock.run(30 * DAY);
+    let timers = bench.kms.records.secret_timers().await.unwrap();
+    assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
+    assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
+}
