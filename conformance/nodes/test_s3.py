@@ -13,7 +13,7 @@ from deployment import Deployment, Process, client, eventually
 from pages import free_ports
 
 import nodes as cluster_nodes
-from nodes import Node, Nodes, partition
+from nodes import ACCOUNT, Node, Nodes, partition
 
 SERVICE = '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"\n'
 OTHER_STORE = "does not use the object store of its cluster"
@@ -203,3 +203,30 @@ def test_one_url_must_lead_to_the_same_buckets(site: Site) -> None:
 
     eventually(is_refused)
     refused(started_early.delete_bucket, 503, "ServiceUnavailable", Bucket=bucket)
+
+
+def test_a_bucket_that_never_reached_the_store_blocks_nothing(site: Site) -> None:
+    """A bucket that is adopted and then removed from the store is like one whose creation was interrupted."""
+    first, second, _ = site.nodes
+    endpoint = site.new_store()
+    options, store = site.store(endpoint), client(endpoint)
+    s3, lost = site.gateway(first, options), new_bucket(store)
+    owner = ["--account", ACCOUNT, "--region", "us-east-1", "--data", str(first.data)]
+    site.deployment.run("s3", "adopt", lost, *owner, *options)
+    store.delete_bucket(Bucket=lost)
+    site.gateway(second, options).delete_bucket(Bucket=lost)
+    new_bucket(s3)
+
+
+def test_the_first_gateway_must_hold_the_existing_buckets(site: Site) -> None:
+    first, late, _ = site.nodes
+    endpoint = site.new_store()
+    options, bucket = site.store(endpoint), new_bucket(client(endpoint))
+    owner = ["--account", ACCOUNT, "--region", "us-east-1", "--data", str(first.data)]
+    site.deployment.run("s3", "adopt", bucket, *owner, *options)
+    assert "does not hold the cluster's buckets" in site.refusal(late, ["--folder", "objects"])
+    late.stop()
+    stray = site.gateway(late, site.store(site.new_store()))
+    late.start()
+    refused(stray.list_buckets, 503, "ServiceUnavailable")
+    site.gateway(first, options).put_object(Bucket=bucket, Key="k", Body=b"x")

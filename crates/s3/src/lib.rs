@@ -35,3 +35,4 @@ pub use gateway::{Gateway, Options};
 pub use reply::{Reply, ResponseBody, StreamAborted};
 pub use request::Peer;
 pub use service::Service;
+pub use store_check::Claim;

@@ -251,6 +251,11 @@ pub trait Store: Send + Sync {
     /// another ID.
     fn verify_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()>;
 
+    /// Like [`Store::verify_bucket`], and also fails if the store does not have the bucket yet.
+    fn find_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
+        self.verify_bucket(bucket)
+    }
+
     /// Creates a bucket. `commit` creates it on the server, and runs only if the name is free here.
     fn create_bucket<'a>(
         &'a self,

@@ -8,29 +8,38 @@ use strongroom_aws::text::s3 as text;
 use crate::gateway::Gateway;
 use crate::store::StoreError;
 
-/// The buckets that the service names may be deleted before they are looked up.
+/// The buckets that the service names may be deleted before they are looked up, and another gateway
+/// may record its store first.
 const ATTEMPTS_MAX: usize = 2;
 
+/// The result of [`Gateway::claim_store`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Claim {
+    /// The gateway may use its store.
+    Accepted,
+    /// The cluster uses another store. The text gives the cause and remedy to the operator.
+    Refused(String),
+}
+
 impl Gateway {
-    /// Checks the store at startup, and records it if this is a cluster's first gateway.
+    /// Checks the store, and records it if this is a cluster's first gateway.
     ///
     /// # Errors
-    /// A message for the operator if the cluster uses another store. A service or store that cannot
-    /// be reached is not an error, because every later request is checked too.
-    pub async fn claim_store(&self) -> Result<(), String> {
-        if self.store_mismatch().await.is_ok_and(|it| it.is_none()) {
-            // Another gateway may be first, which the next check reports.
-            let _claimed = self.service.call(&ClaimStore {}).await;
+    /// If the service or the store cannot be reached.
+    pub async fn claim_store(&self) -> Result<Claim, StoreError> {
+        let mut outcome = Ok(Claim::Accepted);
+        for _ in (0..ATTEMPTS_MAX).filter(|_| self.service.names_store()) {
+            outcome = self.try_claim().await;
+            if matches!(outcome, Ok(Claim::Accepted)) {
+                break;
+            }
         }
-        match self.store_mismatch().await {
-            Ok(Some(reason)) => Err(reason),
-            Ok(None) | Err(_) => Ok(()),
-        }
+        outcome
     }
 
     /// Fails unless the gateway may create, delete or reconfigure buckets in its store.
     pub(crate) async fn require_shared_store(&self) -> Result<(), StoreError> {
-        let Some(reason) = self.store_mismatch().await? else {
+        let Claim::Refused(reason) = self.claim_store().await? else {
             return Ok(());
         };
         tracing::error!(reason, "refusing to change a bucket");
@@ -38,37 +47,32 @@ impl Gateway {
         Err(StoreError::Client(error))
     }
 
-    /// Returns the cause and remedy if the store is not the cluster's.
-    async fn store_mismatch(&self) -> Result<Option<String>, StoreError> {
-        if !self.service.names_store() {
-            return Ok(None);
+    async fn try_claim(&self) -> Result<Claim, StoreError> {
+        let (buckets, is_proof) = match self.service.call(&CheckStore {}).await {
+            Ok(StoreCheck::Accepted { buckets, is_proof }) => (buckets, is_proof),
+            Ok(StoreCheck::Refused(reason)) => return Ok(Claim::Refused(reason)),
+            // The server is of an earlier release, and so a single machine.
+            Err(error) if error.code == Code::MethodNotAllowed => return Ok(Claim::Accepted),
+            Err(error) => return Err(StoreError::Client(error)),
+        };
+        let found = self.find_any(&buckets).await?;
+        if is_proof && found.is_none() {
+            let names: Vec<_> = buckets.into_iter().map(|bucket| bucket.name).collect();
+            return Ok(Claim::Refused(format!(
+                "this store does not hold the cluster's buckets ({}); use the store that has them \
+                 or, if they are lost, run `strongroom s3 forget-store`",
+                names.join(", ")
+            )));
         }
-        let mut names = Vec::new();
-        for _ in 0..ATTEMPTS_MAX {
-            let buckets = match self.service.call(&CheckStore {}).await {
-                Ok(StoreCheck::Accepted(buckets)) => buckets,
-                Ok(StoreCheck::Refused(reason)) => return Ok(Some(reason)),
-                // The server is of an earlier release, and so a single machine.
-                Err(error) if error.code == Code::MethodNotAllowed => return Ok(None),
-                Err(error) => return Err(StoreError::Client(error)),
-            };
-            if buckets.is_empty() || self.holds_any(&buckets).await? {
-                return Ok(None);
-            }
-            names = buckets.into_iter().map(|bucket| bucket.name).collect();
-        }
-        Ok(Some(format!(
-            "this store does not hold the cluster's buckets ({}); point --store at the store of the \
-             other gateways or, if those buckets are lost, run `strongroom s3 forget-store`",
-            names.join(", ")
-        )))
+        let claimed = self.service.call(&ClaimStore { found }).await;
+        claimed.map(|_| Claim::Accepted).map_err(StoreError::Client)
     }
 
-    async fn holds_any(&self, buckets: &[Bucket]) -> Result<bool, StoreError> {
-        let mut outcome = Ok(false);
+    async fn find_any(&self, buckets: &[Bucket]) -> Result<Option<Bucket>, StoreError> {
+        let mut outcome = Ok(None);
         for bucket in buckets {
-            match self.store.verify_bucket(bucket).await {
-                Ok(()) => return Ok(true),
+            match self.store.find_bucket(bucket).await {
+                Ok(()) => return Ok(Some(bucket.clone())),
                 Err(StoreError::NoSuchBucket | StoreError::ForeignBucket) => {}
                 Err(error) => outcome = Err(error),
             }

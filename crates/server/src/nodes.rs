@@ -276,6 +276,11 @@ impl Nodes {
         !self.options.file.is_invited()
     }
 
+    /// Returns this node's name. Unlike its number, it outlasts a move to another prefix.
+    pub(crate) fn name(&self) -> &str {
+        &self.options.name
+    }
+
     /// Returns the node that made the last commit, which may no longer run.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         self.replica.progress().leader

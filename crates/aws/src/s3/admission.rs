@@ -51,23 +51,31 @@ pub const STORE_HEADER: &str = "x-strongroom-store";
 /// The beginning of a folder's name in [`STORE_HEADER`].
 pub const FOLDER_PREFIX: &str = "folder ";
 
-/// Asks whether the gateway may use its store. Unlike other messages, it does not record the store.
+/// Asks whether the gateway may use its store. It does not record the store.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct CheckStore {}
 
 /// The reply to [`CheckStore`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum StoreCheck {
-    /// The name is acceptable. One URL can lead to different stores, so the store must also hold one
-    /// of these buckets, if there are any.
-    Accepted(Vec<Bucket>),
+    /// The name is acceptable, but one URL can lead to different stores.
+    Accepted {
+        /// Some of the cluster's buckets.
+        buckets: Vec<Bucket>,
+        /// Whether the right store is certain to hold one of them. A bucket whose creation was
+        /// interrupted may be in none.
+        is_proof: bool,
+    },
     /// The cluster uses another store. The text is for operators, not for clients.
     Refused(String),
 }
 
 /// Records the gateway's store, if it is the first.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct ClaimStore {}
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ClaimStore {
+    /// The bucket of [`StoreCheck::Accepted`] that the gateway has found in its store.
+    pub found: Option<Bucket>,
+}
 
 /// A request as the client sent it, without its body.
 #[derive(Clone, Debug, Serialize, Deserialize)]

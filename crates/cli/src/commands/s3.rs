@@ -17,7 +17,7 @@ use strongroom_base::Env;
 use strongroom_s3::http::{CONNECTIONS_MAX, Listener, TlsAcceptor, serve};
 use strongroom_s3::store::Store;
 use strongroom_s3::store::folder::Folder;
-use strongroom_s3::{Gateway, Options, Service};
+use strongroom_s3::{Claim, Gateway, Options, Service};
 use strongroom_server::http::places;
 use strongroom_server::http::service_sockets::{self, Reach};
 use strongroom_server::http::tls::Certificate;
@@ -35,8 +35,10 @@ use crate::{Failed, input, server};
 
 /// A descriptor for each connection, and as many for files and connections to the store.
 const OPEN_FILES: u64 = 2 * CONNECTIONS_MAX as u64;
-/// How long the start waits for the server to accept the store. Requests are checked in any case.
+/// How long the start waits for the server to accept the store.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(10);
+/// The interval between later attempts, while the server or the store is unavailable.
+const CLAIM_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -116,19 +118,26 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let (store, name) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
     tokio::spawn(renewal::keep_up(renewals, Arc::default(), hangup));
-    let gateway = Gateway::new(Options {
+    let gateway = Arc::new(Gateway::new(Options {
         service: Service::new(service.to_owned(), Arc::clone(&env.clock))
             .with_store(HeaderValue::try_from(name)?),
         env,
         store,
         domains: arguments.domain.clone(),
-    });
+    }));
     // A server that starts its own gateway is a single machine.
-    if !arguments.until_input_ends && tokio::net::UnixStream::connect(service).await.is_ok() {
-        tokio::select! {
-            claimed = gateway.claim_store() => claimed?,
-            () = tokio::time::sleep(CLAIM_TIMEOUT) => {}
+    if !arguments.until_input_ends {
+        let claim = tokio::select! {
+            claim = tokio::time::timeout(CLAIM_TIMEOUT, claim_store(&gateway, service)) => claim,
             () = &mut stop => return Ok(()),
+        };
+        match claim.ok().flatten() {
+            Some(Claim::Accepted) => {}
+            Some(Claim::Refused(reason)) => return Err(reason.into()),
+            None => drop(tokio::spawn(claim_later(
+                Arc::clone(&gateway),
+                service.to_owned(),
+            ))),
         }
     }
     let mut out = BufWriter::new(Standard);
@@ -150,14 +159,27 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
         tokio::spawn(send_heartbeats(service.to_owned()));
     }
     let threads = Threads::start(processors(), || {})?;
-    serve(
-        Arc::new(gateway),
-        listener,
-        threads.workers(),
-        Box::pin(stop),
-    )
-    .await;
+    serve(gateway, listener, threads.workers(), Box::pin(stop)).await;
     Ok(())
+}
+
+/// Returns `None` while the server or the store is unavailable.
+async fn claim_store(gateway: &Gateway, service: &Path) -> Option<Claim> {
+    // The heartbeat reports an absent server, once.
+    tokio::net::UnixStream::connect(service).await.ok()?;
+    gateway.claim_store().await.ok()
+}
+
+/// Repeats the claim until the server decides. It refuses the requests of a refused gateway.
+async fn claim_later(gateway: Arc<Gateway>, service: PathBuf) {
+    loop {
+        tokio::time::sleep(CLAIM_INTERVAL).await;
+        match claim_store(&gateway, &service).await {
+            Some(Claim::Accepted) => return,
+            Some(Claim::Refused(reason)) => return tracing::error!(reason, "the store is refused"),
+            None => {}
+        }
+    }
 }
 
 /// Connects to the server periodically, so that `strongroom status` can report an idle gateway.

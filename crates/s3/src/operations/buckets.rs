@@ -101,6 +101,10 @@ async fn change(
         }
         _ => return Err(no_bucket()),
     };
+    if operation == Operation::CreateBucket && changed.is_ok() {
+        // A cluster's first bucket becomes the proof of its store. The next change retries this.
+        drop(gateway.claim_store().await);
+    }
     match reply {
         Some(rejection) if !is_success(&rejection) => Ok(rejection),
         reply => changed.and_then(|()| reply.ok_or_else(no_bucket)),

@@ -239,6 +239,14 @@ impl Store for Folder {
         })
     }
 
+    fn find_bucket<'a>(&'a self, bucket: &'a Bucket) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            self.verify_bucket(bucket).await?;
+            let is_bound = self.buckets.is_verified(bucket);
+            is_bound.then_some(()).ok_or(StoreError::NoSuchBucket)
+        })
+    }
+
     fn create_bucket<'a>(
         &'a self,
         name: &'a str,

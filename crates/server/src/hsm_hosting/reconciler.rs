@@ -328,7 +328,7 @@ impl Reconciler {
         let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
         self.start_missing_hsms(kms, &name, hsms.iter());
         backed_up?;
-        // The store has moved here from etcd, and the ids of its nodes have lost their meaning.
+        // The store has moved here from etcd, so all HSMs belong to this machine from now on.
         if hsms.iter().any(|hsm| hsm.node.is_some()) {
             let forget_nodes = |record: &mut HsmClusterRecord| {
                 record.hsms.iter_mut().for_each(|hsm| hsm.node = None);

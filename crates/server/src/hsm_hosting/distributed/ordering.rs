@@ -1,7 +1,8 @@
 //! The leader's side of an HSM's transaction: stores it if it follows the stored head.
 //!
 //! The leader keeps nothing that its successor would need. A node may repeat a proposal, and learns
-//! from its own copy whether it was stored.
+//! from its own copy whether it was stored. A proposal is valid for one term, and a refusal is final
+//! within it, so a delayed duplicate cannot store what its HSM has abandoned.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,14 +12,14 @@ use minicbor::{Decode, Encode};
 use strongroom_hsm_api::control::Changes as HsmChanges;
 use strongroom_hsm_api::wire::decode;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::journal;
 use crate::failure::Failure;
 use crate::hsm_hosting::commits::{RecordVersions, is_known_uncommitted};
 use crate::hsm_hosting::lifecycle::{cluster, commit, mark_zeroized, may_run};
 use crate::kms::Kms;
-use crate::nodes::{Message, NodeId, Nodes};
+use crate::nodes::{LinkError, Message, NodeId, Nodes};
 use crate::services::cloudhsm::placement;
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::HsmClusterRecord;
@@ -30,6 +31,10 @@ const RECORDS_LOCK: LockClass = LockClass("cloudhsm:records");
 /// How long the next place is reserved for an HSM that was overtaken. Without this, an HSM that is
 /// far from the leader would never catch a current head.
 const RESERVATION: Duration = Duration::from_millis(100);
+/// How often a node that waits for the leader checks whether there is a new one.
+const TERM_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The number of refused transactions that are remembered.
+const REFUSALS_MAX: usize = 4096;
 
 /// Proposes a transaction.
 #[derive(Encode, Decode)]
@@ -41,6 +46,9 @@ pub(super) struct Propose {
     /// The transaction in the wire format of the control protocol.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub(super) changes: Vec<u8>,
+    /// The only term in which it may be stored.
+    #[n(3)]
+    pub(super) term: u64,
 }
 
 impl Message for Propose {
@@ -55,12 +63,49 @@ pub(super) enum Verdict {
     /// A transaction with this sequence number is stored: this one, or that of another HSM.
     #[n(0)]
     Decided,
-    /// This proposal stored nothing.
+    /// The transaction is not stored, and no proposal so far can store it.
     #[n(1)]
     Refused,
     /// This proposal may have been stored.
     #[n(2)]
     Unknown,
+    /// The proposal's term is over, so it stored nothing.
+    #[n(3)]
+    Expired,
+}
+
+/// The digests of the latest transactions that this node refused.
+#[derive(Default)]
+struct Refusals(Mutex<VecDeque<[u8; 32]>>);
+
+impl Refusals {
+    fn add(&self, digest: [u8; 32]) {
+        let mut digests = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        digests.push_front(digest);
+        digests.truncate(REFUSALS_MAX);
+    }
+
+    fn contains(&self, digest: &[u8; 32]) -> bool {
+        (self.0.lock().unwrap_or_else(PoisonError::into_inner)).contains(digest)
+    }
+}
+
+/// Asks the leader, and gives up when `term` is over. A former leader whose disk hangs keeps its
+/// link open, and never replies.
+pub(super) async fn ask_in_term<M, R>(nodes: &Nodes, term: u64, message: &M) -> Result<R, LinkError>
+where
+    M: Message<Reply = Option<R>>,
+    R: for<'b> Decode<'b, ()>,
+{
+    let ending = async {
+        while nodes.term() == term {
+            sleep(TERM_POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        reply = nodes.ask_leader(message) => reply,
+        () = ending => Err(LinkError::Lost),
+    }
 }
 
 /// Handles proposals while this node leads.
@@ -87,6 +132,13 @@ async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> 
     queues.wait_for_turn(name, hsm).await;
     let _records = lock_records(kms, name).await;
     let _lead = kms.lead()?;
+    if kms.nodes()?.term() != proposal.term {
+        return Some(Verdict::Expired);
+    }
+    let (refusals, digest) = (kms.extensions.get::<Refusals>(), journal::digest(&changes));
+    if refusals.contains(&digest) {
+        return Some(Verdict::Refused);
+    }
     let result = store(kms, (name, hsm, from), &changes).await;
     queues.end_turn(name, hsm);
     match result {
@@ -98,10 +150,11 @@ async fn decide(kms: &Kms, from: NodeId, proposal: &Propose) -> Option<Verdict> 
         Err(failure) if failure.is_not_leader() => None,
         Err(failure) => {
             tracing::warn!(%failure, hsm, "cannot store an HSM's change");
-            match is_known_uncommitted(&failure) {
-                true => Some(Verdict::Refused),
-                false => Some(Verdict::Unknown),
+            if !is_known_uncommitted(&failure) {
+                return Some(Verdict::Unknown);
             }
+            refusals.add(digest);
+            Some(Verdict::Refused)
         }
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::feed::Feed;
 use super::journal;
-use super::ordering::{Propose, Verdict};
+use super::ordering::{Propose, Verdict, ask_in_term};
 use super::progress::{self, AwaitTransaction, Progress};
 use crate::hsm_hosting::HsmError;
 use crate::hsm_hosting::lifecycle::{cluster, own_cluster};
@@ -103,6 +103,7 @@ impl<'r> Replica<'r> {
             tokio::select! {
                 Err(error) = self.propose_changes() => error,
                 Err(error) = self.release_replies() => error,
+                Err(error) = self.end_lease_early() => error,
             }
         };
         let result = tokio::select! {
@@ -159,9 +160,22 @@ impl<'r> Replica<'r> {
             self.process.control.call(&CatchUp { head }).await?;
             (self.progress).send_modify(|progress| progress.sequence = stored.sequence);
         }
+        let until = until.min(self.nodes.lease().borrow().until);
         let until = u64::try_from(until.0.as_millis()).unwrap_or(0);
         self.process.control.call(&Lease { until }).await?;
         Ok(CommitOutcome::Running)
+    }
+
+    /// Stops the HSM when the node gives up its lease, even during a long catch-up. Other nodes do
+    /// not wait for a node that has left.
+    async fn end_lease_early(&self) -> Result<Infallible, HsmError> {
+        let mut leases = self.nodes.lease();
+        loop {
+            leases.changed().await.map_err(|_| HsmError::Sealed)?;
+            if !self.nodes.check_lease() {
+                self.process.control.call(&Lease { until: 0 }).await?;
+            }
+        }
     }
 
     async fn commit(&self, feed: &mut Feed, changes: &HsmChanges) -> Result<(), HsmError> {
@@ -214,18 +228,21 @@ impl<'r> Replica<'r> {
 
     /// Proposes a transaction until it is committed, overtaken or abandoned.
     async fn settle(&self, changes: &HsmChanges) -> Result<(), HsmError> {
-        let proposal = Propose {
+        let mut proposal = Propose {
             cluster: self.cluster.clone(),
             hsm: self.hsm.to_owned(),
             changes: encode(changes),
+            term: 0,
         };
         let mut may_be_stored = false;
         while self.progress.borrow().sequence < changes.sequence {
-            match self.nodes.ask_leader(&proposal).await {
+            proposal.term = self.nodes.term();
+            match ask_in_term(&self.nodes, proposal.term, &proposal).await {
                 Ok(Verdict::Decided) => break,
-                Ok(Verdict::Refused) | Err(LinkError::NotSent(_)) if !may_be_stored => {
-                    return self.abandon(changes).await;
-                }
+                Ok(Verdict::Refused) => return self.abandon(changes).await,
+                Err(LinkError::NotSent(_)) if !may_be_stored => return self.abandon(changes).await,
+                Ok(Verdict::Expired) if may_be_stored || self.nodes.check_lease() => {}
+                Ok(Verdict::Expired) => return self.abandon(changes).await,
                 _ => may_be_stored = true,
             }
             sleep(RETRY_DELAY).await;

@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 use strongroom_store::Table;
 use tokio::time::{Instant, sleep};
 
-use super::ordering::lock_records;
+use super::ordering::{ask_in_term, lock_records};
 use crate::failure::Failure;
 use crate::hsm_hosting::lifecycle::{
     cluster, is_live, mark_started, own_cluster, remove_hsm, update_cluster,
@@ -102,7 +102,7 @@ pub(in crate::hsm_hosting) async fn announce_start(
             Some(_) if has_started => return Ok(()),
             _ => sleep(std::mem::replace(&mut delay, TICK)).await,
         }
-        if let Err(error) = nodes.ask_leader(&started).await {
+        if let Err(error) = ask_in_term(&nodes, nodes.term(), &started).await {
             tracing::warn!(hsm, ?error, "a new HSM waits for a leader");
         }
     }
@@ -188,7 +188,7 @@ async fn maintain(kms_handle: &Weak<Kms>, nodes: &Nodes) {
     let mut clusters = nodes.changes(Table::HsmClusters);
     let (mut due, mut members) = (Instant::now(), Vec::new());
     while let Some(kms) = kms_handle.upgrade() {
-        let current = nodes.members().into_iter().map(|it| (it.id, it.zone));
+        let current = nodes.members().into_iter().map(|it| (it.name, it.zone));
         let previous = std::mem::replace(&mut members, current.collect());
         match kms.lead() {
             Some(_lead) if due <= Instant::now() || previous != members => {
@@ -256,31 +256,26 @@ async fn maintain_cluster(kms: &Kms, stored: &Stored<HsmClusterRecord>) -> Resul
 }
 
 /// Records the node of each HSM that a single machine created. An HSM whose node was removed goes
-/// to another node of its zone, as soon as there is one with room.
+/// to another node of its zone, as soon as one qualifies.
 async fn place_hsms(kms: &Kms, record: &HsmClusterRecord) -> Result<(), Failure> {
     let (Some(nodes), name) = (kms.nodes(), ResourceName::of_cluster(record)) else {
         return Ok(());
     };
     for hsm in record.hsms.iter().filter(|hsm| is_live(hsm)) {
         let node = match placement::node_of(nodes, hsm) {
-            Some(node) => Some(node.id),
+            Some(node) => Some(node.name),
             None => {
                 let all = kms.records.all_hsm_clusters()?;
                 let hsms_max = CloudHsmQuotas::of(kms).hsms_per_server();
                 let current = cluster(kms, &name)?.ok_or(Failure::Conflict)?.record;
-                placement::choose(
-                    &placement::candidates(nodes),
-                    (&all, hsms_max),
-                    &current,
-                    &hsm.zone,
-                )
-                .filter(|node| placement::count_on(&all, Some(*node)) < hsms_max)
+                let members = placement::candidates(nodes);
+                placement::choose_replacement(members, (&all, hsms_max), &current, &hsm.zone)
             }
         };
         if node.is_some() && node != hsm.node {
             let place = |record: &mut HsmClusterRecord| {
                 let entries = record.hsms.iter_mut().filter(|entry| entry.id == hsm.id);
-                entries.for_each(|entry| entry.node = node);
+                entries.for_each(|entry| entry.node.clone_from(&node));
             };
             update_cluster(kms, &name, place).await?;
         }

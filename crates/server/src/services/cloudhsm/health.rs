@@ -80,7 +80,7 @@ pub(super) fn of(kms: &Kms, hsm: &HostedHsmRecord) -> Health {
     };
     let Some(node) = placement::node_of(nodes, hsm) else {
         return Health::Failing(format!(
-            "The HSM's node was removed. Add a node to {}, or delete the HSM.",
+            "The HSM's node has left the cluster. Add a node to {}, or delete the HSM.",
             hsm.zone
         ));
     };

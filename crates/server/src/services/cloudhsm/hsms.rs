@@ -21,7 +21,6 @@ use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::nodes::NodeId;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 
@@ -58,7 +57,7 @@ impl Operation for CreateHsm {
         require_accepts_hsms(call, &stored.record)?;
         let all = call.kms.records.all_hsm_clusters()?;
         let node = choose_node(call, &all, &stored.record, input.availability_zone.as_str())?;
-        check_quotas(call, &all, node)?;
+        check_quotas(call, &all, node.as_deref())?;
         let hsm = HostedHsmRecord {
             node,
             ..new_hsm(call, input, &stored.record)?
@@ -88,7 +87,7 @@ fn choose_node(
     all: &[Stored<HsmClusterRecord>],
     cluster: &HsmClusterRecord,
     zone: &str,
-) -> Result<Option<NodeId>, Refusal> {
+) -> Result<Option<String>, Refusal> {
     let Some(nodes) = call.kms.nodes() else {
         return Ok(None);
     };
@@ -109,7 +108,7 @@ fn choose_node(
 fn check_quotas(
     call: &Call<'_>,
     all: &[Stored<HsmClusterRecord>],
-    node: Option<NodeId>,
+    node: Option<&str>,
 ) -> Result<(), Failure> {
     let (mut of_account, of_server) = (0, placement::count_on(all, node));
     for stored in all {

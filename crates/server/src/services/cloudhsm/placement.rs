@@ -3,12 +3,12 @@
 use super::records::{HostedHsmRecord, HsmClusterRecord};
 use crate::failure::Failure;
 use crate::kms::Kms;
-use crate::nodes::{Member, MemberState, NodeId, Nodes};
+use crate::nodes::{Member, MemberState, Nodes};
 use crate::storage::records::Stored;
 
 /// A node that could run a new HSM.
 pub(crate) struct Candidate {
-    id: NodeId,
+    name: String,
     zone: Option<String>,
     is_present: bool,
 }
@@ -16,8 +16,8 @@ pub(crate) struct Candidate {
 /// Returns all nodes, for [`choose`].
 pub(crate) fn candidates(nodes: &Nodes) -> Vec<Candidate> {
     let candidate = |member: Member| Candidate {
-        id: member.id,
         is_present: member.state == MemberState::Present,
+        name: member.name,
         zone: member.zone,
     };
     nodes.members().into_iter().map(candidate).collect()
@@ -28,7 +28,7 @@ pub(crate) fn candidates(nodes: &Nodes) -> Vec<Candidate> {
 pub(crate) fn node_of(nodes: &Nodes, hsm: &HostedHsmRecord) -> Option<Member> {
     let members = nodes.members().into_iter();
     members
-        .filter(|member| hsm.node.is_none_or(|node| node == member.id))
+        .filter(|member| hsm.node.as_ref().is_none_or(|node| *node == member.name))
         .min_by_key(|member| member.id)
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn choose(
     (all, hsms_max): (&[Stored<HsmClusterRecord>], usize),
     cluster: &HsmClusterRecord,
     zone: &str,
-) -> Option<NodeId> {
+) -> Option<String> {
     let has_zones = members.iter().any(|member| member.zone.is_some());
     let names = [Some(zone), zone.strip_prefix(cluster.region.as_str())];
     let is_in_zone = |member: &&Candidate| match member.zone.as_deref() {
@@ -65,22 +65,39 @@ pub(crate) fn choose(
         None => !has_zones,
     };
     let rank = |member: &&Candidate| {
-        let total = count_on(all, Some(member.id));
-        let own = cluster
-            .hsms
-            .iter()
-            .filter(|hsm| hsm.node == Some(member.id));
-        let is_away = !member.is_present;
-        (total >= hsms_max, is_away, own.count(), total, member.id)
+        let total = count_on(all, Some(&member.name));
+        let own = cluster.hsms.iter().filter(|hsm| is_on(hsm, &member.name));
+        (total >= hsms_max, !member.is_present, own.count(), total)
     };
     let chosen = members.iter().filter(is_in_zone).min_by_key(rank);
-    chosen.map(|member| member.id)
+    chosen.map(|member| member.name.clone())
+}
+
+/// Chooses the node for an HSM whose node was removed. A node that is full does not qualify, nor
+/// does one with another HSM of the cluster, which would hide the loss of redundancy.
+pub(crate) fn choose_replacement(
+    mut members: Vec<Candidate>,
+    (all, hsms_max): (&[Stored<HsmClusterRecord>], usize),
+    cluster: &HsmClusterRecord,
+    zone: &str,
+) -> Option<String> {
+    let has_zones = members.iter().any(|member| member.zone.is_some());
+    members.retain(|member| {
+        member.zone.is_some() == has_zones
+            && count_on(all, Some(&member.name)) < hsms_max
+            && !cluster.hsms.iter().any(|hsm| is_on(hsm, &member.name))
+    });
+    choose(&members, (all, hsms_max), cluster, zone)
+}
+
+fn is_on(hsm: &HostedHsmRecord, node: &str) -> bool {
+    hsm.node.as_deref() == Some(node)
 }
 
 /// Counts the HSMs on a node, or all of them on a single machine.
-pub(crate) fn count_on(all: &[Stored<HsmClusterRecord>], node: Option<NodeId>) -> usize {
+pub(crate) fn count_on(all: &[Stored<HsmClusterRecord>], node: Option<&str>) -> usize {
     let hsms = all.iter().flat_map(|stored| &stored.record.hsms);
-    hsms.filter(|hsm| node.is_none() || hsm.node == node)
+    hsms.filter(|hsm| node.is_none_or(|node| is_on(hsm, node)))
         .count()
 }
 

@@ -157,9 +157,9 @@ pub(crate) struct HostedHsmRecord {
     /// The lifecycle stage.
     #[n(5)]
     pub stage: HsmStage,
-    /// The id of the node that runs it. Absent on a single machine.
+    /// The name of the node that runs it. Absent on a single machine.
     #[n(6)]
-    pub node: Option<u32>,
+    pub node: Option<String>,
 }
 
 /// The lifecycle stage of an HSM.

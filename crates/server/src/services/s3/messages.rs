@@ -73,7 +73,7 @@ pub(crate) async fn handle(
     body: &[u8],
 ) -> (StatusCode, Vec<u8>) {
     let store = headers.get(STORE_HEADER).and_then(|it| it.to_str().ok());
-    if path != CheckStore::PATH
+    if ![CheckStore::PATH, ClaimStore::PATH].contains(&path)
         && let Err(error) = object_store::require(kms, store).await
     {
         return refusal(&error);
@@ -83,7 +83,7 @@ pub(crate) async fn handle(
             Ok(check) => encode::<CheckStore>(&check),
             Err(failure) => Err(s3_error(&failure)),
         },
-        ClaimStore::PATH => encode::<ClaimStore>(&Done {}),
+        ClaimStore::PATH => claim_store(kms, store, body).await,
         AdmitAll::PATH => admit_all(kms, body).await,
         FindRegion::PATH => find_region(kms, body),
         ReportOutcome::PATH => report_outcome(kms, body).await,
@@ -113,6 +113,14 @@ fn decode<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
 
 fn encode<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
     serde_json::to_vec(reply).map_err(|_| Code::InternalError.into())
+}
+
+async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let ClaimStore { found } = decode(body)?;
+    let claimed = object_store::claim(kms, store, found.as_ref()).await;
+    claimed.map_err(|failure| s3_error(&failure))?;
+    object_store::require(kms, store).await?;
+    encode::<ClaimStore>(&Done {})
 }
 
 async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {

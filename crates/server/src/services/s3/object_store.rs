@@ -16,11 +16,11 @@ use crate::access::guardrails::Unchanged;
 use crate::audit::server_events;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
-use crate::nodes::{NodeId, Nodes};
+use crate::nodes::Nodes;
 use crate::storage::records::{BucketRecord, Millis, Stored, records};
 use crate::storage::repository::Changes;
 
-/// The number of buckets of which a store must hold one.
+/// The number of buckets that a gateway looks for in its store.
 const PROOF_BUCKETS_MAX: usize = 8;
 /// The number of buckets per read.
 const PAGE_SIZE: usize = 32;
@@ -31,12 +31,15 @@ pub(crate) struct ObjectStoreRecord {
     /// Its name, as gateways send it. Absent until the next gateway after `s3 forget-store`.
     #[n(0)]
     name: Option<String>,
-    /// The node that has the folder. A copy of the folder on another node is another store.
+    /// The name of the node that has the folder. A copy on another node is another store.
     #[n(1)]
-    node: Option<NodeId>,
+    node: Option<String>,
     /// When an operator last replaced the store. Older buckets need not be in it.
     #[n(2)]
     replaced: Option<Millis>,
+    /// The name and ID of a bucket that a gateway has found in the store.
+    #[n(3)]
+    witness: Option<(String, String)>,
 }
 
 records!(ObjectStoreRecord);
@@ -47,25 +50,65 @@ struct LastRefusal(Mutex<String>);
 
 /// Answers [`CheckStore`](strongroom_aws::s3::admission::CheckStore) for the store `name`.
 pub(super) fn check(kms: &Kms, name: Option<&str>) -> Result<StoreCheck, Failure> {
+    let (mut buckets, mut is_proof) = (Vec::new(), false);
+    if let Some(nodes) = kms.nodes() {
+        let record = read(kms)?.map(|stored| stored.record).unwrap_or_default();
+        if let Some(reason) = mismatch(nodes, &record, name) {
+            return Ok(StoreCheck::Refused(reason));
+        }
+        buckets.extend(witness(kms, &record)?);
+        is_proof = !buckets.is_empty();
+        buckets.extend(some_buckets(kms, record.replaced)?);
+        buckets.dedup_by(|one, other| one.id == other.id);
+        // The first gateway must have the objects from before the move to etcd.
+        is_proof |= record.name.is_none() && !buckets.is_empty();
+    }
+    Ok(StoreCheck::Accepted { buckets, is_proof })
+}
+
+/// Records the store `name` if it is the first, and `found` if the store has no witness.
+pub(super) async fn claim(
+    kms: &Kms,
+    name: Option<&str>,
+    found: Option<&GatewayBucket>,
+) -> Result<(), Failure> {
     let Some(nodes) = kms.nodes() else {
-        return Ok(StoreCheck::Accepted(Vec::new()));
+        return Ok(());
     };
-    let record = read(kms)?.map(|stored| stored.record).unwrap_or_default();
-    match mismatch(nodes, &record, name) {
-        Some(reason) => Ok(StoreCheck::Refused(reason)),
-        None => Ok(StoreCheck::Accepted(proof_buckets(kms, record.replaced)?)),
+    let stored = read(kms)?;
+    let before = (stored.as_ref()).map_or_else(Default::default, |it| it.record.clone());
+    if mismatch(nodes, &before, name).is_some() {
+        return Ok(());
+    }
+    let mut record = before.clone();
+    record.name = name.map(str::to_owned);
+    let is_folder = name.is_some_and(|name| name.starts_with(FOLDER_PREFIX));
+    record.node = is_folder.then(|| nodes.name().to_owned());
+    if let (None, Some(found)) = (witness(kms, &record)?, found) {
+        record.witness = Some((found.name.clone(), found.id.clone()));
+    }
+    if record == before {
+        return Ok(());
+    }
+    let changes = put(stored.as_ref(), &record);
+    match kms.records.commit_from_any_node(changes).await {
+        // Another gateway was first, and `require` compares the two.
+        Err(Failure::Conflict) => Ok(()),
+        result => result,
     }
 }
 
-/// Fails with ServiceUnavailable unless `name` is the cluster's store. The first name is recorded.
+/// Fails with ServiceUnavailable unless `name` is the cluster's store.
 pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> {
     let Some(nodes) = kms.nodes() else {
         return Ok(());
     };
-    let record = claim(kms, nodes, name).await;
+    let record = recorded(kms, name).await;
     let record = record.map_err(|failure| s3_error(&failure))?;
-    let Some(reason) = mismatch(nodes, &record, name) else {
-        return Ok(());
+    let reason = match (mismatch(nodes, &record, name), &record.name) {
+        (None, Some(_)) => return Ok(()),
+        (None, None) => "no gateway has shown a store that holds the cluster's buckets".to_owned(),
+        (Some(reason), _) => reason,
     };
     let last = kms.extensions.get::<LastRefusal>();
     let mut last = last.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -99,25 +142,25 @@ fn audit_event(kms: &Kms) -> Result<strongroom_audit::Record, Unreadable> {
     server_events::of_account(&kms.env, "ForgetObjectStore", &account)
 }
 
-/// Returns the record, after writing `name` to it if it names no store.
-async fn claim(kms: &Kms, nodes: &Nodes, name: Option<&str>) -> Result<ObjectStoreRecord, Failure> {
-    let stored = read(kms)?;
-    let mut record = (stored.as_ref()).map_or_else(Default::default, |it| it.record.clone());
-    let (None, Some(name)) = (&record.name, name) else {
+/// Returns the record. If it names no store and there are no buckets to prove one, `name` is first
+/// written to it.
+async fn recorded(kms: &Kms, name: Option<&str>) -> Result<ObjectStoreRecord, Failure> {
+    let current = || Ok::<_, Failure>(read(kms)?.map(|it| it.record).unwrap_or_default());
+    let record = current()?;
+    if record.name.is_some() || !some_buckets(kms, record.replaced)?.is_empty() {
         return Ok(record);
-    };
-    record.name = Some(name.to_owned());
-    record.node = name.starts_with(FOLDER_PREFIX).then(|| nodes.id());
-    let changes = put(stored.as_ref(), &record);
-    match kms.records.commit_from_any_node(changes).await {
-        Ok(()) => Ok(record),
-        // Another request was first. Until this node has its record, the gateway is not admitted.
-        Err(Failure::Conflict) => {
-            let winner = read(kms)?.map(|stored| stored.record);
-            (winner.filter(|winner| winner.name.is_some())).ok_or(Failure::Conflict)
-        }
-        Err(failure) => Err(failure),
     }
+    claim(kms, name, None).await?;
+    current()
+}
+
+/// Returns the bucket that the store is known to hold, unless it has been deleted.
+fn witness(kms: &Kms, record: &ObjectStoreRecord) -> Result<Option<GatewayBucket>, Failure> {
+    let Some((name, id)) = &record.witness else {
+        return Ok(None);
+    };
+    let bucket = kms.records.bucket(name)?.filter(|it| it.record.id == *id);
+    Ok(bucket.as_deref().map(to_gateway_bucket))
 }
 
 /// Returns the cause and remedy if a gateway of this node must not use the store `name`.
@@ -127,7 +170,7 @@ fn mismatch(nodes: &Nodes, record: &ObjectStoreRecord, name: Option<&str>) -> Op
     };
     let recorded = record.name.as_deref()?;
     let replace = "to replace it, stop all gateways and run `strongroom s3 forget-store`";
-    let Some(node) = record.node else {
+    let Some(node) = &record.node else {
         return (recorded != name).then(|| {
             format!(
                 "the cluster keeps its objects in {recorded}, but this gateway uses {name}; \
@@ -135,20 +178,16 @@ fn mismatch(nodes: &Nodes, record: &ObjectStoreRecord, name: Option<&str>) -> Op
             )
         });
     };
-    (recorded != name || node != nodes.id()).then(|| {
-        let member = nodes.members().into_iter().find(|it| it.id == node);
-        let place = member.map_or("a removed node".to_owned(), |it| {
-            format!("node {}", it.name)
-        });
+    (recorded != name || node != nodes.name()).then(|| {
         format!(
-            "the cluster keeps its objects in {recorded} on {place}, but this gateway uses {name}; \
+            "the cluster keeps its objects in {recorded} on node {node}, but this gateway uses {name}; \
              a folder allows one gateway, and several need the same --store; {replace}"
         )
     })
 }
 
-/// Returns some of the buckets that must be in the store.
-fn proof_buckets(kms: &Kms, replaced: Option<Millis>) -> Result<Vec<GatewayBucket>, Failure> {
+/// Returns some of the buckets that were created after the store was last replaced.
+fn some_buckets(kms: &Kms, replaced: Option<Millis>) -> Result<Vec<GatewayBucket>, Failure> {
     let is_newer =
         |created| replaced.is_none_or(|it| UnixMillis::from(it) < UnixMillis::from(created));
     let (mut buckets, mut after) = (Vec::new(), None);
@@ -190,10 +229,11 @@ mod tests {
     fn record_bytes_do_not_change() {
         let record = ObjectStoreRecord {
             name: Some("n".into()),
-            node: Some(2),
+            node: Some("a".into()),
             replaced: Some(Millis(3)),
+            witness: Some(("b".into(), "i".into())),
         };
-        assert_eq!(hex::encode(&record.to_bytes()), "0183616e0203");
+        assert_eq!(hex::encode(&record.to_bytes()), "0184616e6161038261626169");
         assert_eq!(Record::from_bytes(&record.to_bytes()), Ok(record));
     }
 }

@@ -2,6 +2,8 @@ use super::*;
 use crate::services::cloudhsm::records::{ClusterStage, HsmStage};
 use crate::storage::records::Millis;
 
+type NodeId = u32;
+
 const HSMS_MAX: usize = 3;
 
 fn cluster(nodes: &[NodeId]) -> Stored<HsmClusterRecord> {
@@ -12,7 +14,7 @@ fn cluster(nodes: &[NodeId]) -> Stored<HsmClusterRecord> {
         interface: String::new(),
         address: String::new(),
         stage: HsmStage::Started,
-        node: Some(*node),
+        node: Some(node.to_string()),
     };
     let record = HsmClusterRecord {
         account: "111122223333".parse().unwrap(),
@@ -36,19 +38,27 @@ fn cluster(nodes: &[NodeId]) -> Stored<HsmClusterRecord> {
     Stored { version: 1, record }
 }
 
-/// Nodes are numbered from 1. An empty zone is none, and `!` marks an absent node. `own` and
-/// `others` are the nodes of the HSMs of this cluster and of another.
-#[track_caller]
-fn check(zones: &[&str], own: &[NodeId], others: &[NodeId], expected: Option<NodeId>) {
+/// Nodes are numbered from 1. An empty zone is none, and `!` marks an absent node.
+fn nodes(zones: &[&str]) -> Vec<Candidate> {
     let member = |(id, zone): (NodeId, &&str)| Candidate {
-        id,
+        name: id.to_string(),
         zone: Some(zone.replace('!', "")).filter(|zone| !zone.is_empty()),
         is_present: !zone.contains('!'),
     };
-    let members: Vec<_> = (1..).zip(zones).map(member).collect();
+    (1..).zip(zones).map(member).collect()
+}
+
+/// `own` and `others` are the nodes of the HSMs of this cluster and of another.
+#[track_caller]
+fn check(zones: &[&str], own: &[NodeId], others: &[NodeId], expected: Option<NodeId>) {
     let all = [cluster(own), cluster(others)];
-    let chosen = choose(&members, (&all, HSMS_MAX), &all[0].record, "us-east-1b");
-    assert_eq!(chosen, expected);
+    let chosen = choose(
+        &nodes(zones),
+        (&all, HSMS_MAX),
+        &all[0].record,
+        "us-east-1b",
+    );
+    assert_eq!(chosen, expected.map(|node| node.to_string()));
 }
 
 #[test]
@@ -65,4 +75,14 @@ fn hsms_are_spread_over_the_nodes() {
     check(&["b", "b"], &[], &[1], Some(2));
     check(&["b!", "b"], &[2], &[], Some(2));
     check(&["b", "b"], &[2], &[1, 1, 1], Some(2));
+}
+
+#[test]
+fn a_replacement_has_room_and_no_hsm_of_the_cluster() {
+    let all = [cluster(&[1, 9]), cluster(&[2, 2, 2])];
+    let chosen =
+        |zones| choose_replacement(nodes(zones), (&all, HSMS_MAX), &all[0].record, "us-east-1b");
+    assert_eq!(chosen(&["", ""]), None);
+    assert_eq!(chosen(&["b", "b", ""]), None);
+    assert_eq!(chosen(&["b", "b", "a", "b"]).as_deref(), Some("4"));
 }

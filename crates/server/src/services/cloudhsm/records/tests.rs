@@ -141,10 +141,10 @@ fn the_bytes_that_nodes_add_do_not_change() {
         interface: "i".into(),
         address: "a".into(),
         stage: HsmStage::New,
-        node: Some(7),
+        node: Some("n".into()),
     };
     let bytes = minicbor::to_vec(&hsm).unwrap();
-    assert_eq!(hex::encode(&bytes), "876168617a6173616961610107");
+    assert_eq!(hex::encode(&bytes), "876168617a61736169616101616e");
     let origin = HsmOriginRecord {
         hsm: "h".into(),
         digest: [0; 32],
