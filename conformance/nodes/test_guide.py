@@ -75,6 +75,9 @@ class Machine:
         process.kill()
         process.wait()
 
+    def wait_until_ready(self) -> None:
+        self.run(block(PAGE, "--retry").splitlines()[-1])
+
     def wait_for_etcd(self) -> None:
         def is_healthy() -> bool:
             with contextlib.suppress(AssertionError):
@@ -146,7 +149,8 @@ def test_from_one_machine_to_three_and_through_every_runbook(site: Site) -> None
     grow_to_three_nodes(site)
     balanced = start_haproxy(site)
     site.verify(balanced)
-    for runbook in (replace_a_node, regain_quorum, replace_etcd, upgrade, restore_a_backup, return_to_one_machine):
+    runbooks = [replace_a_node, resume_alone, regain_quorum, replace_etcd, upgrade, restore_a_backup]
+    for runbook in [*runbooks, return_to_one_machine]:
         runbook(site)
         site.verify()
     assert set(blocks(PAGE)) - site.followed == {block(PAGE, "NAME=a")}
@@ -193,6 +197,20 @@ def replace_a_node(site: Site) -> None:
     site.add(first, lost)
 
 
+def resume_alone(site: Site) -> None:
+    first, *others = site.machines
+    for machine in site.machines:
+        machine.kill("server")
+    first.start()
+    assert "node resume" in first.run("strongroom unseal --config strongroom.toml 2>&1 || true")
+    first.follow("node resume")
+    first.wait_until_ready()
+    site.verify()
+    for machine in others:
+        machine.start()
+        machine.run("strongroom unseal --config strongroom.toml")
+
+
 def regain_quorum(site: Site) -> None:
     first, *others = site.machines
     for machine in others:
@@ -203,7 +221,7 @@ def regain_quorum(site: Site) -> None:
         machine.start_etcd()
     first.wait_for_etcd()
     for machine in site.machines:
-        machine.run(block(PAGE, "--retry").splitlines()[-1])
+        machine.wait_until_ready()
 
 
 def replace_etcd(site: Site) -> None:
