@@ -223,7 +223,7 @@ def test_backups_of_an_unchanged_cluster_share_their_content(nodes: Nodes, zones
     def back_up() -> int:
         """Returns the size of everything in etcd afterwards."""
         node.run(node.program, "cloudhsm", "backup", "--data", "data", "--cluster-id", zones.id)
-        return len(nodes.etcd.control("get", "--prefix", "strongroom/r/", "--write-out", "json")) * 3 // 4
+        return len(nodes.etcd.control("get", "", "--from-key", "--write-out", "json")) * 3 // 4
 
     first, second = back_up(), back_up()
     assert second - first < size // 2
