@@ -12,6 +12,9 @@ use crate::failure::Failure;
 
 const DEFAULT_LENGTH: usize = 32;
 
+/// Returns whether a character is of one type, such as digits.
+type CharacterType = fn(&u8) -> bool;
+
 /// Secrets Manager API, GetRandomPassword.
 pub(super) struct GetRandomPassword;
 
@@ -46,7 +49,7 @@ fn generate(env: &Env, input: &GetRandomPasswordRequest) -> Result<Secret<String
         .as_ref()
         .map_or("", |text| text.as_str());
     let is_wanted = |byte: &u8| !excluded.as_bytes().contains(byte);
-    let types: [(Option<bool>, fn(&u8) -> bool); 4] = [
+    let types: [(Option<bool>, CharacterType); 4] = [
         (
             input.exclude_lowercase.map(|flag| flag.0),
             u8::is_ascii_lowercase,
