@@ -3,9 +3,10 @@
 
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::time::Duration;
 
 use strongroom_base::Env;
-use strongroom_server::nodes::files::{NodeFile, Standing};
+use strongroom_server::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;
@@ -80,7 +81,12 @@ async fn move_store(
     old: Option<&NodeFile>,
 ) -> Result<String, Failed> {
     let close_old = async || match old {
-        Some(old) => close(arguments, config, copy, old).await,
+        Some(old) => {
+            let lease = read_other_lease(&config.data)?;
+            close(arguments, config, copy, old).await?;
+            outlast(lease).await;
+            Ok::<(), Failed>(())
+        }
         None => Ok(()),
     };
     let Target::Etcd(location) = &arguments.to else {
@@ -108,6 +114,17 @@ async fn move_store(
     Ok(format!(
         "Moved {rows} records to {location}. This is the cluster's first node; invite others once it serves."
     ))
+}
+
+/// Waits until a node that is cut off from etcd, and so missed the move, has stopped serving.
+async fn outlast(lease: Duration) {
+    if !lease.is_zero() {
+        let seconds = lease.as_secs();
+        output::note(&format!(
+            "strongroom: other nodes may still hold a lease; waiting {seconds} seconds"
+        ));
+        tokio::time::sleep(lease).await;
+    }
 }
 
 /// Ends the history in the old prefix.

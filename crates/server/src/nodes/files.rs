@@ -3,6 +3,7 @@
 
 use std::io;
 use std::path::Path;
+use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,8 @@ pub const NODE_FILE: &str = "node.json";
 const KEY_FILE: &str = "node.key";
 /// Holds a [`Standing`] other than that of a member.
 const STANDING_FILE: &str = "node.standing";
+/// Holds the longest lease that another node may have, in milliseconds.
+const LEASE_FILE: &str = "node.lease";
 /// The number of the node that begins a history.
 pub const FIRST_NODE: NodeId = 1;
 
@@ -133,6 +136,7 @@ impl NodeFile {
         remove_if_present(&folder.join(NODE_FILE))?;
         remove_if_present(&folder.join(KEY_FILE))?;
         Standing::Member.write(folder)?;
+        write_other_lease(folder, Duration::ZERO)?;
         std::fs::File::open(folder)?.sync_all()
     }
 
@@ -159,6 +163,29 @@ impl Invitation {
         let invitation = invitation.filter(|it| it.node.is_invited());
         invitation.ok_or_else(|| fault(&"this is not an invitation that this version can read"))
     }
+}
+
+/// Returns how long other nodes may serve after the data folder `folder` has left their cluster.
+pub fn read_other_lease(folder: &Path) -> io::Result<Duration> {
+    let Some(bytes) = read_file(&folder.join(LEASE_FILE), FILE_BYTES_MAX)? else {
+        return Ok(Duration::ZERO);
+    };
+    let millis = String::from_utf8_lossy(&bytes).trim().parse::<u32>();
+    let millis = millis.map_err(|_| {
+        invalid(format!(
+            "{LEASE_FILE} is damaged; make sure that no other node runs, and delete it"
+        ))
+    })?;
+    Ok(Duration::from_millis(millis.into()))
+}
+
+/// Records what [`read_other_lease`] returns.
+pub(crate) fn write_other_lease(folder: &Path, lease: Duration) -> io::Result<()> {
+    if lease.is_zero() {
+        return remove_if_present(&folder.join(LEASE_FILE));
+    }
+    let text = format!("{}\n", lease.as_millis());
+    replace_file(folder, LEASE_FILE, text.as_bytes())
 }
 
 /// Returns the node's link keys, and creates its own on first use.

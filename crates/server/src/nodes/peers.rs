@@ -100,6 +100,10 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
     }
 }
 
+fn lease_with_margin(member: &Member) -> Duration {
+    member.lease() + member.lease() / 100 + LEASE_MARGIN
+}
+
 fn is_peer(member: &Member) -> bool {
     member.has_joined() || member.may_hold_lease()
 }
@@ -150,7 +154,7 @@ impl View {
             (MemberState::Present, _) | (_, None) => committed,
             (_, Some(marked)) => committed.min(*marked),
         };
-        Instant(last_renewal.0 + member.lease() + member.lease() / 100 + LEASE_MARGIN)
+        Instant(last_renewal.0 + lease_with_margin(member))
     }
 }
 
@@ -196,6 +200,14 @@ impl Nodes {
         let roster = self.roster();
         let holders = roster.members.iter().filter(|it| it.may_hold_lease());
         holders.map(|member| member.id).collect()
+    }
+
+    /// Returns how long another node can serve after it was last confirmed, if any may be serving.
+    pub(crate) fn longest_other_lease(&self) -> Duration {
+        let roster = self.roster();
+        let holders = roster.members.iter().filter(|it| it.may_hold_lease());
+        let others = holders.filter(|member| member.id != self.id());
+        others.map(lease_with_margin).max().unwrap_or_default()
     }
 
     pub(super) async fn reach(&self, index: u64, time_max: Duration) -> bool {

@@ -18,7 +18,7 @@ use crate::access::managed_keys;
 use crate::key_process::Client;
 use crate::key_process::anchor::AnchorError;
 use crate::kms::Kms;
-use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes};
+use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
 use crate::services::gathering;
 use crate::{audit, delivery};
 
@@ -235,6 +235,7 @@ impl Watched {
 /// Keeps what this node holds outside its caches up to date, until it is sealed.
 async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watched) {
     let (mut is_prepared, mut noted) = (false, None);
+    let mut noted_lease = None;
     loop {
         let changed = tokio::select! {
             changed = watched.lease.changed() => changed.map(|()| None),
@@ -254,6 +255,11 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
         if let Some(standing) = nodes.standing().filter(|it| Some(*it) != noted) {
             // After a failure, the next round tries again.
             noted = (standing.write(server.folder.path()).is_ok()).then_some(standing);
+        }
+        let lease = nodes.longest_other_lease();
+        if noted_lease != Some(lease) {
+            let written = files::write_other_lease(server.folder.path(), lease);
+            noted_lease = written.is_ok().then_some(lease);
         }
         nodes.set_has_room(kms.audit.has_room());
         let lead = nodes.lead();
