@@ -205,6 +205,17 @@ def test_a_wrong_password_changes_no_user(site: Site, database: Database, method
     assert "not-the-password" not in site.runner.log()
 
 
+@pytest.mark.parametrize("method", METHODS)
+def test_postgresql_must_check_the_password(site: Site, postgresql: Database, method: str) -> None:
+    arn = site.enroll(postgresql, password="not-the-password")
+    rules = postgresql.folder / "trust.conf"
+    rules.write_text("host all all 127.0.0.1/32 trust\n")
+    rules.chmod(0o644)
+    with postgresql.restarted(f"--hba_file={rules}"):
+        assert "did not ask for the password" in site.failure(postgresql, method, arn)
+    assert postgresql.accepts({**site.read(arn), "password": FIRST_PASSWORD})
+
+
 def test_the_certificate_is_verified(site: Site, database: Database) -> None:
     assert "certificate" in site.failure(database, SINGLE, site.enroll(database, host="localhost", ssl=True))
 

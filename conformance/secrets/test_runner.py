@@ -5,6 +5,8 @@ import http.client
 import json
 import os
 import pathlib
+import select
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -100,6 +102,19 @@ def test_a_function_is_killed_when_its_caller_disconnects(runner: Runner, tmp_pa
     eventually((tmp_path / "pid").exists)
     connection.close()
     await_exit(tmp_path / "pid")
+
+
+def test_a_client_that_never_finishes_its_request_is_disconnected(runner: Runner) -> None:
+    with socket.create_connection(("127.0.0.1", runner.port)) as connection:
+
+        def is_closed() -> bool:
+            try:
+                connection.sendall(b"P")
+            except ConnectionError:
+                return True
+            return bool(select.select([connection], [], [], 0)[0])
+
+        eventually(is_closed)
 
 
 @pytest.mark.parametrize(

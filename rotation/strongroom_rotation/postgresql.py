@@ -90,6 +90,9 @@ def transaction(login: Login) -> Iterator[Cursor]:
         raise LoginError(f"cannot log in to PostgreSQL: {str(error).strip()}") from None
     try:
         with contextlib.closing(connection), connection, connection.cursor() as cursor:
+            # Otherwise a secret could name any user, and take it over with a wrong password.
+            if not connection.info.used_password:
+                raise LoginError("PostgreSQL did not ask for the password: require scram-sha-256 in pg_hba.conf")
             yield cursor
     except psycopg2.Error as error:
         raise RotationError(f"PostgreSQL returned {error.pgcode}: {error.diag.message_primary}") from None

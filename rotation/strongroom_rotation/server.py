@@ -5,6 +5,7 @@ import http.server
 import json
 import logging
 import re
+import signal
 import socket
 import socketserver
 import time
@@ -18,7 +19,8 @@ from .invocation import Context, invoke
 # Lambda API, Invoke. The function is a name or an ARN.
 INVOKE = re.compile(r"/2015-03-31/functions/(?:arn:[^/]*:function:)?([\w-]+)/invocations", re.ASCII)
 EVENT_BYTES_MAX = 64 * 1024
-REQUEST_SECONDS_MAX = 10
+# For the whole request, so that slow clients without the token cannot occupy every process.
+REQUEST_SECONDS_MAX = 3
 # Lambda's longest timeout.
 TIMEOUT_SECONDS_MAX = 900
 # Further connections wait in the listen queue.
@@ -47,6 +49,7 @@ class Request(http.server.BaseHTTPRequestHandler):
     def setup(self) -> None:
         # A restarted runner must be able to bind the port while this process still runs.
         self.server.socket.close()
+        signal.alarm(REQUEST_SECONDS_MAX)
         super().setup()
 
     def do_POST(self) -> None:
@@ -68,6 +71,7 @@ class Request(http.server.BaseHTTPRequestHandler):
             event = json.loads(body)
         except (ValueError, RecursionError):
             return self.refuse(HTTPStatus.BAD_REQUEST, "the event is not JSON")
+        signal.alarm(0)
         return self.run(Context(match[1], time.monotonic() + int(seconds)), event)
 
     def run(self, context: Context, event: object) -> None:
