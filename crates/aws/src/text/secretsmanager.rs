@@ -98,7 +98,7 @@ pub const REPLICATION_SUCCEEDED: &str = "Replication succeeded";
 pub const INVALID_REPLICA_REGION: &str =
     "Each replica needs a Region of its own, other than the secret's and in the same partition.";
 /// OWN.
-pub const REPLICA_LACKS_VERSION: &str = "Replication failed: a labelled version is older than the replica. Add the replica again to copy it.";
+pub const REPLICA_LACKS_VERSION: &str = "Replication failed: a version is under another KMS key than when the replica was added. Add the replica again to copy it.";
 /// OWN.
 pub const REPLICA_GONE: &str = "Replication failed: the replica no longer exists.";
 /// OWN.

@@ -84,7 +84,7 @@ table! {
     "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn;
     "PutSecretValue" json::<writing::PutSecretValue>, Named(SECRET) ["secretsmanager:PutSecretValue"], Mutation, Arn;
     "RemoveRegionsFromReplication" json::<replicas::RemoveRegionsFromReplication>, Named(SECRET) ["secretsmanager:RemoveRegionsFromReplication"], Mutation, Arn;
-    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions"], Mutation, Arn;
+    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn;
     "RestoreSecret" json::<deletion::RestoreSecret>, Named(SECRET) ["secretsmanager:RestoreSecret"], Mutation, Arn;
     "RotateSecret" json::<rotation::RotateSecret>, Named("the secret") ["secretsmanager:RotateSecret"], Mutation, Arn;
     "StopReplicationToReplica" json::<replicas::StopReplicationToReplica>, Named(SECRET) ["secretsmanager:StopReplicationToReplica"], Mutation, Arn;
@@ -115,7 +115,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "ReplicateSecretToRegions",
-        "A new replica receives only the versions that have a staging label. Overwriting a secret also requires this permission on that secret.",
+        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives only the versions that have a staging label. After you change the secret's key, call it again.",
     ),
     (
         "RotateSecret",

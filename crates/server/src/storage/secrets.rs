@@ -22,6 +22,8 @@ pub(crate) const CURRENT: &str = "AWSCURRENT";
 pub(crate) const PENDING: &str = "AWSPENDING";
 /// The label of the version that was current before.
 pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
+/// The alias of the AWS managed key.
+pub(crate) const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
 /// The number of random characters that end an ARN.
 pub(crate) const SUFFIX_LENGTH: usize = 6;
 

@@ -22,7 +22,7 @@ use crate::identity::{Caller, Identity, managed_with_arn, principal_with_id};
 use crate::kms::Kms;
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{GrantTerms, KeyUsage, TagRecord};
-use crate::storage::secrets::qualified_key_id;
+use crate::storage::secrets::{DEFAULT_KEY, qualified_key_id};
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
@@ -610,14 +610,20 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let Values::One(key_id) = self.keys().listed("secretsmanager:kmskeyid") else {
             return Ok(Values::Absent);
         };
+        let key_id = if key_id.is_empty() {
+            DEFAULT_KEY
+        } else {
+            &*key_id
+        };
+        let written = qualified_key_id(self.owner, self.region, key_id);
         let target = Target::Key {
-            reference: &qualified_key_id(self.owner, self.region, &key_id),
+            reference: &written,
             naming: Naming::KeyOrAlias,
         };
         match named(self.kms, &target, self.caller, self.region) {
             Ok(Some(key)) => Ok(one(key.arn())),
-            // The operation refuses what names no key.
-            Ok(None) | Err(Failure::Refused(_)) => Ok(Values::Absent),
+            // The AWS managed key may not exist yet.
+            Ok(None) | Err(Failure::Refused(_)) => Ok(one(written.clone())),
             Err(_) => Err(Undetermined),
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
+use strongroom_policy::{Denial, PolicyType};
 
 use super::{Asking, Keys, Requester, Resource, Thing, Verdict};
 use crate::call::Call;
@@ -41,7 +42,7 @@ impl<'r> Asking<'r, '_> {
             (self.fill)(keys);
             condition_keys(&secret, keys);
         };
-        let denied = match self.requester.decide(self.action, &thing, &fill)? {
+        let denied = match decide(self.requester, self.action, &secret, &fill)? {
             Verdict::Allowed if is_own => return Ok(Resource::Secret(Some(secret))),
             Verdict::Allowed => {
                 call.note_foreign_resource(secret.arn.clone(), secret.record.account);
@@ -117,27 +118,66 @@ pub(crate) fn require_on_secret<'i>(
         let text = text::denied_unseen(&call.caller.arn, action);
         return Err(refuse_with(KmsException::AccessDenied, text));
     }
-    require(call, action, &thing(secret), &fill)
+    let requester = Requester::of_call(call)?;
+    match decide(&requester, action, secret, &fill)? {
+        Verdict::Allowed => Ok(()),
+        Verdict::Denied(denied) => {
+            Err(requester.refusal(action, Where::Resource(&secret.arn), &denied))
+        }
+    }
 }
 
 /// Requires a further permission that only identity policies can give, on `arn` or on `*`. Errors:
 /// AccessDeniedException.
 pub(crate) fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
-    require(call, action, &Thing::Own(arn, &[]), &|_| {})
-}
-
-fn require<'i>(
-    call: &Call<'_>,
-    action: &str,
-    thing: &Thing<'_>,
-    fill: &dyn Fn(&mut Keys<'i>),
-) -> Result<(), Failure> {
-    let requester = Requester::of_call(call)?;
+    let (requester, thing) = (Requester::of_call(call)?, Thing::Own(arn, &[]));
     let place = thing.arn().map_or(Where::Nowhere, Where::Resource);
-    match requester.decide(action, thing, fill)? {
+    match requester.decide(action, &thing, &|_| {})? {
         Verdict::Allowed => Ok(()),
         Verdict::Denied(denied) => Err(requester.refusal(action, place, &denied)),
     }
+}
+
+/// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
+/// applies to the replica too.
+fn decide<'i>(
+    requester: &Requester<'_>,
+    action: &str,
+    secret: &Secret,
+    fill: &dyn Fn(&mut Keys<'i>),
+) -> Result<Verdict, Failure> {
+    let (record, verdict) = (
+        &secret.record,
+        requester.decide(action, &thing(secret), fill)?,
+    );
+    let (Some(policy), Some(primary)) = (&secret.policy, &record.primary) else {
+        return Ok(verdict);
+    };
+    if matches!(verdict, Verdict::Denied(_)) || record.primary_region().is_none() {
+        return Ok(verdict);
+    }
+    let as_primary = Thing::Shared(&primary.arn, record.account, policy, &record.tags);
+    let fill = |keys: &mut Keys<'i>| {
+        // The first value of a key counts.
+        keys.one("secretsmanager:secretid", primary.arn.clone());
+        fill(keys);
+    };
+    let Verdict::Denied(denied) = requester.decide(action, &as_primary, &fill)? else {
+        return Ok(verdict);
+    };
+    let applies = match denied.0 {
+        // A guardrail is evaluated first, and would hide the resource policy's Deny.
+        Denial::Explicit(at) => {
+            matches!(at.policy_type, PolicyType::Resource | PolicyType::Guardrail)
+        }
+        Denial::Undetermined => true,
+        Denial::Missing(_) => false,
+    };
+    Ok(if applies {
+        Verdict::Denied(denied)
+    } else {
+        verdict
+    })
 }
 
 /// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN

@@ -56,7 +56,7 @@ impl Operation for AssociateCrossAccountReplica {
         let copy = copy.filter(|copy| copy.record.deletion.is_none());
         let kms_key_id = copy.and_then(|copy| copy.record.kms_key_id.clone());
         let key_id = kms_key_id.ok_or_else(|| not_found(text::CROSS_ACCOUNT_REPLICA))?;
-        let mut replica = replication::new_replica(&secret.record, arn.to_owned(), &key_id);
+        let mut replica = replication::new_replica(arn.to_owned(), &key_id);
         replication::admit(call, &draft, &mut replica).await?;
         draft.record.replicas.push(replica);
         save(&request, draft).await?;

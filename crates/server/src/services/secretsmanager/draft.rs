@@ -7,7 +7,7 @@ use strongroom_base::Env;
 use super::encryption::{DataKey, Keyring, Plaintext};
 use super::versions;
 use crate::call::Call;
-use crate::failure::Failure;
+use crate::failure::{Failure, Unreadable};
 use crate::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use crate::storage::repository::Changes;
 use crate::storage::secrets::Secret;
@@ -17,12 +17,19 @@ pub(super) struct Draft {
     /// The secret as it was read. Absent for a new one.
     pub old: Option<Arc<Secret>>,
     pub record: SecretRecord,
-    /// The id and the data key of the version that the change adds.
-    pub new_version: Option<(String, DataKey)>,
+    pub new_version: Option<NewVersion>,
     /// The ARNs of the replicas that the change creates.
     pub new_replicas: Vec<String>,
     /// New values, other secrets and audit records.
     pub changes: Changes,
+}
+
+/// The version that a change adds.
+pub(super) struct NewVersion {
+    pub id: String,
+    pub data_key: DataKey,
+    /// The ARN of its KMS key.
+    pub key_arn: String,
 }
 
 impl Draft {
@@ -54,9 +61,14 @@ impl Draft {
     ) -> Result<(), Failure> {
         let (arn, key_id) = (&self.record.arn(), self.record.kms_key_id.as_deref());
         let (value, data_key) = Keyring { call, arn }.encrypt(key_id, id, plaintext).await?;
+        let key_arn = value.keys.first().ok_or(Unreadable)?.key_arn.clone();
         let value = self.add_value(&call.kms.env, &value);
         versions::add(&mut self.record, id, value, call.kms.later_time().into());
-        self.new_version = Some((id.to_owned(), data_key));
+        self.new_version = Some(NewVersion {
+            id: id.to_owned(),
+            data_key,
+            key_arn,
+        });
         Ok(())
     }
 

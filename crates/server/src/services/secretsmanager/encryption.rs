@@ -25,12 +25,10 @@ use crate::operation::Input;
 use crate::request::{self, Run};
 use crate::services::{self, kms::uses};
 use crate::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
-use crate::storage::secrets::{SecretName, qualified_key_id};
+use crate::storage::secrets::{DEFAULT_KEY, SecretName, qualified_key_id};
 
 /// The maximum size of a value.
 pub(super) const VALUE_BYTES_MAX: usize = 65_536;
-/// The alias of the AWS managed key.
-pub(super) const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
 
 const PRINCIPAL: &str = "secretsmanager.amazonaws.com";
 /// The SecretVersionId of the calls that test a key (Secrets Manager User Guide, "Secret encryption
@@ -205,8 +203,9 @@ impl Keyring<'_> {
         data_key(response.plaintext)
     }
 
-    /// Checks that the caller may decrypt values under `key_id`, without using the key.
-    pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<(), Failure> {
+    /// Checks that the caller may decrypt values under `key_id`, without using the key. Returns the
+    /// key's ARN.
+    pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<String, Failure> {
         let input = self.input(key_id, TEST_VERSION, ("CiphertextBlob", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
@@ -217,7 +216,10 @@ impl Keyring<'_> {
                 SecretsException::DecryptionFailure,
                 text::cannot_decrypt,
             )
-        })
+        })?;
+        let mut arn = None;
+        call.with_touched_keys(|keys| arn = keys.first().map(|key| key.arn()));
+        Ok(arn.ok_or(Unreadable)?)
     }
 
     /// Checks that the caller may encrypt data keys under `key_id`, without using the key.

@@ -11,7 +11,6 @@ use strongroom_base::id::Region;
 
 use super::change::{lock, save};
 use super::draft::Draft;
-use super::encryption::DEFAULT_KEY;
 use super::rules::{
     invalid_parameter, invalid_request, is_regional_replica, require_active, require_writable,
     targets,
@@ -21,7 +20,7 @@ use crate::access::authorize::{Authorized, Keys, Operation, Target, require_on_s
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::storage::records::secrets::{PrimaryRecord, ReplicaRecord, SecretRecord};
-use crate::storage::secrets::SecretName;
+use crate::storage::secrets::{DEFAULT_KEY, SecretName};
 
 /// The maximum number of replicas of a secret.
 pub(super) const REPLICAS_MAX: usize = 16;
@@ -36,7 +35,8 @@ impl Operation for ReplicateSecretToRegions {
     type Output = ReplicateSecretToRegionsResponse;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        targets(&input.secret_id)
+        let id = input.secret_id.as_str();
+        vec![Target::Secret(id), Target::Secret(id)]
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
@@ -200,7 +200,7 @@ pub(super) async fn add(
                 .await
                 .map(|()| known)?,
             None => {
-                let mut replica = replication::new_replica(&draft.record, arn, key_id);
+                let mut replica = replication::new_replica(arn, key_id);
                 replica.error = create(call, draft, &mut replica, name, (regions, force)).await?;
                 replica
             }

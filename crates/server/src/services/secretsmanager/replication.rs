@@ -34,14 +34,14 @@ pub(super) fn linked(
 }
 
 /// Returns the entry for a replica that is not added yet.
-pub(super) fn new_replica(primary: &SecretRecord, arn: String, kms_key_id: &str) -> ReplicaRecord {
+pub(super) fn new_replica(arn: String, kms_key_id: &str) -> ReplicaRecord {
     ReplicaRecord {
         arn,
         kms_key_id: kms_key_id.to_owned(),
         is_behind: false,
         error: None,
         keys: Vec::new(),
-        last_number_before: primary.last_number,
+        admitted_key_arn: String::new(),
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn admit(
     replica: &mut ReplicaRecord,
 ) -> Result<(), Failure> {
     let (arn, key_id) = (&draft.record.arn(), draft.record.kms_key_id.as_deref());
-    Keyring { call, arn }.require_decryption(key_id).await?;
+    replica.admitted_key_arn = Keyring { call, arn }.require_decryption(key_id).await?;
     Keyring {
         call,
         arn: &replica.arn,
@@ -84,7 +84,7 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
             .retain(|key| draft.record.version(&key.version_id).is_some());
         replica.error = None;
         for version in missing(&draft.record, replica, copy.as_deref()) {
-            if !may_copy(draft, replica, version) {
+            if !may_copy(&call.kms.records, draft, replica, version)? {
                 replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
             } else if let Err(failure) = add_key(call, draft, replica, version).await {
                 replica.error = Some(status_message(failure)?);
@@ -147,11 +147,27 @@ fn missing<'r>(
     labelled_versions(primary).filter(is_missing).collect()
 }
 
-/// Whoever added the replica may have had no access to an older version. Such a version is copied
-/// only with the permissions of the caller who gives it a label.
-fn may_copy(draft: &Draft, replica: &ReplicaRecord, version: &VersionRecord) -> bool {
-    let had_label = |old: &Arc<Secret>| old.record.labels_of(&version.id).next().is_some();
-    version.number > Some(replica.last_number_before) || !draft.old.as_ref().is_some_and(had_label)
+/// Returns whether `version` is under the key that was checked when the replica was added. Whoever
+/// added it may have no access to any other key.
+fn may_copy(
+    records: &Repository,
+    draft: &Draft,
+    replica: &ReplicaRecord,
+    version: &VersionRecord,
+) -> Result<bool, Failure> {
+    if let Some(new) = draft
+        .new_version
+        .as_ref()
+        .filter(|new| new.id == version.id)
+    {
+        return Ok(new.key_arn == replica.admitted_key_arn);
+    }
+    let old = draft.old.as_ref().ok_or(Unreadable)?;
+    let value = value_of(records, old, &version.id)?.ok_or(Unreadable)?;
+    Ok(value
+        .keys
+        .iter()
+        .any(|key| key.key_arn == replica.admitted_key_arn))
 }
 
 async fn add_key(
@@ -162,7 +178,7 @@ async fn add_key(
 ) -> Result<(), Failure> {
     let decrypted;
     let data_key = match &draft.new_version {
-        Some((id, data_key)) if *id == version.id => data_key,
+        Some(new) if new.id == version.id => &new.data_key,
         _ => {
             let old = draft.old.as_ref().ok_or(Unreadable)?;
             let value = value_of(&call.kms.records, old, &version.id)?.ok_or(Unreadable)?;

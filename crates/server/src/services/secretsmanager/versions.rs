@@ -17,6 +17,8 @@ pub(crate) const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
 pub(super) const VERSIONS_MAX: usize = 1_000;
 /// The maximum number of labels besides AWSCURRENT.
 pub(super) const LABELS_MAX: usize = 20;
+/// The maximum number of characters of a VersionId.
+const ID_LENGTH_MAX: usize = 64;
 /// Beyond this number, the oldest versions without a label are deleted.
 const VERSIONS_KEPT: usize = 100;
 /// A version is kept at least this long.
@@ -102,14 +104,19 @@ pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Resu
     {
         return Err(limit_exceeded(text::too_many("staging labels", LABELS_MAX)));
     }
-    if !record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG) {
+    // A replica follows its primary, which may keep more.
+    if record.primary.is_none() && !record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG) {
         delete_deprecated(record, now);
     }
     let numbered = record
         .versions
         .iter()
         .filter(|version| version.number.is_some());
-    if numbered.count() > VERSIONS_MAX {
+    // An id beyond ASCII may count several times, so that versions leave room for a policy.
+    let count: usize = numbered
+        .map(|version| version.id.len().div_ceil(ID_LENGTH_MAX))
+        .sum();
+    if count > VERSIONS_MAX {
         return Err(limit_exceeded(text::too_many("versions", VERSIONS_MAX)));
     }
     Ok(())

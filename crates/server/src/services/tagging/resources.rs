@@ -135,15 +135,17 @@ async fn by_filters(
     );
     let mut found = Vec::new();
     if let Some(after) = after_key.filter(|_| includes(KEYS)) {
-        found = records
-            .key_tags(&place)
-            .await?
-            .0
-            .find(&filters, after, resources_max + 1);
+        let index = records.key_tags(&place).await?;
+        found = index.0.find(&filters, after, resources_max + 1).await;
     }
     if includes(SECRETS) && found.len() <= resources_max {
         let index = records.secret_tags(&place).await?;
-        found.extend(index.0.find(&filters, &after_secret, resources_max + 1));
+        found.extend(
+            index
+                .0
+                .find(&filters, &after_secret, resources_max + 1)
+                .await,
+        );
     }
     let mut tags = 0;
     let fitting = found.iter().take(resources_max).take_while(|resource| {

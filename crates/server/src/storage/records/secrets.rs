@@ -196,9 +196,9 @@ pub(crate) struct ReplicaRecord {
     /// The data keys of the versions that are still to be copied, encrypted for the replica.
     #[n(4)]
     pub keys: Vec<PendingKeyRecord>,
-    /// The highest version number when the replica was added.
+    /// The ARN of the KMS key that whoever added the replica was allowed to decrypt with.
     #[n(5)]
-    pub last_number_before: u32,
+    pub admitted_key_arn: String,
 }
 
 /// The data key of a version that a replica lacks.

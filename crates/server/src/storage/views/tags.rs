@@ -15,6 +15,10 @@ use crate::storage::records::{KeyRecord, TagRecord};
 use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
 use crate::storage::secrets::SecretName;
+use crate::threads::aside::aside;
+
+/// The number of resources that are examined before other work gets its turn.
+const RESOURCES_AT_ONCE: usize = 64;
 
 /// A resource with at least one tag.
 #[derive(Clone)]
@@ -29,7 +33,7 @@ pub(crate) struct Tagged {
 /// are none.
 pub(crate) struct TagFilter<'f> {
     pub key: &'f str,
-    pub values: Vec<&'f str>,
+    pub values: BTreeSet<&'f str>,
 }
 
 type Ids = BTreeSet<Arc<str>>;
@@ -55,19 +59,39 @@ impl TagIndex {
     }
 
     /// Returns the first `limit` resources after the id `after` that match all `filters`.
-    pub(crate) fn find(&self, filters: &[TagFilter<'_>], after: &str, limit: usize) -> Vec<Tagged> {
+    pub(crate) async fn find(
+        &self,
+        filters: &[TagFilter<'_>],
+        after: &str,
+        limit: usize,
+    ) -> Vec<Tagged> {
         let range = (Excluded(after), Unbounded);
-        let candidates = filters.iter().map(|filter| self.candidates(filter));
-        let fewest = candidates.min_by_key(|sets| sets.iter().map(|ids| ids.len()).sum::<usize>());
+        let fewest = filters
+            .iter()
+            .map(|filter| self.candidates(filter))
+            .min_by_key(|sets| sets.iter().map(|ids| ids.len()).sum::<usize>());
         let Some(sets) = fewest else {
             let all = self.resources.range::<str, _>(range);
             return all.take(limit).map(|(_, found)| found.clone()).collect();
         };
-        let mut found = BTreeMap::new();
+        let (mut found, mut examined) = (BTreeMap::new(), 0_usize);
         for ids in sets {
-            let resources = ids.range::<str, _>(range).filter_map(|id| self.get(id));
-            let matching = resources.filter(|one| filters.iter().all(|filter| filter.matches(one)));
-            found.extend(matching.take(limit).map(|one| (&one.id, one)));
+            let mut left = limit;
+            for id in ids.range::<str, _>(range) {
+                examined += 1;
+                if examined.is_multiple_of(RESOURCES_AT_ONCE) {
+                    aside().await;
+                }
+                if let Some(one) = self.get(id)
+                    && filters.iter().all(|filter| filter.matches(one))
+                {
+                    found.insert(id, one);
+                    left = left.saturating_sub(1);
+                }
+                if left == 0 {
+                    break;
+                }
+            }
         }
         found.into_values().take(limit).cloned().collect()
     }
@@ -136,7 +160,8 @@ impl TagIndex {
 impl TagFilter<'_> {
     fn matches(&self, resource: &Tagged) -> bool {
         resource.tags.iter().any(|tag| {
-            tag.key == self.key && (self.values.is_empty() || self.values.contains(&&*tag.value))
+            tag.key == self.key
+                && (self.values.is_empty() || self.values.contains(tag.value.as_str()))
         })
     }
 }

@@ -201,6 +201,11 @@ async fn a_deny_on_each_condition_key_applies() {
             json!({"secretsmanager:VersionStage": "b"}),
         ),
         (
+            "UpdateSecret",
+            json!({"KmsKeyId": "", "Type": "t"}),
+            json!({"secretsmanager:KmsKeyArn": "arn:aws:kms:us-east-1:000000000000:alias/aws/secretsmanager"}),
+        ),
+        (
             "UntagResource",
             json!({"TagKeys": ["b"]}),
             json!({"aws:TagKeys": "b"}),
@@ -345,4 +350,49 @@ async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key()
         .await
         .is_err()
     );
+    // An administrator restores the key and an old version.
+    let restore =
+        json!({"SecretId": "s", "KmsKeyId": key(&bench, json!({})).await, "SecretString": "four"});
+    bench.secrets("UpdateSecret", restore).await.unwrap();
+    let label = json!({"SecretId": "s", "VersionStage": "older", "MoveToVersionId": token(2)});
+    bench
+        .secrets("UpdateSecretVersionStage", label)
+        .await
+        .unwrap();
+    let current = as_user("eu-west-1", "GetSecretValue", json!({})).await;
+    assert_eq!(current.unwrap()["SecretString"], "three");
+    let old = as_user(
+        "eu-west-1",
+        "GetSecretValue",
+        json!({"VersionId": token(2)}),
+    )
+    .await;
+    assert!(old.is_err());
+}
+
+#[tokio::test]
+async fn a_deny_on_the_arn_of_a_secret_covers_its_replicas() {
+    let bench = Bench::new().await;
+    let arn = bench.create_secret("s", "one").await;
+    let user = bench.user_with("u", allow("secretsmanager:*")).await;
+    let deny = json!({"Effect": "Deny", "Principal": {"AWS": user.arn}, "Action": "secretsmanager:GetSecretValue", "Resource": arn});
+    let document = json!({"Version": "2012-10-17", "Statement": [deny]}).to_string();
+    let attach = json!({"SecretId": "s", "ResourcePolicy": document});
+    bench.secrets("PutResourcePolicy", attach).await.unwrap();
+    let replicate = json!({"SecretId": "s", "AddReplicaRegions": [{"Region": "eu-west-1"}]});
+    let own = bench.secrets_as(&user, HOME, "ReplicateSecretToRegions", replicate.clone());
+    assert_eq!(own.await.unwrap_err().exception.name(), DENIED);
+    bench
+        .secrets("ReplicateSecretToRegions", replicate)
+        .await
+        .unwrap();
+    for (caller, is_allowed) in [(&user, false), (&bench.root(), true)] {
+        let read = bench.secrets_as(
+            caller,
+            "eu-west-1",
+            "GetSecretValue",
+            json!({"SecretId": "s"}),
+        );
+        assert_eq!(read.await.is_ok(), is_allowed);
+    }
 }

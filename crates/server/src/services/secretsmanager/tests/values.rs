@@ -276,3 +276,15 @@ async fn each_password_option_selects_its_characters() {
     let input = json!({"PasswordLength": 1, "RequireEachIncludedType": false});
     assert!(bench.secrets("GetRandomPassword", input).await.is_ok());
 }
+
+#[tokio::test]
+async fn long_version_ids_leave_room_for_a_policy() {
+    let bench = Bench::new().await;
+    bench.create_secret("s", "one").await;
+    for number in 1..=250 {
+        let id = format!("{}{number:04}", "𝄞".repeat(60));
+        let input = json!({"SecretId": "s", "SecretString": "a", "ClientRequestToken": id});
+        let result = bench.secrets("PutSecretValue", input).await;
+        assert_eq!(result.is_ok(), number < 250);
+    }
+}
