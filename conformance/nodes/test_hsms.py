@@ -6,15 +6,14 @@ import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
+import nodes as cluster_nodes
 import pytest
 from botocore.exceptions import ClientError
 from cluster import PASSWORD, until
 from cryptoki import CryptokiError, Rv, Session, Template, fails
+from nodes import Nodes, partition
 from pkcs11 import Attribute
 from zones import ADMIN, USER, Signer, SigningKey, Zones
-
-import nodes as cluster_nodes
-from nodes import Nodes, partition
 
 ALL_ACTIVE = {"a": "ACTIVE", "b": "ACTIVE", "c": "ACTIVE"}
 INCORRECT, LOCKED = (f"C_Login returned {rv:#x}" for rv in (Rv.PIN_INCORRECT, Rv.PIN_LOCKED))

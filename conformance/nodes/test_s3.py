@@ -6,14 +6,13 @@ import pathlib
 import subprocess
 from collections.abc import Iterator
 
+import nodes as cluster_nodes
 import pytest
 from botocore.exceptions import ClientError
 from buckets import Client, read, refused
 from deployment import Deployment, Process, client, eventually
-from pages import free_ports
-
-import nodes as cluster_nodes
 from nodes import ACCOUNT, Node, Nodes, partition
+from pages import free_ports
 
 SERVICE = '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"\n'
 OTHER_STORE = "does not use the object store of its cluster"

@@ -14,9 +14,8 @@ from cluster import PASSWORD, Answer, Cluster, until
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 from cryptoki import Application, Session, Template, mechanism
-from pkcs11 import Attribute, Mechanism
-
 from nodes import Node, Nodes
+from pkcs11 import Attribute, Mechanism
 
 ADMIN, USER = 0, 1
 P256 = bytes.fromhex("06082a8648ce3d030107")
