@@ -23,8 +23,6 @@ const RESOURCES_AT_ONCE: usize = 64;
 /// A resource with at least one tag.
 #[derive(Clone)]
 pub(crate) struct Tagged {
-    /// The key id, or the name of the secret.
-    pub id: Arc<str>,
     pub arn: String,
     pub tags: Vec<TagRecord>,
 }
@@ -45,7 +43,7 @@ struct Holders {
     by_value: BTreeMap<String, Ids>,
 }
 
-/// Resources by id and by tag.
+/// Resources by id and by tag. An id is a key id, or the name of a secret.
 #[derive(Default)]
 pub(crate) struct TagIndex {
     resources: BTreeMap<Arc<str>, Tagged>,
@@ -131,8 +129,7 @@ impl TagIndex {
             let with_value = holders.by_value.entry(tag.value.clone()).or_default();
             with_value.insert(Arc::clone(&id));
         }
-        self.resources
-            .insert(Arc::clone(&id), Tagged { id, arn, tags });
+        self.resources.insert(id, Tagged { arn, tags });
     }
 
     fn remove(&mut self, id: &str) {
