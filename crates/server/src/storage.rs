@@ -11,4 +11,3 @@ pub(crate) mod scan;
 pub(crate) mod secrets;
 pub(crate) mod spec;
 pub(crate) mod timers;
-pub(crate) mod views;

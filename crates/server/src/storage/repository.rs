@@ -17,6 +17,7 @@ mod secrets;
 mod series;
 mod service_keys;
 mod trails;
+pub(crate) mod views;
 
 use std::hash::Hash;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
@@ -44,10 +45,8 @@ use crate::storage::records::{
     TimerKind, TimerRecord, TrailRecord, text,
 };
 use crate::storage::scan::Listed;
-use crate::storage::secrets::SecretName;
+use crate::storage::secrets::{Place, SecretName};
 use crate::storage::timers::Timers;
-use crate::storage::views::tags::KeyTags;
-use crate::storage::views::{Current, Place, Views};
 
 pub(crate) use audit_keys::AUDIT_KEYS_MAX;
 use changing::Changing;
@@ -61,6 +60,8 @@ pub(crate) use policy_uses::PolicyUse;
 use secrets::Secrets;
 pub(crate) use series::{Series, Span};
 pub(crate) use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
+use views::tags::KeyTags;
+use views::{Current, Views};
 
 /// The most key records kept in memory.
 const CACHED_KEYS_MAX: usize = 65_536;

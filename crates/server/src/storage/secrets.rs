@@ -1,9 +1,6 @@
 //! A secret as it is kept in memory, its name and ARN, and questions about its record. Values stay
 //! encrypted here.
 
-pub(crate) mod catalog;
-pub(crate) mod timers;
-
 use std::sync::{Arc, OnceLock};
 
 use minicbor::{Decode, Encode};
@@ -13,7 +10,6 @@ use strongroom_policy::{CompiledPolicy, Grammar};
 use super::entities::compile;
 use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
 use super::records::{Millis, Stored, text};
-use super::views::Place;
 use crate::failure::Unreadable;
 
 /// The label of the version that readers get by default.
@@ -26,6 +22,9 @@ pub(crate) const PREVIOUS: &str = "AWSPREVIOUS";
 pub(crate) const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
 /// The number of random characters that end an ARN.
 pub(crate) const SUFFIX_LENGTH: usize = 6;
+
+/// An account and a Region.
+pub(crate) type Place = (AccountId, Region);
 
 /// Where a secret is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]

@@ -8,7 +8,7 @@ use strongroom_aws::text::secretsmanager as text;
 
 use super::rules::invalid_parameter;
 use crate::failure::Failure;
-use crate::storage::secrets::catalog::{Catalog, Entry, Field, words};
+use crate::storage::repository::views::catalog::{Catalog, Entry, Field, words};
 
 /// A secret passes if it matches one of `wanted`, or there are none, and none of `excluded`.
 pub(super) struct Filter {

@@ -18,9 +18,8 @@ use crate::call::Call;
 use crate::failure::Failure;
 use crate::services::page_tokens;
 use crate::storage::repository::Repository;
-use crate::storage::secrets::catalog::{Catalog, Entry, Position};
-use crate::storage::secrets::{Secret, SecretName};
-use crate::storage::views::Place;
+use crate::storage::repository::views::catalog::{Catalog, Entry, Position};
+use crate::storage::secrets::{Place, Secret, SecretName};
 use crate::threads::aside::aside;
 
 const PAGE_SIZE: i32 = 100;

@@ -11,7 +11,7 @@ use super::List;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::Failure;
-use crate::storage::views::tags::TagIndex;
+use crate::storage::repository::views::tags::TagIndex;
 
 const PAGE_SIZE: usize = 1_000;
 

@@ -10,8 +10,8 @@ use super::{List, invalid};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::Failure;
+use crate::storage::repository::views::tags::{TagFilter, Tagged};
 use crate::storage::secrets::SecretName;
-use crate::storage::views::tags::{TagFilter, Tagged};
 use crate::threads::aside::aside;
 
 const KEYS: [&str; 2] = ["kms", "kms:key"];

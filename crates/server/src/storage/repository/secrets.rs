@@ -6,6 +6,10 @@ use std::sync::Arc;
 
 use strongroom_store::{Cursor, Expect, Name, Table};
 
+use super::views::catalog::Catalog;
+use super::views::secret_timers::SecretTimers;
+use super::views::tags::SecretTags;
+use super::views::{Current, Views};
 use super::{Changes, Listed, Repository, Touched};
 use crate::failure::{Failure, Unreadable};
 use crate::metrics::{CacheName, Metrics};
@@ -14,11 +18,7 @@ use crate::storage::records::secrets::{
     DiscardedValuesRecord, SecretRecord, SecretTimerRecord, SecretValueRecord, ValueId,
 };
 use crate::storage::records::{Record, Stored};
-use crate::storage::secrets::catalog::Catalog;
-use crate::storage::secrets::timers::SecretTimers;
-use crate::storage::secrets::{CURRENT, Secret, SecretName};
-use crate::storage::views::tags::SecretTags;
-use crate::storage::views::{Current, Place, Views};
+use crate::storage::secrets::{CURRENT, Place, Secret, SecretName};
 
 /// The maximum number of secrets in the cache.
 const CACHED_SECRETS_MAX: usize = 131_072;

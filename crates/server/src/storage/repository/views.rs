@@ -3,6 +3,8 @@
 //! A view is built from the store on first use. After that, commits only note which records
 //! changed, and the next reader reads those again. Nothing of a view is stored.
 
+pub(crate) mod catalog;
+pub(crate) mod secret_timers;
 pub(crate) mod tags;
 
 use std::collections::{HashMap, HashSet};
@@ -10,13 +12,12 @@ use std::hash::Hash;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 
-use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Cursor;
 use tokio::sync::{OwnedMappedMutexGuard, OwnedMutexGuard};
 
-use super::repository::Repository;
-use super::scan::{self, Listed, RECORDS_AT_ONCE};
+use super::Repository;
 use crate::failure::{Failure, Unreadable};
+use crate::storage::scan::{self, Listed, RECORDS_AT_ONCE};
 use crate::threads::aside::aside;
 use crate::threads::sharded::locked;
 
@@ -24,9 +25,6 @@ use crate::threads::sharded::locked;
 const VIEWS_MAX: usize = 4_096;
 /// The maximum number of unread changes of a view. Beyond it, the view is built again on use.
 const CHANGES_MAX: usize = 65_536;
-
-/// An account and a Region.
-pub(crate) type Place = (AccountId, Region);
 
 /// A view that is up to date. Other readers wait until it is dropped.
 pub(crate) type Current<V> = OwnedMappedMutexGuard<Option<V>, V>;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use strongroom_base::id::KeyId;
 use strongroom_store::Cursor;
 
-use super::{Place, View};
+use super::View;
 use crate::failure::Failure;
 use crate::storage::key::KeyName;
 use crate::storage::records::secrets::SecretRecord;
 use crate::storage::records::{KeyRecord, TagRecord};
 use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
-use crate::storage::secrets::SecretName;
+use crate::storage::secrets::{Place, SecretName};
 use crate::threads::aside::aside;
 
 /// The number of resources that are examined before other work gets its turn.

@@ -9,13 +9,13 @@ use strongroom_aws::secretsmanager::{SortByType, SortOrderType};
 use strongroom_base::id::Region;
 use strongroom_store::Cursor;
 
-use super::SecretName;
+use super::View;
 use crate::failure::Failure;
 use crate::storage::records::TagRecord;
 use crate::storage::records::secrets::SecretRecord;
 use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
-use crate::storage::views::{Place, View};
+use crate::storage::secrets::{Place, SecretName};
 
 /// The maximum number of words of a description that are indexed.
 const INDEXED_WORDS_MAX: usize = 16;

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use strongroom_base::UnixMillis;
 use strongroom_store::Cursor;
 
-use super::SecretName;
+use super::View;
 use crate::failure::Failure;
 use crate::storage::records::secrets::SecretTimerRecord;
 use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
-use crate::storage::views::View;
+use crate::storage::secrets::SecretName;
 
 type Queue = BTreeSet<(UnixMillis, SecretName)>;
 
