@@ -104,6 +104,8 @@ pub struct Nodes {
     problems: Mutex<Problems>,
     /// Whether other nodes, or an operator, have confirmed that etcd has lost no commits.
     is_established: AtomicBool,
+    /// When etcd last confirmed the copy.
+    last_confirmed: Mutex<Option<Instant>>,
     /// Whether etcd was last found not to continue the copy.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
@@ -207,6 +209,7 @@ impl Nodes {
             usage: Mutex::default(),
             problems: Mutex::default(),
             is_established: AtomicBool::new(false),
+            last_confirmed: Mutex::default(),
             is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             tasks: Mutex::default(),

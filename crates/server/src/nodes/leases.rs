@@ -136,13 +136,9 @@ impl Nodes {
         known.collect()
     }
 
-    /// Notes whether `fault` means that etcd will never continue the copy.
+    /// Notes whether `fault` proves that etcd has lost commits of the copy.
     fn note_fault(&self, fault: Fault) -> Problem {
-        use Fault::{Altered, Diverged, Foreign, Outdated, RolledBack};
-        if matches!(
-            fault,
-            Altered | Diverged | Foreign | Outdated | RolledBack { .. }
-        ) {
+        if matches!(fault, Fault::Diverged | Fault::RolledBack { .. }) {
             self.is_stranded.store(true, Ordering::Relaxed);
         }
         fault.into()

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
@@ -77,7 +76,7 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
             Some(Compared {
                 position: view.position,
                 has_seal: view.has_seal(),
-                is_established: nodes.is_established.load(Ordering::SeqCst),
+                is_established: nodes.can_witness(),
             })
         }
     });

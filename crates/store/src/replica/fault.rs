@@ -85,7 +85,8 @@ impl fmt::Display for Fault {
                  continues its copy; remove the node and join it again",
             ),
             Self::Moved => out.write_str(
-                "`strongroom move` on another node has closed this prefix in etcd; stop this node \
+                "`strongroom move` has closed this prefix in etcd; if it was interrupted on this \
+                 node, repeat it with an unused prefix; if it ran on another, stop this node \
                  and keep its audit log, then join that node with a new data folder",
             ),
             Self::Newer => out.write_str(

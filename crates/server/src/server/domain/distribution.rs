@@ -10,7 +10,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_hsm_api::command::{Abandon, AdoptSeal, PendingChange};
+use strongroom_hsm_api::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
 use strongroom_store::Folder;
 
 use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, write_audit_record};
@@ -112,6 +112,13 @@ pub(super) async fn commit(
              {cause}; start it, or use `strongroom node remove`"
         ))
     };
+    // An earlier change may have been installed only after this one was made.
+    let is_current = nodes.catch_up(nodes.index()).await;
+    let installed = kms.key_process.call(&GetStatus {}).await?.seal_version;
+    if !is_current || installed >= change.version {
+        let text = "an earlier change of the domain keys was still under way; try again";
+        return Err(DomainError::Nodes(text.to_owned()));
+    }
     if let Some(name) = nodes.open_invitation() {
         return Err(refuse(format!("{name} is open")));
     }
