@@ -375,7 +375,7 @@ def test_versioning_that_only_the_store_knows_of_protects_versions(clients: dict
         refused(bucket.s3.put_object, 400, "InvalidRequest", Bucket=bucket.name, Key=key)
 
 
-@pytest.mark.parametrize("removal", ["folder", "key", "bucket"])
+@pytest.mark.parametrize("removal", ["folder", "key"])
 def test_the_name_of_a_directory_is_refused_until_its_removal(clients: dict[str, Client], removal: str) -> None:
     bucket = Bucket(clients, "seaweedfs", f"removed-{removal}", 0)
     for key in ["a/", "a/b"] if removal == "folder" else ["a/b"]:
@@ -384,12 +384,21 @@ def test_the_name_of_a_directory_is_refused_until_its_removal(clients: dict[str,
         bucket.enable_versioning()
         bucket.suspend_versioning()
     bucket.s3.delete_object(Bucket=bucket.name, Key="a/b", VersionId="null")
-    if removal == "bucket":
-        bucket.s3.delete_bucket(Bucket=bucket.name)
-        bucket.s3.create_bucket(Bucket=bucket.name)
-    else:
-        bucket.s3.delete_object(Bucket=bucket.name, Key="a/" if removal == "folder" else "a")
+    bucket.s3.delete_object(Bucket=bucket.name, Key="a/" if removal == "folder" else "a")
     refused(bucket.s3.put_object, 400, "InvalidRequest", Bucket=bucket.name, Key="a")
+
+
+def test_a_recreated_bucket_keeps_an_object_named_like_an_old_directory(clients: dict[str, Client]) -> None:
+    bucket = Bucket(clients, "seaweedfs", "recreated", 0)
+    bucket.enable_versioning()
+    bucket.put("a", 5)
+    bucket.s3.delete_object(Bucket=bucket.name, Key="a", VersionId=bucket.versions["a"][0])
+    bucket.s3.delete_bucket(Bucket=bucket.name)
+    bucket.s3.create_bucket(Bucket=bucket.name)
+    bucket.s3.put_object(Bucket=bucket.name, Key="a.versions", Body=b"new")
+    # SeaweedFS works through its queue of directories within 15 seconds.
+    time.sleep(16)
+    assert read(bucket.s3, bucket.name, "a.versions") == b"new"
 
 
 def test_deleting_a_missing_key_leaves_its_parent_writable(clients: dict[str, Client]) -> None:

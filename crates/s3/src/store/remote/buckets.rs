@@ -223,6 +223,7 @@ pub(super) async fn ensure(inner: &Arc<Inner>, bucket: &Bucket) -> Result<(), St
 
 /// Creates the bucket in the store's Region, which is unrelated to its Region on the server.
 async fn create_in_store(inner: &Inner, name: &str) -> Result<(), StoreError> {
+    tokio::time::sleep(inner.emptied.bucket_delay(name, inner.clock.monotonic())).await;
     let target = Target::new(name, "");
     if inner.client.region == DEFAULT_REGION {
         return inner.client.call(Method::PUT, &target).await.map(drop);
@@ -252,13 +253,24 @@ pub(super) async fn delete(
     if binding.is_none() && bucket.requires_binding {
         return Ok(());
     }
-    if let Err(error) = purge(inner, bucket).await {
+    // A new bucket of this name can be requested before the store has answered.
+    delay_successor(inner, &bucket.name);
+    let purged = purge(inner, bucket).await;
+    delay_successor(inner, &bucket.name);
+    if let Err(error) = purged {
         warn!(%error, bucket = bucket.name, "a deleted bucket remains in the store; adopt it or delete it there");
         // With its binding, objects that another gateway wrote meanwhile can be adopted.
         cleanup::logged(write_binding(inner, bucket, bucket.versioning)).await;
     }
     inner.buckets.remove(&bucket.name);
     Ok(())
+}
+
+/// SeaweedFS's queue of directories to remove outlives their bucket.
+fn delay_successor(inner: &Inner, name: &str) {
+    if inner.is_path_like.get() == Some(&true) {
+        inner.emptied.record_bucket(name, inner.clock.monotonic());
+    }
 }
 
 /// Returns the kind of listing that shows everything in the bucket. This check cannot be left to

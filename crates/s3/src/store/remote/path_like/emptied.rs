@@ -51,12 +51,26 @@ impl EmptiedDirectories {
         }
     }
 
+    /// Records the deletion of a whole bucket, which queues directories of unknown names.
+    pub(in crate::store::remote) fn record_bucket(&self, bucket: &str, now: Instant) {
+        self.record(bucket, "/", now);
+    }
+
+    /// Returns how long the store may still remove names in a bucket that replaces `bucket`.
+    pub(in crate::store::remote) fn bucket_delay(&self, bucket: &str, now: Instant) -> Duration {
+        self.remaining(bucket, "", now)
+    }
+
     /// Returns whether the store may still remove whatever is named `path`.
     pub(super) fn contains(&self, bucket: &str, path: &str, now: Instant) -> bool {
+        !self.remaining(bucket, path, now).is_zero()
+    }
+
+    fn remaining(&self, bucket: &str, path: &str, now: Instant) -> Duration {
         let state = self.state(now);
         let deadlines = state.buckets.get(bucket);
         let deadline = deadlines.and_then(|deadlines| deadlines.get(&self.hasher.hash_one(path)));
-        deadline.is_some_and(|deadline| *deadline > now.0)
+        deadline.map_or(Duration::ZERO, |deadline| deadline.saturating_sub(now.0))
     }
 
     /// Locks the state, and periodically removes expired entries.
@@ -95,6 +109,17 @@ mod tests {
         ] {
             let found = emptied.contains(bucket, path, at(seconds));
             assert_eq!(found, expected, "{bucket}/{path} at {seconds}");
+        }
+    }
+
+    #[test]
+    fn a_deleted_bucket_delays_only_its_successor() {
+        let emptied = EmptiedDirectories::default();
+        emptied.record("other", "a/b", at(100));
+        emptied.record_bucket("orders", at(100));
+        for (bucket, seconds, delay) in [("other", 105, 0), ("orders", 105, 15), ("orders", 121, 0)]
+        {
+            assert_eq!(emptied.bucket_delay(bucket, at(seconds)).as_secs(), delay);
         }
     }
 
