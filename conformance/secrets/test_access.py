@@ -131,7 +131,7 @@ def test_every_right_on_the_secret_does_not_replace_the_right_on_its_key(
     assert [replica["Status"] for replica in replicas["ReplicationStatus"]] == ["Failed"]
     remote = client(credentials, "eu-west-1")
     refused(remote.get_secret_value, "ResourceNotFoundException", SecretId="app")
-    user.update_secret(SecretId=arn, KmsKeyId="alias/aws/secretsmanager")
+    refused(user.update_secret, DENIED, NO_KMS, SecretId=arn, KmsKeyId="alias/aws/secretsmanager")
     refused(user.get_secret_value, DENIED, NO_KMS, SecretId=arn)
     assert value(secrets, arn) == "first"
 

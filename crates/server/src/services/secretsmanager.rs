@@ -125,7 +125,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "StopReplicationToReplica",
         "The promoted secret has no rotation configuration.",
     ),
-    ("UpdateSecret", "Type is refused."),
+    (
+        "UpdateSecret",
+        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted.",
+    ),
 ];
 
 /// The fixed limits, in the order of the API reference.

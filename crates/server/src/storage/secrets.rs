@@ -136,6 +136,7 @@ impl SecretRecord {
             rotation: None,
             replicas: Vec::new(),
             primary: None,
+            policy_origins: None,
         }
     }
 

@@ -139,45 +139,43 @@ pub(crate) fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result
 }
 
 /// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
-/// applies to the replica too.
+/// applies to the replica too, also after its promotion.
 fn decide<'i>(
     requester: &Requester<'_>,
     action: &str,
     secret: &Secret,
     fill: &dyn Fn(&mut Keys<'i>),
 ) -> Result<Verdict, Failure> {
-    let (record, verdict) = (
-        &secret.record,
-        requester.decide(action, &thing(secret), fill)?,
-    );
-    let (Some(policy), Some(primary)) = (&secret.policy, &record.primary) else {
+    let record = &secret.record;
+    let verdict = requester.decide(action, &thing(secret), fill)?;
+    let (Some(policy), Verdict::Allowed) = (&secret.policy, &verdict) else {
         return Ok(verdict);
     };
-    if matches!(verdict, Verdict::Denied(_)) || record.primary_region().is_none() {
-        return Ok(verdict);
-    }
-    let as_primary = Thing::Shared(&primary.arn, record.account, policy, &record.tags);
-    let fill = |keys: &mut Keys<'i>| {
-        // The first value of a key counts.
-        keys.one("secretsmanager:secretid", primary.arn.clone());
-        fill(keys);
-    };
-    let Verdict::Denied(denied) = requester.decide(action, &as_primary, &fill)? else {
-        return Ok(verdict);
-    };
-    let applies = match denied.0 {
-        // A guardrail is evaluated first, and would hide the resource policy's Deny.
-        Denial::Explicit(at) => {
-            matches!(at.policy_type, PolicyType::Resource | PolicyType::Guardrail)
+    let primary = record.primary.as_ref().map(|primary| &primary.arn);
+    let primary = primary.filter(|_| record.primary_region().is_some());
+    for arn in record.policy_origins.iter().flatten().chain(primary) {
+        let as_primary = Thing::Shared(arn, record.account, policy, &record.tags);
+        let fill = |keys: &mut Keys<'i>| {
+            // The first value of a key counts.
+            keys.one("secretsmanager:secretid", arn.clone());
+            fill(keys);
+        };
+        let Verdict::Denied(denied) = requester.decide(action, &as_primary, &fill)? else {
+            continue;
+        };
+        let applies = match denied.0 {
+            // A guardrail is evaluated first, and would hide the resource policy's Deny.
+            Denial::Explicit(at) => {
+                matches!(at.policy_type, PolicyType::Resource | PolicyType::Guardrail)
+            }
+            Denial::Undetermined => true,
+            Denial::Missing(_) => false,
+        };
+        if applies {
+            return Ok(Verdict::Denied(denied));
         }
-        Denial::Undetermined => true,
-        Denial::Missing(_) => false,
-    };
-    Ok(if applies {
-        Verdict::Denied(denied)
-    } else {
-        verdict
-    })
+    }
+    Ok(verdict)
 }
 
 /// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN

@@ -61,6 +61,7 @@ impl Operation for PutResourcePolicy {
         }
         let mut draft = Draft::of(&secret);
         draft.record.policy = Some(policy.to_pretty());
+        draft.record.policy_origins = None;
         require_kept_permission(&request, PUT, &draft.record, text::POLICY_LOCKS_OUT)?;
         save(&request, draft).await?;
         Ok(PutResourcePolicyResponse {

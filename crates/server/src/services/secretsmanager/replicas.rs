@@ -15,7 +15,7 @@ use super::rules::{
     invalid_parameter, invalid_request, is_regional_replica, require_active, require_writable,
     targets,
 };
-use super::{description, replication};
+use super::{description, replication, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use crate::call::Call;
 use crate::failure::Failure;
@@ -123,6 +123,7 @@ impl Operation for StopReplicationToReplica {
         let link = link.ok_or_else(|| invalid_request(text::NOT_A_REPLICA))?;
         // The function and the schedule belong to the primary's Region.
         draft.record.rotation = None;
+        let primary = call.kms.records.secret_with_arn(&link.arn)?;
         if !is_regional_replica(&secret.record) {
             require_on_secret(
                 call,
@@ -130,10 +131,18 @@ impl Operation for StopReplicationToReplica {
                 &secret,
                 &|_| {},
             )?;
-        } else if let Some(primary) = call.kms.records.secret_with_arn(&link.arn)? {
-            let mut record = primary.record.clone();
-            record.replicas.retain(|replica| replica.arn != secret.arn);
-            draft.change_other(call, Some(&primary), Some(&record))?;
+            let primary = primary.as_ref().map(|primary| &primary.record);
+            versions::inherit_retention(&mut draft.record, primary);
+        } else {
+            if let Some(primary) = &primary {
+                let mut record = primary.record.clone();
+                record.replicas.retain(|replica| replica.arn != secret.arn);
+                draft.change_other(call, Some(primary), Some(&record))?;
+            }
+            let origins = draft.record.policy_origins.get_or_insert_default();
+            if secret.policy.is_some() && !origins.contains(&link.arn) {
+                origins.push(link.arn.clone());
+            }
         }
         save(&request, draft).await?;
         Ok(StopReplicationToReplicaResponse {
@@ -257,6 +266,7 @@ fn empty_copy(
         kms_key_id: Some(replica.kms_key_id.clone()),
         tags: primary.tags.clone(),
         policy: primary.policy.clone(),
+        policy_origins: primary.policy_origins.clone(),
         primary: Some(Box::new(PrimaryRecord {
             arn: primary.arn(),
             was_associated: true,

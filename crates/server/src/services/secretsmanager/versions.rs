@@ -8,6 +8,7 @@ use strongroom_base::UnixMillis;
 use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
 use crate::failure::Failure;
 use crate::storage::records::Millis;
+use crate::storage::records::TagRecord;
 use crate::storage::records::secrets::{LabelRecord, SecretRecord, ValueId, VersionRecord};
 use crate::storage::secrets::{CURRENT, PENDING, PREVIOUS};
 
@@ -105,7 +106,7 @@ pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Resu
         return Err(limit_exceeded(text::too_many("staging labels", LABELS_MAX)));
     }
     // A replica follows its primary, which may keep more.
-    if record.primary.is_none() && !record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG) {
+    if record.primary.is_none() && !keeps_versions(record) {
         delete_deprecated(record, now);
     }
     let numbered = record
@@ -120,6 +121,22 @@ pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Resu
         return Err(limit_exceeded(text::too_many("versions", VERSIONS_MAX)));
     }
     Ok(())
+}
+
+/// Tags a promoted replica of another account, which has its own tags, so that it loses no version
+/// that its primary kept.
+pub(super) fn inherit_retention(record: &mut SecretRecord, primary: Option<&SecretRecord>) {
+    let was_kept = primary.is_some_and(keeps_versions) || record.versions.len() > VERSIONS_KEPT;
+    if was_kept && !keeps_versions(record) {
+        record.tags.push(TagRecord {
+            key: KEEP_VERSIONS_TAG.to_owned(),
+            value: String::new(),
+        });
+    }
+}
+
+fn keeps_versions(record: &SecretRecord) -> bool {
+    record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG)
 }
 
 fn delete_deprecated(record: &mut SecretRecord, now: UnixMillis) {

@@ -1,6 +1,6 @@
 //! PutSecretValue and UpdateSecret. A request that repeats a token and its value adds no version.
 
-use strongroom_aws::error::SecretsException;
+use strongroom_aws::error::{KmsException, SecretsException};
 use strongroom_aws::json::Json;
 use strongroom_aws::secretsmanager::{
     ClientRequestTokenType, DescriptionType, KmsKeyIdType, MedeaTypeType, PutSecretValueRequest,
@@ -267,6 +267,15 @@ async fn change_key(
         call,
         arn: &secret.arn,
     };
+    // A rotation copies fields from the current value, so the choice of its key discloses them. A
+    // disabled or deleted key may be replaced.
+    let old_key_id = secret.record.kms_key_id.as_deref();
+    match keyring.require_decryption(old_key_id).await {
+        Err(Failure::Refused(refusal))
+            if is_permanent(&refusal) && refusal.exception != KmsException::AccessDenied.into() => {
+        }
+        checked => checked.map(drop)?,
+    }
     if let Some(key_id) = &key_id {
         keyring.test_key(key_id).await?;
     }

@@ -53,6 +53,9 @@ pub(crate) struct SecretRecord {
     /// Present if this secret is a replica.
     #[n(17)]
     pub primary: Option<Box<PrimaryRecord>>,
+    /// The ARNs of former primaries that the resource policy came from. A Deny for them still applies.
+    #[n(18)]
+    pub policy_origins: Option<Vec<String>>,
 }
 
 /// The random name of a [`SecretValueRecord`].

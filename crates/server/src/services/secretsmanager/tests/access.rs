@@ -23,18 +23,12 @@ async fn every_right_on_a_secret_does_not_replace_the_right_on_its_key() {
     let arn = bench.secrets("CreateSecret", input).await.unwrap()["ARN"].take();
     let user = bench.user_with("u", allow("secretsmanager:*")).await;
     // Neither another key nor a replica gives a way around it.
-    for (operation, input) in [
-        ("UpdateSecret", json!({"SecretId": "s", "KmsKeyId": ""})),
-        (
-            "ReplicateSecretToRegions",
-            json!({"SecretId": "s", "AddReplicaRegions": [{"Region": "eu-west-1"}]}),
-        ),
-    ] {
-        bench
-            .secrets_as(&user, HOME, operation, input)
-            .await
-            .unwrap();
-    }
+    let input = json!({"SecretId": "s", "KmsKeyId": ""});
+    let update = bench.secrets_as(&user, HOME, "UpdateSecret", input).await;
+    assert_eq!(update.unwrap_err().exception.name(), DENIED);
+    let input = json!({"SecretId": "s", "AddReplicaRegions": [{"Region": "eu-west-1"}]});
+    let replicate = bench.secrets_as(&user, HOME, "ReplicateSecretToRegions", input);
+    replicate.await.unwrap();
     assert_eq!(
         get(&bench, &user, "s").await.unwrap_err(),
         "Access to KMS is not allowed"
@@ -315,14 +309,16 @@ async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key()
             .await
             .is_err()
     );
-    // The user hides the old versions, adds the replica, and then labels one of them again.
-    as_user(
-        HOME,
-        "UpdateSecret",
-        json!({"KmsKeyId": "", "SecretString": "own"}),
-    )
-    .await
-    .unwrap();
+    // Under another key, the user hides the old versions, adds the replica, and labels one again.
+    let reset = json!({"SecretId": "s", "KmsKeyId": ""});
+    let label = json!({"VersionStage": "AWSPREVIOUS", "RemoveFromVersionId": token(1)});
+    as_user(HOME, "UpdateSecretVersionStage", label)
+        .await
+        .unwrap();
+    bench.secrets("UpdateSecret", reset).await.unwrap();
+    as_user(HOME, "UpdateSecret", json!({"SecretString": "own"}))
+        .await
+        .unwrap();
     let hide = json!({"VersionStage": "AWSPREVIOUS", "RemoveFromVersionId": token(2)});
     let show = json!({"VersionStage": "old", "MoveToVersionId": token(1)});
     as_user(HOME, "UpdateSecretVersionStage", hide)
@@ -354,7 +350,7 @@ async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key()
     let restore =
         json!({"SecretId": "s", "KmsKeyId": key(&bench, json!({})).await, "SecretString": "four"});
     bench.secrets("UpdateSecret", restore).await.unwrap();
-    let label = json!({"SecretId": "s", "VersionStage": "older", "MoveToVersionId": token(2)});
+    let label = json!({"SecretId": "s", "VersionStage": "older", "MoveToVersionId": token(1)});
     bench
         .secrets("UpdateSecretVersionStage", label)
         .await
@@ -364,7 +360,7 @@ async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key()
     let old = as_user(
         "eu-west-1",
         "GetSecretValue",
-        json!({"VersionId": token(2)}),
+        json!({"VersionId": token(1)}),
     )
     .await;
     assert!(old.is_err());
@@ -394,5 +390,12 @@ async fn a_deny_on_the_arn_of_a_secret_covers_its_replicas() {
             json!({"SecretId": "s"}),
         );
         assert_eq!(read.await.is_ok(), is_allowed);
+    }
+    for (operation, is_allowed) in [
+        ("StopReplicationToReplica", true),
+        ("GetSecretValue", false),
+    ] {
+        let answer = bench.secrets_as(&user, "eu-west-1", operation, json!({"SecretId": "s"}));
+        assert_eq!(answer.await.is_ok(), is_allowed);
     }
 }

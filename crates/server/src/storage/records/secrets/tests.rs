@@ -96,6 +96,7 @@ fn a_secret_has_fixed_bytes() {
             arn: "p".into(),
             was_associated: true,
         })),
+        policy_origins: None,
     };
     check(
         &secret,
