@@ -21,13 +21,14 @@ const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Returns how the server takes part in its cluster, or `None` for a single server. The folder and
 /// the configuration must agree, so that a node never serves its copy alone by mistake.
 pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
+    let read = NodeFile::read(&config.data);
+    if config.cluster.is_none() && matches!(read, Ok(None)) {
+        return Ok(None);
+    }
+    // It explains a missing or unreadable folder better than the file's error does.
     Folder::check(&config.data, Kind::Server)?;
-    let file = match (NodeFile::read(&config.data)?, &config.cluster) {
-        (Some(file), _) => file,
-        (None, None) => return Ok(None),
-        (None, Some(_)) => {
-            return Err("the configuration has a table [cluster], but the data folder is a single server's; remove the table, or run `strongroom move --to etcd://…`".into());
-        }
+    let Some(file) = read? else {
+        return Err("the configuration has a table [cluster], but the data folder is a single server's; remove the table, or run `strongroom move --to etcd://…`".into());
     };
     let cluster = cluster::required(config.cluster.as_ref())?;
     let listener = TcpListener::bind(cluster.listen);
