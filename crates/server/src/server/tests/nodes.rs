@@ -92,10 +92,11 @@ async fn a_change_holds_on_every_node_when_it_returns() {
             }
         }
     }
-    let managed = json!({"KeyId": "alias/aws/ebs", "Plaintext": "AA=="});
-    let sealed = cluster.kms(2, "Encrypt", managed).await.unwrap();
-    let input = json!({"CiphertextBlob": sealed["CiphertextBlob"]});
-    cluster.kms(1, "Decrypt", input).await.unwrap();
+    // A read that creates a key is repeated on the leader.
+    let managed = json!({"KeyId": "alias/aws/ebs"});
+    let made = cluster.kms(2, "DescribeKey", managed).await.unwrap();
+    let input = json!({"KeyId": made["KeyMetadata"]["KeyId"]});
+    assert_eq!(cluster.kms(1, "DescribeKey", input).await.unwrap(), made);
 }
 
 #[tokio::test(flavor = "multi_thread")]
