@@ -286,7 +286,7 @@ fn awaits(engine: &dyn Engine) {
         .unwrap();
     let write = |n: u8| Commit {
         reads: Vec::new(),
-        writes: vec![put(&[n], Expect::Absent, b"")],
+        writes: vec![put(&[b'k', n], Expect::Absent, b"")],
     };
     let pending: Vec<_> = (0..100).map(|n| engine.commit(write(n))).collect();
     runtime.block_on(async {
