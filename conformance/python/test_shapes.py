@@ -22,6 +22,8 @@ FAMILIES = {
 # A box is an integer or boolean that Java may leave out, which ours always may. A union is written as any
 # structure; that it has one member is for the service to check.
 IGNORED = {"documentation", "xmlOrder", "deprecated", "deprecatedMessage", "deprecatedSince", "box", "union"}
+# Tells an SDK to generate the value if the caller omits it.
+IGNORED |= {"idempotencyToken"}
 PARTS = ("member", "key", "value")
 # Shapes that we keep secret although botocore does not call them sensitive.
 SECRET = {"TokenType"}
