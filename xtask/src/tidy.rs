@@ -24,6 +24,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-audit", &["base", "crypto"]),
     ("strongroom-client", &["base", "crypto", "aws"]),
     ("strongroom-envelope", &["base", "crypto"]),
+    ("strongroom-xks", &["base", "crypto", "aws"]),
     ("strongroom-workers", &[]),
     (
         "strongroom-s3",
@@ -52,6 +53,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "attestation",
             "client",
             "envelope",
+            "xks",
             "workers",
         ],
     ),
