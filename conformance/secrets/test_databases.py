@@ -216,6 +216,18 @@ def test_postgresql_must_check_the_password(site: Site, postgresql: Database, me
     assert postgresql.accepts({**site.read(arn), "password": FIRST_PASSWORD})
 
 
+@pytest.mark.parametrize("method", METHODS)
+def test_an_anonymous_mariadb_account_proves_no_name(site: Site, mariadb: Database, method: str) -> None:
+    arn = site.enroll(mariadb, password="anonymous", dbname="information_schema")
+    # The anonymous account also hides the administrator's, so its session is opened first.
+    with contextlib.closing(mariadb.connect(mariadb.administrator())) as session:
+        session.cursor().execute("CREATE USER ''@'127.0.0.1' IDENTIFIED BY 'anonymous'")
+        try:
+            assert "as another user" in site.failure(mariadb, method, arn)
+        finally:
+            session.cursor().execute("DROP USER ''@'127.0.0.1'")
+
+
 def test_the_certificate_is_verified(site: Site, database: Database) -> None:
     assert "certificate" in site.failure(database, SINGLE, site.enroll(database, host="localhost", ssl=True))
 

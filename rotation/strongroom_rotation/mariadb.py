@@ -83,6 +83,10 @@ def session(login: Login) -> Iterator[Cursor]:
         with connection, connection.cursor() as cursor:
             # Fixes the syntax of statements and of SHOW GRANTS, whatever the server's defaults are.
             cursor.execute("SET SESSION sql_mode = 'NO_AUTO_CREATE_USER', sql_quote_show_create = 1")
+            # An anonymous account accepts any name, so its password would pass for that of the named user.
+            cursor.execute("SELECT CURRENT_USER()")
+            if cursor.fetchone()[0].rpartition("@")[0] != login.username:
+                raise LoginError("MariaDB accepted the login as another user: drop its anonymous accounts")
             yield cursor
     except pymysql.MySQLError as error:
         reason = "a syntax error" if error.args[0] == ER_PARSE_ERROR else error
