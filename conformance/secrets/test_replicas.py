@@ -6,9 +6,13 @@ import pytest
 from clients import refused
 from deployment import eventually
 from dev_server import Client
-from secret_clients import allow, client, create_user, labels, policy, value
+from secret_clients import add_foreign_replica, allow, client, create_user, labels, policy, value
+from secret_server import SecretServer
 
 REGION = "eu-west-1"
+DENIED = "AccessDeniedException"
+GET = "secretsmanager:GetSecretValue"
+KEEP = [{"Key": "strongroom:keep-versions", "Value": "true"}]
 
 
 @pytest.fixture
@@ -122,3 +126,131 @@ def test_a_replica_in_another_account(secrets: Client, iam: Client, account: str
     assert value(guest, replica) == "second"
     guest.stop_replication_to_replica(SecretId=replica)
     guest.put_secret_value(SecretId=replica, SecretString="independent")
+
+
+def put_versions(secrets: Client, count: int) -> dict[str, str]:
+    """Returns the value of each new version."""
+    return {secrets.put_secret_value(SecretId="app", SecretString=str(n))["VersionId"]: str(n) for n in range(count)}
+
+
+def test_a_key_change_fails_the_replica_until_it_is_added_again(secrets: Client, remote: Client, key: str) -> None:
+    secrets.create_secret(Name="app", SecretString="first", Tags=KEEP, AddReplicaRegions=[{"Region": REGION}])
+    secrets.update_secret(SecretId="app", KmsKeyId=key)
+    await_status(secrets, "Failed")
+    versions = put_versions(secrets, 4)
+    assert value(remote, "app") == "first"
+    replicate(secrets)
+    await_status(secrets, "InSync")
+    assert {version: value(remote, "app", VersionId=version) for version in versions} == versions
+
+
+def test_a_replica_is_in_sync_only_with_all_kept_versions(secrets: Client, remote: Client, arn: str) -> None:
+    versions = put_versions(secrets, 204)
+    replicate(secrets)
+    await_status(secrets, "InSync")
+    secrets.tag_resource(SecretId=arn, Tags=KEEP)
+    await_status(secrets, "Failed")
+    # One call copies 200 versions.
+    for status in ["Failed", "InSync"]:
+        replicate(secrets)
+        await_status(secrets, status)
+    assert {version: value(remote, "app", VersionId=version) for version in versions} == versions
+
+
+def test_a_kept_version_reaches_a_replica_only_through_its_readers(
+    secrets: Client, iam: Client, remote: Client, key: str
+) -> None:
+    first = secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key, Tags=KEEP)["VersionId"]
+    put_versions(secrets, 2)
+    secrets.update_secret(SecretId="app", KmsKeyId="")
+    replicate(client(create_user(iam, allow("secretsmanager:*"))))
+    secrets.put_secret_value(SecretId="app", SecretString="last")
+    await_status(secrets, "Failed")
+    assert value(remote, "app") == "last"
+    refused(remote.get_secret_value, "ResourceNotFoundException", SecretId="app", VersionId=first)
+
+
+def test_creating_a_secret_with_a_replica_requires_reading_it(secrets: Client, iam: Client) -> None:
+    user = client(create_user(iam, allow("secretsmanager:*"), allow(GET, Effect="Deny")))
+    refused(user.create_secret, DENIED, Name="app", AddReplicaRegions=[{"Region": REGION}])
+    assert not secrets.list_secrets()["SecretList"]
+    user.create_secret(Name="app")
+
+
+@pytest.mark.parametrize("denied", ["AWSCURRENT", "AWSPENDING", "custom", "version"])
+def test_a_deny_for_one_label_or_version_prevents_a_replica(
+    secrets: Client, iam: Client, key: str, denied: str
+) -> None:
+    arn = secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key)["ARN"]
+    version = secrets.put_secret_value(SecretId=arn, SecretString="second", VersionStages=["custom"])["VersionId"]
+    condition = (
+        {"secretsmanager:VersionId": version} if denied == "version" else {"secretsmanager:VersionStage": denied}
+    )
+    deny = allow(GET, Effect="Deny", Resource=arn, Condition={"StringEquals": condition})
+    user = client(create_user(iam, allow("secretsmanager:*", "kms:*"), deny))
+    refused(user.replicate_secret_to_regions, DENIED, SecretId=arn, AddReplicaRegions=[{"Region": REGION}])
+    foreign = f"arn:aws:secretsmanager:us-east-1:{clients.fresh_account()}:secret:copy-abcdef"
+    request = {"SecretId": arn, "CrossAccountReplicaARN": foreign, "ReplicaRestriction": "NoRestriction"}
+    refused(user.associate_cross_account_replica, DENIED, **request)
+
+
+def test_a_deny_on_the_primary_lasts_until_the_promoted_policy_is_replaced(
+    secrets: Client, iam: Client, remote: Client, account: str, arn: str
+) -> None:
+    user = create_user(iam, allow("secretsmanager:*"))
+    document = policy(allow(GET, Effect="Deny", Principal={"AWS": user["Arn"]}, Resource=arn))
+    secrets.put_resource_policy(SecretId=arn, ResourcePolicy=document)
+    replicate(secrets)
+    remote.stop_replication_to_replica(SecretId="app")
+    remote.replicate_secret_to_regions(SecretId="app", AddReplicaRegions=[{"Region": "ap-south-1"}])
+    for region in [REGION, "ap-south-1"]:
+        refused(client(user, region).get_secret_value, DENIED, SecretId="app")
+    remote.put_resource_policy(SecretId="app", ResourcePolicy=policy(allow(GET, Principal={"AWS": account})))
+    assert value(client(user, "ap-south-1"), "app") == "first"
+
+
+def test_an_oversized_replica_fails_alone(secrets: Client, remote: Client, account: str, key: str) -> None:
+    wide = "\N{MATHEMATICAL BOLD CAPITAL A}"
+    arn = secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key, Description=wide * 2048)["ARN"]
+    guest = add_foreign_replica(account, arn)
+    replicate(secrets)
+    tags = [{"Key": f"{number:02}{wide * 126}", "Value": wide * 256} for number in range(50)]
+    guest.tag_resource(SecretId="copy", Tags=tags)
+    # Policies are stored indented, which multiplies the size of this one.
+    condition = {"StringEquals": {"aws:PrincipalTag/team": [""] * 6500}}
+    large = policy(allow(GET, Principal={"AWS": account}, Condition=condition)).replace(" ", "")
+    guest.put_resource_policy(SecretId="copy", ResourcePolicy=large)
+    for number in range(245):
+        stages = ["AWSCURRENT", f"{number % 19:02}{wide * 254}"]
+        version = {"ClientRequestToken": f"{number:03}{wide * 61}", "VersionStages": stages}
+        secrets.put_secret_value(SecretId=arn, SecretString=str(number), **version)
+    assert value(remote, "app") == "244"
+    [replica] = secrets.describe_secret(SecretId=arn)["CrossAccountReplicas"]
+    assert replica["ReplicationStatus"] == "Failed"
+    # Its owner can make room, also in steps.
+    guest.untag_resource(SecretId="copy", TagKeys=[tags[0]["Key"]])
+    guest.delete_resource_policy(SecretId="copy")
+    secrets.put_secret_value(SecretId=arn, SecretString="last")
+    assert value(guest, "copy") == "last"
+
+
+def test_a_guardrail_on_the_primary_does_not_cover_its_replica(tmp_path_factory: pytest.TempPathFactory) -> None:
+    server = SecretServer(tmp_path_factory.mktemp("s"))
+    server.open()
+    try:
+        arn = server.secrets.create_secret(Name="app", SecretString="first")["ARN"]
+        replicate(server.secrets)
+        (server.folder / "guardrail.json").write_text(policy(allow("*"), allow(GET, Effect="Deny", Resource=arn)))
+        server.operate("account", "guardrail", "set", "--account", server.account, "guardrail.json")
+        remote = client(server.root, REGION, server.endpoint)
+        refused(server.secrets.get_secret_value, DENIED, SecretId="app")
+        server.secrets.put_resource_policy(
+            SecretId=arn, ResourcePolicy=policy(allow(GET, Principal={"AWS": server.account}))
+        )
+        assert value(remote, "app") == "first"
+        server.secrets.put_resource_policy(
+            SecretId=arn, ResourcePolicy=policy(allow(GET, Effect="Deny", Principal="*", Resource=arn))
+        )
+        refused(remote.get_secret_value, DENIED, SecretId="app")
+    finally:
+        server.stop()

@@ -15,7 +15,7 @@ from botocore.credentials import Credentials
 from clients import refused
 from deployment import eventually
 from rotation_runner import STEPS, Webhook, replacing_value, webhook
-from secret_clients import await_rotation, labels, token, value
+from secret_clients import add_foreign_replica, await_rotation, labels, token, value
 
 ACCOUNT = "111122223333"
 FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
@@ -160,3 +160,19 @@ def test_old_versions_without_labels_are_deleted(own_server: Server) -> None:
     secrets.put_secret_value(SecretId=arn, SecretString="last")
     refused(secrets.get_secret_value, "ResourceNotFoundException", SecretId=arn, VersionId=oldest)
     assert value(secrets, arn, VersionId=kept) == "kept"
+
+
+@pytest.mark.parametrize("count", [2, 101])
+def test_a_promoted_replica_of_another_account_keeps_its_versions(own_server: Server, count: int) -> None:
+    """`count` versions are written before the promotion, and the rest of 103 after it."""
+    secrets, kms = own_server.secrets, dev_server.client(own_server.endpoint, "kms", ACCOUNT)
+    key, keep = kms.create_key()["KeyMetadata"]["Arn"], [{"Key": "strongroom:keep-versions", "Value": "true"}]
+    first = secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key, Tags=keep)
+    guest = add_foreign_replica(ACCOUNT, first["ARN"], own_server.endpoint)
+    for number in range(count):
+        secrets.put_secret_value(SecretId="app", SecretString=str(number))
+    own_server.advance("2d")
+    guest.stop_replication_to_replica(SecretId="copy")
+    for number in range(count, 103):
+        guest.put_secret_value(SecretId="copy", SecretString=str(number))
+    assert value(guest, "copy", VersionId=first["VersionId"]) == "first"

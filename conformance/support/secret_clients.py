@@ -111,3 +111,16 @@ def check_concurrent_writes(writers: list[Client], secret_id: str) -> None:
     for secrets in writers:
         assert value(secrets, secret_id) == str(versions.index(current))
     assert [value(writers[0], secret_id, VersionId=version) for version in versions] == list(map(str, range(64)))
+
+
+def add_foreign_replica(account: str, primary: str, endpoint: str = clients.ENDPOINT) -> Client:
+    """Replicates `primary` to the secret `copy` of a new account, and returns that account's client."""
+    other = clients.fresh_account()
+    shared = policy(allow("kms:*", Principal={"AWS": [account, other]}))
+    key = dev_server.client(endpoint, "kms", other).create_key(Policy=shared)["KeyMetadata"]["Arn"]
+    guest = client(other, endpoint=endpoint)
+    replica = guest.create_secret(Name="copy", CrossAccountPrimaryARN=primary, KmsKeyId=key)["ARN"]
+    client(account, endpoint=endpoint).associate_cross_account_replica(
+        SecretId=primary, CrossAccountReplicaARN=replica, ReplicaRestriction="NoRestriction"
+    )
+    return guest

@@ -70,7 +70,7 @@ table! {
     "AssociateCrossAccountReplica" json::<cross_account::AssociateCrossAccountReplica>, Named("the secret") ["secretsmanager:AssociateCrossAccountReplica", "secretsmanager:GetSecretValue"], Mutation, Arn;
     "BatchGetSecretValue" json::<reading::BatchGetSecretValue>, Account ["secretsmanager:BatchGetSecretValue"], Read;
     "CancelRotateSecret" json::<rotation::CancelRotateSecret>, Named(SECRET) ["secretsmanager:CancelRotateSecret"], Mutation, Arn;
-    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions"], Mutation, Arn;
+    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn;
     "DeleteResourcePolicy" json::<policies::DeleteResourcePolicy>, Named(SECRET) ["secretsmanager:DeleteResourcePolicy"], Mutation, Arn;
     "DeleteSecret" json::<deletion::DeleteSecret>, Named(SECRET) ["secretsmanager:DeleteSecret"], Mutation, Arn;
     "DescribeSecret" json::<description::DescribeSecret>, Named(SECRET) ["secretsmanager:DescribeSecret"], Read;
@@ -103,7 +103,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "CreateSecret",
-        "Type is refused: there are no managed external secrets.",
+        "Type is refused: there are no managed external secrets. AddReplicaRegions also requires secretsmanager:GetSecretValue.",
     ),
     (
         "DeleteSecret",
@@ -115,7 +115,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "ReplicateSecretToRegions",
-        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives only the versions that have a staging label. After you change the secret's key, call it again.",
+        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives the versions that have a staging label, or all if the secret has the tag `strongroom:keep-versions`. After you change the secret's key, call it again.",
     ),
     (
         "RotateSecret",
@@ -128,6 +128,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     (
         "UpdateSecret",
         "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted.",
+    ),
+    (
+        "UpdateSecretVersionStage",
+        "Moving AWSCURRENT or AWSPENDING to a version that is only under a former key of the secret requires kms:Decrypt on that key.",
     ),
 ];
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_policy::{Denial, PolicyType};
+use strongroom_policy::{Case, Denial, Outcome, ResourcePolicy};
 
-use super::{Asking, Keys, Requester, Resource, Thing, Verdict};
+use super::{Asking, Denied, Keys, Requester, Resource, Thing, Verdict};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
@@ -160,19 +160,26 @@ fn decide<'i>(
             keys.one("secretsmanager:secretid", arn.clone());
             fill(keys);
         };
-        let Verdict::Denied(denied) = requester.decide(action, &as_primary, &fill)? else {
-            continue;
-        };
-        let applies = match denied.0 {
-            // A guardrail is evaluated first, and would hide the resource policy's Deny.
-            Denial::Explicit(at) => {
-                matches!(at.policy_type, PolicyType::Resource | PolicyType::Guardrail)
-            }
-            Denial::Undetermined => true,
-            Denial::Missing(_) => false,
-        };
-        if applies {
-            return Ok(Verdict::Denied(denied));
+        // Only the resource policy is copied. Any other policy speaks of the replica by its own ARN.
+        let decision = strongroom_policy::decide(&Case {
+            action,
+            resource: strongroom_policy::Resource {
+                arn: Some(arn),
+                owner: record.account,
+            },
+            caller: &requester.caller.principal(),
+            context: &requester.context(action, &as_primary, &fill),
+            guardrails: &[],
+            resource_policy: ResourcePolicy::Beside(policy),
+            identity: &[],
+            boundary: None,
+            session: None,
+            grants: &[],
+        });
+        if let Outcome::Denied(denial @ (Denial::Explicit(_) | Denial::Undetermined)) =
+            decision.outcome
+        {
+            return Ok(Verdict::Denied(Denied(denial)));
         }
     }
     Ok(verdict)

@@ -58,10 +58,12 @@ pub(super) async fn save<O: Operation>(
     draft.record.changed = kms.env.clock.now().into();
     versions::enforce_limits(&mut draft.record, kms.domain_time())?;
     replication::prepare(request.call(), &mut draft).await?;
-    if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
+    let (old, record) = (draft.old.as_deref(), draft.record);
+    let size = record.to_bytes().len();
+    // Replication can take a record beyond the limit, and its owner must be able to shrink it.
+    if size > RECORD_BYTES_MAX && old.is_none_or(|old| size > old.record.to_bytes().len()) {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));
     }
-    let (old, record) = (draft.old.as_deref(), draft.record);
     let changes = kms
         .records
         .change_secret(draft.changes, old, Some(&record))?;

@@ -8,7 +8,9 @@ use super::change::{lock_name, save};
 use super::draft::Draft;
 use super::encryption::{Keyring, Plaintext};
 use super::rules::{invalid_parameter, invalid_request, is_valid_name, limit_exceeded};
-use super::{cross_account, description, passwords, replicas, tags, versions, writing};
+use super::{
+    cross_account, description, passwords, replicas, replication, tags, versions, writing,
+};
 use crate::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
@@ -33,6 +35,7 @@ impl Operation for CreateSecret {
             Some(ACTION),
             has_tags.then_some("secretsmanager:TagResource"),
             (input.add_replica_regions.as_ref()).map(|_| replicas::ACTION),
+            (input.add_replica_regions.as_ref()).map(|_| replication::READ_ACTION),
         ];
         let name = input.name.as_str();
         let target = |action| Target::NewSecret { name, action };

@@ -43,6 +43,7 @@ impl Operation for AssociateCrossAccountReplica {
         require_on_arn(call, "secretsmanager:AcceptCrossAccountReplication", arn)?;
         let (_guard, request, secret) = lock(request).await?;
         require_writable(&secret.record)?;
+        replication::require_reading(call, &secret.record)?;
         let mut draft = Draft::of(&secret);
         draft.record.replicas.retain(|replica| replica.arn != arn);
         let mut others = draft.record.replicas.iter();

@@ -19,6 +19,7 @@ use strongroom_crypto::aead;
 use zeroize::Zeroizing;
 
 use super::rules::invalid_parameter;
+use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Call, Source, Via};
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::operation::Input;
@@ -203,10 +204,51 @@ impl Keyring<'_> {
         data_key(response.plaintext)
     }
 
-    /// Checks that the caller may decrypt values under `key_id`, without using the key. Returns the
-    /// key's ARN.
+    /// Returns the ARN of the key that `key_id` names now, if there is one. Checks no permission.
+    pub(super) fn key_arn(self, key_id: Option<&str>) -> Result<Option<String>, Failure> {
+        let SecretName {
+            account, region, ..
+        } = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
+        let key_id = qualified_key_id(account, &region, key_id.unwrap_or(DEFAULT_KEY));
+        let key = Reference::parse(&key_id, Naming::KeyOrAlias, &self.call.caller, &region)
+            .map_err(Failure::from)
+            .and_then(|reference| resolve::key(&self.call.kms.records, &reference));
+        match key {
+            Ok(key) => Ok(Some(key.arn.as_str().to_owned())),
+            Err(Failure::Refused(_)) => Ok(None),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Checks that the caller may decrypt future versions under `key_id`, without using the key.
+    /// Returns the key's ARN.
     pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<String, Failure> {
-        let input = self.input(key_id, TEST_VERSION, ("CiphertextBlob", PLACEHOLDER))?;
+        // Not `TEST_VERSION`, which a policy may allow to a caller who only writes.
+        let version_id = uuid(&*self.call.kms.env.random);
+        self.require_decryption_of(key_id, &version_id).await
+    }
+
+    /// Refuses a caller who lacks the permission to decrypt `value`. A disabled or deleted key
+    /// alone is no reason to refuse.
+    pub(super) async fn require_reader(self, value: &SecretValueRecord) -> Result<(), Failure> {
+        let mut result = Ok(());
+        for key in &value.keys {
+            let checked = self.require_decryption_of(Some(&key.key_arn), &value.version_id);
+            match checked.await {
+                Ok(_) => return Ok(()),
+                Err(failure) if is_unusable_key(&failure) => {}
+                Err(failure) => result = Err(failure),
+            }
+        }
+        result
+    }
+
+    async fn require_decryption_of(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+    ) -> Result<String, Failure> {
+        let input = self.input(key_id, version_id, ("CiphertextBlob", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
         let result = uses::require_decryption(&call, &input).await;
@@ -289,6 +331,12 @@ impl Keyring<'_> {
 /// Returns whether repeating the call would get the same refusal.
 pub(super) fn is_permanent(refusal: &Refusal) -> bool {
     refusal.exception != KmsException::Throttling.into() && refusal.exception.status() < 500
+}
+
+/// Returns whether KMS refused because of the key's state or absence, and not because of the caller.
+pub(super) fn is_unusable_key(failure: &Failure) -> bool {
+    matches!(failure, Failure::Refused(refusal)
+        if is_permanent(refusal) && refusal.exception != KmsException::AccessDenied.into())
 }
 
 /// Returns whether `key_id` selects the AWS managed key by its alias.

@@ -177,6 +177,7 @@ pub(super) async fn add(
     regions: &AddReplicaRegionListType,
     force: Option<BooleanType>,
 ) -> Result<(), Failure> {
+    replication::require_reading(call, &draft.record)?;
     let mut seen = vec![draft.record.region.clone()];
     for wanted in &regions.0 {
         let region = wanted

@@ -10,6 +10,8 @@ use strongroom_aws::text::secretsmanager as text;
 
 use super::draft::Draft;
 use super::encryption::{Keyring, is_permanent};
+use super::versions::keeps_versions;
+use crate::access::authorize::require_on_secret;
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
@@ -17,11 +19,24 @@ use crate::request::ATTEMPTS_MAX;
 use crate::storage::records::secrets::{
     PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
 };
+use crate::storage::records::{Record, Stored};
 use crate::storage::repository::{Changes, Repository};
-use crate::storage::secrets::{CURRENT, Secret, SecretName};
+use crate::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, SecretName};
 
+/// The permission that adding a replica requires besides its own.
+pub(super) const READ_ACTION: &str = "secretsmanager:GetSecretValue";
 /// The maximum number of values that one commit copies.
 const COPIED_VALUES_MAX: usize = 4;
+/// The maximum number of versions without a label that one call copies. Their data keys must fit in
+/// the primary's record.
+const KEPT_VERSIONS_MAX: usize = 200;
+/// Leaves room for access dates in the store's largest record.
+const REPLICA_BYTES_MAX: usize = 240 * 1024;
+
+const KEY_CHANGED: &str = "the secret's KMS key has changed. Add the replica again.";
+const LACKS_KEPT_VERSIONS: &str = "the replica lacks versions that the secret keeps. Add it again, with kms:Decrypt on the keys of all versions.";
+const TOO_LARGE: &str =
+    "the replica's metadata would be too large. Remove some of its tags or policy statements.";
 
 /// Returns the secret `replica_arn`, if it is a replica of `primary_arn`.
 pub(super) fn linked(
@@ -45,8 +60,28 @@ pub(super) fn new_replica(arn: String, kms_key_id: &str) -> ReplicaRecord {
     }
 }
 
-/// Checks that the caller may read the values of `draft` and write them under the replica's key,
-/// and adds the data keys of all labelled versions. Errors: those of [`Keyring`].
+/// Checks that the caller may get each version that a replica of `record` would receive, and future
+/// versions by AWS's labels. Errors: AccessDeniedException.
+pub(super) fn require_reading(call: &Call<'_>, record: &SecretRecord) -> Result<(), Failure> {
+    let secret = Secret::load(Stored {
+        version: 0,
+        record: record.clone(),
+    })?;
+    let future = [CURRENT, PENDING, PREVIOUS].map(|label| (None, Some(label)));
+    let labels = record.labels.iter();
+    let labelled = labels.map(|one| (Some(one.version_id.as_str()), Some(one.label.as_str())));
+    let kept = kept_versions(record).map(|version| (Some(version.id.as_str()), None));
+    for (id, label) in future.into_iter().chain(labelled).chain(kept) {
+        require_on_secret(call, READ_ACTION, &secret, &|keys| {
+            keys.maybe("secretsmanager:versionid", id);
+            keys.maybe("secretsmanager:versionstage", label);
+        })?;
+    }
+    Ok(())
+}
+
+/// Checks that the caller may decrypt the values of `draft` and write them under the replica's key,
+/// and adds the data keys of all labelled versions and of some kept ones. Errors: those of [`Keyring`].
 // INVARIANT: a replica is linked only after this succeeded. Later changes copy values with the
 // permissions of other callers, who must not open the secret to whoever chose the replica's key.
 pub(super) async fn admit(
@@ -63,8 +98,21 @@ pub(super) async fn admit(
     .require_encryption(&replica.kms_key_id)
     .await?;
     let copy = linked(&call.kms.records, arn, &replica.arn)?;
-    for version in missing(&draft.record, replica, copy.as_deref()) {
+    for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
         add_key(call, draft, replica, version).await?;
+    }
+    let others = draft.record.replicas.iter();
+    let mut count: usize = others.map(|other| other.keys.len()).sum();
+    for version in missing(kept_versions(&draft.record), replica, copy.as_deref()) {
+        if count >= KEPT_VERSIONS_MAX {
+            break;
+        }
+        match add_key(call, draft, replica, version).await {
+            Ok(()) => count += 1,
+            // `prepare` reports the gap.
+            Err(Failure::Refused(refusal)) if is_permanent(&refusal) => {}
+            Err(failure) => return Err(failure),
+        }
     }
     Ok(())
 }
@@ -82,8 +130,9 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
         replica
             .keys
             .retain(|key| draft.record.version(&key.version_id).is_some());
-        replica.error = None;
-        for version in missing(&draft.record, replica, copy.as_deref()) {
+        replica.error = needed_admission(call, &draft.record, replica, copy.as_deref())?
+            .map(text::replication_failed);
+        for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
             if !may_copy(&call.kms.records, draft, replica, version)? {
                 replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
             } else if let Err(failure) = add_key(call, draft, replica, version).await {
@@ -96,6 +145,22 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
     }
     draft.record.replicas = replicas;
     Ok(())
+}
+
+/// Returns why `replica` must be added again, if it must.
+fn needed_admission(
+    call: &Call<'_>,
+    primary: &SecretRecord,
+    replica: &ReplicaRecord,
+    copy: Option<&Secret>,
+) -> Result<Option<&'static str>, Failure> {
+    let arn = &primary.arn();
+    let key_arn = Keyring { call, arn }.key_arn(primary.kms_key_id.as_deref())?;
+    if key_arn.is_some_and(|key_arn| key_arn != replica.admitted_key_arn) {
+        return Ok(Some(KEY_CHANGED));
+    }
+    let lacking = missing(kept_versions(primary), replica, copy);
+    Ok((!lacking.is_empty()).then_some(LACKS_KEPT_VERSIONS))
 }
 
 /// Returns the StatusMessage for a permanent refusal. Any other failure fails the call, which the
@@ -134,9 +199,9 @@ pub(super) async fn synchronize(kms: &Kms, name: &SecretName) -> Result<(), Fail
     Ok(())
 }
 
-/// Returns the labelled versions that `replica` neither has nor is about to get.
+/// Returns those of `versions` that `replica` neither has nor is about to get.
 fn missing<'r>(
-    primary: &'r SecretRecord,
+    versions: impl Iterator<Item = &'r VersionRecord>,
     replica: &ReplicaRecord,
     copy: Option<&Secret>,
 ) -> Vec<&'r VersionRecord> {
@@ -144,7 +209,7 @@ fn missing<'r>(
         replica.keys.iter().all(|key| key.version_id != version.id)
             && !copy.is_some_and(|copy| has_version(&copy.record, version))
     };
-    labelled_versions(primary).filter(is_missing).collect()
+    versions.filter(is_missing).collect()
 }
 
 /// Returns whether `version` is under the key that was checked when the replica was added. Whoever
@@ -235,6 +300,18 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
         copy_metadata(&primary.record, &mut copy);
         copy_labels(&primary.record, &mut copy);
     }
+    // A replica in another account has its own tags and policy besides the primary's versions.
+    if copy.to_bytes().len() > REPLICA_BYTES_MAX {
+        replica.is_behind = false;
+        replica.keys.clear();
+        replica.error = Some(text::replication_failed(TOO_LARGE));
+        tracing::warn!(
+            replica = replica.arn,
+            reason = TOO_LARGE,
+            "a replica is out of date"
+        );
+        return Ok(Changes::default());
+    }
     kms.records.change_secret(changes, Some(&old), Some(&copy))
 }
 
@@ -280,6 +357,14 @@ fn labelled_versions(record: &SecretRecord) -> impl Iterator<Item = &VersionReco
         .iter()
         .filter(|version| version.number.is_some());
     versions.filter(|version| record.labels_of(&version.id).next().is_some())
+}
+
+/// Returns the versions without a label, if the secret keeps them.
+fn kept_versions(record: &SecretRecord) -> impl Iterator<Item = &VersionRecord> {
+    let is_kept = keeps_versions(record);
+    record.versions.iter().filter(move |version| {
+        is_kept && version.number.is_some() && record.labels_of(&version.id).next().is_none()
+    })
 }
 
 /// The id of a deleted version can be used again, but not its number.

@@ -9,11 +9,13 @@ use strongroom_aws::text::secretsmanager as text;
 
 use super::change::{lock, save};
 use super::draft::Draft;
+use super::encryption::Keyring;
 use super::rules::{
     existing, invalid_next_token, invalid_parameter, not_found, require_writable, targets,
 };
 use super::{accesses, description, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
+use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
 use crate::services::page_tokens;
@@ -45,12 +47,39 @@ impl Operation for UpdateSecretVersionStage {
         require_writable(&secret.record)?;
         let mut draft = Draft::of(&secret);
         move_label(&mut draft.record, request.input())?;
+        let label = request.input().version_stage.as_str();
+        if let Some(id) = draft.record.labelled(label)
+            && versions::ROTATED.contains(&label)
+            && secret.record.labelled(label) != Some(id)
+        {
+            require_former_key(request.call(), &secret, id).await?;
+        }
         save(&request, draft).await?;
         Ok(UpdateSecretVersionStageResponse {
             arn: Some(secret.arn.as_str().into()),
             name: Some(secret.record.name.as_str().into()),
         })
     }
+}
+
+/// If the version `id` is not under the secret's present key, checks that the caller may decrypt it.
+async fn require_former_key(call: &Call<'_>, secret: &Secret, id: &str) -> Result<(), Failure> {
+    let value = secret.record.version(id).and_then(|version| version.value);
+    let value = call
+        .kms
+        .records
+        .secret_value(secret, value.ok_or(Unreadable)?)?;
+    let arn = &secret.arn;
+    let keyring = Keyring { call, arn };
+    let present = keyring.key_arn(secret.record.kms_key_id.as_deref())?;
+    if value
+        .keys
+        .iter()
+        .any(|key| Some(&key.key_arn) == present.as_ref())
+    {
+        return Ok(());
+    }
+    keyring.require_reader(&value).await
 }
 
 fn move_label(

@@ -14,6 +14,8 @@ use crate::storage::secrets::{CURRENT, PENDING, PREVIOUS};
 
 /// A secret with this tag keeps all its versions, as databases need for their old keys.
 pub(crate) const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
+/// The labels of the versions whose fields a rotation may copy under the secret's present key.
+pub(super) const ROTATED: [&str; 2] = [CURRENT, PENDING];
 /// The maximum number of versions, including those that are too new to delete.
 pub(super) const VERSIONS_MAX: usize = 1_000;
 /// The maximum number of labels besides AWSCURRENT.
@@ -135,7 +137,8 @@ pub(super) fn inherit_retention(record: &mut SecretRecord, primary: Option<&Secr
     }
 }
 
-fn keeps_versions(record: &SecretRecord) -> bool {
+/// Returns whether the secret keeps its versions without a label.
+pub(super) fn keeps_versions(record: &SecretRecord) -> bool {
     record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG)
 }
 

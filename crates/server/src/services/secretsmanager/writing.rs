@@ -1,6 +1,6 @@
 //! PutSecretValue and UpdateSecret. A request that repeats a token and its value adds no version.
 
-use strongroom_aws::error::{KmsException, SecretsException};
+use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::secretsmanager::{
     ClientRequestTokenType, DescriptionType, KmsKeyIdType, MedeaTypeType, PutSecretValueRequest,
@@ -11,8 +11,9 @@ use strongroom_base::id::uuid;
 
 use super::change::{lock, save};
 use super::draft::Draft;
-use super::encryption::{Keyring, Plaintext, is_permanent};
+use super::encryption::{Keyring, Plaintext, is_permanent, is_unusable_key};
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
+use super::versions::ROTATED;
 use super::{description, schedule, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
@@ -252,6 +253,30 @@ fn check_rotation_token(
     }
 }
 
+/// The choice of the key discloses what others write later, and the fields that a rotation copies.
+/// A disabled or deleted key may be replaced.
+async fn require_old_keys(keyring: Keyring<'_>, secret: &Secret) -> Result<(), Failure> {
+    let record = &secret.record;
+    match keyring
+        .require_decryption(record.kms_key_id.as_deref())
+        .await
+    {
+        Err(failure) if is_unusable_key(&failure) => {}
+        checked => checked.map(drop)?,
+    }
+    // The secret's alias may no longer name the key of these versions.
+    for label in ROTATED {
+        if let Some(value) = record
+            .labelled(label)
+            .and_then(|id| record.version(id)?.value)
+        {
+            let value = keyring.call.kms.records.secret_value(secret, value)?;
+            keyring.require_reader(&value).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Selects the key for new versions, and lets it also decrypt the versions with AWS's labels. As in
 /// AWS, a version stays as it is if KMS refuses.
 async fn change_key(
@@ -267,15 +292,7 @@ async fn change_key(
         call,
         arn: &secret.arn,
     };
-    // A rotation copies fields from the current value, so the choice of its key discloses them. A
-    // disabled or deleted key may be replaced.
-    let old_key_id = secret.record.kms_key_id.as_deref();
-    match keyring.require_decryption(old_key_id).await {
-        Err(Failure::Refused(refusal))
-            if is_permanent(&refusal) && refusal.exception != KmsException::AccessDenied.into() => {
-        }
-        checked => checked.map(drop)?,
-    }
+    require_old_keys(keyring, secret).await?;
     if let Some(key_id) = &key_id {
         keyring.test_key(key_id).await?;
     }
