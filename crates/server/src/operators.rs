@@ -4,7 +4,6 @@ pub mod accounts;
 pub mod admin;
 pub mod backup;
 pub mod bootstrap;
-pub mod explain;
 pub mod hsms;
 pub(crate) mod listening;
 mod nodes;

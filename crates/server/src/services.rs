@@ -10,6 +10,7 @@ use crate::request::Run;
 pub(crate) mod cloudhsm;
 pub(crate) mod cloudtrail;
 pub(crate) mod cloudwatch;
+pub mod explain;
 pub(crate) mod gathering;
 pub(crate) mod iam;
 pub mod kms;

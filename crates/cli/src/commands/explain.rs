@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use strongroom_base::input;
 use strongroom_server::operators::admin::{Answer, Question};
-use strongroom_server::operators::explain::{ExplainQuestion, Explanation, MatchedStatement};
+use strongroom_server::services::explain::{ExplainQuestion, Explanation, MatchedStatement};
 
 use crate::input::identifier;
 use crate::operator::{Server, unexpected};
