@@ -15,6 +15,7 @@ pub mod s3;
 pub mod secretsmanager;
 pub mod shape;
 pub mod sigv4;
+pub mod strongroom;
 pub mod sts;
 pub mod tagging;
 pub mod text;

@@ -19,6 +19,7 @@ pub mod quotas;
 pub mod reference;
 pub(crate) mod s3;
 pub(crate) mod secretsmanager;
+mod strongroom;
 pub(crate) mod sts;
 mod tagging;
 
@@ -34,6 +35,7 @@ static SERVICES: &[(&Service, &[&[Row]])] = &[
     (&s3::SERVICE, &[s3::OPERATIONS]),
     (&secretsmanager::SERVICE, &[secretsmanager::OPERATIONS]),
     (&tagging::SERVICE, &[tagging::OPERATIONS]),
+    (&strongroom::SERVICE, &[strongroom::OPERATIONS]),
 ];
 
 /// An operation, and what carries it out.

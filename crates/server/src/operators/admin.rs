@@ -838,6 +838,11 @@ fn explanation(server: &Server, question: &ExplainQuestion) -> Answer {
     match explain::explain(&kms, question) {
         Ok(explanation) => Answer::Explanation(Box::new(explanation)),
         Err(Unexplained::Question(reason)) => Answer::Refused { reason },
+        Err(Unexplained::Refused(refusal)) => {
+            let text = refusal.message.unwrap_or_default();
+            let reason = format!("{}: {text}", refusal.exception.name());
+            Answer::Refused { reason }
+        }
         Err(Unexplained::Failed(failure)) => failed(&failure),
     }
 }

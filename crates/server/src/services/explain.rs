@@ -1,11 +1,12 @@
-//! Says why a principal may or may not do something, by the code that decides on requests. Only operators
-//! are told: what is said here names policies that no caller may see.
+//! Says why a principal may or may not do something, by the code that decides on requests. The
+//! answers quote policies, so only operators and callers with a permission of their own get them.
 
 mod asked;
 mod question;
 mod weighed;
 
 use serde::{Deserialize, Serialize};
+use strongroom_aws::error::Refusal;
 use strongroom_policy::{
     Context, Decision, Denial, Outcome, Policy, PolicyType, Values, Word, folded,
 };
@@ -19,6 +20,7 @@ use crate::storage::records::GrantId;
 use asked::Posed;
 use weighed::Weighed;
 
+pub(super) use question::CONTEXT_VALUES_MAX;
 pub use question::ExplainQuestion;
 
 /// Why there is no explanation.
@@ -26,6 +28,8 @@ pub use question::ExplainQuestion;
 pub(crate) enum Unexplained {
     /// The question cannot be answered; for the operator.
     Question(String),
+    /// The resource cannot be resolved; a real call would fail with this error.
+    Refused(Refusal),
     /// The records could not be read.
     Failed(Failure),
 }
@@ -34,10 +38,7 @@ impl From<Failure> for Unexplained {
     fn from(failure: Failure) -> Self {
         match failure {
             // What resolves keys answers as clients are answered.
-            Failure::Refused(refusal) => {
-                let text = refusal.message.as_deref().unwrap_or_default();
-                Self::Question(format!("{}: {text}", refusal.exception.name()))
-            }
+            Failure::Refused(refusal) => Self::Refused(refusal),
             other => Self::Failed(other),
         }
     }
@@ -66,6 +67,9 @@ pub struct Explanation {
     pub reason: String,
     /// The type of policy that had to allow and did not.
     pub missing: Option<String>,
+    /// The ID of the grant that allows it, if no policy does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grant: Option<String>,
     /// The statements that made the decision.
     pub statements: Vec<MatchedStatement>,
     /// The message of the AccessDeniedException that the client gets.
@@ -121,6 +125,7 @@ pub(crate) fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanati
         resource: posed.resource.arn().to_owned(),
         reason: reason(&decision, grant.as_ref(), &requester),
         missing: missing(&decision).map(str::to_owned),
+        grant: (grant.as_ref().filter(|_| decision.is_allowed())).map(grants::id_text),
         statements: weighed.statements(&decision)?,
         message: posed.message(&requester, &decision),
         policies: weighed.listed(),
@@ -156,6 +161,7 @@ impl Explanation {
         "operations that need this action do not reach keys of other accounts"
             .clone_into(&mut self.reason);
         self.missing = None;
+        self.grant = None;
         self.statements.clear();
         self.message = Some(posed.unseen(requester));
     }

@@ -11,7 +11,7 @@ use strongroom_policy::{Arn, Decision, MapContext, Outcome, Principal, folded};
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
-use crate::access::authorize::{Denied, Keys, Requester, Thing, secrets};
+use crate::access::authorize::{Denied, Keys, Requester, Thing, denied_in_bucket, secrets};
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Source, Via};
 use crate::failure::Failure;
@@ -19,6 +19,7 @@ use crate::identity::{Bound, Caller, Identity, Role, Session, bound, policies_of
 use crate::kms::Kms;
 use crate::operation::ResourceKind;
 use crate::services::operations;
+use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, alias_arn};
 use crate::storage::records::{KeyState, Millis, SessionOf, SessionRecord, TagRecord};
 use crate::storage::repository::{EntityName, Repository};
@@ -54,6 +55,8 @@ pub(super) enum Resource {
     Key(Arc<Key>, Option<String>),
     /// A secret.
     Secret(Arc<Secret>),
+    /// A bucket or one of its objects, with the ARN of either.
+    InBucket(String, Arc<Bucket>),
 }
 
 impl Resource {
@@ -61,7 +64,7 @@ impl Resource {
     pub(super) fn arn(&self) -> &str {
         match self {
             Self::Nothing => "*",
-            Self::Own(arn, _) | Self::Role(arn, _) => arn,
+            Self::Own(arn, _) | Self::Role(arn, _) | Self::InBucket(arn, _) => arn,
             Self::Key(key, _) => &key.arn,
             Self::Secret(secret) => &secret.arn,
         }
@@ -78,6 +81,7 @@ impl Resource {
             }
             Self::Key(key, _) => Thing::Key(key),
             Self::Secret(secret) => secrets::thing(secret),
+            Self::InBucket(arn, bucket) => Thing::InBucket(arn, bucket),
         }
     }
 }
@@ -208,7 +212,13 @@ impl Posed {
             }
             resource => Where::Resource(resource.arn()),
         };
-        match requester.refusal(&self.action, place, &denial) {
+        let refusal = match self.resource.thing() {
+            thing @ Thing::InBucket(..) => {
+                denied_in_bucket(requester, &self.action, &thing, &denial)
+            }
+            _ => requester.refusal(&self.action, place, &denial),
+        };
+        match refusal {
             Failure::Refused(refusal) => refusal.message,
             _ => None,
         }
@@ -396,9 +406,18 @@ impl Finding<'_> {
         match text.parse::<Arn>() {
             Ok(arn) if arn.service() == "iam" => self.entity(text, &arn),
             Ok(arn) if arn.service() == "secretsmanager" => self.secret(text),
+            Ok(arn) if arn.service() == "s3" => self.in_bucket(text, &arn),
             Ok(arn) if arn.service() != "kms" => Ok(Resource::Own(text.to_owned(), Vec::new())),
             _ => self.key(text),
         }
+    }
+
+    fn in_bucket(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {
+        let name = arn.resource().split('/').next().unwrap_or_default();
+        Ok(match self.kms.records.bucket(name)? {
+            Some(bucket) => Resource::InBucket(text.to_owned(), bucket),
+            None => Resource::Own(text.to_owned(), Vec::new()),
+        })
     }
 
     fn secret(&self, arn: &str) -> Result<Resource, Unexplained> {

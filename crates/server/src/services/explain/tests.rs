@@ -78,6 +78,9 @@ fn ask(
     };
     explain(&bench.kms, &question).map_err(|unexplained| match unexplained {
         Unexplained::Question(reason) => reason,
+        Unexplained::Refused(refusal) => {
+            format!("{}: {}", refusal.exception.name(), refusal.message.unwrap())
+        }
         Unexplained::Failed(failure) => panic!("{failure:?}"),
     })
 }

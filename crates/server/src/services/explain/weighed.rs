@@ -150,19 +150,14 @@ fn of_resource(requester: &Requester<'_>, resource: &Resource) -> Result<Option<
                 Grammar::Key,
             )?)
         }
-        Resource::Secret(secret) => match &secret.record.policy {
-            Some(document) => {
-                let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
-                let shown = show(
-                    &requester.kms.records,
-                    &policy,
-                    requester.region.partition(),
-                )?;
-                let name = format!("resource policy of {}", secret.arn);
-                Some(one(name, shown.to_pretty(), Grammar::Key)?)
-            }
-            None => None,
-        },
+        Resource::Secret(secret) => {
+            let name = format!("resource policy of {}", secret.arn);
+            optional(requester, name, secret.record.policy.as_deref())?
+        }
+        Resource::InBucket(_, bucket) => {
+            let name = format!("bucket policy of {}", bucket.arn());
+            optional(requester, name, bucket.record.policy.as_deref())?
+        }
         Resource::Role(arn, role) => {
             let trust = Policy::parse_kept(&role.record.trust, Grammar::Trust);
             let trust = trust.map_err(|_| Unreadable)?;
@@ -171,6 +166,25 @@ fn of_resource(requester: &Requester<'_>, resource: &Resource) -> Result<Option<
             Some(one(name, shown.to_pretty(), Grammar::Trust)?)
         }
     })
+}
+
+/// Reads the policy of a resource that need not have one.
+fn optional(
+    requester: &Requester<'_>,
+    name: String,
+    document: Option<&str>,
+) -> Result<Option<One>, Unexplained> {
+    let Some(document) = document else {
+        return Ok(None);
+    };
+    let policy = Policy::parse_kept(document, Grammar::Key).map_err(|_| Unreadable)?;
+    let shown = show(
+        &requester.kms.records,
+        &policy,
+        requester.region.partition(),
+    )?;
+    let one = One::new(PolicyType::Resource, name, shown.to_pretty(), Grammar::Key)?;
+    Ok(Some(one))
 }
 
 fn name_of(document: &Document) -> String {

@@ -10,8 +10,8 @@ use minicbor::{Decode, Encode};
 use serde::de::DeserializeOwned;
 use strongroom_aws::s3::admission::{
     AdmitAll, BucketRequest, BucketResponse, CheckStore, ClaimStore, Done, DryRun, FindRegion,
-    GenerateOwnedKey, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER, UnwrapOwnedKey,
-    VerifyChunks,
+    GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
+    UnwrapOwnedKey, VerifyChunks,
 };
 use strongroom_aws::s3::operation::{Executor, Level};
 use strongroom_aws::s3::wire::{self, Response};
@@ -190,6 +190,23 @@ async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, E
         Err(nodes::LinkError::NotSent(_)) => Err(Code::ServiceUnavailable.into()),
         Err(nodes::LinkError::Lost) => Err(Code::InternalError.into()),
     }
+}
+
+/// Executes a bucket operation that changes nothing, for a client that bypasses the gateway. Any
+/// other operation fails with MethodNotAllowed.
+pub(crate) async fn read_bucket(kms: &Kms, head: Head, body: Vec<u8>) -> BucketResponse {
+    let message = BucketRequest { head, body };
+    if is_change(&message) {
+        let request_id = uuid(&*kms.env.random);
+        return error_response(
+            kms,
+            &message,
+            &Code::MethodNotAllowed.into(),
+            &request_id,
+            "",
+        );
+    }
+    answer_bucket_request(kms, BucketRequest::PATH, &message).await
 }
 
 fn is_change(message: &BucketRequest) -> bool {

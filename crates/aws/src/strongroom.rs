@@ -1,0 +1,132 @@
+//! The shapes of Strongroom's own API, which explains access decisions. AWS has no equivalent, but
+//! the protocol is AWS JSON 1.1.
+
+use crate::shape::OperationModel;
+use crate::{boolean, enumeration, integer, list, structure, text};
+
+boolean!(Allowed);
+integer!(PageSize, 1..=100);
+integer!(StatementNumber);
+text!(ActionName, 3..=128);
+text!(ContextKey, 3..=2048);
+text!(ContextValue, 0..=8192);
+text!(Marker, 1..=1024);
+text!(PrincipalName, 1..=2048);
+text!(ResourceName, 1..=2048);
+text!(Text);
+enumeration!(PrincipalType { Root = "Root", User = "User", Role = "Role" });
+list!(ActionList of ActionName, 1..=20);
+list!(ActionResultList of ActionResult);
+list!(ContextEntryList of ContextEntry, 0..=256);
+list!(ContextValueList of ContextValue, 1..=256);
+list!(PolicyList of EvaluatedPolicy);
+list!(PrincipalAccessList of PrincipalAccess);
+list!(StatementList of DecidingStatement);
+list!(TextList of Text);
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ContextEntry {
+        key: ContextKey = "Key", required;
+        values: ContextValueList = "Values", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainAccessRequest {
+        principal: PrincipalName = "Principal", required;
+        action: ActionName = "Action", required;
+        resource: ResourceName = "Resource";
+        context: ContextEntryList = "Context";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainAccessResponse {
+        allowed: Allowed = "Allowed", required;
+        decision: Text = "Decision", required;
+        principal: Text = "Principal", required;
+        action: Text = "Action", required;
+        resource: Text = "Resource", required;
+        reason: Text = "Reason", required;
+        missing_policy_type: Text = "MissingPolicyType";
+        grant_id: Text = "GrantId";
+        statements: StatementList = "Statements", required;
+        message: Text = "Message";
+        policies: PolicyList = "Policies", required;
+        missing_context_keys: TextList = "MissingContextKeys", required;
+        notes: TextList = "Notes", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    DecidingStatement {
+        policy_type: Text = "PolicyType", required;
+        policy: Text = "Policy", required;
+        number: StatementNumber = "Number", required;
+        sid: Text = "Sid";
+        text: Text = "Text", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    EvaluatedPolicy {
+        policy_type: Text = "PolicyType", required;
+        policy: Text = "Policy", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListAccessRequest {
+        resource: ResourceName = "Resource", required;
+        actions: ActionList = "Actions", required;
+        context: ContextEntryList = "Context";
+        limit: PageSize = "Limit";
+        marker: Marker = "Marker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ListAccessResponse {
+        resource: Text = "Resource", required;
+        principals: PrincipalAccessList = "Principals", required;
+        next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    PrincipalAccess {
+        arn: Text = "Arn", required;
+        name: Text = "Name", required;
+        kind: PrincipalType = "Type", required;
+        results: ActionResultList = "Results", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ActionResult {
+        action: Text = "Action", required;
+        allowed: Allowed = "Allowed", required;
+        decision: Text = "Decision", required;
+        reason: Text = "Reason", required;
+        grant_id: Text = "GrantId";
+        missing_context_keys: TextList = "MissingContextKeys", required;
+    }
+}
+
+/// The prefix of X-Amz-Target.
+pub const TARGET_PREFIX: &str = "Strongroom";
+
+/// The operations that are served.
+pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
+    OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
+];

@@ -1,0 +1,52 @@
+//! Strongroom's own API: who can use a resource, and why. It never evaluates the policies of
+//! another account.
+
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_aws::shape::NotShape;
+use strongroom_aws::strongroom as wire;
+
+use super::table;
+use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use crate::request::json;
+
+mod explain_access;
+mod list_access;
+mod question;
+mod resources;
+
+/// The description of the service.
+pub(super) static SERVICE: Service = Service {
+    name: "strongroom",
+    title: "Strongroom",
+    action_prefix: "strongroom",
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input: NotShape::json,
+    errors: ErrorForm::PlainWith("InternalServiceException"),
+    place: Place::Regions,
+    changes_rights: false,
+    // The answers quote IAM policies, which these sessions cannot read through IAM either.
+    serves_user_sessions: false,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+table! {
+    "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource in question") ["strongroom:ExplainAccess"], Read;
+    "ListAccess" json::<list_access::ListAccess>, Named("the resource in question") ["strongroom:ListAccess"], Read;
+}
+
+const NOT_IN_AWS: &str =
+    "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
+const DIFFERENCES: &[(&str, &str)] = &[("ExplainAccess", NOT_IN_AWS), ("ListAccess", NOT_IN_AWS)];
+
+const LIMITS: &[Limit] = &[Limit(
+    "values of condition keys in a request",
+    Most::Count(&super::explain::CONTEXT_VALUES_MAX),
+    "ValidationException",
+)];

@@ -1,0 +1,180 @@
+//! ListAccess: the decisions on one resource for the account's root, users and roles.
+
+use strongroom_aws::error::{KmsException, Refusal};
+use strongroom_aws::strongroom::{
+    ActionResult, ActionResultList, Allowed, ListAccessRequest, ListAccessResponse, Marker,
+    PrincipalAccess, PrincipalAccessList, PrincipalType,
+};
+use strongroom_base::hex;
+use strongroom_store::Cursor;
+
+use super::question::{Question, check_context, text_list};
+use super::resources;
+use crate::access::authorize::{Authorized, Operation, Target};
+use crate::call::Call;
+use crate::failure::{Failure, refuse_with};
+use crate::identity::{role_arn, root_arn, user_arn};
+use crate::services::explain::Explanation;
+use crate::services::page_tokens;
+use crate::storage::records::{RoleRecord, UserRecord};
+use crate::storage::repository::EntityRecord;
+use crate::threads::aside::aside;
+
+const PAGE_SIZE_DEFAULT: usize = 50;
+
+pub(super) struct ListAccess;
+
+/// A principal to evaluate.
+struct Candidate {
+    kind: PrincipalType,
+    name: String,
+    arn: String,
+}
+
+/// The principals of a page.
+#[derive(Default)]
+struct Page {
+    candidates: Vec<Candidate>,
+    next: Option<Position>,
+}
+
+/// The start of a page: the kind of its first principal, and the cursor within that kind.
+struct Position(PrincipalType, Option<Cursor>);
+
+impl Operation for ListAccess {
+    type Input = ListAccessRequest;
+    type Output = ListAccessResponse;
+
+    fn targets(input: &ListAccessRequest) -> Vec<Target<'_>> {
+        vec![resources::target(input.resource.as_str())]
+    }
+
+    fn check(input: &ListAccessRequest) -> Result<(), Refusal> {
+        check_context(input.context.as_ref())
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<ListAccessResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
+        let start = Position::parse(call, input.marker.as_ref())?;
+        aside().await;
+        let page = Page::read(call, start, limit.unwrap_or(PAGE_SIZE_DEFAULT))?;
+        let mut question = Question::new(call, input.resource.as_str(), input.context.as_ref());
+        let mut evaluated = None;
+        let mut principals = Vec::with_capacity(page.candidates.len());
+        'candidates: for candidate in page.candidates {
+            let mut results = Vec::with_capacity(input.actions.0.len());
+            for action in &input.actions.0 {
+                aside().await;
+                let Some(explanation) = question.ask(&candidate.arn, action.as_str())? else {
+                    // It was deleted or renamed after the page was read.
+                    continue 'candidates;
+                };
+                if evaluated.as_ref() != Some(&explanation.resource) {
+                    resources::require_permission(call, &explanation.resource)?;
+                    evaluated = Some(explanation.resource.clone());
+                }
+                results.push(result(explanation));
+            }
+            principals.push(PrincipalAccess {
+                arn: candidate.arn.into(),
+                name: candidate.name.into(),
+                kind: candidate.kind,
+                results: ActionResultList(results),
+            });
+        }
+        Ok(ListAccessResponse {
+            resource: evaluated
+                .as_deref()
+                .unwrap_or(input.resource.as_str())
+                .into(),
+            principals: PrincipalAccessList(principals),
+            next_marker: page.next.map(|position| position.marker(call)),
+        })
+    }
+}
+
+impl Page {
+    fn read(call: &Call<'_>, start: Position, limit: usize) -> Result<Self, Failure> {
+        let mut page = Self::default();
+        let mut next = Some(start);
+        while let Some(Position(kind, after)) = next.take_if(|_| page.candidates.len() < limit) {
+            let left = limit.saturating_sub(page.candidates.len());
+            next = match kind {
+                PrincipalType::Root => {
+                    let arn = root_arn(call.region.partition(), &call.caller.account);
+                    let name = "root".to_owned();
+                    page.candidates.push(Candidate { kind, name, arn });
+                    Some(Position(PrincipalType::User, None))
+                }
+                PrincipalType::User => page
+                    .add::<UserRecord>(call, kind, after.as_ref(), left)?
+                    .or(Some(Position(PrincipalType::Role, None))),
+                PrincipalType::Role => page.add::<RoleRecord>(call, kind, after.as_ref(), left)?,
+            };
+        }
+        Ok(Self { next, ..page })
+    }
+
+    /// Adds up to `limit` users or roles. Returns the position of the others, if there are any.
+    fn add<R: EntityRecord>(
+        &mut self,
+        call: &Call<'_>,
+        kind: PrincipalType,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Option<Position>, Failure> {
+        let listed = (call.kms.records).list_entities::<R>(&call.caller.account, after, limit)?;
+        let partition = call.region.partition();
+        self.candidates.extend(listed.records.iter().map(|record| {
+            let entity = record.entity();
+            let arn = match kind {
+                PrincipalType::Role => role_arn(partition, entity),
+                PrincipalType::Root | PrincipalType::User => user_arn(partition, entity),
+            };
+            let name = entity.name.clone();
+            Candidate { kind, name, arn }
+        }));
+        Ok(listed.next.map(|cursor| Position(kind, Some(cursor))))
+    }
+}
+
+impl Position {
+    fn parse(call: &Call<'_>, marker: Option<&Marker>) -> Result<Self, Failure> {
+        let Some(marker) = marker else {
+            return Ok(Self(PrincipalType::Root, None));
+        };
+        let position = page_tokens::position(&list_name(call), marker.as_str());
+        let parsed = position.and_then(|position| {
+            let (kind, cursor) = position.split_once(' ')?;
+            let cursor = hex::decode(cursor)?;
+            let cursor = (!cursor.is_empty()).then(|| Cursor::from_bytes(&cursor));
+            Some(Self(PrincipalType::named(kind)?, cursor))
+        });
+        parsed.ok_or_else(|| {
+            let text = "Marker must be the NextMarker of an earlier response.";
+            refuse_with(KmsException::InvalidMarker, text)
+        })
+    }
+
+    fn marker(&self, call: &Call<'_>) -> Marker {
+        let cursor = self.1.as_ref().map(Cursor::as_bytes).unwrap_or_default();
+        let position = format!("{} {}", self.0.as_str(), hex::encode(cursor));
+        page_tokens::issue(&list_name(call), &position).into()
+    }
+}
+
+fn list_name(call: &Call<'_>) -> String {
+    format!("{} {}", call.caller.account, call.op.name)
+}
+
+fn result(explanation: Explanation) -> ActionResult {
+    ActionResult {
+        action: explanation.action.into(),
+        allowed: Allowed(explanation.allowed),
+        decision: explanation.decision.into(),
+        reason: explanation.reason.into(),
+        grant_id: explanation.grant.map(Into::into),
+        missing_context_keys: text_list(explanation.keys_without_value),
+    }
+}
