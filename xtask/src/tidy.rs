@@ -26,6 +26,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-envelope", &["base", "crypto"]),
     ("strongroom-xks", &["base", "crypto", "aws"]),
     ("strongroom-workers", &[]),
+    ("strongroom-console", &[]),
     (
         "strongroom-s3",
         &["base", "crypto", "aws", "client", "workers"],
@@ -75,6 +76,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "attestation",
             "client",
             "envelope",
+            "console",
             "s3",
             "server",
             "workers",

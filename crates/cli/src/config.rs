@@ -71,6 +71,8 @@ pub(crate) struct Config {
     pub(crate) rotation: Vec<rotation_functions::Function>,
     /// The listener for clients of Vault's KV API.
     pub(crate) vault: Option<Vault>,
+    /// The listener of the web console.
+    pub(crate) console: Option<Console>,
     /// How the log is written.
     #[serde(default)]
     pub(crate) log: Log,
@@ -116,6 +118,15 @@ pub(crate) struct Metrics {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Vault {
+    /// The address. It uses TLS if the API does.
+    #[serde(deserialize_with = "fields::listen")]
+    pub(crate) listen: SocketAddr,
+}
+
+/// The listener of the web console.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Console {
     /// The address. It uses TLS if the API does.
     #[serde(deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,

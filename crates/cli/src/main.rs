@@ -4,6 +4,7 @@ mod cluster;
 mod commands;
 mod config;
 mod config_paths;
+mod console;
 mod customer;
 mod delivery;
 mod documents;

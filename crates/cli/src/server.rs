@@ -24,7 +24,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::{Failed, log_filter, name_lookups};
+use crate::{Failed, console, log_filter, name_lookups};
 
 /// Where a server listens.
 pub(crate) struct Listen {
@@ -40,6 +40,8 @@ pub(crate) struct Listen {
     pub(crate) metrics: Option<SocketAddr>,
     /// For clients of Vault's KV API.
     pub(crate) vault: Option<SocketAddr>,
+    /// For browsers.
+    pub(crate) console: Option<console::Listen>,
     /// How many connections everybody may have at one time.
     pub(crate) connections_max: usize,
     /// The origins whose pages may call the APIs.
@@ -55,6 +57,8 @@ pub(crate) struct Addresses {
     pub(crate) metrics: Option<SocketAddr>,
     /// For clients of Vault's KV API.
     pub(crate) vault: Option<SocketAddr>,
+    /// For browsers.
+    pub(crate) console: Option<SocketAddr>,
 }
 
 /// Returns the part of the start message that names the Vault listener, if there is one.
@@ -129,7 +133,13 @@ pub(crate) async fn run(
         Some(address) => Some(bind(address).await?),
         None => None,
     };
+    // Bound last, so that a port chosen by the kernel is none that another listener needs.
+    let console = match listen.console {
+        Some(console::Listen { address, console }) => Some((bind(address).await?, console)),
+        None => None,
+    };
     let addresses = Addresses {
+        console: (console.as_ref().map(|(listener, _)| listener.local_addr())).transpose()?,
         public: listener.local_addr()?,
         vault: vault.as_ref().map(TcpListener::local_addr).transpose()?,
         metrics: metrics.as_ref().map(TcpListener::local_addr).transpose()?,
@@ -156,6 +166,7 @@ pub(crate) async fn run(
         gateway: listen.gateway,
         public: listener,
         vault,
+        console,
         tls: listen.tls,
         services,
         connections_max: listen.connections_max,

@@ -1,6 +1,7 @@
 //! The wire: TCP, TLS, sockets of services, HTTP/1.1 and HTTP/2 on hyper, with a limit on everything a client can send.
 
 pub(crate) mod bodies;
+pub mod console;
 pub mod cors;
 mod faults;
 mod for_clients;
@@ -36,6 +37,7 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::development::controls;
 use crate::http::bodies::{Bodies, Held};
+use crate::http::console::{Console, Route};
 use crate::http::cors::AllowedOrigins;
 use crate::http::faults::{Fault, refusal, response};
 use crate::http::places::{Place, Places, SERVICE_CONNECTIONS_MAX, with_descriptors};
@@ -77,6 +79,8 @@ struct Shared {
     gateway: Option<Arc<dyn Gateway>>,
     /// Whether the connections are those of the Vault listener.
     is_vault: bool,
+    /// The console, if the connections are those of its listener.
+    console: Option<Console>,
 }
 
 /// Where requests come in.
@@ -85,6 +89,8 @@ pub struct Listeners {
     pub public: TcpListener,
     /// Clients of Vault's KV API. They share TLS and the connection limit with `public`.
     pub vault: Option<TcpListener>,
+    /// Browsers that use the console. They share TLS and the connection limit with `public`.
+    pub console: Option<(TcpListener, Console)>,
     /// TLS for everybody; in clear without it.
     pub tls: Option<TlsAcceptor>,
     /// Services, each on a socket of its own.
@@ -113,6 +119,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let Listeners {
         public: listener,
         vault,
+        console,
         tls,
         services,
         connections_max,
@@ -134,6 +141,16 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         origins: AllowedOrigins::Listed(Vec::new()),
         gateway: None,
         is_vault: true,
+        console: None,
+    });
+    let (console_listener, console) = console.unzip();
+    let for_console = Arc::new(Shared {
+        server: Arc::clone(&server),
+        bodies: Bodies::default(),
+        origins: AllowedOrigins::Listed(Vec::new()),
+        gateway: None,
+        is_vault: false,
+        console,
     });
     let shared = Arc::new(Shared {
         server,
@@ -141,6 +158,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         origins,
         gateway,
         is_vault: false,
+        console: None,
     });
     // Every connection holds a receiver: none is left when all have ended.
     let (stopping, _) = watch::channel(());
@@ -153,6 +171,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         let (accepted, shared) = tokio::select! {
             accepted = accept_for_worker(Some(&listener)) => (accepted, &shared),
             accepted = accept_for_worker(vault.as_ref()) => (accepted, &for_vault),
+            accepted = accept_for_worker(console_listener.as_ref()) => (accepted, &for_console),
             () = &mut stop => break,
         };
         match accepted {
@@ -303,6 +322,13 @@ async fn serve_connection<S>(
         let (shared, peer) = (Arc::clone(&shared), peer.clone());
         let under_way = UnderWay::begin(&counted);
         async move {
+            if let Some(console) = &shared.console {
+                let route = console.route(&request);
+                // Boxed, so that it does not enlarge the future of every API call.
+                let response = Box::pin(respond_to_console(shared, route, request, peer)).await;
+                drop(under_way);
+                return response.map(|response| response.map(Either::Left));
+            }
             let origin = shared.origins.check(&request);
             if cors::is_preflight(&request) {
                 let response = cors::preflight(request.headers(), origin);
@@ -435,6 +461,43 @@ async fn respond(
         // A bug ended the request; only this one fails.
         Err(Panicked) => refusal(&shared.server, Fault::Bug),
     })
+}
+
+async fn respond_to_console(
+    shared: Arc<Shared>,
+    route: Route,
+    request: http::Request<Incoming>,
+    peer: Peer,
+) -> Result<Response<Full<Bytes>>, Lost> {
+    let is_head = request.method() == Method::HEAD;
+    let mut response = match route {
+        Route::Static(response) => response,
+        Route::Api => respond(shared, request, peer).await?,
+        Route::Bucket => {
+            let response = read_bucket(&shared, request, peer).await;
+            response.unwrap_or_else(|fault| refusal(&shared.server, fault))
+        }
+    };
+    if is_head {
+        remove_body(&mut response);
+    }
+    console::add_security_headers(&mut response);
+    Ok(response)
+}
+
+async fn read_bucket(
+    shared: &Shared,
+    request: http::Request<Incoming>,
+    peer: Peer,
+) -> Result<Response<Full<Bytes>>, Fault> {
+    let (request, room) = receive(shared, request, peer).await?;
+    let server = Arc::clone(&shared.server);
+    let answered = Unbroken::new(async move {
+        let response = protocol::buckets::answer(&server, request).await;
+        drop(room);
+        response.map(Full::from)
+    });
+    answered.await.map_err(|Panicked| Fault::Bug)
 }
 
 /// RFC 9110 §9.3.2: a response to HEAD has no content. hyper enforces this only for HTTP/1.

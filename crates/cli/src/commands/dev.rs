@@ -30,7 +30,7 @@ use crate::operator::quoted;
 use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::{Failed, config, input, ownership, pkcs11, rotation_functions, seed, server};
+use crate::{Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server};
 
 const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
@@ -82,6 +82,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     vault: Option<SocketAddr>,
     #[command(flatten)]
+    console: console::ConsoleArguments,
+    #[command(flatten)]
     rotation: rotation_functions::RotationArguments,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
@@ -127,6 +129,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let development = Development::new(&env, faults.as_ref(), now)?;
     let development = development.with_seed(seed::read(&arguments.seed)?);
     let rotation_functions = arguments.rotation.open()?;
+    let console = arguments.console.listen()?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -168,6 +171,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         services,
         metrics: arguments.metrics,
         vault: arguments.vault,
+        console,
         connections_max: CONNECTIONS_MAX,
         origins: AllowedOrigins::Localhost,
     };
@@ -283,6 +287,9 @@ fn announce(
         if let (Some(vault), Some(ready)) = (addresses.vault, ready.as_object_mut()) {
             ready.insert("vault".to_owned(), endpoint(vault).into());
         }
+        if let (Some(console), Some(ready)) = (addresses.console, ready.as_object_mut()) {
+            ready.insert("console".to_owned(), endpoint(console).into());
+        }
         writeln!(out, "{ready}")?;
     } else {
         writeln!(
@@ -293,6 +300,9 @@ fn announce(
             server::vault_note("http", addresses),
             server::metrics_told(addresses)
         )?;
+        if let Some(console) = addresses.console {
+            writeln!(out, "Console: {}", endpoint(console))?;
+        }
         writeln!(
             out,
             "WARNING: the root key lies in {KEY_FILE} beside the data: whoever reads the data folder has every key."
@@ -300,7 +310,8 @@ fn announce(
         if arguments.ephemeral {
             writeln!(out, "Nothing is kept: the data is gone when this ends.")?;
         }
-        if !address.ip().is_loopback() {
+        let reachable = std::iter::once(address).chain(addresses.console);
+        for address in reachable.filter(|address| !address.ip().is_loopback()) {
             writeln!(
                 out,
                 "WARNING: everyone who reaches {address} can use every key: the credentials are test/test."

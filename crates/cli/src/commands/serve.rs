@@ -29,7 +29,7 @@ use crate::key_sets::KeySets;
 use crate::secret_source::errand::ByErrand;
 use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
-use crate::{Failed, config, operator, output, ownership, rotation_functions, server};
+use crate::{Failed, config, console, operator, output, ownership, rotation_functions, server};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
 const HSM_FOLDER: &str = "hsm";
@@ -69,6 +69,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         gateway: None,
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
         vault: config.vault.as_ref().map(|vault| vault.listen),
+        console: (config.console.as_ref()).map(|it| console::Listen::new(it.listen)),
         connections_max: config.connections_max,
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
@@ -85,6 +86,9 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         };
         warn_of_clear(scheme, addresses.public);
         if let Some(address) = addresses.vault {
+            warn_of_clear(scheme, address);
+        }
+        if let Some(address) = addresses.console {
             warn_of_clear(scheme, address);
         }
         greet(scheme, addresses, &next);
@@ -192,12 +196,14 @@ fn warn_of_clear(scheme: &str, address: SocketAddr) {
 }
 
 fn greet(scheme: &str, addresses: Addresses, next: &str) {
+    let console = (addresses.console).map(|address| format!("; console at {scheme}://{address}"));
     let greeting = format!(
-        "Strongroom {} at {scheme}://{}, sealed: {next}{}{}\n",
+        "Strongroom {} at {scheme}://{}, sealed: {next}{}{}{}\n",
         env!("CARGO_PKG_VERSION"),
         addresses.public,
         server::vault_note(scheme, addresses),
-        server::metrics_told(addresses)
+        server::metrics_told(addresses),
+        console.unwrap_or_default()
     );
     // Whoever needs their keys needs no greeting: a full disk must not keep the server from them.
     if let Err(error) = output::print(&greeting) {
