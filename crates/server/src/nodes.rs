@@ -10,6 +10,7 @@ mod listening;
 mod membership;
 mod messages;
 mod peers;
+mod reachability;
 mod roster;
 mod status;
 mod upkeep;

@@ -11,13 +11,10 @@ use tokio::time::timeout;
 
 use super::Nodes;
 use super::status::Problem;
-use crate::threads::sharded::locked;
 
 /// A leader whose pulse has not changed for this long, while etcd answered, is replaced.
 const PULSE_SILENCE_MAX: Duration = Duration::from_secs(2);
 const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// A leader that no other node has reached for this long may be the one that is cut off.
-const UNREACHED_MAX: Duration = Duration::from_secs(2);
 /// How long a leader that stepped down leaves the election to the others.
 const ABSTENTION: Duration = Duration::from_secs(3);
 /// How long an impaired leader stays if no other node has done better.
@@ -83,8 +80,11 @@ impl Nodes {
 
     /// Returns why another node might lead better, if there is one.
     fn impairment(&self) -> Option<&'static str> {
+        if self.cannot_reach_majority() {
+            return Some("it cannot reach most other nodes; check its firewall and DNS");
+        }
         self.lease_holders().iter().find(|id| **id != self.id())?;
-        if self.now().since(*locked(&self.last_reached)) >= UNREACHED_MAX {
+        if !self.is_reached() {
             return Some(UNREACHED);
         }
         (!self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")

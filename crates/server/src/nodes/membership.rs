@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::files::{NodeFile, new_seed};
 use super::link::LinkKey;
-use super::peers::{COMPARE_TIMEOUT, Compare};
+use super::peers::COMPARE_TIMEOUT;
 use super::roster::{MEMBERS_MAX, Roster};
 use super::status::Problem;
 use super::{Member, MemberState, Message, NodeId, Nodes, SealVersion};
@@ -319,7 +319,7 @@ impl Nodes {
         }
         let reply = self.ask_leader(&enroll).await.map_err(|error| {
             Problem::passing(format!(
-                "this node cannot reach a leader to be admitted: {error}; check [cluster] listen and advertise, and unseal another node"
+                "this node cannot reach a leader to be admitted: {error}; check the firewall and [cluster] listen and advertise, and unseal another node"
             ))
         })?;
         self.catch_up(reply.map_err(Problem::lasting)?).await;
@@ -331,9 +331,8 @@ impl Nodes {
         let enrolled = enrolled.map_err(Unchanged::Refused)?;
         // Every change would wait for a node that the leader cannot reach.
         if id != self.id() {
-            let position = self.view.borrow().position;
-            let reached =
-                (self.ask_member(&enrolled, &Compare { position }, COMPARE_TIMEOUT)).await;
+            let compare = self.comparison();
+            let reached = self.ask_member(&enrolled, &compare, COMPARE_TIMEOUT).await;
             reached.map_err(|error| {
                 Unchanged::Refused(format!(
                     "the leader cannot reach this node ({error}); check [cluster] advertise and the firewall"
@@ -377,6 +376,7 @@ impl Nodes {
 
     fn next_state(&self, member: &Member) -> MemberState {
         let now = self.now();
+        let is_one_way = self.is_unreached_by(member);
         let heard = self.peers.borrow().get(&member.id).and_then(|it| it.heard);
         let view = self.view.borrow();
         let last_sign = heard.max(view.since.get(&member.id).copied());
@@ -385,6 +385,13 @@ impl Nodes {
         match member.state {
             MemberState::Present if is_silent => {
                 tracing::warn!(node = member.name, "a node is silent; marking it absent");
+                MemberState::Absent
+            }
+            MemberState::Present if is_one_way => {
+                tracing::warn!(
+                    node = member.name,
+                    "a node cannot reach the leader; marking it absent"
+                );
                 MemberState::Absent
             }
             MemberState::Absent if has_no_lease => MemberState::Left,

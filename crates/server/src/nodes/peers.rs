@@ -11,6 +11,7 @@ use strongroom_store::replica::{Position, Relation};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::reachability::Directions;
 use super::{Member, MemberState, Message, NodeId, Nodes, View};
 
 const COMPARE_INTERVAL: Duration = Duration::from_millis(500);
@@ -27,7 +28,10 @@ const LEASE_MARGIN: Duration = Duration::from_millis(100);
 #[derive(Encode, Decode)]
 pub(super) struct Compare {
     #[n(0)]
-    pub(super) position: Position,
+    position: Position,
+    /// Whether other nodes reach the sender.
+    #[n(1)]
+    is_reached: Option<bool>,
 }
 
 /// How far a node is.
@@ -62,16 +66,21 @@ pub(super) struct Peer {
     /// Whether it has ever answered, and whether it was then established.
     pub(super) has_answered: bool,
     pub(super) is_established: bool,
+    pub(super) directions: Directions,
 }
 
 pub(super) fn register(nodes: &Arc<Nodes>) {
     let weak = Arc::downgrade(nodes);
-    nodes.handle(move |sender, Compare { position }| {
+    nodes.handle(move |sender, compare: Compare| {
         let nodes = weak.upgrade();
         async move {
             let nodes = nodes?;
-            nodes.note_peer(sender, |peer| peer.report(position));
-            nodes.reach(position.index, REPLY_DELAY_MAX).await;
+            let is_reached = compare.is_reached == Some(true);
+            nodes.note_peer(sender, |peer| {
+                peer.report(compare.position);
+                peer.directions.note_received(is_reached, nodes.now());
+            });
+            nodes.reach(compare.position.index, REPLY_DELAY_MAX).await;
             let view = nodes.view.borrow();
             Some(Compared {
                 position: view.position,
@@ -110,17 +119,18 @@ fn is_peer(member: &Member) -> bool {
 async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
     let mut awaited = nodes.awaited.subscribe();
     while nodes.roster().member(id).is_some_and(is_peer) {
-        let position = nodes.view.borrow().position;
-        let reply = nodes.ask(id, &Compare { position }, COMPARE_TIMEOUT).await;
+        let compare = nodes.comparison();
+        let reply = nodes.ask(id, &compare, COMPARE_TIMEOUT).await;
         let reply = reply.ok().flatten();
         let acknowledged = reply.as_ref().filter(|reply| {
             reply.has_seal && nodes.replica.relation_to(reply.position) != Relation::Diverged
         });
         let acknowledged = acknowledged.map(|reply| reply.position.index);
-        let keeps_up = acknowledged >= Some(position.index);
+        let keeps_up = acknowledged >= Some(compare.position.index);
         nodes.note_peer(id, |peer| {
             peer.was_asked = true;
             peer.has_answered |= reply.is_some();
+            peer.directions.note_sent(reply.is_some(), nodes.now());
             peer.is_established |= reply.as_ref().is_some_and(|it| it.is_established);
             peer.report(reply.map(|reply| reply.position).unwrap_or_default());
             peer.acknowledged = acknowledged.unwrap_or(peer.acknowledged);
@@ -177,9 +187,19 @@ impl Nodes {
 
     /// Returns whether the node `id` answers.
     pub(crate) async fn is_reachable(&self, id: NodeId) -> bool {
-        let position = Position::default();
-        let reply = self.ask(id, &Compare { position }, COMPARE_TIMEOUT).await;
-        reply.is_ok()
+        let compare = Compare {
+            position: Position::default(),
+            ..self.comparison()
+        };
+        self.ask(id, &compare, COMPARE_TIMEOUT).await.is_ok()
+    }
+
+    pub(super) fn comparison(&self) -> Compare {
+        let position = self.view.borrow().position;
+        Compare {
+            position,
+            is_reached: Some(self.is_reached()),
+        }
     }
 
     /// Waits until this node has the commit `index`. Returns `false` after a few seconds.

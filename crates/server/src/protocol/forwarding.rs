@@ -197,7 +197,7 @@ pub(super) async fn to_leader(
             unavailable(text::NO_LEADER)
         }
     };
-    reply(server, form, Err(unanswered), request_id)
+    closing(reply(server, form, Err(unanswered), request_id))
 }
 
 fn relay(form: &ReplyForm, forwarded: Forwarded) -> Reply {
