@@ -11,7 +11,7 @@ use strongroom_store::Expect;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::lifecycle::{is_live, may_run, remove_hsm, update_cluster};
+use super::lifecycle::{is_live, may_run, remove_hsm};
 use super::process::{Process, Task};
 use super::replication::Replicator;
 use super::sockets::{self, Socket};
@@ -328,13 +328,6 @@ impl Reconciler {
         let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
         self.start_missing_hsms(kms, &name, hsms.iter());
         backed_up?;
-        // The store has moved here from etcd, so all HSMs belong to this machine from now on.
-        if hsms.iter().any(|hsm| hsm.node.is_some()) {
-            let forget_nodes = |record: &mut HsmClusterRecord| {
-                record.hsms.iter_mut().for_each(|hsm| hsm.node = None);
-            };
-            update_cluster(kms, &name, forget_nodes).await?;
-        }
         for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
             remove_hsm(kms, &name, &hsm.id).await?;
             // A zeroized cluster can be erased now.

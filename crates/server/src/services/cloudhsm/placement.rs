@@ -23,8 +23,8 @@ pub(crate) fn candidates(nodes: &Nodes) -> Vec<Candidate> {
     nodes.members().into_iter().map(candidate).collect()
 }
 
-/// Returns the node that runs an HSM, or `None` if that node was removed. The HSMs of a machine
-/// that has moved to etcd belong to the first node, which is that machine.
+/// Returns the node that runs an HSM, or `None` if that node was removed. HSMs that a single
+/// machine created belong to the first node, which is that machine.
 pub(crate) fn node_of(nodes: &Nodes, hsm: &HostedHsmRecord) -> Option<Member> {
     let members = nodes.members().into_iter();
     members

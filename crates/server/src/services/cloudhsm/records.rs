@@ -157,7 +157,8 @@ pub(crate) struct HostedHsmRecord {
     /// The lifecycle stage.
     #[n(5)]
     pub stage: HsmStage,
-    /// The name of the node that runs it. Absent on a single machine.
+    /// The name of the node that runs it; absent if a single machine created it. A single machine
+    /// ignores and keeps the name, so that the HSM returns to its node after a restore.
     #[n(6)]
     pub node: Option<String>,
 }

@@ -1,0 +1,44 @@
+"""A backup of a node is restored on one machine, which then becomes a cluster again."""
+
+import pathlib
+import re
+
+from cluster import until
+from deployment import eventually
+from nodes import running
+from zones import SigningKey, Zones
+
+
+def test_each_hsm_returns_to_its_node(folder: pathlib.Path) -> None:
+    with running(folder, "ab") as nodes:
+        first, second = nodes
+        zones, backup = Zones(nodes), str(folder / "backup")
+        zones.begin_everywhere()
+        with zones.remote().session("alice") as session:
+            key = SigningKey(session)
+        second.command("backup", backup)
+        for node in nodes:
+            node.stop()
+            node.data.rename(node.folder / "old")
+
+        cluster, first.settings["cluster"] = first.settings["cluster"], {}
+        first.configure()
+        [made] = re.findall(r"--backup (\S+)", first.command("restore", backup))
+        first.spawn()
+        eventually(lambda: "no genuine anchor" in first.log())
+        first.command("anchor", "accept", "--backup", made)
+        first.wait_until_ready()
+        until(lambda: zones.states(first), lambda states: states == {"a": "ACTIVE", "b": "ACTIVE"})
+        first.stop()
+
+        first.settings["cluster"] = cluster
+        first.configure()
+        first.command("move", "--to", nodes.etcd.location("restored"))
+        first.start()
+        until(lambda: zones.states(first), lambda states: states == {"a": "ACTIVE", "b": "DEGRADED"})
+        nodes.admit(second)
+        until(lambda: zones.states(first), lambda states: states == {"a": "ACTIVE", "b": "ACTIVE"})
+        for node in nodes:
+            assert len(node.hsm_processes()) == 1
+            with zones.local(node).session("alice") as session:
+                key.sign(session)
