@@ -56,6 +56,14 @@ def test_a_used_prefix_is_refused_and_left_alone(nodes: Nodes) -> None:
     assert nodes.etcd.control("get", "--prefix", "/registry/") == "/registry/pods/web\nof another program\n"
 
 
+def test_a_repeated_move_says_that_it_is_done(nodes: Nodes) -> None:
+    node = nodes.add("a")
+    nodes.initialize(node)
+    fails(node, "move", "--to", nodes.location(), says="already at .*; start the node")
+    node.start()
+    assert decrypts(node, encrypt(node))
+
+
 def test_an_expired_certificate_is_named_and_can_be_renewed_without_a_restart(nodes: Nodes) -> None:
     authority, node = nodes.etcd.authority, nodes.add("a")
     assert authority

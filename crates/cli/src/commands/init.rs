@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if let Some(store) = &arguments.store {
         server::block_on(share(&config, &env, store)).map_err(|error| {
             let next = operator::command(&format!("move --to {store}"), &arguments.config);
-            format!("the data folder was made and its secrets are valid, but it is not in etcd: {error}; then run `{next}`")
+            format!("the data folder was made and its secrets are valid, but it is not in etcd: {error}; to finish, run `{next}`, with another prefix if this one is in use")
         })?;
     }
     let next = |name| operator::command(name, &arguments.config);

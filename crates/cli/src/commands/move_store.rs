@@ -61,9 +61,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     cluster::check_seal(folder.path())?;
     let copy = Sqlite::open(&folder, SqliteOptions::default())?;
     if copy.scan(&[], None, 1)?.entries.is_empty() {
-        return Err(
-            "this node has no copy of the store yet; unseal it, or move another node".into(),
-        );
+        return Err(match old {
+            Some(_) => "this node has no copy of the store yet; unseal it, or move another node",
+            None => "this data folder has no records, as after an interrupted `strongroom init`; move the folder and its anchor aside, and run init again",
+        }
+        .into());
     }
     let done = server::block_on(move_store(arguments, &config, &copy, old.as_ref()))?;
     let next = |name| operator::command(name, &arguments.config);
@@ -97,6 +99,12 @@ async fn move_store(
                 .into(),
         );
     };
+    if old.is_some_and(|old| old.store == location.to_string()) && !arguments.abandon_etcd {
+        return Err(format!(
+            "this node's store is already at {location}; start the node, or choose an unused prefix"
+        )
+        .into());
+    }
     Destination::check(config.cluster.as_ref(), location).await?;
     let destination = Destination::connect(config.cluster.as_ref(), location)?;
     let (file, rows) = destination.upload(&Env::system(), copy).await?;
