@@ -1,5 +1,8 @@
 """Replicas in other Regions and in another account."""
 
+import itertools
+import json
+
 import clients
 import dev_server
 import pytest
@@ -217,18 +220,19 @@ def test_an_oversized_replica_fails_alone(secrets: Client, remote: Client, accou
     tags = [{"Key": f"{number:02}{wide * 126}", "Value": wide * 256} for number in range(50)]
     guest.tag_resource(SecretId="copy", Tags=tags)
     # Policies are stored indented, which multiplies the size of this one.
-    condition = {"StringEquals": {"aws:PrincipalTag/team": [""] * 6500}}
-    large = policy(allow(GET, Principal={"AWS": account}, Condition=condition)).replace(" ", "")
+    names = itertools.islice(itertools.product(map(chr, range(0xC0, 0x100)), repeat=2), 2500)
+    statement = allow(
+        GET, Principal={"AWS": account}, Condition={"StringEquals": dict.fromkeys(map(":".join, names), 1)}
+    )
+    large = json.dumps({"Statement": statement}, ensure_ascii=False, separators=(",", ":"))
     guest.put_resource_policy(SecretId="copy", ResourcePolicy=large)
-    for number in range(245):
+    for number in range(248):
         stages = ["AWSCURRENT", f"{number % 19:02}{wide * 254}"]
         version = {"ClientRequestToken": f"{number:03}{wide * 61}", "VersionStages": stages}
         secrets.put_secret_value(SecretId=arn, SecretString=str(number), **version)
-    assert value(remote, "app") == "244"
+    assert value(remote, "app") == "247"
     [replica] = secrets.describe_secret(SecretId=arn)["CrossAccountReplicas"]
     assert replica["ReplicationStatus"] == "Failed"
-    # Its owner can make room, also in steps.
-    guest.untag_resource(SecretId="copy", TagKeys=[tags[0]["Key"]])
     guest.delete_resource_policy(SecretId="copy")
     secrets.put_secret_value(SecretId=arn, SecretString="last")
     assert value(guest, "copy") == "last"

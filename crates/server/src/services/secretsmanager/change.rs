@@ -20,7 +20,7 @@ use crate::threads::locks::{LockClass, WriteGuard};
 /// Locks a secret and its replicas in other Regions, by account and name.
 const SECRET_LOCK: LockClass = LockClass("secretsmanager:secret");
 /// Leaves room in the store's largest record for access dates and the state of a rotation.
-const RECORD_BYTES_MAX: usize = 224 * 1024;
+pub(super) const RECORD_BYTES_MAX: usize = 224 * 1024;
 
 /// Locks the secret of the request until the guard is dropped, and authorizes the request again.
 /// Errors: ResourceNotFoundException.
@@ -58,12 +58,10 @@ pub(super) async fn save<O: Operation>(
     draft.record.changed = kms.env.clock.now().into();
     versions::enforce_limits(&mut draft.record, kms.domain_time())?;
     replication::prepare(request.call(), &mut draft).await?;
-    let (old, record) = (draft.old.as_deref(), draft.record);
-    let size = record.to_bytes().len();
-    // Replication can take a record beyond the limit, and its owner must be able to shrink it.
-    if size > RECORD_BYTES_MAX && old.is_none_or(|old| size > old.record.to_bytes().len()) {
+    if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));
     }
+    let (old, record) = (draft.old.as_deref(), draft.record);
     let changes = kms
         .records
         .change_secret(draft.changes, old, Some(&record))?;

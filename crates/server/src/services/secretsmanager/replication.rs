@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use strongroom_aws::text::secretsmanager as text;
 
+use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
 use super::encryption::{Keyring, is_permanent};
 use super::versions::keeps_versions;
@@ -30,8 +31,6 @@ const COPIED_VALUES_MAX: usize = 4;
 /// The maximum number of versions without a label that one call copies. Their data keys must fit in
 /// the primary's record.
 const KEPT_VERSIONS_MAX: usize = 200;
-/// Leaves room for access dates in the store's largest record.
-const REPLICA_BYTES_MAX: usize = 240 * 1024;
 
 const KEY_CHANGED: &str = "the secret's KMS key has changed. Add the replica again.";
 const LACKS_KEPT_VERSIONS: &str = "the replica lacks versions that the secret keeps. Add it again, with kms:Decrypt on the keys of all versions.";
@@ -301,7 +300,7 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
         copy_labels(&primary.record, &mut copy);
     }
     // A replica in another account has its own tags and policy besides the primary's versions.
-    if copy.to_bytes().len() > REPLICA_BYTES_MAX {
+    if copy.account != primary.record.account && copy.to_bytes().len() > RECORD_BYTES_MAX {
         replica.is_behind = false;
         replica.keys.clear();
         replica.error = Some(text::replication_failed(TOO_LARGE));
