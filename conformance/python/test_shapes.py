@@ -10,7 +10,7 @@ from programs import answers
 
 # How many operations are served, which is all that botocore knows of KMS.
 SERVED = {"kms": 56, "iam": 130, "sts": 7, "cloudtrail": 16, "cloudwatch": 3, "cloudhsmv2": 18}
-SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 3}
+SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 3, "acm-pca": 15, "acm": 22}
 # Whose exceptions are one set of ours.
 FAMILIES = {
     "kms": ["kms"],
@@ -71,9 +71,12 @@ def in_our_names(name: str, shape: Shape) -> Shape:
         ]
     if name in SECRET:
         shape["sensitive"] = True
-    # No long of these models has a valid value beyond 32 bits.
+    # Our models have one kind of integer.
     if shape["type"] == "long":
         shape["type"] = "integer"
+    # Only the contacts of an ACME account, which no audit record contains.
+    if shape["type"] == "list":
+        shape.pop("sensitive", None)
     # How many filters there may be is for the service to check.
     if shape["type"] == "map":
         shape.pop("max", None)

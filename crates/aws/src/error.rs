@@ -278,6 +278,29 @@ exceptions! {
     }
 }
 
+exceptions! {
+    /// An exception that an operation of Private CA or Certificate Manager may answer with.
+    CertificateException;
+    Modelled 400 {
+        CertificateMismatch = "CertificateMismatchException",
+        Conflict = "ConflictException",
+        InvalidArgs = "InvalidArgsException",
+        InvalidArn = "InvalidArnException",
+        InvalidNextToken = "InvalidNextTokenException",
+        InvalidRequest = "InvalidRequestException",
+        InvalidState = "InvalidStateException",
+        InvalidTag = "InvalidTagException",
+        LimitExceeded = "LimitExceededException",
+        MalformedCertificate = "MalformedCertificateException",
+        MalformedCsr = "MalformedCSRException",
+        RequestAlreadyProcessed = "RequestAlreadyProcessedException",
+        ResourceNotFound = "ResourceNotFoundException",
+        ServiceQuotaExceeded = "ServiceQuotaExceededException",
+        TooManyTags = "TooManyTagsException",
+        Validation = "ValidationException",
+    }
+}
+
 /// An exception of any service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Exception {
@@ -291,6 +314,8 @@ pub enum Exception {
     CloudHsm(CloudHsmException),
     /// Of Secrets Manager, or of the Resource Groups Tagging API.
     Secrets(SecretsException),
+    /// Of Private CA or Certificate Manager.
+    Certificate(CertificateException),
     /// Of S3.
     S3(s3::Code),
 }
@@ -304,6 +329,7 @@ impl Exception {
             Self::CloudTrail(exception) => exception.name(),
             Self::CloudHsm(exception) => exception.name(),
             Self::Secrets(exception) => exception.name(),
+            Self::Certificate(exception) => exception.name(),
             Self::S3(code) => code.name(),
         }
     }
@@ -316,6 +342,7 @@ impl Exception {
             Self::CloudTrail(exception) => exception.status(),
             Self::CloudHsm(exception) => exception.status(),
             Self::Secrets(exception) => exception.status(),
+            Self::Certificate(exception) => exception.status(),
             Self::S3(code) => code.status(),
         }
     }
@@ -328,6 +355,7 @@ impl Exception {
             Self::CloudTrail(exception) => exception.origin(),
             Self::CloudHsm(exception) => exception.origin(),
             Self::Secrets(exception) => exception.origin(),
+            Self::Certificate(exception) => exception.origin(),
             Self::S3(_) => Origin::Modelled,
         }
     }
@@ -360,6 +388,12 @@ impl From<CloudHsmException> for Exception {
 impl From<SecretsException> for Exception {
     fn from(exception: SecretsException) -> Self {
         Self::Secrets(exception)
+    }
+}
+
+impl From<CertificateException> for Exception {
+    fn from(exception: CertificateException) -> Self {
+        Self::Certificate(exception)
     }
 }
 
@@ -409,6 +443,7 @@ impl Refusal {
             | Exception::CloudTrail(_)
             | Exception::CloudHsm(_)
             | Exception::Secrets(_)
+            | Exception::Certificate(_)
             | Exception::S3(_) => (QueryException::InternalFailure, text::INTERNAL_FAILURE),
         }
     }

@@ -1,6 +1,8 @@
 //! The AWS wire: signatures, JSON, Query, XML, shapes, errors and their texts. Pure: it does no I/O,
 //! reads no clock, and knows nothing of keys, accounts or policies beyond how they are written.
 
+pub mod acm;
+pub mod acm_pca;
 pub mod cbor;
 pub mod cloudhsm;
 pub mod cloudtrail;
@@ -28,6 +30,8 @@ mod patterns;
 
 /// The operations of each API, by the name of its module.
 pub const APIS: &[(&str, &[shape::OperationModel])] = &[
+    ("acm", acm::OPERATIONS),
+    ("acm-pca", acm_pca::OPERATIONS),
     ("cloudhsmv2", cloudhsm::OPERATIONS),
     ("cloudtrail", cloudtrail::OPERATIONS),
     ("cloudwatch", cloudwatch::OPERATIONS),

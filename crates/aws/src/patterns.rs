@@ -46,6 +46,18 @@ pub(crate) fn is_account_alias(text: &str) -> bool {
         .all(|part| !part.is_empty() && part.bytes().all(is_plain))
 }
 
+/// `arn:[\w+=/,.@-]+:SERVICE:[\w+=/,.@-]*:[0-9]*:[\w+=,.@-]+(/[\w+=,.@-]+)*`
+pub(crate) fn is_arn_of(service: &str, text: &str) -> bool {
+    let is_field = |field: &str| field.split('/').all(is_name_or_empty);
+    match text.splitn(6, ':').collect::<Vec<_>>()[..] {
+        ["arn", partition, named, region, account, resource] => {
+            (!partition.is_empty() && is_field(partition) && named == service)
+                && (is_field(region) && is_digits(account) && resource.split('/').all(is_name))
+        }
+        _ => false,
+    }
+}
+
 /// `[\d]*`
 pub(crate) fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())

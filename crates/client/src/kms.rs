@@ -18,7 +18,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::endpoint::{Connection, Endpoint, Unreachable};
 
-const SERVICE: &str = "kms";
 const AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 /// How long an answer may take.
@@ -32,6 +31,24 @@ const PAUSES: [Duration; 3] = [
     Duration::from_millis(1600),
 ];
 
+/// An AWS API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Service {
+    /// The name in credential scopes.
+    pub signing_name: &'static str,
+    /// The prefix of X-Amz-Target in AWS JSON 1.1. Without one, the API speaks Query: the input of
+    /// a call is a form, and its output is XML.
+    pub target_prefix: Option<&'static str>,
+}
+
+impl Service {
+    /// AWS KMS.
+    pub const KMS: Self = Self {
+        signing_name: "kms",
+        target_prefix: Some("TrentService"),
+    };
+}
+
 /// An access key.
 pub struct Credentials {
     /// The access key id.
@@ -42,8 +59,9 @@ pub struct Credentials {
     pub session_token: Option<Secret<String>>,
 }
 
-/// Calls the KMS API of one Region, over one connection.
+/// Calls the KMS API, or another API, of one Region over one connection.
 pub struct KmsClient {
+    service: Service,
     endpoint: Endpoint,
     region: Region,
     credentials: Arc<Credentials>,
@@ -91,12 +109,18 @@ impl KmsClient {
         clock: Arc<dyn Clock>,
     ) -> Self {
         Self {
+            service: Service::KMS,
             endpoint,
             region,
             credentials,
             clock,
             connection: None,
         }
+    }
+
+    /// Returns a client that calls `service` instead of KMS.
+    pub fn for_service(self, service: Service) -> Self {
+        Self { service, ..self }
     }
 
     /// The Region.
@@ -154,7 +178,8 @@ impl KmsClient {
             secret_access_key: self.credentials.secret_access_key.expose(),
             session_token: (self.credentials.session_token.as_ref()).map(|it| it.expose().as_str()),
         };
-        let (uri, scope) = (request.uri().clone(), (self.region.as_str(), SERVICE));
+        let scope = (self.region.as_str(), self.service.signing_name);
+        let uri = request.uri().clone();
         let (hash, now) = (sha256(&[input]), self.clock.now().seconds());
         let headers = request.headers_mut();
         sigv4::sign(&Method::POST, &uri, headers, hash, &credentials, scope, now)
@@ -166,12 +191,17 @@ impl KmsClient {
 
     fn headers(&self, operation: &str, input: &[u8]) -> Result<HeaderMap, InvalidHeaderValue> {
         let mut headers = HeaderMap::new();
-        let target = format!("TrentService.{operation}");
         headers.insert(HOST, HeaderValue::from_str(self.endpoint.authority())?);
-        headers.insert(TARGET, HeaderValue::from_str(&target)?);
         headers.insert(CONTENT_LENGTH, HeaderValue::from(input.len()));
-        let json = HeaderValue::from_static("application/x-amz-json-1.1");
-        headers.insert(CONTENT_TYPE, json);
+        let mut content_type = "application/x-www-form-urlencoded";
+        if let Some(prefix) = self.service.target_prefix {
+            headers.insert(
+                TARGET,
+                HeaderValue::from_str(&format!("{prefix}.{operation}"))?,
+            );
+            content_type = "application/x-amz-json-1.1";
+        }
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
         Ok(headers)
     }
 }
@@ -190,11 +220,20 @@ fn judge(answer: Response<Bytes>) -> Result<Bytes, NotDone> {
     let body: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
     let text = |name: &str| body.get(name).and_then(Value::as_str);
     let code = text("__type").map(|name| name.rsplit('#').next().unwrap_or(name));
+    let code = code.or_else(|| query_error(answer.body(), "Code"));
     let message = text("message").or_else(|| text("Message"));
+    let message = message.or_else(|| query_error(answer.body(), "Message"));
     Err(NotDone::Refused {
         code: code.map_or_else(|| format!("HTTP status {}", answer.status()), str::to_owned),
         message: message.unwrap_or_default().to_owned(),
     })
+}
+
+/// Returns the text of an element of a Query error, which is only displayed.
+fn query_error<'b>(body: &'b [u8], element: &str) -> Option<&'b str> {
+    let (_, error) = str::from_utf8(body).ok()?.split_once("<ErrorResponse")?;
+    let (_, rest) = error.split_once(&format!("<{element}>"))?;
+    rest.split('<').next()
 }
 
 #[cfg(test)]

@@ -8,5 +8,5 @@ mod tls;
 
 pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
-pub use kms::{Credentials, KmsClient, NotDone};
+pub use kms::{Credentials, KmsClient, NotDone, Service};
 pub use tls::{Trusted, certificates, private_key, read_pem, roots};

@@ -134,6 +134,28 @@ pub enum Table {
     SecretTimers = 82,
     /// Id of a value -> values that no secret refers to any more.
     DiscardedSecretValues = 83,
+    /// Account, Region, id -> certificate authority.
+    CertificateAuthorities = 120,
+    /// Id of a certificate authority -> its account and Region.
+    CertificateAuthorityIds = 121,
+    /// Id of a certificate authority, serial number -> certificate.
+    Certificates = 122,
+    /// Id of a certificate authority, serial number -> revocation.
+    Revocations = 123,
+    /// Id of a certificate authority, hash of a request -> the serial number that it was issued.
+    CertificateRequests = 124,
+    /// Account, Region, id -> ACME endpoint.
+    AcmeEndpoints = 130,
+    /// Id of an ACME endpoint, id -> domain validation.
+    AcmeDomains = 131,
+    /// Id of an ACME endpoint, id -> external account binding.
+    AcmeBindings = 132,
+    /// Id of an ACME endpoint, id -> ACME account.
+    AcmeAccounts = 133,
+    /// Id of an ACME endpoint, thumbprint of a key -> the ACME account that has it.
+    AcmeAccountKeys = 134,
+    /// Id of an ACME endpoint, id -> order.
+    AcmeOrders = 135,
 }
 
 /// What a record is stored under, in clear.

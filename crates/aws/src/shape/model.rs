@@ -20,7 +20,7 @@ pub enum Kind {
     Enumeration(&'static [&'static str]),
     /// Bytes, in base64; bounds are lengths in bytes.
     Blob(Option<Bounds>, Sensitivity),
-    /// A 32-bit integer; bounds are values.
+    /// An integer of 32 or 64 bits; bounds are values.
     Integer(Option<Bounds>),
     /// A 64-bit floating-point number.
     Double,

@@ -1,5 +1,8 @@
 //! Shapes without parts: text, enumerations, blobs, numbers, booleans, timestamps.
 
+use std::fmt::Display;
+use std::str::FromStr;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_base::UnixMillis;
@@ -68,18 +71,18 @@ pub fn encode_blob(bytes: &[u8], out: &mut Writer) {
     out.base64(bytes);
 }
 
-/// A 32-bit integer, written without fraction or exponent.
-pub fn decode_integer(
+/// An integer of 32 or 64 bits, written without fraction or exponent.
+pub fn decode_integer<N: Copy + Display + FromStr + Into<i64>>(
     model: &Model,
     json: &Json<'_>,
     path: &Path<'_>,
     violations: &mut Violations,
-) -> Result<Option<i32>, Malformed> {
+) -> Result<Option<N>, Malformed> {
     let wrong = || Malformed::new("Integer", json);
     let Json::Number(literal) = json else {
         return Err(wrong());
     };
-    let value: i32 = literal.parse().map_err(|_| wrong())?;
+    let value: N = literal.parse().map_err(|_| wrong())?;
     let Kind::Integer(bounds) = model.kind else {
         return Ok(Some(value));
     };
@@ -369,6 +372,25 @@ macro_rules! integer {
         $crate::integer! {
             @bounded $name,
             Some($crate::shape::Bounds { min: $min, max: $crate::shape::Bounds::NO_MAX })
+        }
+    };
+}
+
+/// A 64-bit integer shape with a least value: `long!(PositiveLong, 1..)`.
+#[macro_export]
+macro_rules! long {
+    ($name:ident, $min:literal ..) => {
+        #[doc = concat!("The long shape `", stringify!($name), "`.")]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub struct $name(pub i64);
+
+        $crate::shape! {
+            $name,
+            Integer(Some($crate::shape::Bounds { min: $min, max: $crate::shape::Bounds::NO_MAX })),
+            |json, path, violations| Ok($crate::shape::parts::decode_integer(
+                Self::MODEL, json, path, violations
+            )?.map(Self)),
+            |value, out| out.literal(value.0)
         }
     };
 }

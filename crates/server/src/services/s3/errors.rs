@@ -16,6 +16,7 @@ pub(super) fn s3_error(failure: &Failure) -> Error {
         | Exception::Query(_)
         | Exception::CloudTrail(_)
         | Exception::CloudHsm(_)
+        | Exception::Certificate(_)
         | Exception::Secrets(_) => {
             return Code::InternalError.into();
         }

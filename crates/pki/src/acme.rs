@@ -1,0 +1,45 @@
+//! The parts of ACME (RFC 8555) that need no stored state: signed requests, account keys, nonces,
+//! request payloads and problem documents.
+
+mod jwk;
+mod jws;
+mod nonce;
+pub mod payload;
+mod problem;
+
+pub use jwk::Jwk;
+pub use jws::{Jws, Signer};
+pub use nonce::Nonces;
+pub use problem::{Problem, ProblemType};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use strongroom_aws::json::{self, Json};
+
+/// Encodes in base64url without padding (RFC 7515 §2).
+pub fn base64url(bytes: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// Parses a JSON object. Duplicate members are rejected.
+fn object<'j>(bytes: &'j [u8], what: &str) -> Result<Json<'j>, Problem> {
+    match json::parse(bytes) {
+        Ok(object @ Json::Object(_)) => Ok(object),
+        _ => Err(Problem::malformed(format!("{what} is not a JSON object."))),
+    }
+}
+
+/// Returns the string member `name`.
+fn text<'j>(object: &'j Json<'_>, name: &str) -> Result<&'j str, Problem> {
+    match object.get(name) {
+        Some(Json::String(text)) => Ok(text),
+        _ => Err(Problem::malformed(format!("\"{name}\" must be a string."))),
+    }
+}
+
+/// Decodes the base64url member `name`.
+fn bytes(object: &Json<'_>, name: &str) -> Result<Vec<u8>, Problem> {
+    URL_SAFE_NO_PAD
+        .decode(text(object, name)?)
+        .map_err(|_| Problem::malformed(format!("\"{name}\" must be base64url without padding.")))
+}

@@ -1,0 +1,50 @@
+//! The errors of this crate. Messages are for the client, and contain only data that it sent.
+
+use std::fmt;
+
+/// The reason why nothing was issued or imported.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Error {
+    /// The certificate signing request is unacceptable.
+    Csr(String),
+    /// Another parameter is unacceptable.
+    Argument(String),
+    /// A certificate or its chain is unacceptable.
+    Certificate(String),
+    /// A certificate does not belong to the CA.
+    Mismatch(String),
+}
+
+impl Error {
+    pub(crate) fn csr(message: impl Into<String>) -> Self {
+        Self::Csr(message.into())
+    }
+
+    pub(crate) fn argument(message: impl Into<String>) -> Self {
+        Self::Argument(message.into())
+    }
+
+    pub(crate) fn certificate(message: impl Into<String>) -> Self {
+        Self::Certificate(message.into())
+    }
+}
+
+/// An encoding error is caused by a parameter that ASN.1 cannot represent.
+impl From<der::Error> for Error {
+    fn from(error: der::Error) -> Self {
+        Self::Argument(format!("A parameter cannot be encoded in X.509: {error}."))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Csr(message)
+            | Self::Argument(message)
+            | Self::Certificate(message)
+            | Self::Mismatch(message) => out.write_str(message),
+        }
+    }
+}
+
+impl std::error::Error for Error {}

@@ -1,0 +1,28 @@
+//! X.509 certificates, signing requests and revocation lists (RFC 5280, RFC 2986), and the signed
+//! messages of ACME (RFC 8555).
+//!
+//! The crate performs no I/O, reads no clock and holds no private key: it returns an [`Unsigned`]
+//! structure, whose digest the caller has signed. `x509-cert` and `der` do all encoding. Times are
+//! in seconds since the Unix epoch.
+
+pub mod acme;
+mod certificate;
+pub mod crl;
+mod csr;
+mod error;
+mod extensions;
+mod issuer;
+mod names;
+mod pem;
+mod public_key;
+mod signature;
+mod template;
+pub mod validity;
+
+pub use certificate::{CertificateRequest, Serial};
+pub use csr::Csr;
+pub use error::Error;
+pub use issuer::{CHAIN_CERTIFICATES_MAX, Issuer};
+pub use public_key::KeyType;
+pub use signature::{SignatureAlgorithm, Unsigned};
+pub use template::Template;
