@@ -120,6 +120,9 @@ exceptions! {
         UnknownOperation = "UnknownOperationException",
         Validation = "ValidationException",
     }
+    Common 409 {
+        DuplicateRequest = "DuplicateRequestException",
+    }
 }
 
 exceptions! {
@@ -178,6 +181,9 @@ exceptions! {
     }
     Common 403 {
         AccessDenied = "AccessDenied",
+    }
+    Common 409 {
+        DuplicateRequest = "DuplicateRequestException",
     }
     Common 500 {
         InternalFailure = "InternalFailure",
@@ -436,6 +442,9 @@ impl Refusal {
         match self.exception {
             Exception::Query(exception) => (exception, message),
             Exception::Kms(KmsException::AccessDenied) => (QueryException::AccessDenied, message),
+            Exception::Kms(KmsException::DuplicateRequest) => {
+                (QueryException::DuplicateRequest, message)
+            }
             Exception::Kms(KmsException::Throttling) => {
                 (QueryException::Throttling, text::RATE_EXCEEDED)
             }

@@ -5,6 +5,7 @@ pub(crate) mod buckets;
 mod callers;
 pub(crate) mod forwarding;
 mod query_compatible;
+mod request_tokens;
 mod service_headers;
 pub(crate) mod vault;
 
@@ -416,7 +417,11 @@ async fn answer_open(
     };
     let source = source(request)?;
     let call = Call::new(kms, op, caller, region, request_id, source, input);
-    let answered = request::answer(&call, *run).await;
+    let run: request::Run = match request_tokens::is_repeated(&call, &request.headers) {
+        true => request_tokens::reject,
+        false => *run,
+    };
+    let answered = request::answer(&call, run).await;
     drop(lead);
     if request::is_left_to_leader(&call, &answered) {
         return Err(Unanswered::ForLeader);

@@ -1,0 +1,82 @@
+//! Rejects a change that repeats the request token of an earlier one. A browser resends a POST
+//! when a reused connection closes before the response, and the console cannot prevent that.
+//!
+//! Changes run on the leader, so its memory covers all nodes.
+
+use std::collections::{HashSet, VecDeque};
+use std::future::ready;
+use std::sync::{Mutex, PoisonError};
+
+use http::HeaderMap;
+use strongroom_aws::error::KmsException;
+use strongroom_crypto::digest::sha256;
+
+use crate::call::Call;
+use crate::failure::refuse_with;
+use crate::operation::AuditClass;
+use crate::request::Running;
+
+const HEADER: &str = "x-strongroom-request-token";
+/// A resent request follows the original within milliseconds.
+const TOKENS_MAX: usize = 4096;
+
+/// The digests of the latest tokens, each with its caller.
+#[derive(Default)]
+struct Recent {
+    all: HashSet<[u8; 32]>,
+    oldest_first: VecDeque<[u8; 32]>,
+}
+
+impl Recent {
+    /// Returns whether `digest` is new.
+    fn insert(&mut self, digest: [u8; 32]) -> bool {
+        if !self.all.insert(digest) {
+            return false;
+        }
+        self.oldest_first.push_back(digest);
+        if self.oldest_first.len() > TOKENS_MAX
+            && let Some(oldest) = self.oldest_first.pop_front()
+        {
+            self.all.remove(&oldest);
+        }
+        true
+    }
+}
+
+/// Remembers the token of a change, and returns whether its caller has sent it before.
+pub(super) fn is_repeated(call: &Call<'_>, headers: &HeaderMap) -> bool {
+    if call.op.audit != AuditClass::Mutation {
+        return false;
+    }
+    let Some(token) = headers.get(HEADER) else {
+        return false;
+    };
+    let digest = sha256(&[call.caller.arn.as_bytes(), b"\n", token.as_bytes()]);
+    let recent = call.kms.extensions.get::<Mutex<Recent>>();
+    let mut recent = recent.lock().unwrap_or_else(PoisonError::into_inner);
+    !recent.insert(digest)
+}
+
+/// Runs in place of a repeated operation.
+pub(super) fn reject<'r>(_: &'r Call<'r>) -> Running<'r> {
+    let text = "An earlier request had the same request token. Check its result before you retry.";
+    Box::pin(ready(Err(refuse_with(
+        KmsException::DuplicateRequest,
+        text,
+    ))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_latest_tokens_are_remembered() {
+        let digest = |number: usize| sha256(&[&number.to_be_bytes()]);
+        let mut recent = Recent::default();
+        assert!((0..=TOKENS_MAX).all(|number| recent.insert(digest(number))));
+        assert!(!recent.insert(digest(1)));
+        assert!(recent.insert(digest(0)));
+        assert_eq!(recent.all.len(), TOKENS_MAX);
+    }
+}
