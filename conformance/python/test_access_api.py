@@ -1,0 +1,204 @@
+"""ExplainAccess and ListAccess: their permission, their scope, their answers and their audit records."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import dev_server
+import pytest
+from access_api import AccessApi
+from clients import fresh_account, refused
+from deployment import eventually
+from secret_clients import create_user
+
+Statement = dict[str, Any]
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with dev_server.running(tmp_path_factory.mktemp("access")) as endpoint:
+        yield endpoint
+
+
+class Account:
+    """An account with the key `alias/logs`."""
+
+    def __init__(self, endpoint: str) -> None:
+        self.endpoint, self.id = endpoint, fresh_account()
+        self.root = f"arn:aws:iam::{self.id}:root"
+        self.kms, self.iam, self.api = self.client("kms"), self.client("iam"), AccessApi(endpoint, self.id)
+        self.key: str = self.kms.create_key(Tags=[{"TagKey": "team", "TagValue": "web"}])["KeyMetadata"]["Arn"]
+        self.kms.create_alias(AliasName="alias/logs", TargetKeyId=self.key)
+
+    def client(self, service: str) -> dev_server.Client:
+        return dev_server.client(self.endpoint, service, self.id)
+
+    def user(self, name: str, *statements: Statement) -> str:
+        arn = self.iam.create_user(UserName=name, Path="/staff/")["User"]["Arn"]
+        if statements:
+            self.iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=document(*statements))
+        return str(arn)
+
+    def api_with(self, *statements: Statement) -> AccessApi:
+        return AccessApi(self.endpoint, create_user(self.iam, *statements))
+
+
+@pytest.fixture
+def own(endpoint: str) -> Account:
+    return Account(endpoint)
+
+
+def document(*statements: Statement) -> str:
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+
+def allow(action: str, resource: str = "*", **more: object) -> Statement:
+    return {"Effect": "Allow", "Action": action, "Resource": resource, **more}
+
+
+def test_the_deciding_statements_and_missing_keys_are_named(own: Account) -> None:
+    statement = allow("kms:Decrypt", Sid="Logs", Condition={"StringEquals": {"kms:EncryptionContext:app": "logs"}})
+    question = {"Principal": own.user("dave", statement), "Action": "kms:decrypt", "Resource": "alias/logs"}
+    denied = own.api.explain(**question)
+    assert (denied["Allowed"], denied["Decision"], denied["MissingPolicyType"]) == (False, "implicit-deny", "identity")
+    assert denied["MissingContextKeys"] == ["kms:encryptioncontext:app"]
+    allowed = own.api.explain(**question, Context=[{"Key": "kms:EncryptionContext:app", "Values": ["logs"]}])
+    assert (allowed["Allowed"], allowed["Action"], allowed["Resource"]) == (True, "kms:Decrypt", own.key)
+    of_key, of_user = allowed["Statements"]
+    assert (of_key["PolicyType"], of_key["Policy"]) == ("resource", f"key policy of {own.key}")
+    assert (of_user["Policy"], of_user["Number"], of_user["Sid"]) == ("inline policy p of user dave", 1, "Logs")
+    assert json.loads(of_user["Text"]) == statement
+
+
+def test_a_grant_is_named(own: Account) -> None:
+    dave = own.user("dave")
+    grant = own.kms.create_grant(KeyId=own.key, GranteePrincipal=dave, Operations=["Encrypt"])["GrantId"]
+    assert own.api.explain(Principal=dave, Action="kms:Encrypt", Resource=own.key)["GrantId"] == grant
+    _, listed = own.api.list_access(Resource=own.key, Actions=["kms:Encrypt", "kms:Decrypt"])["Principals"]
+    assert [(it["Allowed"], it.get("GrantId")) for it in listed["Results"]] == [(True, grant), (False, None)]
+
+
+def test_policies_of_buckets_and_secrets_count(own: Account) -> None:
+    dave, s3, secrets = own.user("dave"), own.client("s3"), own.client("secretsmanager")
+    bucket = f"logs-{own.id}"
+    s3.create_bucket(Bucket=bucket)
+    objects = f"arn:aws:s3:::{bucket}/public/"
+    s3.put_bucket_policy(Bucket=bucket, Policy=document(allow("s3:GetObject", f"{objects}*", Principal={"AWS": dave})))
+    secret = secrets.create_secret(Name="db")["ARN"]
+    readable = allow("secretsmanager:GetSecretValue", Principal={"AWS": dave})
+    secrets.put_resource_policy(SecretId=secret, ResourcePolicy=document(readable))
+    for action, resource in [("s3:GetObject", f"{objects}a"), ("secretsmanager:GetSecretValue", secret)]:
+        [statement] = own.api.explain(Principal=dave, Action=action, Resource=resource)["Statements"]
+        assert json.loads(statement["Text"])["Principal"] == {"AWS": dave}
+    assert not own.api.explain(Principal=dave, Action="s3:GetObject", Resource=f"arn:aws:s3:::{bucket}/a")["Allowed"]
+    stranger = Account(own.endpoint)
+    question = {"Principal": stranger.root, "Action": "s3:GetObject", "Resource": f"{objects}a"}
+    refused(stranger.api.explain, "ValidationException", **question)
+
+
+def test_each_operation_needs_its_own_permission(own: Account) -> None:
+    explain = {"Principal": own.root, "Action": "kms:Decrypt", "Resource": own.key}
+    listing = {"Actions": ["kms:Decrypt"], "Resource": own.key}
+    administrator = own.api_with(allow("kms:*"), allow("iam:*"))
+    explainer = own.api_with(allow("strongroom:ExplainAccess", own.key))
+    lister = own.api_with(allow("strongroom:ListAccess", own.key))
+    assert explainer.explain(**explain)["Allowed"]
+    assert lister.list_access(**listing)["Principals"]
+    for api in (administrator, lister):
+        refused(api.explain, "AccessDeniedException", **explain)
+    for api in (administrator, explainer):
+        refused(api.list_access, "AccessDeniedException", **listing)
+    for resource in (own.kms.create_key()["KeyMetadata"]["Arn"], "alias/absent", "*"):
+        refused(explainer.explain, "AccessDeniedException", **{**explain, "Resource": resource})
+
+
+def test_no_name_of_a_key_bypasses_a_deny(own: Account) -> None:
+    by_arn = {**allow("strongroom:*", own.key), "Effect": "Deny"}
+    by_tag = {**allow("strongroom:*"), "Effect": "Deny", "Condition": {"StringEquals": {"aws:ResourceTag/team": "web"}}}
+    prefix, key_id = own.key.split("key/")
+    for deny in (by_arn, by_tag):
+        api = own.api_with(allow("strongroom:*"), deny)
+        assert api.explain(Principal=own.root, Action="kms:ListKeys")["Allowed"]
+        for name in (own.key, key_id, "alias/logs", f"{prefix}alias/logs"):
+            refused(api.explain, "AccessDeniedException", Principal=own.root, Action="kms:Decrypt", Resource=name)
+            refused(api.list_access, "AccessDeniedException", Actions=["kms:Decrypt"], Resource=name)
+
+
+def test_a_user_session_without_mfa_is_refused_as_by_iam(own: Account) -> None:
+    keys = create_user(own.iam, allow("*"))
+    session = dev_server.client(own.endpoint, "sts", keys).get_session_token()["Credentials"]
+    api = AccessApi(own.endpoint, session)
+    refused(api.explain, "UnrecognizedClientException", Principal=own.root, Action="kms:ListKeys")
+
+
+def test_other_accounts_are_refused_whether_or_not_the_name_exists(own: Account) -> None:
+    other, foreign = Account(own.endpoint), re.compile(".* belongs to another account.*")
+    dave = other.user("dave")
+    for principal in (other.root, other.id, dave, f"{dave}2"):
+        question = {"Principal": principal, "Action": "kms:Decrypt", "Resource": own.key}
+        refused(own.api.explain, "ValidationException", foreign, **question)
+    unique_id = other.iam.get_user(UserName="dave")["User"]["UserId"]
+    refused(own.api.explain, "ValidationException", Principal=unique_id, Action="kms:ListKeys")
+    alias = f"arn:aws:kms:us-east-1:{other.id}:alias/logs"
+    secret = other.client("secretsmanager").create_secret(Name="db")["ARN"]
+    for resource in (other.key, alias, f"{alias}2", secret, dave):
+        question = {"Principal": own.root, "Action": "kms:Decrypt", "Resource": resource}
+        refused(own.api.explain, "ValidationException", foreign, **question)
+        refused(own.api.list_access, "ValidationException", foreign, Actions=["kms:Decrypt"], Resource=resource)
+
+
+def test_invalid_questions_name_their_cause(own: Account) -> None:
+    question = {"Principal": own.root, "Action": "kms:Decrypt", "Resource": own.key}
+    address = {"Key": "aws:SourceIp", "Values": ["192.0.2.1"]}
+    cases: list[tuple[dict[str, object], str, str]] = [
+        ({"Principal": f"arn:aws:iam::{own.id}:user/nobody"}, "NotFound", "does not exist"),
+        ({"Principal": "dave"}, "Validation", "must be the ARN"),
+        ({"Principal": "*"}, "Validation", "must be the ARN"),
+        ({"Action": "kms:*"}, "Validation", "without wildcards"),
+        ({"Action": "kms:RetireGrant"}, "Validation", "list-grants"),
+        ({"Resource": "alias/absent"}, "NotFound", "alias/absent"),
+        ({"Resource": own.key.replace("us-east-1", "eu-west-1")}, "Validation", "Sign the request for that Region"),
+        ({"Context": [address, {**address, "Key": "AWS:sourceip"}]}, "Validation", "listed twice"),
+        ({"Context": [{"Key": "kms:EncryptionContext:a", "Values": ["1", "2"]}]}, "Validation", "only one value"),
+        ({"Context": [{"Key": "SourceIp", "Values": ["1"]}]}, "Validation", "not a condition key"),
+        ({"Context": [address, {"Key": "aws:TagKeys", "Values": ["a"] * 256}]}, "Validation", "more than 256"),
+    ]
+    for change, code, text in cases:
+        refused(own.api.explain, f"{code}Exception", re.compile(f".*{text}.*"), **question | change)
+    refused(own.api.list_access, "InvalidMarkerException", Resource=own.key, Actions=["kms:Decrypt"], Marker="AAAAAAAA")
+    refused(own.api.list_access, "NotFoundException", Resource="alias/absent", Actions=["kms:Decrypt"])
+    largest = [{"Key": f"kms:EncryptionContext:{number}", "Values": ["v" * 3900]} for number in range(256)]
+    assert own.api.explain(**question, Context=largest)["Allowed"]
+
+
+@pytest.mark.parametrize("limit", [1, 2, 4, 7, 100])
+def test_pages_list_each_principal_once(own: Account, limit: int) -> None:
+    trust = document({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": own.root}})
+    users = [own.user(name) for name in "abc"]
+    roles = [own.iam.create_role(RoleName=name, AssumeRolePolicyDocument=trust)["Role"]["Arn"] for name in "abc"]
+    request, found = {"Resource": "alias/logs", "Actions": ["kms:Encrypt"], "Limit": limit}, []
+    while "NextMarker" in (page := own.api.list_access(**request)):
+        assert (len(page["Principals"]), page["Resource"]) == (limit, own.key)
+        found += page["Principals"]
+        request["Marker"] = page["NextMarker"]
+    found += page["Principals"]
+    assert [principal["Type"] for principal in found] == ["Root", *["User"] * 3, *["Role"] * 3]
+    assert sorted(principal["Arn"] for principal in found) == sorted([own.root, *users, *roles])
+
+
+def test_allowed_and_denied_questions_are_audited(own: Account) -> None:
+    own.api.explain(Principal=own.root, Action="kms:Decrypt", Resource="alias/logs")
+    refused(own.api_with().list_access, "AccessDeniedException", Actions=["kms:Decrypt"], Resource=own.key)
+    trail, events = own.client("cloudtrail"), {}
+
+    def are_listed() -> bool:
+        found = trail.lookup_events(LookupAttributes=[{"AttributeKey": "ResourceName", "AttributeValue": own.key}])
+        events.update({event["EventName"]: json.loads(event["CloudTrailEvent"]) for event in found["Events"]})
+        return {"ExplainAccess", "ListAccess"} <= set(events)
+
+    eventually(are_listed)
+    expected = {"principal": own.root, "action": "kms:Decrypt", "resource": "alias/logs"}
+    assert (events["ExplainAccess"]["requestParameters"], events["ExplainAccess"]["readOnly"]) == (expected, True)
+    assert "AccessDenied" in events["ListAccess"]["errorCode"]
+    assert "Operation" not in own.kms.get_key_last_usage(KeyId=own.key).get("KeyLastUsage", {})

@@ -1,0 +1,43 @@
+"""A client for Strongroom's own API, which has no model in botocore."""
+
+import json
+import urllib.error
+import urllib.request
+from typing import Any
+
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+from botocore.exceptions import ClientError
+
+_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+class AccessApi:
+    """`caller` is an account ID of a development server, or credentials from IAM or STS."""
+
+    def __init__(self, endpoint: str, caller: str | dict[str, str], region: str = "us-east-1") -> None:
+        keys = {"AccessKeyId": caller, "SecretAccessKey": "test"} if isinstance(caller, str) else caller
+        credentials = Credentials(keys["AccessKeyId"], keys["SecretAccessKey"], keys.get("SessionToken"))
+        self.endpoint, self.signer = endpoint, SigV4Auth(credentials, "strongroom", region)
+
+    def explain(self, **request: object) -> dict[str, Any]:
+        return self._call("ExplainAccess", request)
+
+    def list_access(self, **request: object) -> dict[str, Any]:
+        return self._call("ListAccess", request)
+
+    def _call(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
+        headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
+        body = json.dumps(request).encode()
+        signed = AWSRequest("POST", self.endpoint, headers, body)
+        self.signer.add_auth(signed)
+        try:
+            with _OPENER.open(urllib.request.Request(self.endpoint, body, dict(signed.headers))) as response:
+                return dict(json.load(response))
+        except urllib.error.HTTPError as failure:
+            error = json.load(failure)
+            message = error.get("message", error.get("Message", ""))
+            raise ClientError(
+                {"Error": {"Code": error["__type"].split("#")[-1], "Message": message}}, operation
+            ) from None
