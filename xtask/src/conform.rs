@@ -224,6 +224,8 @@ fn command(client: Client) -> Outcome<Command> {
             path.push(std::env::var_os("PATH").unwrap_or_default());
             let mut command = pytest("programs")?;
             command.env("PATH", path);
+            let kubernetes = tools::install_kube_apiserver()?;
+            command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
             Ok(command)
         }
         Client::Python("nodes/long") => {

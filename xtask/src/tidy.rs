@@ -28,6 +28,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-xks", &["base", "crypto", "aws"]),
     ("strongroom-workers", &[]),
     ("strongroom-console", &[]),
+    ("strongroom-kubernetes", &["base", "crypto", "client"]),
     (
         "strongroom-s3",
         &["base", "crypto", "aws", "client", "workers"],
@@ -79,6 +80,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "client",
             "envelope",
             "console",
+            "kubernetes",
             "s3",
             "server",
             "workers",

@@ -24,6 +24,7 @@ const fn tool(probe: &'static [&'static str], package: &'static str, named: &'st
 }
 
 const SEAWEEDFS_VERSION: &str = "4.18";
+const KUBERNETES_VERSION: &str = "1.34.3";
 const NODE_PROBE: &str = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
 
 const FOR_TESTS: &[Tool] = &[
@@ -150,24 +151,41 @@ pub(crate) fn install_databases() -> Outcome<()> {
 pub(crate) fn install_for_proof() -> Outcome<()> {
     install(FOR_TESTS)?;
     install(FOR_PROOF)?;
+    install_kube_apiserver()?;
     install_seaweedfs().map(drop)
 }
 
 /// Installs conda-forge's SeaweedFS, which Debian lacks, and returns the directory of `weed`.
 pub(crate) fn install_seaweedfs() -> Outcome<PathBuf> {
-    let prefix = target()?.join(format!("seaweedfs-{SEAWEEDFS_VERSION}"));
+    install_from_conda_forge("seaweedfs", SEAWEEDFS_VERSION, ["weed", "version"])
+}
+
+/// Installs the Kubernetes API server and etcd, and returns the directory of `kube-apiserver`.
+pub(crate) fn install_kube_apiserver() -> Outcome<PathBuf> {
+    install(&[ETCD, ETCDCTL])?;
+    let probe = ["kube-apiserver", "--version"];
+    install_from_conda_forge("kubernetes-server", KUBERNETES_VERSION, probe)
+}
+
+/// Installs `package` unless its program already runs, and returns the directory of its programs.
+fn install_from_conda_forge(
+    package: &str,
+    version: &str,
+    [program, argument]: [&str; 2],
+) -> Outcome<PathBuf> {
+    let prefix = target()?.join(format!("{package}-{version}"));
     let programs = prefix.join("bin");
-    if exists(Command::new(programs.join("weed")).arg("version")) {
+    if exists(Command::new(programs.join(program)).arg(argument)) {
         return Ok(programs);
     }
     if !exists(Command::new("micromamba").arg("--version")) {
-        return Err("missing, install: micromamba (for SeaweedFS from conda-forge)".to_owned());
+        return Err(format!("missing, install: micromamba (for {package} from conda-forge)"));
     }
     run(Command::new("micromamba")
         .args(["create", "--yes", "--quiet", "--override-channels"])
         .args(["--channel", "conda-forge", "--prefix"])
         .arg(&prefix)
-        .arg(format!("seaweedfs={SEAWEEDFS_VERSION}")))?;
+        .arg(format!("{package}={version}")))?;
     Ok(programs)
 }
 

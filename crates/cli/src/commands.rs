@@ -17,6 +17,7 @@ pub(crate) mod hsm;
 pub(crate) mod init;
 pub(crate) mod join;
 pub(crate) mod key;
+pub(crate) mod kubernetes;
 pub(crate) mod man;
 pub(crate) mod move_store;
 pub(crate) mod node;

@@ -53,6 +53,34 @@ impl Api {
             runtime,
         })
     }
+
+    /// Returns a function that creates clients for a key in `region`, for callers with their own
+    /// runtime. Nothing is sent yet.
+    pub(crate) fn clients(
+        &self,
+        region: &Region,
+    ) -> Result<impl Fn() -> KmsClient + Send + Sync + use<>, Failed> {
+        let api = Self {
+            region: self.region.clone().or_else(|| Some(region.to_string())),
+            endpoint_url: self.endpoint_url.clone(),
+            ca: self.ca.clone(),
+        };
+        let settings = Settings::find(&api)?;
+        if settings.region != *region {
+            return Err(format!("the key is in {region}; remove --region").into());
+        }
+        let endpoint = endpoint(&settings, region)?;
+        let Settings {
+            region,
+            credentials,
+            ..
+        } = settings;
+        let clock = Env::system().clock;
+        Ok(move || {
+            let (credentials, clock) = (Arc::clone(&credentials), Arc::clone(&clock));
+            KmsClient::new(endpoint.clone(), region.clone(), credentials, clock)
+        })
+    }
 }
 
 /// Somebody who calls the KMS API.
@@ -119,14 +147,18 @@ impl Customer {
 }
 
 fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
+    let endpoint = endpoint(settings, region)?;
+    let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
+    Ok(KmsClient::new(endpoint, region.clone(), credentials, clock))
+}
+
+fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {
     let url = settings.url(region)?;
     let uri = crate::input::url(&url)
         .map_err(|reason| format!("--endpoint-url or AWS_ENDPOINT_URL: {reason}"))?;
     let trusted = settings.ca.as_deref().map(roots).transpose()?;
-    let endpoint = Endpoint::new(uri, trusted)
-        .map_err(|error| format!("the endpoint {}: {error}", without_login(&url)))?;
-    let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
-    Ok(KmsClient::new(endpoint, region.clone(), credentials, clock))
+    let endpoint = Endpoint::new(uri, trusted);
+    Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(&url)))?)
 }
 
 /// The Region that an ARN names.

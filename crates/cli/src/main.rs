@@ -64,6 +64,8 @@ enum Command {
     Serve(commands::serve::Arguments),
     /// Serve S3 beside a server: objects lie sealed in a folder or in another S3 store
     S3(commands::s3::Arguments),
+    /// Run the KMS v2 plugin with which a Kubernetes API server encrypts its Secrets
+    Kubernetes(commands::kubernetes::Arguments),
     /// Give a sealed server a passphrase or one share
     Unseal(commands::unseal::Arguments),
     /// Have a running server forget its keys until it is unsealed again
@@ -140,6 +142,7 @@ fn main() -> ExitCode {
         Command::Init(arguments) => commands::init::run(&arguments),
         Command::Serve(arguments) => commands::serve::run(&arguments),
         Command::S3(arguments) => commands::s3::run(&arguments),
+        Command::Kubernetes(arguments) => commands::kubernetes::run(&arguments),
         Command::Unseal(arguments) => commands::unseal::run(&arguments),
         Command::Seal(arguments) => commands::seal::run(&arguments),
         Command::EncryptSecret(arguments) => commands::encrypt_secret::run(&arguments),

@@ -25,6 +25,7 @@ use crate::tls::{Trusted, connector, invalid};
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Where an API is served.
+#[derive(Clone)]
 pub struct Endpoint {
     uri: Uri,
     host: String,

@@ -1,0 +1,128 @@
+//! `strongroom kubernetes`: the KMS v2 plugin, beside a Kubernetes API server. It needs credentials
+//! for the KMS API, and no access to a server's data.
+
+use std::fs::DirBuilder;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::time::Duration;
+
+use strongroom_base::id::{AccountId, KeyId, Region};
+use strongroom_kubernetes::{Keys, NewClient, Plugin};
+use strongroom_policy::Arn;
+use strongroom_server::http::service_sockets::{self, Reach};
+use tokio::net::UnixListener;
+use tracing::Level;
+
+use crate::customer::Api;
+use crate::envelope::{Pair, context, pair};
+use crate::input::identifier;
+use crate::{Failed, output, server};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The ARN of the symmetric key that encrypts
+    #[arg(long, value_name = "ARN", value_parser = key_arn)]
+    key: KeyArn,
+    /// The ARN of an earlier key, which only decrypts; repeat for more
+    #[arg(long, value_name = "ARN", value_parser = key_arn)]
+    previous_key: Vec<KeyArn>,
+    /// The Unix socket to listen on. Its folder must have mode 0700, and is created if it is missing
+    #[arg(long, value_name = "PATH")]
+    socket: PathBuf,
+    /// Let the group of the socket's folder connect too; the folder must have mode 2750
+    #[arg(long)]
+    socket_group: bool,
+    /// A pair of the encryption context, such as cluster=blue; repeat for more. Never change it later
+    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    context: Vec<Pair>,
+    /// How often to check that the key works, and whether it was rotated
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    probe_interval: u64,
+    #[command(flatten)]
+    api: Api,
+    /// How lines of the log are written
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    log_format: server::LogFormat,
+}
+
+#[derive(Clone)]
+struct KeyArn {
+    text: String,
+    region: Region,
+}
+
+/// An alias is rejected because moving it would make the existing Secrets unreadable.
+fn key_arn(text: &str) -> Result<KeyArn, &'static str> {
+    let text = identifier(text)?;
+    let region = text.parse().ok().and_then(|arn| region_of_key(&arn));
+    let region = region.ok_or(
+        "expected a key ARN, not a key ID or an alias; `strongroom key describe KEY` shows it",
+    )?;
+    Ok(KeyArn { text, region })
+}
+
+fn region_of_key(arn: &Arn) -> Option<Region> {
+    arn.account().parse::<AccountId>().ok()?;
+    arn.resource().strip_prefix("key/")?.parse::<KeyId>().ok()?;
+    arn.region().parse().ok().filter(|_| arn.service() == "kms")
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    server::forbid_dumps()?;
+    let (key, previous) = (&arguments.key, &arguments.previous_key);
+    if let Some(other) = previous.iter().find(|other| other.region != key.region) {
+        let text = format!(
+            "--previous-key {} is not in the Region of --key",
+            other.text
+        );
+        return Err(text.into());
+    }
+    let keys = Keys {
+        current: key.text.clone(),
+        previous: previous.iter().map(|key| key.text.clone()).collect(),
+        context: context(&arguments.context)?,
+    };
+    let new_client = Box::new(arguments.api.clients(&key.region)?);
+    server::start_logging(arguments.log_format, Level::INFO);
+    server::block_on(serve(arguments, keys, new_client))
+}
+
+async fn serve(arguments: &Arguments, keys: Keys, new_client: NewClient) -> Result<(), Failed> {
+    let mut stop = pin!(server::told_to_end()?);
+    let path = std::path::absolute(&arguments.socket)?;
+    let reach = match arguments.socket_group {
+        true => Reach::Group,
+        false => Reach::Owner,
+    };
+    let listener = listen(&path, reach);
+    let listener = listener.map_err(|error| format!("the socket {}: {error}", path.display()))?;
+    let interval = Duration::from_secs(arguments.probe_interval);
+    let plugin = tokio::select! {
+        plugin = Plugin::start(keys, new_client, interval) => plugin,
+        () = &mut stop => return Ok(()),
+    };
+    let version = env!("CARGO_PKG_VERSION");
+    let greeting = format!(
+        "Strongroom {version} for Kubernetes at unix://{}\n",
+        path.display()
+    );
+    if let Err(error) = output::print(&greeting) {
+        tracing::warn!(%error, "cannot write to standard output");
+    }
+    // The socket file stays: a successor may already have replaced it.
+    strongroom_kubernetes::serve(plugin, listener, stop).await;
+    Ok(())
+}
+
+fn listen(path: &Path, reach: Reach) -> io::Result<UnixListener> {
+    // A folder for a group needs an administrator, who chooses the group.
+    if let (Some(folder), Reach::Owner) = (path.parent(), reach)
+        && let Err(error) = DirBuilder::new().mode(0o700).create(folder)
+        && error.kind() != ErrorKind::AlreadyExists
+    {
+        return Err(error);
+    }
+    service_sockets::listen(path, reach)
+}

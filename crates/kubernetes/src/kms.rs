@@ -1,0 +1,180 @@
+//! Encrypt and Decrypt of the KMS API over a pool of connections, with their errors as gRPC
+//! statuses. Both operations are safe to repeat.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_client::{KmsClient, NotDone};
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
+use crate::grpc::{Code, Status};
+
+const CONNECTIONS_MAX: usize = 16;
+/// Limits a call, including its wait for a connection and its retries.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// The first retry is immediate, because the usual cause is an idle connection that KMS has closed.
+const RETRY_DELAYS: [Duration; 3] = [
+    Duration::ZERO,
+    Duration::from_millis(100),
+    Duration::from_millis(500),
+];
+
+/// Creates a client that has no connection yet.
+pub type NewClient = Box<dyn Fn() -> KmsClient + Send + Sync>;
+
+/// The KMS keys of a cluster.
+pub struct Keys {
+    /// The ARN of the key that encrypts.
+    pub current: String,
+    /// The ARNs of keys that only decrypt.
+    pub previous: Vec<String>,
+    /// The encryption context of every call.
+    pub context: BTreeMap<String, String>,
+}
+
+pub(crate) struct Kms {
+    keys: Keys,
+    new_client: NewClient,
+    idle: Mutex<Vec<KmsClient>>,
+    permits: Semaphore,
+}
+
+/// The result of Decrypt.
+pub(crate) struct Decrypted {
+    pub plaintext: Vec<u8>,
+    pub key_arn: String,
+    /// Empty if KMS does not report it, as for keys in custom key stores.
+    pub material_id: String,
+}
+
+impl Kms {
+    pub(crate) fn new(keys: Keys, new_client: NewClient) -> Self {
+        Self {
+            keys,
+            new_client,
+            idle: Mutex::default(),
+            permits: Semaphore::new(CONNECTIONS_MAX),
+        }
+    }
+
+    pub(crate) async fn encrypt(&self, plaintext: &[u8]) -> Result<Vec<u8>, Status> {
+        let input = json!({
+            "KeyId": self.keys.current,
+            "Plaintext": STANDARD.encode(plaintext),
+            "EncryptionContext": self.keys.context,
+        });
+        blob(&self.call("Encrypt", &input).await?, "CiphertextBlob")
+    }
+
+    /// Fails for a ciphertext of any key that is not configured, even if the caller may use it.
+    pub(crate) async fn decrypt(&self, ciphertext: &[u8]) -> Result<Decrypted, Status> {
+        let Keys {
+            current,
+            previous,
+            context,
+        } = &self.keys;
+        let mut input = json!({
+            "CiphertextBlob": STANDARD.encode(ciphertext),
+            "EncryptionContext": context,
+        });
+        // With several keys, KMS must find the right one from the ciphertext.
+        if let Some(input) = input.as_object_mut().filter(|_| previous.is_empty()) {
+            input.insert("KeyId".to_owned(), current.as_str().into());
+        }
+        let output = self.call("Decrypt", &input).await?;
+        let key_arn = text(&output, "KeyId")?.to_owned();
+        if key_arn != *current && !previous.contains(&key_arn) {
+            let text = format!("the ciphertext belongs to {key_arn}; add it with --previous-key");
+            return Err(Status::new(Code::InvalidArgument, text));
+        }
+        Ok(Decrypted {
+            plaintext: blob(&output, "Plaintext")?,
+            key_arn,
+            material_id: text(&output, "KeyMaterialId")
+                .unwrap_or_default()
+                .to_owned(),
+        })
+    }
+
+    /// Closes the unused connections, whose buffers still hold plaintexts.
+    pub(crate) fn close_idle(&self) {
+        self.idle().clear();
+    }
+
+    async fn call(&self, operation: &str, input: &Value) -> Result<Value, Status> {
+        let input = input.to_string();
+        let Ok(result) = timeout(CALL_TIMEOUT, self.send(operation, input.as_bytes())).await else {
+            let text = format!("KMS did not answer {operation} within {CALL_TIMEOUT:?}");
+            return Err(Status::new(Code::Unavailable, text));
+        };
+        let failed =
+            |error| Status::new(code_of(&error), format!("KMS {operation} failed: {error}"));
+        Ok(serde_json::from_slice(&result.map_err(failed)?).unwrap_or_default())
+    }
+
+    async fn send(&self, operation: &str, input: &[u8]) -> Result<bytes::Bytes, NotDone> {
+        let _permit = self.permits.acquire().await;
+        let idle = self.idle().pop();
+        let mut client = idle.unwrap_or_else(&self.new_client);
+        let mut delays = RETRY_DELAYS.into_iter();
+        loop {
+            let result = client.call(operation, input).await;
+            let is_transient = matches!(&result, Err(error) if code_of(error) == Code::Unavailable);
+            let Some(delay) = delays.next().filter(|_| is_transient) else {
+                self.idle().push(client);
+                return result;
+            };
+            // A load balancer may pass a new connection to another node.
+            client = (self.new_client)();
+            sleep(delay).await;
+        }
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<KmsClient>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn code_of(error: &NotDone) -> Code {
+    let exception = match error {
+        NotDone::Unreachable(_) => return Code::Unavailable,
+        NotDone::Credentials => return Code::Unauthenticated,
+        NotDone::Refused { code, .. } => code.as_str(),
+    };
+    match exception {
+        "AccessDeniedException" => Code::PermissionDenied,
+        "DisabledException"
+        | "InvalidKeyUsageException"
+        | "KMSInvalidStateException"
+        | "NotFoundException" => Code::FailedPrecondition,
+        "IncorrectKeyException" | "InvalidCiphertextException" | "ValidationException" => {
+            Code::InvalidArgument
+        }
+        "ExpiredTokenException"
+        | "IncompleteSignatureException"
+        | "InvalidSignatureException"
+        | "UnrecognizedClientException" => Code::Unauthenticated,
+        "ThrottlingException" => Code::ResourceExhausted,
+        _ => Code::Unavailable,
+    }
+}
+
+fn text<'v>(output: &'v Value, member: &str) -> Result<&'v str, Status> {
+    let found = output.get(member).and_then(Value::as_str);
+    found.ok_or_else(|| missing(member))
+}
+
+fn blob(output: &Value, member: &str) -> Result<Vec<u8>, Status> {
+    let decoded = STANDARD.decode(text(output, member)?);
+    decoded.map_err(|_| missing(member))
+}
+
+fn missing(member: &str) -> Status {
+    let text = format!("the response has no valid {member}; check that the endpoint is a KMS");
+    Status::new(Code::Internal, text)
+}
