@@ -93,18 +93,48 @@ def test_a_trail_is_changed_at_home(trail, account):
 
 
 @pytest.mark.parametrize("arguments, code", [
-    ({"MaxResults": 51}, "InvalidMaxResultsException"),
+    ({"MaxResults": -1}, "InvalidMaxResultsException"),
     ({"MaxResults": 0}, "InvalidMaxResultsException"),
     ({"NextToken": "made-up"}, "InvalidNextTokenException"),
     ({"StartTime": 2000000000, "EndTime": 1000000000}, "InvalidTimeRangeException"),
     (
-        {"LookupAttributes": [{"AttributeKey": "EventName", "AttributeValue": "a"}] * 2},
+        {"LookupAttributes": [{"AttributeKey": "ReadOnly", "AttributeValue": "a"}] * 2},
         "InvalidLookupAttributesException",
     ),
     ({"LookupAttributes": [{"AttributeKey": "Colour", "AttributeValue": "a"}]}, "ValidationException"),
 ])
 def test_lookups_that_make_no_sense(trails, arguments, code):
     refused(trails.lookup_events, code, **arguments)
+
+
+def named(operation):
+    return {"AttributeKey": "EventName", "AttributeValue": operation}
+
+
+def test_a_page_has_at_most_50_events(trails, kms):
+    for _ in range(51):
+        kms.generate_random(NumberOfBytes=1)
+    page = trails.lookup_events(LookupAttributes=[named("GenerateRandom")], MaxResults=1000)
+    assert len(page["Events"]) == 50 and page["NextToken"]
+    [lookup] = trails.lookup_events(LookupAttributes=[named("LookupEvents")], MaxResults=1)["Events"]
+    assert json.loads(lookup["CloudTrailEvent"])["requestParameters"]["maxResults"] == 1000
+
+
+def test_only_the_first_attribute_selects_events(trails, kms):
+    kms.list_aliases()
+    kms.generate_random(NumberOfBytes=1)
+    events = trails.lookup_events(LookupAttributes=[named("ListAliases"), named("GenerateRandom")])["Events"]
+    assert {event["EventName"] for event in events} == {"ListAliases"}
+
+
+def test_a_range_includes_the_whole_second_at_each_end():
+    session = clients.session(clients.fresh_account())
+    trails, query = patient(session), {"LookupAttributes": [named("ListKeys")]}
+    clients.of_session(session, "kms").list_keys()
+    [event] = trails.lookup_events(**query)["Events"]
+    second = event["EventTime"].timestamp()
+    for time, expected in [(second, [event]), (second + 0.999, [event]), (second - 1, []), (second + 1, [])]:
+        assert trails.lookup_events(StartTime=time, EndTime=time, **query)["Events"] == expected, time
 
 
 def test_a_token_belongs_to_its_query_and_account(trails, kms):

@@ -180,9 +180,6 @@ pub fn invalid_max_results(value: &str, max: usize) -> String {
 }
 
 /// OWN, InvalidLookupAttributesException
-pub const ONE_LOOKUP_ATTRIBUTE: &str = "Only one lookup attribute can be specified.";
-
-/// OWN, InvalidLookupAttributesException
 pub const READ_ONLY_VALUE: &str = "The value of the lookup attribute ReadOnly is true or false.";
 
 /// OWN, InvalidTimeRangeException

@@ -128,7 +128,7 @@ const LIMITS: &[Limit] = &[
     Limit(
         "events on a page of LookupEvents",
         Most::Count(&events::RESULTS_MAX),
-        "InvalidMaxResultsException",
+        "a larger MaxResults counts as 50",
     ),
     Limit(
         "calls of LookupEvents in a second and Region",

@@ -9,16 +9,18 @@ use strongroom_aws::cloudtrail::{
 };
 use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::json::Json;
+use strongroom_aws::shape::{self, Shape as _};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::history::{Found, NotRead, Page, Place, Query};
+use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Cause, Failure, refuse_with};
 use crate::nodes::Nodes;
 use crate::operation::Input;
-use crate::request::{Running, json};
+use crate::request::{self, Running, json};
 use crate::services::gathering::{self, Places};
 use crate::threads::aside::aside;
 
@@ -30,29 +32,38 @@ pub(super) const RESULTS_MAX: usize = 50;
 /// CloudTrail API, LookupEvents. Of a call that succeeds the answer may be empty and have a token all the same.
 pub(in crate::services) struct LookupEvents;
 
-/// Answers LookupEvents, which has an error of its own for a MaxResults that its shape does not allow.
+/// Answers LookupEvents, which treats a MaxResults outside the bounds of its shape in its own way.
 pub(in crate::services) fn lookup_events<'r>(call: &'r Call<'r>) -> Running<'r> {
-    match check_max_results(&call.input) {
-        Ok(()) => json::<LookupEvents>(call),
-        Err(refusal) => Box::pin(async { Err(refusal.into()) }),
-    }
+    let Input::Json(input) = &call.input else {
+        return json::<LookupEvents>(call);
+    };
+    Box::pin(async move {
+        let decoded = shape::decode_json::<LookupEventsRequest>(&with_max_results_capped(input)?);
+        let decoded = decoded.map_err(|error| (call.op.service.refuse_input)(&error))?;
+        // The audit record shows the value that the client sent.
+        let model = LookupEventsRequest::MODEL;
+        call.note_parameters(recorded::input(call.op.service, model, input));
+        let output = request::run::<LookupEvents>(call, &decoded).await?;
+        Ok(shape::encode(&output))
+    })
 }
 
+/// Returns `input` with a MaxResults of at most [`RESULTS_MAX`], as AWS reads it.
 /// Errors: InvalidMaxResultsException.
-fn check_max_results(input: &Input<'_>) -> Result<(), Refusal> {
-    let Input::Json(input) = input else {
-        return Ok(());
-    };
-    let Some(Json::Number(asked)) = input.get("MaxResults") else {
-        return Ok(());
-    };
-    match asked.parse::<usize>() {
-        Ok(count) if (1..=RESULTS_MAX).contains(&count) => Ok(()),
-        _ => Err(Refusal::new(
-            CloudTrailException::InvalidMaxResults,
-            text::invalid_max_results(asked, RESULTS_MAX),
-        )),
+fn with_max_results_capped<'t>(input: &Json<'t>) -> Result<Json<'t>, Refusal> {
+    let mut capped = input.clone();
+    if let Json::Object(members) = &mut capped
+        && let Some((_, Json::Number(asked))) =
+            members.iter_mut().find(|(name, _)| name == "MaxResults")
+    {
+        let count = asked.parse::<usize>().ok().filter(|count| *count > 0);
+        let count = count.ok_or_else(|| {
+            let message = text::invalid_max_results(asked, RESULTS_MAX);
+            Refusal::new(CloudTrailException::InvalidMaxResults, message)
+        })?;
+        *asked = count.min(RESULTS_MAX).to_string().into();
     }
+    Ok(capped)
 }
 
 impl Operation for LookupEvents {
@@ -64,7 +75,7 @@ impl Operation for LookupEvents {
     }
 
     fn check(input: &LookupEventsRequest) -> Result<(), Refusal> {
-        check_attributes(attributes(input))?;
+        check_attribute(attribute(input))?;
         match (input.start_time, input.end_time) {
             (Some(start), Some(end)) if start > end => Err(Refusal::new(
                 CloudTrailException::InvalidTimeRange,
@@ -122,47 +133,47 @@ fn invalid_token() -> Refusal {
     Refusal::new(CloudTrailException::InvalidNextToken, text::INVALID_TOKEN)
 }
 
-fn attributes(input: &LookupEventsRequest) -> &[LookupAttribute] {
-    let attributes = input.lookup_attributes.as_ref();
-    attributes.map_or(&[], |attributes| &attributes.0)
+/// As in AWS, only the first of several attributes selects events.
+fn attribute(input: &LookupEventsRequest) -> Option<&LookupAttribute> {
+    input.lookup_attributes.as_ref()?.0.first()
 }
 
 /// Errors: InvalidLookupAttributesException.
-fn check_attributes(attributes: &[LookupAttribute]) -> Result<(), Refusal> {
-    let refuse = |text| {
-        Err(Refusal::new(
+fn check_attribute(attribute: Option<&LookupAttribute>) -> Result<(), Refusal> {
+    let read_only = attribute.filter(|one| one.attribute_key == LookupAttributeKey::ReadOnly);
+    match read_only.map(|one| one.attribute_value.as_str()) {
+        None | Some("true" | "false") => Ok(()),
+        Some(_) => Err(Refusal::new(
             CloudTrailException::InvalidLookupAttributes,
-            text,
-        ))
-    };
-    match attributes {
-        [] => Ok(()),
-        [one] if one.attribute_key == LookupAttributeKey::ReadOnly => {
-            match one.attribute_value.as_str() {
-                "true" | "false" => Ok(()),
-                _ => refuse(text::READ_ONLY_VALUE),
-            }
-        }
-        [_] => Ok(()),
-        _ => refuse(text::ONE_LOOKUP_ATTRIBUTE),
+            text::READ_ONLY_VALUE,
+        )),
     }
+}
+
+/// Returns the first millisecond of the second that contains `time`.
+fn start_of_second(time: UnixMillis) -> UnixMillis {
+    UnixMillis(time.seconds().saturating_mul(1000))
+}
+
+/// Returns the last millisecond of the second that contains `time`.
+fn end_of_second(time: UnixMillis) -> UnixMillis {
+    UnixMillis(start_of_second(time).0.saturating_add(999))
 }
 
 fn query(call: &Call<'_>, input: &LookupEventsRequest) -> Query {
     let now = call.kms.env.clock.now();
     let history = i64::try_from(HISTORY.as_millis()).unwrap_or(i64::MAX);
     let oldest = UnixMillis(now.0.saturating_sub(history));
-    let start = input
-        .start_time
-        .map_or(oldest, |Date(start)| start.max(oldest));
-    let attribute = attributes(input).first();
+    // Events show whole seconds, so the range includes the whole second at each end.
+    let start = input.start_time.map(|Date(start)| start_of_second(start));
+    let end = input.end_time.map(|Date(end)| end_of_second(end));
     Query {
         account: call.caller.account,
         region: call.region.clone(),
-        attribute: attribute
+        attribute: attribute(input)
             .map(|one| (one.attribute_key, one.attribute_value.as_str().to_owned())),
-        start,
-        end: input.end_time.map_or(UnixMillis(i64::MAX), |Date(end)| end),
+        start: start.map_or(oldest, |start| start.max(oldest)),
+        end: end.unwrap_or(UnixMillis(i64::MAX)),
     }
 }
 
@@ -186,7 +197,7 @@ fn place(call: &Call<'_>, input: &LookupEventsRequest) -> Result<Option<Place>, 
 /// Everything that the token of a page is tied to; MaxResults may change from page to page.
 fn asked(call: &Call<'_>, input: &LookupEventsRequest) -> Vec<u8> {
     let time = |time: Option<Date>| time.map_or_else(String::new, |Date(time)| time.0.to_string());
-    let one = attributes(input).first();
+    let one = attribute(input);
     let category = input.event_category.map_or("", EventCategory::as_str);
     let parts = [
         call.caller.account.as_str(),
@@ -228,7 +239,7 @@ fn shown(found: Found) -> Event {
         read_only: Some(read_only.into()),
         access_key_id: found.access_key_id.map(Text::from),
         // Events tell whole seconds.
-        event_time: Some(Date(UnixMillis(found.time.seconds().saturating_mul(1000)))),
+        event_time: Some(Date(start_of_second(found.time))),
         event_source: Some(found.source.into()),
         username: found.username.map(Text::from),
         resources: Some(ResourceList(resources.collect())),
