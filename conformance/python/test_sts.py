@@ -161,6 +161,16 @@ def test_an_access_key_tells_its_account(dave, account):
     assert found["Account"] == account
 
 
+def test_temporary_and_deleted_keys_tell_their_account(iam, dave, account):
+    temporary = clients.sts(account).get_session_token()["Credentials"]["AccessKeyId"]
+    deleted = iam.create_access_key(UserName=dave["UserName"])["AccessKey"]["AccessKeyId"]
+    iam.delete_access_key(UserName=dave["UserName"], AccessKeyId=deleted)
+    other = clients.sts(clients.fresh_account())
+    for key in temporary, deleted:
+        assert other.get_access_key_info(AccessKeyId=key)["Account"] == account
+    refused(other.get_access_key_info, "ValidationError", AccessKeyId="AKIA" + "A" * 16)
+
+
 def test_tokens_of_an_identity_provider_need_no_signature(iam, account):
     host, arn = identity_provider.HOST, f"arn:aws:iam::{account}:oidc-provider/{identity_provider.HOST}"
     trust = {"Effect": "Allow", "Principal": {"Federated": arn}, "Action": "sts:AssumeRoleWithWebIdentity"}

@@ -104,4 +104,5 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::secrets::ALL,
     cloudhsm::records::ALL,
     s3::object_store::ALL,
+    crate::identity::access_key_ids::ALL,
 ];

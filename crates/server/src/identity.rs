@@ -1,6 +1,7 @@
 //! Identities with their policies compiled, and the policies of a caller. What they amount to is decided in
 //! `policy`; a policy that cannot be read is an error, and so a denial.
 
+pub(crate) mod access_key_ids;
 pub mod accounts;
 mod aws_managed;
 mod caller;

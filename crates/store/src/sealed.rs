@@ -134,6 +134,8 @@ pub enum Table {
     SecretTimers = 82,
     /// Id of a value -> values that no secret refers to any more.
     DiscardedSecretValues = 83,
+    /// Access key id -> the account of a deleted key whose id does not contain it.
+    DeletedAccessKeys = 100,
     /// Account, Region, id -> certificate authority.
     CertificateAuthorities = 120,
     /// Id of a certificate authority -> its account and Region.

@@ -48,12 +48,26 @@ const DEVELOPMENT_SECRET: &str = "test";
 pub(crate) const LONG_TERM_PREFIX: &str = "AKIA";
 /// What the ids of temporary access keys begin with.
 pub(crate) const TEMPORARY_PREFIX: &str = "ASIA";
-const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
-const KEY_ID_RANDOM_LENGTH: usize = 16;
+pub(super) const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const UNIQUE_ID_RANDOM_LENGTH: usize = 17;
 
 /// Signing keys by the credential of requests: access key, date, Region and service.
-struct SigningKeys(Cache<Box<str>, Arc<SigningKey>>);
+/// A session's key is kept with the SHA-256 of its token, because two sessions can have the same access key ID.
+struct SigningKeys(Cache<Box<str>, (Option<TokenDigest>, Arc<SigningKey>)>);
+
+type TokenDigest = [u8; 32];
+
+impl SigningKeys {
+    fn get(&self, claim: &Claim<'_>) -> Option<Arc<SigningKey>> {
+        let (token, key) = self.0.get(claim.credential)?;
+        (token == claim.session_token.map(token_digest)).then_some(key)
+    }
+
+    fn insert(&self, claim: &Claim<'_>, key: SigningKey) {
+        let entry = (claim.session_token.map(token_digest), Arc::new(key));
+        self.0.insert(claim.credential.into(), entry);
+    }
+}
 
 /// Sessions by access key id, each with the SHA-256 of its token.
 struct Sessions(Cache<String, ([u8; 32], Arc<Session>)>);
@@ -170,7 +184,7 @@ impl Signers {
 
     /// The key that a claim was verified with lately.
     pub(crate) fn key_of(&self, claim: &Claim<'_>) -> Option<Arc<SigningKey>> {
-        self.keys.0.get(claim.credential)
+        self.keys.get(claim)
     }
 
     /// Verifies `claim`: who signed, or `None` when there is no such access key or session. The caller's ARN is in the
@@ -188,15 +202,14 @@ impl Signers {
             Owner::Anybody(_) => AuthFailure::UnknownAccessKey,
             Owner::Development(_) | Owner::AccessKey(_) | Owner::Session(_) => failure,
         };
-        if let Some(key) = self.keys.0.get(claim.credential) {
+        if let Some(key) = self.keys.get(claim) {
             state.metrics.note_hit(CacheName::SigningKeys);
             claim.verify(&key).map_err(refused)?;
         } else {
             state.metrics.note_miss(CacheName::SigningKeys);
             let key = Box::pin(signing_key(state, &owner, claim)).await?;
             claim.verify(&key).map_err(refused)?;
-            let credential = claim.credential.into();
-            self.keys.0.insert(credential, Arc::new(key));
+            self.keys.insert(claim, key);
         }
         match owner {
             Owner::Development(account) | Owner::Anybody(account) => {
@@ -466,11 +479,6 @@ pub(crate) struct NewSecret {
 fn text(secret: &Secret<Vec<u8>>) -> Result<Secret<String>, Unreadable> {
     let text = str::from_utf8(secret.expose()).map_err(|_| Unreadable)?;
     Ok(Secret::new(text.to_owned()))
-}
-
-/// A new access key id: `AKIA` of long-term keys, `ASIA` of sessions, and 16 random letters and digits.
-pub(crate) fn new_access_key_id(env: &Env, prefix: &str) -> String {
-    format!("{prefix}{}", random_letters::<KEY_ID_RANDOM_LENGTH>(env))
 }
 
 /// A new unique id of an entity: its four-letter prefix and 17 random letters and digits.

@@ -10,7 +10,8 @@ use strongroom_store::Expect;
 
 use crate::audit::server_events;
 use crate::failure::Failure;
-use crate::identity::accounts::{LONG_TERM_PREFIX, new_access_key_id, new_secret};
+use crate::identity::access_key_ids;
+use crate::identity::accounts::{LONG_TERM_PREFIX, new_secret};
 use crate::key_process::{CallError, KeyProcess};
 use crate::kms::Kms;
 use crate::storage::records::{AccessKeyRecord, AccountRecord};
@@ -54,7 +55,7 @@ impl NewAccount {
         key_process: &KeyProcess,
         id: AccountId,
     ) -> Result<Self, Failure> {
-        let access_key_id = new_access_key_id(env, LONG_TERM_PREFIX);
+        let access_key_id = access_key_ids::generate(env, LONG_TERM_PREFIX, &id);
         let made = new_secret(key_process, &id, &access_key_id).await?;
         Ok(Self {
             id,

@@ -69,7 +69,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetAccessKeyInfo",
-        "Knows only long-term access keys of this server.",
+        "Knows the long-term, temporary and deleted keys of the accounts on this server, except temporary keys that version 0.2.0 or older issued and keys that it deleted.",
     ),
 ];
 

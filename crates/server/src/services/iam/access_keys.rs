@@ -23,7 +23,8 @@ use crate::access::authorize::{Authorized, Entity, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
-use crate::identity::accounts::{LONG_TERM_PREFIX, new_access_key_id, new_secret, take_secret};
+use crate::identity::access_key_ids;
+use crate::identity::accounts::{LONG_TERM_PREFIX, new_secret, take_secret};
 use crate::services::gathering;
 use crate::storage::records::{AccessKeyRecord, Millis, Stored, UserRecord};
 use crate::storage::repository::Changes;
@@ -124,8 +125,9 @@ impl Operation for CreateAccessKey {
                 (chosen.id.clone(), made)
             }
             None => {
-                let id = new_access_key_id(&call.kms.env, LONG_TERM_PREFIX);
-                let made = new_secret(&call.kms.key_process, &call.caller.account, &id).await?;
+                let account = &call.caller.account;
+                let id = access_key_ids::generate(&call.kms.env, LONG_TERM_PREFIX, account);
+                let made = new_secret(&call.kms.key_process, account, &id).await?;
                 (id, made)
             }
         };
@@ -258,6 +260,7 @@ impl Operation for DeleteAccessKey {
         let owner = Owner::find(call, input.user_name.as_ref())?;
         let (version, key) = owner.key(call, &input.access_key_id)?;
         let changes = Changes::default().delete_access_key(&key.id, version);
+        let changes = access_key_ids::remember_deleted(&call.kms.records, changes, &key)?;
         let changes = owner.with_keys(changes, |keys| keys.retain(|id| *id != key.id));
         request.commit(changes).await?;
         Ok(NoOutput)

@@ -9,7 +9,7 @@ use strongroom_aws::text::sts as text;
 
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, refuse_with};
-use crate::identity::Identity;
+use crate::identity::{Identity, access_key_ids};
 
 /// STS API, GetCallerIdentity: needs no permission and cannot be denied.
 pub(in crate::services) struct GetCallerIdentity;
@@ -32,7 +32,7 @@ impl Operation for GetCallerIdentity {
     }
 }
 
-/// STS API, GetAccessKeyInfo: the account of a long-term access key. Temporary ones are nowhere kept.
+/// STS API, GetAccessKeyInfo: the account of an access key, whether it is long-term, temporary or deleted.
 pub(in crate::services) struct GetAccessKeyInfo;
 
 impl Operation for GetAccessKeyInfo {
@@ -49,11 +49,10 @@ impl Operation for GetAccessKeyInfo {
             super::require_long_term(caller, "GetAccessKeyInfo")?;
         }
         let id = request.input().access_key_id.as_str();
-        let key = request.kms().records.access_key(id)?;
-        let key = key
+        let account = access_key_ids::account_of(request.kms(), id)?
             .ok_or_else(|| refuse_with(QueryException::Validation, text::unknown_access_key(id)))?;
         Ok(GetAccessKeyInfoResponse {
-            account: Some(key.record.account.as_str().into()),
+            account: Some(account.as_str().into()),
         })
     }
 }

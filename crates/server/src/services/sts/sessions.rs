@@ -18,7 +18,8 @@ use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::identity::Role;
-use crate::identity::accounts::{TEMPORARY_PREFIX, new_access_key_id, new_secret};
+use crate::identity::access_key_ids;
+use crate::identity::accounts::{TEMPORARY_PREFIX, new_secret};
 use crate::storage::records::{Entity, SessionClaimsRecord, SessionOf, SessionRecord};
 
 /// A session that is to begin.
@@ -95,7 +96,7 @@ pub(super) async fn begin<O: Operation>(
 ) -> Result<Credentials, Failure> {
     let (kms, input) = (request.kms(), request.input());
     let _making = kms.making_token().await;
-    let access_key_id = new_access_key_id(&kms.env, TEMPORARY_PREFIX);
+    let access_key_id = access_key_ids::generate(&kms.env, TEMPORARY_PREFIX, &session.account);
     let made = new_secret(&kms.key_process, &session.account, &access_key_id).await?;
     let issued = kms.env.clock.now();
     // The call has waited. Decided after that time was read: what ends the right later can name this session by it.
