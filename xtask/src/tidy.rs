@@ -53,6 +53,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "audit",
             "store",
             "hsm-api",
+            "hsm-client",
             "attestation",
             "pki",
             "client",

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use strongroom_base::{Instant, Random, Secret, UnixMillis};
@@ -41,6 +41,8 @@ pub(crate) struct Application {
     /// A login that awaits its MFA signature, with the challenge and the time it was issued.
     pending_mfa: Mutex<Option<(Login, [u8; 32], Instant)>>,
     connections: AtomicUsize,
+    /// The limit from GuardLogin, or 0.
+    guard: AtomicU8,
 }
 
 /// The login of an application at one moment.
@@ -93,7 +95,18 @@ impl Application {
             tokens: Tokens::default(),
             pending_mfa: Mutex::default(),
             connections: AtomicUsize::new(0),
+            guard: AtomicU8::new(0),
         }
+    }
+
+    /// Returns the number of failed attempts from which this application's logins are refused, if
+    /// it has sent GuardLogin.
+    pub(crate) fn guard(&self) -> Option<u8> {
+        Some(self.guard.load(Ordering::Relaxed)).filter(|attempts_max| *attempts_max > 0)
+    }
+
+    pub(crate) fn set_guard(&self, attempts_max: u8) {
+        self.guard.store(attempts_max, Ordering::Relaxed);
     }
 
     /// Returns the login without checking that it is still valid.

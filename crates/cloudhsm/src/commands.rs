@@ -3,6 +3,7 @@
 
 mod commit;
 mod crypto;
+mod guard;
 mod init_token;
 mod keys;
 mod login;
@@ -123,6 +124,9 @@ impl Hsm {
             return;
         };
         let id = request.id;
+        if let Err(error) = self.check_guard(connection, request.command) {
+            return connection.reply_error(id, error);
+        }
         if api::is_retryable(request.command) {
             if let Err(error) = self.execute_retryable(connection, &request) {
                 connection.reply_error(id, error);
@@ -171,6 +175,8 @@ impl Hsm {
             api::ExposesWrappedKeys::NUMBER => reply!(exposes_wrapped_keys),
             api::ListTrustAnchors::NUMBER => reply!(list_trust_anchors),
             api::GetTokenState::NUMBER => reply!(get_token_state),
+            api::GuardLogin::NUMBER => reply!(guard_login),
+            api::CountLogins::NUMBER => reply!(count_logins),
             api::ListUsers::NUMBER => reply!(list_users),
             api::FindObjects::NUMBER => reply!(find_objects),
             api::GetObject::NUMBER => reply!(get_object),

@@ -473,6 +473,17 @@ commands! {
         /// The key.
         key: u64,
     } -> bool;
+    /// Marks the application as a service that logs in unattended. Its logins cannot lock the user
+    /// out. Its other commands fail with `UserNotLoggedIn` without a login, and with `PinLocked`
+    /// while the user is locked out. Needs no login.
+    77 GuardLogin {
+        /// A login fails with `PinLocked`, and is not counted, once the user has this many failed
+        /// attempts. Below [`ATTEMPTS_MAX`].
+        attempts_max: u8,
+    } -> ();
+    /// Counts the applications on this HSM that are logged in as the caller's user, without those
+    /// that sent [`GuardLogin`].
+    78 CountLogins {} -> u32;
     /// Encrypts data in a single part.
     80 Encrypt<'a> {
         /// The mechanism.

@@ -65,10 +65,7 @@ impl<'h> Header<'h> {
 
     /// Appends the header to `out`.
     pub fn write(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&PREFIX);
-        out.push(self.maker as u8);
-        out.extend_from_slice(&MIDDLE);
-        out.extend_from_slice(self.material_id);
+        write_beginning(self.maker, self.material_id, out);
         out.push(FORMAT);
         out.extend_from_slice(self.salt);
         out.extend_from_slice(self.commitment);
@@ -81,7 +78,16 @@ pub fn material_id(ciphertext: &[u8]) -> Option<&MaterialId> {
     beginning(ciphertext).map(|(_, material_id, _)| material_id)
 }
 
-fn beginning(ciphertext: &[u8]) -> Option<(Maker, &MaterialId, &[u8])> {
+/// Appends the part that all formats share. The format byte follows it.
+pub fn write_beginning(maker: Maker, material_id: &MaterialId, out: &mut Vec<u8>) {
+    out.extend_from_slice(&PREFIX);
+    out.push(maker as u8);
+    out.extend_from_slice(&MIDDLE);
+    out.extend_from_slice(material_id);
+}
+
+/// Reads the part that all formats share, and returns the rest from the format byte on.
+pub fn beginning(ciphertext: &[u8]) -> Option<(Maker, &MaterialId, &[u8])> {
     let rest = ciphertext.strip_prefix(&PREFIX)?;
     let (maker, rest) = rest.split_first()?;
     let maker = match *maker {

@@ -17,27 +17,31 @@ use rustls::{
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::frame::FRAME_LENGTH_MAX;
 
-use crate::configuration::{Cluster, Trust};
+use crate::Identity;
+use crate::configuration::Trust;
 
 /// The size of a frame's length prefix.
 pub(crate) const PREFIX_BYTES: usize = size_of::<u32>();
 
 /// Builds the TLS configuration that all channels to one cluster share.
-pub(crate) fn configure(cluster: &Cluster) -> Result<Arc<ClientConfig>, Error> {
+pub(crate) fn configure(
+    trust: &Trust,
+    identity: Option<&Identity>,
+) -> Result<Arc<ClientConfig>, Error> {
     let provider = CryptoProvider {
         cipher_suites: vec![cipher_suite::TLS13_AES_256_GCM_SHA384],
         kx_groups: vec![kx_group::X25519MLKEM768, kx_group::X25519],
         ..default_provider()
     };
     let verifier = ServerVerifier {
-        trust: cluster.trust.clone(),
+        trust: trust.clone(),
         algorithms: provider.signature_verification_algorithms,
     };
     let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    let mut config = match &cluster.identity {
+    let mut config = match identity {
         Some(identity) => config.with_client_cert_resolver(identity.resolver()),
         None => config.with_no_client_auth(),
     };
@@ -101,8 +105,8 @@ impl ServerCertVerifier for ServerVerifier {
     }
 }
 
-/// The TLS state of one connection, without its socket.
-pub(crate) struct Channel {
+/// The TLS state of one connection, for clients that perform their own I/O.
+pub struct Channel {
     tls: ClientConnection,
     received: Vec<u8>,
 }
@@ -118,8 +122,19 @@ impl Channel {
         })
     }
 
+    /// Creates a channel to an HSM of the same machine. `key` is its DER SubjectPublicKeyInfo.
+    /// Without one, the caller must have authenticated the socket.
+    ///
+    /// # Errors
+    /// If TLS cannot be configured.
+    pub fn local(key: Option<&[u8]>) -> io::Result<Self> {
+        let trust = key.map_or(Trust::SameUser, |key| Trust::PinnedKey(sha256(&[key])));
+        let channel = configure(&trust, None).and_then(|config| Self::new(&config));
+        channel.map_err(io::Error::other)
+    }
+
     /// Whether the handshake is complete.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         !self.tls.is_handshaking()
     }
 
@@ -131,7 +146,7 @@ impl Channel {
     }
 
     /// Returns the TLS bytes that are ready to send.
-    pub(crate) fn outgoing(&mut self) -> io::Result<Vec<u8>> {
+    pub fn outgoing(&mut self) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
         while self.tls.wants_write() {
             self.tls.write_tls(&mut out)?;
@@ -140,7 +155,7 @@ impl Channel {
     }
 
     /// Processes received bytes.
-    pub(crate) fn receive(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+    pub fn receive(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             if self.tls.read_tls(&mut bytes)? == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
@@ -161,7 +176,7 @@ impl Channel {
     }
 
     /// Encrypts `frame` into TLS records.
-    pub(crate) fn encrypt(&mut self, frame: &[u8]) -> io::Result<Vec<u8>> {
+    pub fn encrypt(&mut self, frame: &[u8]) -> io::Result<Vec<u8>> {
         let mut rest = frame;
         let mut out = Vec::with_capacity(frame.len() + 128);
         while !rest.is_empty() {
@@ -172,14 +187,15 @@ impl Channel {
         Ok(out)
     }
 
-    /// Returns the reply frame once it is complete.
-    pub(crate) fn reply(&mut self) -> Option<Vec<u8>> {
+    /// Returns the reply frame once it is complete. With several requests in flight, call it after
+    /// each message of the socket.
+    pub fn reply(&mut self) -> Option<Vec<u8>> {
         let prefix = self.received.first_chunk::<PREFIX_BYTES>()?;
         let length = usize::try_from(u32::from_be_bytes(*prefix)).ok()?;
         if self.received.len() < PREFIX_BYTES + length {
             return None;
         }
-        // Each request has exactly one reply, so no other bytes follow it.
+        // The HSM sends each reply as its own message, so no other bytes follow it.
         Some(std::mem::take(&mut self.received))
     }
 }

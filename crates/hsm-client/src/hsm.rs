@@ -130,7 +130,7 @@ impl Hsm {
     /// # Errors
     /// [`ClientError::Unreachable`] if TLS cannot be configured.
     pub fn new(cluster: &Cluster) -> Result<Self, ClientError> {
-        let tls = crate::channel::configure(cluster);
+        let tls = crate::channel::configure(&cluster.trust, cluster.identity.as_ref());
         Ok(Self {
             cluster: cluster.clone(),
             tls: tls.map_err(|_| ClientError::Unreachable)?,

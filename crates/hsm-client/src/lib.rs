@@ -11,6 +11,7 @@ mod files;
 mod hsm;
 mod identity;
 
+pub use channel::Channel;
 pub use configuration::{
     Cluster, Configuration, ConfigurationError, Endpoint, PATH_VARIABLE, Trust,
 };

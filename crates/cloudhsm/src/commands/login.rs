@@ -85,8 +85,11 @@ impl Hsm {
         };
         let records = state.records();
         let user = records.user(attempt.user);
+        let guard = attempt.application.guard();
         let counted = match user {
-            Some(user) if user.is_locked() => Err(ErrorCode::PinLocked),
+            Some(user) if user.is_locked() || guard.is_some_and(|max| user.attempts >= max) => {
+                Err(ErrorCode::PinLocked)
+            }
             Some(user) => Ok(Arc::new(
                 user.with_attempts(user.attempts.saturating_add(1)),
             )),

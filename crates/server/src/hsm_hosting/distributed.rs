@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::process::Task;
 use crate::kms::Kms;
-use crate::services::cloudhsm::health;
+use crate::services::cloudhsm::{crypto_user, health};
 
 pub(super) use replica::Replica;
 pub(super) use upkeep::{announce_start, forward_backup_requests};
@@ -25,6 +25,7 @@ pub(super) use upkeep::{announce_start, forward_backup_requests};
 pub(super) fn start(kms: &Arc<Kms>) -> Option<Task> {
     let nodes = kms.nodes()?;
     health::serve(kms);
+    crypto_user::serve(kms);
     ordering::serve(kms, nodes);
     progress::serve(kms, nodes);
     upkeep::serve(kms);

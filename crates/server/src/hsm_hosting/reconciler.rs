@@ -70,6 +70,13 @@ pub(crate) fn start(
     hosting: &Arc<Hosting>,
     standby: Standby,
 ) {
+    let locations = Arc::clone(hosting);
+    HsmRegistry::of(kms).set_socket_path(Box::new(move |cluster, hsm| {
+        match &locations.development {
+            Some(development) if cluster == DEVELOPMENT => development.socket.clone(),
+            _ => sockets::path(&locations.folder, cluster, hsm),
+        }
+    }));
     let development = hosting.development.as_ref().map(|development| {
         HsmRegistry::of(kms).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
         let mut socket = Socket::private(development.socket.clone())?;

@@ -11,7 +11,6 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
-use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, connect, socket_with};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::OwnedReadHalf;
 use tokio::net::{TcpListener, TcpStream, UnixDatagram};
@@ -21,6 +20,7 @@ use tokio::time::timeout;
 
 use super::sockets;
 use crate::kms::Kms;
+use crate::services::cloudhsm::crypto_user::connect_to;
 use crate::services::cloudhsm::records::HsmClusterRecord;
 use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
@@ -173,15 +173,6 @@ fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord
     let owner = oldest.map(|oldest| oldest.account);
     clusters.retain(|cluster| Some(cluster.account) == owner);
     Ok(clusters)
-}
-
-fn connect_to(path: &Path) -> io::Result<UnixDatagram> {
-    let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let socket = socket_with(family, kind, flags, None)?;
-    connect(&socket, &SocketAddrUnix::new(path)?)?;
-    // SOCK_SEQPACKET preserves message boundaries like a datagram socket, and also reports EOF.
-    UnixDatagram::from_std(socket.into())
 }
 
 async fn forward_to_hsm(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::Result<()> {

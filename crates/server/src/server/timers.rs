@@ -19,6 +19,7 @@ use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
+use crate::services::cloudhsm::crypto_user;
 use crate::services::{s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, TimerKind};
@@ -74,6 +75,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
     *ticks += 1;
     if *ticks >= TICKS_PER_CLOCK_RECORD {
         log_failure("the record of domain time", kms.record_domain_time().await);
+        crypto_user::close_idle_sessions(kms);
         log_failure("overdue data events", s3::events::write_overdue(kms).await);
         *ticks = 0;
     }

@@ -13,6 +13,7 @@ use super::table;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
+use crate::kms::Kms;
 use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::{self, each_protocol};
 use crate::storage::records::Stored;
@@ -22,6 +23,7 @@ mod authorization;
 pub(super) mod backups;
 pub(crate) mod certificates;
 pub(super) mod clusters;
+pub(crate) mod crypto_user;
 pub(crate) mod health;
 pub(super) mod hsms;
 pub(crate) mod ids;
@@ -110,6 +112,11 @@ const LIMITS: &[Limit] = &[Limit(
     Most::Count(&tags::TAGS_MAX),
     "CloudHsmResourceLimitExceededException",
 )];
+
+/// Returns whether a cluster is ACTIVE.
+pub(crate) fn is_active(kms: &Kms, cluster: &HsmClusterRecord) -> Result<bool, Failure> {
+    Ok(responses::state(kms, cluster)? == wire::ClusterState::Active)
+}
 
 /// Returns the targets of an operation on one cluster.
 fn cluster_target(id: &ClusterId) -> Vec<Target<'_>> {

@@ -11,6 +11,7 @@ mod identities;
 mod instance_profiles;
 mod mfa_devices;
 mod oidc_providers;
+mod secret_fields;
 pub(crate) mod secrets;
 mod selectors;
 mod series;
@@ -49,6 +50,7 @@ pub(crate) use identities::{
 pub(crate) use instance_profiles::InstanceProfileRecord;
 pub(crate) use mfa_devices::{DeviceHolderRecord, HeldDeviceRecord, MfaDeviceRecord};
 pub(crate) use oidc_providers::OidcProviderRecord;
+pub(crate) use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::{
     DimensionRecord, MetricDimension, MetricKind, Sample, SampleRecord, SamplesRecord, SeriesRecord,
 };

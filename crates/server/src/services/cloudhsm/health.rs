@@ -1,13 +1,13 @@
 //! The health of HSMs as the API reports it, including those that run on other nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 
 use super::placement;
-use super::records::HostedHsmRecord;
+use super::records::{HostedHsmRecord, HsmClusterRecord, HsmStage};
 use super::registry::{HsmRegistry, RunState};
 use crate::kms::Kms;
 use crate::nodes::{Message, NodeId};
@@ -91,6 +91,15 @@ pub(super) fn of(kms: &Kms, hsm: &HostedHsmRecord) -> Health {
             node.name
         )),
     }
+}
+
+/// Counts the Availability Zones in which an HSM of `cluster` serves now.
+pub(crate) async fn serving_zones(kms: &Kms, cluster: &HsmClusterRecord) -> usize {
+    refresh(kms).await;
+    let hsms = cluster.hsms.iter();
+    let serving =
+        hsms.filter(|hsm| hsm.stage != HsmStage::Deleting && of(kms, hsm) == Health::Serving);
+    serving.map(|hsm| &hsm.zone).collect::<BTreeSet<_>>().len()
 }
 
 fn report(kms: &Kms) -> Option<Report> {

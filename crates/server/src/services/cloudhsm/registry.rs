@@ -2,8 +2,9 @@
 //! It also carries requests to the reconciler, and unseal secrets to HSMs.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use strongroom_hsm_api::command::UnsealProgress;
 use strongroom_hsm_api::status::Status;
@@ -109,12 +110,16 @@ pub(crate) struct BackupRequest {
     pub(crate) reply: oneshot::Sender<Result<String, String>>,
 }
 
+/// Returns the path of an HSM's socket, from the ids of its cluster and of the HSM.
+type SocketPath = Box<dyn Fn(&str, &str) -> PathBuf + Send + Sync>;
+
 /// The hosted HSMs, by id.
 #[derive(Default)]
 pub(crate) struct HsmRegistry {
     entries: Mutex<BTreeMap<String, HsmEntry>>,
     backup_requests: Mutex<Vec<BackupRequest>>,
     reconcile: Notify,
+    socket_path: OnceLock<SocketPath>,
     /// Held while an HSM process starts. Processes that obtain secret memory at the same time can
     /// each get too little of it.
     pub(crate) start_lock: tokio::sync::Mutex<()>,
@@ -158,6 +163,21 @@ impl HsmRegistry {
     /// Returns the state of a registered HSM.
     pub(crate) fn state(&self, id: &str) -> Option<RunState> {
         Some(self.entries().get(id)?.state.clone())
+    }
+
+    /// Sets where the sockets of HSMs are.
+    pub(crate) fn set_socket_path(&self, path: SocketPath) {
+        self.socket_path.get_or_init(|| path);
+    }
+
+    /// Returns the sockets of this node's HSMs of `cluster` that accept applications.
+    pub(crate) fn sockets(&self, cluster: &str) -> Vec<PathBuf> {
+        let entries = self.entries();
+        let accepting = entries.iter().filter(|(_, entry)| {
+            entry.cluster == cluster && matches!(entry.state, RunState::Serving | RunState::Idle)
+        });
+        let paths = accepting.filter_map(|(id, _)| Some(self.socket_path.get()?(cluster, id)));
+        paths.collect()
     }
 
     /// Returns a snapshot of all HSMs.

@@ -1,0 +1,90 @@
+//! The server as a crypto user of one of its clusters. It uses the application protocol like any
+//! other client, so the cluster's admins control its access. It never locks the user out.
+
+mod forwarding;
+mod link;
+mod login;
+mod session;
+
+use std::sync::Arc;
+
+use strongroom_base::Secret;
+use strongroom_hsm_api::application::Command;
+use strongroom_hsm_api::wire::{Field, decode};
+
+use super::queries::ResourceName;
+use crate::kms::Kms;
+use crate::storage::records::SecretText;
+use forwarding::Forwarder;
+use link::Request;
+use session::Session;
+
+pub(crate) use forwarding::{close_idle_sessions, serve};
+pub(crate) use link::connect_to;
+pub(crate) use login::{ATTEMPTS_MAX, Credentials, UserError};
+
+/// A client that logs in on first use, and logs out when it is dropped.
+pub(crate) struct CryptoUser {
+    session: Arc<Session>,
+    forwarder: Forwarder,
+}
+
+impl CryptoUser {
+    /// Creates a client without connecting. It does not send a rejected password again.
+    pub(crate) fn new(cluster: ResourceName, name: &str, password: Secret<String>) -> Self {
+        Self::with_credentials(Credentials {
+            cluster,
+            name: name.to_owned(),
+            password: SecretText::from(password),
+            attempts_max: ATTEMPTS_MAX,
+            is_password_generated: false,
+            epoch: 0,
+        })
+    }
+
+    /// As [`CryptoUser::new`], with control over login attempts.
+    pub(crate) fn with_credentials(credentials: Credentials) -> Self {
+        Self {
+            session: Arc::new(Session::new(credentials)),
+            forwarder: Forwarder::default(),
+        }
+    }
+
+    /// Executes a command on an HSM of this node, or else of another node. A command that changes
+    /// state is never sent twice. The future can be dropped at any time.
+    pub(crate) async fn call<'a, C: Command<'a>>(
+        &self,
+        kms: &Kms,
+        command: &C,
+    ) -> Result<C::Reply, UserError> {
+        let body = self.execute(kms, &Request::of(command)).await?;
+        read(&body)
+    }
+
+    /// Executes a command on every HSM that serves, and returns all replies.
+    pub(crate) async fn call_each<'a, C: Command<'a>>(
+        &self,
+        kms: &Kms,
+        command: &C,
+    ) -> Result<Vec<C::Reply>, UserError> {
+        let request = Request::of(command);
+        let mut bodies = self.session.execute_on_each(kms, &request).await?;
+        bodies.extend(forwarding::execute_on_each(kms, &self.session, &request).await?);
+        match bodies.is_empty() {
+            true => Err(UserError::Unavailable),
+            false => bodies.iter().map(read).collect(),
+        }
+    }
+
+    async fn execute(&self, kms: &Kms, request: &Request) -> Result<Secret<Vec<u8>>, UserError> {
+        if let Some(body) = self.session.execute(kms, request).await? {
+            return Ok(body);
+        }
+        // Boxed, so that it does not enlarge the future of every call.
+        Box::pin(self.forwarder.execute(kms, &self.session, request)).await
+    }
+}
+
+fn read<R: for<'b> Field<'b>>(body: &Secret<Vec<u8>>) -> Result<R, UserError> {
+    decode(body.expose()).map_err(|_| UserError::Unavailable)
+}
