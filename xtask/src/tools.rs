@@ -179,7 +179,9 @@ fn install_from_conda_forge(
         return Ok(programs);
     }
     if !exists(Command::new("micromamba").arg("--version")) {
-        return Err(format!("missing, install: micromamba (for {package} from conda-forge)"));
+        return Err(format!(
+            "missing, install: micromamba (for {package} from conda-forge)"
+        ));
     }
     run(Command::new("micromamba")
         .args(["create", "--yes", "--quiet", "--override-channels"])

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::Command;
 use strongroom_hsm_api::wire::{Field, decode};
+use strongroom_workers::BoxFuture;
 
 use super::queries::ResourceName;
 use crate::kms::Kms;
@@ -52,22 +53,45 @@ impl CryptoUser {
 
     /// Executes a command on an HSM of this node, or else of another node. A command that changes
     /// state is never sent twice. The future can be dropped at any time.
-    pub(crate) async fn call<'a, C: Command<'a>>(
-        &self,
-        kms: &Kms,
+    ///
+    /// The future is boxed and does not borrow the command: the compiler cannot prove that a future
+    /// is `Send` if its type depends on the lifetime of [`Command`].
+    pub(crate) fn call<'a, 's, C: Command<'a>>(
+        &'s self,
+        kms: &'s Kms,
         command: &C,
-    ) -> Result<C::Reply, UserError> {
-        let body = self.execute(kms, &Request::of(command)).await?;
-        read(&body)
+    ) -> BoxFuture<'s, Result<C::Reply, UserError>>
+    where
+        C::Reply: 'static,
+    {
+        Box::pin(self.send(kms, Request::of(command)))
     }
 
     /// Executes a command on every HSM that serves, and returns all replies.
-    pub(crate) async fn call_each<'a, C: Command<'a>>(
+    pub(crate) fn call_each<'a, 's, C: Command<'a>>(
+        &'s self,
+        kms: &'s Kms,
+        command: &C,
+    ) -> BoxFuture<'s, Result<Vec<C::Reply>, UserError>>
+    where
+        C::Reply: Send + 'static,
+    {
+        Box::pin(self.send_to_each(kms, Request::of(command)))
+    }
+
+    async fn send<R: for<'b> Field<'b>>(
         &self,
         kms: &Kms,
-        command: &C,
-    ) -> Result<Vec<C::Reply>, UserError> {
-        let request = Request::of(command);
+        request: Request,
+    ) -> Result<R, UserError> {
+        read(&self.execute(kms, &request).await?)
+    }
+
+    async fn send_to_each<R: for<'b> Field<'b>>(
+        &self,
+        kms: &Kms,
+        request: Request,
+    ) -> Result<Vec<R>, UserError> {
         let mut bodies = self.session.execute_on_each(kms, &request).await?;
         bodies.extend(forwarding::execute_on_each(kms, &self.session, &request).await?);
         match bodies.is_empty() {

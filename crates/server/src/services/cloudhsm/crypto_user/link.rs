@@ -10,8 +10,9 @@ use strongroom_base::Secret;
 use strongroom_hsm_api::application::{Command, is_retryable};
 use strongroom_hsm_api::error::{ErrorCode, SUCCESS};
 use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, MESSAGE_LENGTH_MAX, ReplyFrame, append_request};
-use strongroom_hsm_api::wire::decode;
+use strongroom_hsm_api::wire::{Field, decode};
 use strongroom_hsm_client::Channel;
+use strongroom_workers::BoxFuture;
 use tokio::net::UnixDatagram;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
@@ -129,11 +130,18 @@ impl Link {
         })
     }
 
-    pub(super) async fn call<'a, C: Command<'a>>(
+    pub(super) fn call<'a, C: Command<'a>>(
         &self,
         command: &C,
-    ) -> Result<C::Reply, LinkError> {
-        let body = self.execute(&Request::of(command)).await?;
+    ) -> BoxFuture<'_, Result<C::Reply, LinkError>>
+    where
+        C::Reply: 'static,
+    {
+        Box::pin(self.send(Request::of(command)))
+    }
+
+    async fn send<R: for<'b> Field<'b>>(&self, request: Request) -> Result<R, LinkError> {
+        let body = self.execute(&request).await?;
         decode(body.expose()).map_err(|_| LinkError::Lost)
     }
 }
