@@ -77,6 +77,13 @@ pub const TAGGING: Api = Api {
     target_prefix: Some("ResourceGroupsTaggingAPI_20170126"),
 };
 
+/// The XKS proxy API, whose paths name the operations.
+const XKS: Api = Api {
+    service: strongroom_xks::SERVICE,
+    content_type: strongroom_xks::CONTENT_TYPE,
+    target_prefix: None,
+};
+
 /// What is asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Call {
@@ -84,6 +91,8 @@ pub enum Call {
     Kms(String, String),
     /// An operation of this API with its body, signed.
     Aws(Api, String, String),
+    /// A request to an XKS proxy: path and body, signed.
+    Xks(String, String),
     /// An unsigned POST, or GET if the body is empty: path, additional headers as `NAME: VALUE`, and body.
     Raw(String, Vec<String>, String),
     /// A request for an object: method, path and body, signed.
@@ -94,8 +103,9 @@ impl Signer {
     /// Head and body of a request, signed now.
     pub fn bytes(&self, call: &Call) -> Outcome<Vec<u8>> {
         match call {
-            Call::Kms(action, body) => self.signed(&KMS, action, body),
-            Call::Aws(api, action, body) => self.signed(api, action, body),
+            Call::Kms(action, body) => self.signed(&KMS, "/", action, body),
+            Call::Aws(api, action, body) => self.signed(api, "/", action, body),
+            Call::Xks(path, body) => self.signed(&XKS, path, "", body),
             Call::Raw(path, headers, body) => Ok(raw(&self.host, path, headers, body)),
             Call::Object(method, path, body) => {
                 let mut bytes = self.object(method, path, body.len() as u64)?;
@@ -140,7 +150,7 @@ impl Signer {
         signed.map(drop).map_err(|error| error.message())
     }
 
-    fn signed(&self, api: &Api, action: &str, body: &str) -> Outcome<Vec<u8>> {
+    fn signed(&self, api: &Api, path: &str, action: &str, body: &str) -> Outcome<Vec<u8>> {
         let mut headers = HeaderMap::new();
         let value = |text: &str| HeaderValue::from_str(text).map_err(fault(text.to_owned()));
         headers.insert(HOST, value(&self.host)?);
@@ -149,9 +159,9 @@ impl Signer {
             headers.insert("x-amz-target", value(&format!("{prefix}.{action}"))?);
         }
         let (digest, scope) = (sha256(&[body.as_bytes()]), (&*self.region, api.service));
-        let root = Uri::from_static("/");
-        self.sign(&Method::POST, &root, &mut headers, digest, scope)?;
-        let mut bytes = b"POST / HTTP/1.1\r\n".to_vec();
+        let uri = Uri::try_from(path).map_err(fault(path))?;
+        self.sign(&Method::POST, &uri, &mut headers, digest, scope)?;
+        let mut bytes = format!("POST {path} HTTP/1.1\r\n").into_bytes();
         write_headers(&headers, &mut bytes);
         // What SDKs send beside it.
         bytes.extend_from_slice(

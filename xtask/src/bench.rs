@@ -21,6 +21,7 @@ mod soak;
 mod start;
 mod symmetric;
 mod tls;
+mod xks_proxy;
 
 use std::fs;
 
@@ -82,6 +83,7 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::asked("nodes", nodes::measure),
+    Row::asked("xks-proxy", xks_proxy::measure),
     Row::asked("lists", lists::measure),
     Row::asked("floor", symmetric::floor),
     Row::asked("profiled", profiled::measure),

@@ -35,6 +35,7 @@ const SUITES: &[(&str, Client)] = &[
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
     ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
+    ("xks", Client::Python("xks")),
     ("encryption-sdk", Client::Python("encryption_sdk")),
     ("policy", Client::Twin),
     ("javascript", Client::Node),

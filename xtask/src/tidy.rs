@@ -80,6 +80,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "attestation",
             "client",
             "envelope",
+            "xks",
             "console",
             "kubernetes",
             "s3",

@@ -63,6 +63,9 @@ struct Arguments {
     /// Instead of a KMS: an object, /BUCKET/KEY, that is read, or written if there is a body. ${number} in it is replaced
     #[arg(long, conflicts_with = "path")]
     object: Option<String>,
+    /// Instead of a KMS: the path of an XKS proxy's operation that the body is posted to
+    #[arg(long, requires = "body", conflicts_with_all = ["create", "service", "path", "object"])]
+    xks: Option<String>,
     /// Connections, each with one request under way
     #[arg(long, default_value_t = 16)]
     connections: usize,
@@ -223,6 +226,9 @@ fn main_load(arguments: &Arguments, endpoint: &Endpoint, signer: &Signer) -> Out
         let body = body.unwrap_or_default();
         let call = Call::Raw(path.clone(), arguments.header.clone(), body);
         return Ok(load(vec![call], expect));
+    }
+    if let (Some(path), Some(body)) = (&arguments.xks, &body) {
+        return Ok(load(vec![Call::Xks(path.clone(), body.clone())], expect));
     }
     if let (Some(_), Some(body)) = (&arguments.service, &body) {
         let calls = (0..arguments.calls.unwrap_or(arguments.prepared)).map(|number| {

@@ -15,7 +15,7 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{Failed, cluster, documents, rotation_functions, secret_source};
+use crate::{Failed, cluster, documents, rotation_functions, secret_source, xks_proxy};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -73,6 +73,8 @@ pub(crate) struct Config {
     pub(crate) vault: Option<Vault>,
     /// The listener of the web console.
     pub(crate) console: Option<Console>,
+    /// The proxy through which AWS KMS uses keys in a CloudHSM cluster.
+    pub(crate) xks_proxy: Option<xks_proxy::Configured>,
     /// How the log is written.
     #[serde(default)]
     pub(crate) log: Log,
@@ -237,6 +239,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     if let Some(cluster) = &mut config.cluster {
         cluster.place(folder)?;
     }
+    if let Some(proxy) = &mut config.xks_proxy {
+        proxy.place(folder)?;
+    }
     place_keys(&mut config.oidc, folder)?;
     for function in &mut config.rotation {
         function.place(folder)?;
@@ -271,6 +276,20 @@ pub(crate) fn read_delivery(path: &Path) -> Result<Configured, Failed> {
     let OnlyDelivery { mut delivery } = read_toml(path)?;
     delivery.place(folder(path))?;
     Ok(delivery)
+}
+
+/// The file of `strongroom dev --xks-proxy`: the `[xks_proxy]` table of a configuration.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OnlyXksProxy {
+    xks_proxy: xks_proxy::Configured,
+}
+
+/// Reads the table `[xks_proxy]` in the file at `path`.
+pub(crate) fn read_xks_proxy(path: &Path) -> Result<xks_proxy::Configured, Failed> {
+    let OnlyXksProxy { mut xks_proxy } = read_toml(path)?;
+    xks_proxy.place(folder(path))?;
+    Ok(xks_proxy)
 }
 
 /// Reads what is to go wrong in a development server, and its quotas.

@@ -29,6 +29,7 @@ mod server;
 mod table;
 mod terminal;
 mod unseal_secret;
+mod xks_proxy;
 
 use std::io::Write;
 use std::process::ExitCode;

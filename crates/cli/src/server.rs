@@ -13,6 +13,7 @@ use strongroom_attestation::TrustRoots;
 use strongroom_client::read_pem;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::tls::Acceptor;
+use strongroom_server::http::xks::XksListener;
 use strongroom_server::http::{self, Gateway, Listeners};
 use strongroom_server::http::{operators, service_sockets};
 use strongroom_server::operators::admin;
@@ -24,6 +25,7 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+use crate::xks_proxy::XksProxy;
 use crate::{Failed, console, log_filter, name_lookups};
 
 /// Where a server listens.
@@ -42,6 +44,8 @@ pub(crate) struct Listen {
     pub(crate) vault: Option<SocketAddr>,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
+    /// For AWS KMS.
+    pub(crate) xks_proxy: Option<XksProxy>,
     /// How many connections everybody may have at one time.
     pub(crate) connections_max: usize,
     /// The origins whose pages may call the APIs.
@@ -59,6 +63,14 @@ pub(crate) struct Addresses {
     pub(crate) vault: Option<SocketAddr>,
     /// For browsers.
     pub(crate) console: Option<SocketAddr>,
+    /// For AWS KMS.
+    pub(crate) xks_proxy: Option<SocketAddr>,
+}
+
+/// Returns the part of the start message that names the XKS proxy, if there is one.
+pub(crate) fn xks_proxy_note(addresses: Addresses) -> String {
+    let note = |address| format!("; XKS proxy at https://{address}");
+    addresses.xks_proxy.map(note).unwrap_or_default()
 }
 
 /// Returns the part of the start message that names the Vault listener, if there is one.
@@ -138,7 +150,22 @@ pub(crate) async fn run(
         Some(console::Listen { address, console }) => Some((bind(address).await?, console)),
         None => None,
     };
+    let xks_proxy = match listen.xks_proxy {
+        Some(XksProxy {
+            address,
+            tls,
+            proxy,
+        }) => {
+            let socket = bind(address).await?;
+            Some(XksListener { socket, tls, proxy })
+        }
+        None => None,
+    };
     let addresses = Addresses {
+        xks_proxy: xks_proxy
+            .as_ref()
+            .map(|it| it.socket.local_addr())
+            .transpose()?,
         console: (console.as_ref().map(|(listener, _)| listener.local_addr())).transpose()?,
         public: listener.local_addr()?,
         vault: vault.as_ref().map(TcpListener::local_addr).transpose()?,
@@ -167,6 +194,7 @@ pub(crate) async fn run(
         public: listener,
         vault,
         console,
+        xks_proxy,
         tls: listen.tls,
         services,
         connections_max: listen.connections_max,

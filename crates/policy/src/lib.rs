@@ -37,6 +37,7 @@ pub use document::{
     Comparison, Condition, Effect, Listed, Operator, SetOperator, Statement, Version,
 };
 pub use error::{PolicyError, Problem};
+pub use pattern::matches as matches_pattern;
 pub use place::{Place, Position, position, statement_places};
 pub use policy::{
     DOCUMENT_BYTES_MAX, Grammar, IDENTITY_DOCUMENT_BYTES_MAX, Policy, counted_characters,

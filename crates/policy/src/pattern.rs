@@ -58,7 +58,7 @@ fn is(wanted: Symbol, found: char, same: fn(char, char) -> bool) -> bool {
 }
 
 /// Whether `text` as a whole fits `pattern`, with case.
-pub(crate) fn matches(pattern: &str, text: &str) -> bool {
+pub fn matches(pattern: &str, text: &str) -> bool {
     if is_literal(pattern) {
         return pattern == text;
     }

@@ -13,6 +13,7 @@ pub mod places;
 pub mod service_sockets;
 pub mod tls;
 mod unsupported;
+pub mod xks;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -91,6 +92,8 @@ pub struct Listeners {
     pub vault: Option<TcpListener>,
     /// Browsers that use the console. They share TLS and the connection limit with `public`.
     pub console: Option<(TcpListener, Console)>,
+    /// The XKS proxy, which has its own TLS configuration and connection limit.
+    pub xks_proxy: Option<xks::XksListener>,
     /// TLS for everybody; in clear without it.
     pub tls: Option<TlsAcceptor>,
     /// Services, each on a socket of its own.
@@ -119,6 +122,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let Listeners {
         public: listener,
         vault,
+        xks_proxy,
         console,
         tls,
         services,
@@ -132,7 +136,9 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         server.gateway_health.set(GatewayState::Disconnected);
     }
     let of_services = services.len().saturating_mul(SERVICE_CONNECTIONS_MAX);
-    let all = with_descriptors(connections_max.saturating_add(of_services));
+    let of_xks_proxy = xks_proxy.as_ref().map_or(0, |_| xks::CONNECTIONS_MAX);
+    let reserved = of_services.saturating_add(of_xks_proxy);
+    let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
     let for_vault = Arc::new(Shared {
@@ -162,6 +168,11 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     });
     // Every connection holds a receiver: none is left when all have ended.
     let (stopping, _) = watch::channel(());
+    if let Some(listener) = xks_proxy {
+        let places = Places::new(xks::CONNECTIONS_MAX, &all, &metrics);
+        let server = Arc::clone(&shared.server);
+        tokio::spawn(xks::serve(server, listener, places, stopping.subscribe()));
+    }
     for socket in services {
         let places = Places::new(SERVICE_CONNECTIONS_MAX, &all, &metrics);
         let shared = Arc::clone(&shared);

@@ -27,6 +27,7 @@ pub mod state;
 mod storage;
 pub mod threads;
 pub mod usage;
+pub mod xks_proxy;
 
 #[cfg(test)]
 mod workbench;

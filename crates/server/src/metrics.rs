@@ -164,6 +164,7 @@ pub struct Metrics {
     refused_connections: AtomicU64,
     key_process_restarts: AtomicU64,
     hsm_failures: AtomicU64,
+    xks_requests: [AtomicU64; CallResult::ALL.len()],
 }
 
 /// What some of the threads counted. Aligned to two lines of memory, as processors fetch them in pairs.
@@ -216,6 +217,7 @@ impl Metrics {
             refused_connections: AtomicU64::new(0),
             key_process_restarts: AtomicU64::new(0),
             hsm_failures: AtomicU64::new(0),
+            xks_requests: Default::default(),
         }
     }
 
@@ -257,6 +259,17 @@ impl Metrics {
     /// Counts an unexpected exit or a failed start of an HSM.
     pub(crate) fn note_hsm_failure(&self) {
         self.hsm_failures.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts an authenticated request to the XKS proxy.
+    pub(crate) fn note_xks_request(&self, result: CallResult) {
+        add(&self.xks_requests, result as usize);
+    }
+
+    /// Returns the number of authenticated requests to the XKS proxy that had this result.
+    pub(crate) fn xks_requests(&self, result: CallResult) -> u64 {
+        let counter = self.xks_requests.get(result as usize);
+        counter.map_or(0, |counter| counter.load(Ordering::Relaxed))
     }
 
     /// Counts a commit that took this long from its request to its answer.

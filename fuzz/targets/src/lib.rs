@@ -42,6 +42,7 @@ mod sealed_value;
 mod secrets;
 mod sigv4;
 mod token;
+mod xks;
 mod xml;
 
 mod decided;
@@ -98,6 +99,7 @@ targets!(
     secrets,
     sigv4,
     token,
+    xks,
     xml,
 );
 

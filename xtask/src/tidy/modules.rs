@@ -47,6 +47,7 @@ const ORDER: &[&str] = &[
     "hsm_hosting",
     "server",
     "protocol",
+    "xks_proxy",
     "operators",
     "development",
     "http",

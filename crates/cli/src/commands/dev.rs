@@ -17,7 +17,7 @@ use strongroom_server::http::places::CONNECTIONS_MAX;
 use strongroom_server::key_process::Program;
 use strongroom_server::kms::Settings;
 use strongroom_server::operators::admin;
-use strongroom_server::server::{Options, Unsealing};
+use strongroom_server::server::{Options, Unsealing, renewal};
 use strongroom_server::state::AccountRule;
 use strongroom_server::threads::workers::Threads;
 use strongroom_store::{Folder, Kind};
@@ -83,6 +83,9 @@ pub(crate) struct Arguments {
     vault: Option<SocketAddr>,
     #[command(flatten)]
     console: console::ConsoleArguments,
+    /// Serve as an XKS proxy for AWS KMS: a TOML file with an [xks_proxy] table
+    #[arg(long, value_name = "FILE")]
+    xks_proxy: Option<PathBuf>,
     #[command(flatten)]
     rotation: rotation_functions::RotationArguments,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
@@ -130,6 +133,9 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let development = development.with_seed(seed::read(&arguments.seed)?);
     let rotation_functions = arguments.rotation.open()?;
     let console = arguments.console.listen()?;
+    let xks_proxy = arguments.xks_proxy.as_deref();
+    let xks_proxy = xks_proxy.map(|path| config::read_xks_proxy(path)?.open());
+    let (xks_proxy, renewals) = xks_proxy.transpose()?.unzip();
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -172,10 +178,14 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         metrics: arguments.metrics,
         vault: arguments.vault,
         console,
+        xks_proxy,
         connections_max: CONNECTIONS_MAX,
         origins: AllowedOrigins::Localhost,
     };
     server::run(listen, options, |addresses, service| {
+        if let Some(renewals) = renewals {
+            tokio::spawn(renewal::keep_up(renewals, service.notices(), None));
+        }
         let variables = variables(addresses.public);
         let path = service.folder().path().join(ENV_FILE);
         service
@@ -290,14 +300,18 @@ fn announce(
         if let (Some(console), Some(ready)) = (addresses.console, ready.as_object_mut()) {
             ready.insert("console".to_owned(), endpoint(console).into());
         }
+        if let (Some(proxy), Some(ready)) = (addresses.xks_proxy, ready.as_object_mut()) {
+            ready.insert("xks_proxy".to_owned(), format!("https://{proxy}").into());
+        }
         writeln!(out, "{ready}")?;
     } else {
         writeln!(
             out,
-            "Strongroom {} for DEVELOPMENT at {}{}{}",
+            "Strongroom {} for DEVELOPMENT at {}{}{}{}",
             env!("CARGO_PKG_VERSION"),
             endpoint(address),
             server::vault_note("http", addresses),
+            server::xks_proxy_note(addresses),
             server::metrics_told(addresses)
         )?;
         if let Some(console) = addresses.console {

@@ -117,7 +117,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Fa
     let (hangup, mut renewals) = (signal(SignalKind::hangup())?, Vec::new());
     let (store, name) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
-    tokio::spawn(renewal::keep_up(renewals, Arc::default(), hangup));
+    tokio::spawn(renewal::keep_up(renewals, Arc::default(), Some(hangup)));
     let gateway = Arc::new(Gateway::new(Options {
         service: Service::new(service.to_owned(), Arc::clone(&env.clock))
             .with_store(HeaderValue::try_from(name)?),

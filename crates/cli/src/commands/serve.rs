@@ -29,7 +29,9 @@ use crate::key_sets::KeySets;
 use crate::secret_source::errand::ByErrand;
 use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
-use crate::{Failed, config, console, operator, output, ownership, rotation_functions, server};
+use crate::{
+    Failed, config, console, operator, output, ownership, rotation_functions, server, xks_proxy,
+};
 
 /// Where HSMs are reached if no folder is named, in the data folder.
 const HSM_FOLDER: &str = "hsm";
@@ -60,6 +62,8 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let source = config.seal.as_ref().map(Configured::source);
     let source = source.transpose()?;
     let next = next(path, source.as_ref());
+    let xks_proxy = config.xks_proxy.take().map(xks_proxy::Configured::open);
+    let (xks_proxy, xks_renewals) = xks_proxy.transpose()?.unzip();
     let listen = server::Listen {
         address: config.listen,
         tls: certificate.as_ref().map(|it| it.acceptor()).transpose()?,
@@ -70,16 +74,18 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
         vault: config.vault.as_ref().map(|vault| vault.listen),
         console: (config.console.as_ref()).map(|it| console::Listen::new(it.listen)),
+        xks_proxy,
         connections_max: config.connections_max,
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
     let threads = Threads::for_processors()?;
     let options = options(config, source, &key_sets, threads.workers(), node)?;
-    let renewals = renewals(certificate.clone(), key_sets, &options.settings);
+    let mut renewals = renewals(certificate.clone(), key_sets, &options.settings);
+    renewals.extend(xks_renewals.into_iter().flatten());
     server::run(listen, options, |addresses, service| {
         let (notices, certificate) = (service.notices(), certificate.as_deref());
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
-        tokio::spawn(renewal::keep_up(renewals, notices, asked));
+        tokio::spawn(renewal::keep_up(renewals, notices, Some(asked)));
         let scheme = match certificate {
             Some(_) => "https",
             None => "http",
@@ -198,10 +204,11 @@ fn warn_of_clear(scheme: &str, address: SocketAddr) {
 fn greet(scheme: &str, addresses: Addresses, next: &str) {
     let console = (addresses.console).map(|address| format!("; console at {scheme}://{address}"));
     let greeting = format!(
-        "Strongroom {} at {scheme}://{}, sealed: {next}{}{}{}\n",
+        "Strongroom {} at {scheme}://{}, sealed: {next}{}{}{}{}\n",
         env!("CARGO_PKG_VERSION"),
         addresses.public,
         server::vault_note(scheme, addresses),
+        server::xks_proxy_note(addresses),
         server::metrics_told(addresses),
         console.unwrap_or_default()
     );

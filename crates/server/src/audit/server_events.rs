@@ -54,14 +54,18 @@ pub(crate) fn of_account(
     Ok(event(env, OPERATORS, operation, account, region))
 }
 
+/// Returns the record of an `operation` that belongs to no account.
+pub(crate) fn of_server(env: &Env, operation: &str) -> Result<Record, Unreadable> {
+    let account = "000000000000".parse().map_err(|_| Unreadable)?;
+    of_account(env, operation, &account)
+}
+
 /// The record of an operator's going on with a store that does not fit its anchor.
 pub(crate) fn of_rollback(
     env: &Env,
     mismatch: &Mismatch,
     reason: &str,
 ) -> Result<Record, Unreadable> {
-    // The store belongs to no account.
-    let account = "000000000000".parse().map_err(|_| Unreadable)?;
     let tell = |position: Option<Position>| match position {
         Some(position) => format!("{}:{}", position.epoch, position.sequence),
         None => String::new(),
@@ -74,7 +78,7 @@ pub(crate) fn of_rollback(
     ]);
     Ok(Record {
         details: Some(details),
-        ..of_account(env, "AcceptRollback", &account)?
+        ..of_server(env, "AcceptRollback")?
     })
 }
 

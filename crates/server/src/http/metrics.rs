@@ -187,6 +187,7 @@ fn tell_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result 
     tell_results(metrics, families)?;
     tell_request_durations(metrics, families)?;
     tell_rejections(metrics, families)?;
+    encode_xks_requests(metrics, families)?;
     families.gauge(
         "connections",
         "Open connections of clients and services.",
@@ -241,6 +242,17 @@ fn tell_rejections(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Resul
             rejected.encode_family(&labels)?,
             metrics.rejections(rejection),
         )?;
+    }
+    Ok(())
+}
+
+fn encode_xks_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
+    let help = "Authenticated requests to the XKS proxy by outcome.";
+    let mut requests = families.counters("xks_proxy_requests", help)?;
+    for result in CallResult::ALL {
+        let labels = [("result", result.label())];
+        let value = metrics.xks_requests(result);
+        count(requests.encode_family(&labels)?, value)?;
     }
     Ok(())
 }

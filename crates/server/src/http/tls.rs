@@ -9,7 +9,8 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::CertificateDer;
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ClientHello, NoClientAuth, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SigningKey};
 use rustls::{Error, InconsistentKeys, ProtocolVersion, ServerConfig};
 use strongroom_audit::Tls;
@@ -23,6 +24,8 @@ pub use tokio_rustls::TlsAcceptor as Acceptor;
 pub struct Certificate {
     chain: PathBuf,
     key: PathBuf,
+    /// How errors refer to the key file if it cannot be opened.
+    key_setting: &'static str,
     shown: Arc<Shown>,
 }
 
@@ -47,10 +50,19 @@ impl Certificate {
     /// # Errors
     /// A file that cannot be used, by its name; it is told what is missing, never what is in it.
     pub fn read(chain: &Path, key: &Path) -> io::Result<Self> {
-        let shown = ArcSwap::from_pointee(certified(chain, key)?);
+        Self::read_for("what [tls] key names", chain, key)
+    }
+
+    /// Reads both files. Errors call a key file that cannot be opened `key_setting`.
+    ///
+    /// # Errors
+    /// As [`Certificate::read`].
+    pub fn read_for(key_setting: &'static str, chain: &Path, key: &Path) -> io::Result<Self> {
+        let shown = ArcSwap::from_pointee(certified(chain, key, key_setting)?);
         Ok(Self {
             chain: chain.to_owned(),
             key: key.to_owned(),
+            key_setting,
             shown: Arc::new(Shown(shown)),
         })
     }
@@ -60,7 +72,7 @@ impl Certificate {
     /// # Errors
     /// As [`Certificate::read`]; what was read before is shown on.
     pub fn renew(&self) -> io::Result<()> {
-        let certified = certified(&self.chain, &self.key)?;
+        let certified = certified(&self.chain, &self.key, self.key_setting)?;
         self.shown.0.store(Arc::new(certified));
         Ok(())
     }
@@ -80,22 +92,34 @@ impl Certificate {
     /// # Errors
     /// None that can occur: the crypto library has what the default versions need.
     pub fn acceptor(&self) -> io::Result<Acceptor> {
+        self.acceptor_with(Arc::new(NoClientAuth), &[b"h2", b"http/1.1"])
+    }
+
+    /// Returns an acceptor that verifies clients with `verifier` and offers the ALPN `protocols`.
+    pub(super) fn acceptor_with(
+        &self,
+        verifier: Arc<dyn ClientCertVerifier>,
+        protocols: &[&[u8]],
+    ) -> io::Result<Acceptor> {
         let shown: Arc<dyn ResolvesServerCert> = self.shown.clone();
         let mut config =
             ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
                 .with_safe_default_protocol_versions()
                 .map_err(io::Error::other)?
-                .with_no_client_auth()
+                .with_client_cert_verifier(verifier)
                 .with_cert_resolver(shown);
-        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         Ok(Acceptor::from(Arc::new(config)))
     }
 }
 
 /// What the files hold, if the key is that of the certificate.
-fn certified(chain: &Path, key: &Path) -> io::Result<CertifiedKey> {
+fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<CertifiedKey> {
     let provider = aws_lc_rs::default_provider();
-    let certified = CertifiedKey::new(certificates(chain)?, signing_key(&provider, key)?);
+    let certified = CertifiedKey::new(
+        certificates(chain)?,
+        signing_key(&provider, key, key_setting)?,
+    );
     match certified.keys_match() {
         // A key that does not tell its public half cannot be compared.
         Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => Ok(certified),
@@ -149,8 +173,12 @@ fn cipher_suite(name: &str) -> String {
     }
 }
 
-fn signing_key(provider: &CryptoProvider, path: &Path) -> Result<Arc<dyn SigningKey>, FileFault> {
-    let key = private_key(path, "what [tls] key names")?;
+fn signing_key(
+    provider: &CryptoProvider,
+    path: &Path,
+    setting: &'static str,
+) -> Result<Arc<dyn SigningKey>, FileFault> {
+    let key = private_key(path, setting)?;
     let loaded = provider.key_provider.load_private_key(key);
     loaded.map_err(|_| FileFault::new(path, "the private key is none of RSA, ECDSA or Ed25519"))
 }

@@ -108,10 +108,10 @@ impl Fault {
 }
 
 /// Looks after `renewals` until the server ends. Whatever `asked` tells of has all files read again.
-pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut asked: Signal) {
+pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut asked: Option<Signal>) {
     loop {
         let look = tokio::select! {
-            _ = asked.recv() => Look::AskedFor,
+            Some(()) = async { asked.as_mut()?.recv().await } => Look::AskedFor,
             () = tokio::time::sleep(LOOK_PAUSE) => Look::Due,
         };
         for renewal in &mut renewals {

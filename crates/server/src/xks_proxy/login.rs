@@ -1,0 +1,97 @@
+//! The crypto user of each key store. It exists while the server is unsealed, and is replaced only
+//! when its password file changes: a rejected password is never tried again.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use strongroom_base::Secret;
+use strongroom_hsm_api::application::Command;
+use strongroom_workers::BoxFuture;
+use strongroom_xks::{ErrorName, ErrorResponse};
+
+use super::errors;
+use super::key_store::KeyStore;
+use super::log_limit::LogLimit;
+use super::secret_files::Password;
+use crate::kms::Kms;
+use crate::services::cloudhsm::crypto_user::{CryptoUser, UserError};
+use crate::services::cloudhsm::queries::ResourceName;
+use crate::threads::sharded::locked;
+
+/// A key store's crypto user, with one version of its password.
+pub(super) struct Login {
+    pub cluster: ResourceName,
+    user: CryptoUser,
+    key_store: Arc<KeyStore>,
+    password: Arc<Password>,
+    failures: LogLimit,
+}
+
+/// The logins by URI path.
+#[derive(Default)]
+struct Logins(Mutex<BTreeMap<String, Arc<Login>>>);
+
+impl Login {
+    /// Returns the current login of `key_store`. This does not contact an HSM.
+    pub(super) fn of(kms: &Kms, key_store: &Arc<KeyStore>) -> Result<Arc<Self>, ErrorResponse> {
+        let options = &key_store.options;
+        let logins = kms.extensions.get::<Logins>();
+        let mut logins = locked(&logins.0);
+        let password = key_store.password.load_full();
+        let known = logins.get(&options.uri_path);
+        if let Some(login) = known.filter(|login| Arc::ptr_eq(&login.password, &password)) {
+            return Ok(Arc::clone(login));
+        }
+        let cluster = find_cluster(kms, &options.cluster)?;
+        let text = Secret::new(password.text.expose().clone());
+        let login = Arc::new(Self {
+            user: CryptoUser::new(cluster.clone(), &options.user, text),
+            cluster,
+            key_store: Arc::clone(key_store),
+            password,
+            failures: LogLimit::default(),
+        });
+        logins.insert(options.uri_path.clone(), Arc::clone(&login));
+        Ok(login)
+    }
+
+    /// Executes a command as the crypto user, and logs failures that an operator must repair.
+    pub(super) fn call<'c, 's, C: Command<'c>>(
+        &'s self,
+        kms: &'s Kms,
+        command: &C,
+    ) -> BoxFuture<'s, Result<C::Reply, ErrorResponse>>
+    where
+        C::Reply: 'static,
+    {
+        Box::pin(self.finish(self.user.call(kms, command)))
+    }
+
+    async fn finish<R>(
+        &self,
+        call: BoxFuture<'_, Result<R, UserError>>,
+    ) -> Result<R, ErrorResponse> {
+        call.await.map_err(|cause| self.report(cause))
+    }
+
+    fn report(&self, cause: UserError) -> ErrorResponse {
+        let error = errors::of_user(cause);
+        let is_caused_by_request =
+            matches!(cause, UserError::Refused(_)) && error.name != ErrorName::Internal;
+        if !is_caused_by_request && self.failures.allows() {
+            let (uri_path, reason) = (&self.key_store.options.uri_path, &error.message);
+            tracing::error!(%uri_path, %reason, "the XKS proxy cannot use its keys");
+        }
+        error
+    }
+}
+
+fn find_cluster(kms: &Kms, id: &str) -> Result<ResourceName, ErrorResponse> {
+    let clusters = kms.records.all_hsm_clusters().map_err(|failure| {
+        tracing::error!(%failure, "the XKS proxy cannot read the CloudHSM clusters");
+        errors::internal()
+    })?;
+    let found = clusters.iter().find(|cluster| cluster.record.id == id);
+    let name = found.map(|cluster| ResourceName::of_cluster(&cluster.record));
+    name.ok_or_else(|| errors::of_user(UserError::ClusterNotFound))
+}
