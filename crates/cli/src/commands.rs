@@ -5,6 +5,7 @@ pub(crate) mod alias;
 pub(crate) mod anchor;
 pub(crate) mod audit;
 pub(crate) mod backup;
+pub(crate) mod ca;
 pub(crate) mod cloudhsm;
 pub(crate) mod completions;
 pub(crate) mod decrypt;

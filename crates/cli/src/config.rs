@@ -71,6 +71,8 @@ pub(crate) struct Config {
     pub(crate) rotation: Vec<rotation_functions::Function>,
     /// The listener for clients of Vault's KV API.
     pub(crate) vault: Option<Vault>,
+    /// The listener for certificate revocation lists.
+    pub(crate) crl: Option<crate::pki_listeners::Crl>,
     /// The listener of the web console.
     pub(crate) console: Option<Console>,
     /// The proxy through which AWS KMS uses keys in a CloudHSM cluster.

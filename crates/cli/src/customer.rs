@@ -12,7 +12,7 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use strongroom_base::Env;
 use strongroom_base::id::Region;
-use strongroom_client::{Endpoint, KmsClient, NotDone, roots};
+use strongroom_client::{Endpoint, KmsClient, NotDone, Service, roots};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::Failed;
@@ -100,6 +100,15 @@ impl Customer {
         Ok(())
     }
 
+    /// Directs the following calls to `service`, at the same endpoint and in the same Region.
+    pub(crate) fn switch_to(&mut self, service: Service) -> Result<(), Failed> {
+        if self.settings.endpoint.is_none() {
+            return Err("name the server with --endpoint-url, or in AWS_ENDPOINT_URL".into());
+        }
+        self.client = connect(&self.settings, self.client.region())?.for_service(service);
+        Ok(())
+    }
+
     /// Runs what waits for signals.
     pub(crate) fn runtime(&self) -> &Handle {
         self.runtime.handle()
@@ -120,17 +129,33 @@ impl Customer {
 
     /// All that the pages of a list have under `member`.
     pub(crate) fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, Failed> {
+        self.list_pages(asked, member, json!({}), ["NextMarker", "Marker"])
+    }
+
+    /// As [`Customer::list`], with an input, and with the names that the token of the next page
+    /// has in a response and in a request.
+    pub(crate) fn list_pages(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+        mut input: Value,
+        [returned, sent]: [&str; 2],
+    ) -> Result<Vec<Value>, Failed> {
         let mut found = Vec::new();
-        let mut input = json!({});
         for _ in 0..PAGES_MAX {
             let mut page = self.call(asked, &input)?;
             if let Some(Value::Array(items)) = page.get_mut(member).map(Value::take) {
                 found.extend(items);
             }
-            match page.get_mut("NextMarker").map(Value::take) {
-                Some(marker @ Value::String(_)) => input = json!({ "Marker": marker }),
+            match (
+                page.get_mut(returned).map(Value::take),
+                input.as_object_mut(),
+            ) {
+                (Some(token @ Value::String(_)), Some(input)) => {
+                    input.insert(sent.to_owned(), token)
+                }
                 _ => return Ok(found),
-            }
+            };
         }
         Err(format!("{} does not come to an end", asked.operation).into())
     }

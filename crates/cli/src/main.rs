@@ -20,6 +20,7 @@ mod operator;
 mod output;
 mod ownership;
 mod pkcs11;
+mod pki_listeners;
 mod progress;
 mod rotation_functions;
 mod s3_process;
@@ -81,6 +82,8 @@ enum Command {
     Encrypt(commands::encrypt::Arguments),
     /// Decrypt a file
     Decrypt(commands::decrypt::Arguments),
+    /// Create and list certificate authorities
+    Ca(commands::ca::Arguments),
     /// Print the token with which a database reads secrets through the Vault listener
     VaultToken(commands::vault_token::Arguments),
     /// Tell how a server is
@@ -151,6 +154,7 @@ fn main() -> ExitCode {
         Command::Alias(arguments) => commands::alias::run(&arguments),
         Command::Encrypt(arguments) => commands::encrypt::run(&arguments),
         Command::Decrypt(arguments) => commands::decrypt::run(&arguments),
+        Command::Ca(arguments) => commands::ca::run(&arguments),
         Command::VaultToken(arguments) => commands::vault_token::run(&arguments),
         Command::Status(arguments) => commands::status::run(&arguments),
         Command::Account(arguments) => commands::account::run(&arguments),

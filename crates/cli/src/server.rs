@@ -26,7 +26,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::xks_proxy::XksProxy;
-use crate::{Failed, console, log_filter, name_lookups};
+use crate::{Failed, console, log_filter, name_lookups, pki_listeners};
 
 /// Where a server listens.
 pub(crate) struct Listen {
@@ -42,6 +42,8 @@ pub(crate) struct Listen {
     pub(crate) metrics: Option<SocketAddr>,
     /// For clients of Vault's KV API.
     pub(crate) vault: Option<SocketAddr>,
+    /// For clients of certificate authorities.
+    pub(crate) pki: pki_listeners::Listen,
     /// For browsers.
     pub(crate) console: Option<console::Listen>,
     /// For AWS KMS.
@@ -61,6 +63,8 @@ pub(crate) struct Addresses {
     pub(crate) metrics: Option<SocketAddr>,
     /// For clients of Vault's KV API.
     pub(crate) vault: Option<SocketAddr>,
+    /// For clients of certificate authorities.
+    pub(crate) pki: pki_listeners::Addresses,
     /// For browsers.
     pub(crate) console: Option<SocketAddr>,
     /// For AWS KMS.
@@ -145,6 +149,7 @@ pub(crate) async fn run(
         Some(address) => Some(bind(address).await?),
         None => None,
     };
+    let (pki, pki_addresses) = listen.pki.bind().await?;
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
         Some(console::Listen { address, console }) => Some((bind(address).await?, console)),
@@ -168,6 +173,7 @@ pub(crate) async fn run(
             .transpose()?,
         console: (console.as_ref().map(|(listener, _)| listener.local_addr())).transpose()?,
         public: listener.local_addr()?,
+        pki: pki_addresses,
         vault: vault.as_ref().map(TcpListener::local_addr).transpose()?,
         metrics: metrics.as_ref().map(TcpListener::local_addr).transpose()?,
     };
@@ -193,6 +199,7 @@ pub(crate) async fn run(
         gateway: listen.gateway,
         public: listener,
         vault,
+        pki,
         console,
         xks_proxy,
         tls: listen.tls,

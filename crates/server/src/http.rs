@@ -78,10 +78,24 @@ struct Shared {
     bodies: Bodies,
     origins: AllowedOrigins,
     gateway: Option<Arc<dyn Gateway>>,
-    /// Whether the connections are those of the Vault listener.
-    is_vault: bool,
+    /// What the listener of the connections serves.
+    api: Api,
     /// The console, if the connections are those of its listener.
     console: Option<Console>,
+}
+
+/// The protocol of a listener.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Api {
+    Aws,
+    Vault,
+    Crl,
+}
+
+/// The listeners of certificate authorities. They share the connection limit with the public one.
+pub struct PkiListeners {
+    /// Serves CRLs. It never uses TLS, since a client would need a CRL to validate that.
+    pub crl: Option<TcpListener>,
 }
 
 /// Where requests come in.
@@ -90,6 +104,8 @@ pub struct Listeners {
     pub public: TcpListener,
     /// Clients of Vault's KV API. They share TLS and the connection limit with `public`.
     pub vault: Option<TcpListener>,
+    /// Clients of certificate authorities.
+    pub pki: PkiListeners,
     /// Browsers that use the console. They share TLS and the connection limit with `public`.
     pub console: Option<(TcpListener, Console)>,
     /// The XKS proxy, which has its own TLS configuration and connection limit.
@@ -123,6 +139,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         public: listener,
         vault,
         xks_proxy,
+        pki,
         console,
         tls,
         services,
@@ -141,21 +158,24 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
-    let for_vault = Arc::new(Shared {
-        server: Arc::clone(&server),
-        bodies: Bodies::default(),
-        origins: AllowedOrigins::Listed(Vec::new()),
-        gateway: None,
-        is_vault: true,
-        console: None,
-    });
+    let only = |api| {
+        Arc::new(Shared {
+            server: Arc::clone(&server),
+            bodies: Bodies::default(),
+            origins: AllowedOrigins::Listed(Vec::new()),
+            gateway: None,
+            api,
+            console: None,
+        })
+    };
+    let (for_vault, for_crls) = (only(Api::Vault), only(Api::Crl));
     let (console_listener, console) = console.unzip();
     let for_console = Arc::new(Shared {
         server: Arc::clone(&server),
         bodies: Bodies::default(),
         origins: AllowedOrigins::Listed(Vec::new()),
         gateway: None,
-        is_vault: false,
+        api: Api::Aws,
         console,
     });
     let shared = Arc::new(Shared {
@@ -163,7 +183,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         bodies: Bodies::default(),
         origins,
         gateway,
-        is_vault: false,
+        api: Api::Aws,
         console: None,
     });
     // Every connection holds a receiver: none is left when all have ended.
@@ -182,6 +202,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         let (accepted, shared) = tokio::select! {
             accepted = accept_for_worker(Some(&listener)) => (accepted, &shared),
             accepted = accept_for_worker(vault.as_ref()) => (accepted, &for_vault),
+            accepted = accept_for_worker(pki.crl.as_ref()) => (accepted, &for_crls),
             accepted = accept_for_worker(console_listener.as_ref()) => (accepted, &for_console),
             () = &mut stop => break,
         };
@@ -193,7 +214,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
                         shared,
                         stream,
                         from,
-                        tls.clone(),
+                        tls.clone().filter(|_| shared.api != Api::Crl),
                         place,
                         stopping.subscribe(),
                     );
@@ -438,8 +459,13 @@ async fn respond(
     request: http::Request<Incoming>,
     peer: Peer,
 ) -> Result<Response<Full<Bytes>>, Lost> {
-    let is_vault = shared.is_vault;
-    if !is_vault
+    let api = shared.api;
+    if api == Api::Crl {
+        // Boxed, so that it does not enlarge the future of every API call.
+        let response = Box::pin(read_crl(&shared, request, peer)).await;
+        return Ok(response.unwrap_or_else(|fault| refusal(&shared.server, fault)));
+    }
+    if api == Api::Aws
         && !matches!(peer.channel, Channel::Service(_))
         && let Some(rejection) = unsupported::rejection(&shared.server, &request)
     {
@@ -455,7 +481,7 @@ async fn respond(
     let server = Arc::clone(&shared.server);
     // What was begun is finished and audited even if the client goes away.
     let answered = Unbroken::new(async move {
-        let reply = if is_vault {
+        let reply = if api == Api::Vault {
             // Boxed, so that it does not enlarge the future of every API call.
             Box::pin(protocol::vault::answer(&server, &request)).await
         } else if let Some(reply) = controls::answer(&server, &request).await {
@@ -506,6 +532,20 @@ async fn read_bucket(
     let answered = Unbroken::new(async move {
         let response = protocol::buckets::answer(&server, request).await;
         drop(room);
+        response.map(Full::from)
+    });
+    answered.await.map_err(|Panicked| Fault::Bug)
+}
+
+async fn read_crl(
+    shared: &Shared,
+    request: http::Request<Incoming>,
+    peer: Peer,
+) -> Result<Response<Full<Bytes>>, Fault> {
+    let (request, _room) = receive(shared, request, peer).await?;
+    let server = Arc::clone(&shared.server);
+    let answered = Unbroken::new(async move {
+        let response = protocol::crl::answer(&server, &request).await;
         response.map(Full::from)
     });
     answered.await.map_err(|Panicked| Fault::Bug)

@@ -3,6 +3,7 @@
 
 pub(crate) mod buckets;
 mod callers;
+pub(crate) mod crl;
 pub(crate) mod forwarding;
 mod query_compatible;
 mod request_tokens;

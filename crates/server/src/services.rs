@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use crate::operation::{Op, Service};
 use crate::request::Run;
 
+pub(crate) mod acm_pca;
 pub(crate) mod cloudhsm;
 pub(crate) mod cloudtrail;
 pub(crate) mod cloudwatch;
@@ -35,6 +36,7 @@ static SERVICES: &[(&Service, &[&[Row]])] = &[
     (&s3::SERVICE, &[s3::OPERATIONS]),
     (&secretsmanager::SERVICE, &[secretsmanager::OPERATIONS]),
     (&tagging::SERVICE, &[tagging::OPERATIONS]),
+    (&acm_pca::SERVICE, &[acm_pca::OPERATIONS]),
     (&strongroom::SERVICE, &[strongroom::OPERATIONS]),
 ];
 

@@ -82,6 +82,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     vault: Option<SocketAddr>,
     #[command(flatten)]
+    pki: crate::pki_listeners::Listen,
+    #[command(flatten)]
     console: console::ConsoleArguments,
     /// Serve as an XKS proxy for AWS KMS: a TOML file with an [xks_proxy] table
     #[arg(long, value_name = "FILE")]
@@ -177,6 +179,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
         services,
         metrics: arguments.metrics,
         vault: arguments.vault,
+        pki: arguments.pki.clone(),
         console,
         xks_proxy,
         connections_max: CONNECTIONS_MAX,
@@ -303,6 +306,9 @@ fn announce(
         if let (Some(proxy), Some(ready)) = (addresses.xks_proxy, ready.as_object_mut()) {
             ready.insert("xks_proxy".to_owned(), format!("https://{proxy}").into());
         }
+        if let Some(ready) = ready.as_object_mut() {
+            addresses.pki.add_to(ready);
+        }
         writeln!(out, "{ready}")?;
     } else {
         writeln!(
@@ -310,7 +316,7 @@ fn announce(
             "Strongroom {} for DEVELOPMENT at {}{}{}{}",
             env!("CARGO_PKG_VERSION"),
             endpoint(address),
-            server::vault_note("http", addresses),
+            server::vault_note("http", addresses) + &addresses.pki.note(),
             server::xks_proxy_note(addresses),
             server::metrics_told(addresses)
         )?;

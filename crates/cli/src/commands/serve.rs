@@ -73,6 +73,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         gateway: None,
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
         vault: config.vault.as_ref().map(|vault| vault.listen),
+        pki: crate::pki_listeners::Listen::configured(config.crl.as_ref()),
         console: (config.console.as_ref()).map(|it| console::Listen::new(it.listen)),
         xks_proxy,
         connections_max: config.connections_max,
@@ -207,7 +208,7 @@ fn greet(scheme: &str, addresses: Addresses, next: &str) {
         "Strongroom {} at {scheme}://{}, sealed: {next}{}{}{}{}\n",
         env!("CARGO_PKG_VERSION"),
         addresses.public,
-        server::vault_note(scheme, addresses),
+        server::vault_note(scheme, addresses) + &addresses.pki.note(),
         server::xks_proxy_note(addresses),
         server::metrics_told(addresses),
         console.unwrap_or_default()

@@ -502,6 +502,14 @@ impl<'r> Asking<'r, '_> {
             }
             Verdict::Denied(denial) => denial,
         };
+        if is_own && Thing::Key(key).is_reserved(self.action) {
+            let text = format!(
+                "{} is the key of a certificate authority, so no policy or grant allows kms:Sign \
+                 on it. Use acm-pca:IssueCertificate.",
+                key.arn
+            );
+            return Err(refuse_with(KmsException::AccessDenied, text));
+        }
         // Of another account's key nothing is told but its name.
         let (thing, place) = if is_own {
             (Thing::Key(key), Where::Resource(&key.arn))

@@ -162,6 +162,7 @@ fn blank_record(kms: &Kms, name: &str, alias: &AliasName) -> KeyRecord {
         multi_region: None,
         pending_window_days: None,
         on_demand_rotations: 0,
+        certificate_authority: None,
     }
 }
 

@@ -178,6 +178,9 @@ pub struct KeyRecord {
     /// How often it was rotated on demand.
     #[cbor(n(17), default)]
     pub on_demand_rotations: u32,
+    /// The id of the certificate authority that it is reserved for. It is never cleared.
+    #[n(19)]
+    pub certificate_authority: Option<String>,
 }
 
 /// The states that are stored.

@@ -13,6 +13,7 @@ mod mfa_devices;
 mod oidc_providers;
 mod policy_uses;
 mod replication;
+mod revisions;
 mod secrets;
 mod series;
 mod service_keys;
@@ -57,6 +58,7 @@ use identities::{Entities, TouchedEntity, table};
 pub(crate) use identities::{EntityName, EntityRecord};
 pub(crate) use mfa_devices::DeviceName;
 pub(crate) use policy_uses::PolicyUse;
+use revisions::Revisions;
 use secrets::Secrets;
 pub(crate) use series::{Series, Span};
 pub(crate) use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
@@ -116,6 +118,7 @@ pub struct Repository {
     secrets: Secrets,
     key_tags: Views<KeyTags>,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
+    revisions: Revisions,
     /// When which key must be looked at.
     pub timers: Timers,
 }
@@ -159,6 +162,8 @@ enum Touched {
     Trails(#[cbor(n(0), with = "text")] AccountId),
     #[n(20)]
     Secret(#[n(0)] SecretName),
+    #[n(120)]
+    Revision(#[n(0)] String),
 }
 
 impl Repository {
@@ -183,6 +188,7 @@ impl Repository {
             secrets: Secrets::new(metrics),
             key_tags: Views::default(),
             data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAIL_ACCOUNTS_MAX, metrics),
+            revisions: Revisions::default(),
             timers: Timers::default(),
         }
     }
@@ -549,6 +555,7 @@ impl Repository {
             Touched::Grantee(name) => self.grantees.invalidate(name),
             Touched::Bucket(name) => self.buckets.invalidate(name),
             Touched::Secret(name) => self.secrets.forget(name),
+            Touched::Revision(group) => self.revisions.increment(group),
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
     }
@@ -559,6 +566,11 @@ impl Repository {
         }
         let place = (name.account, name.region.clone());
         self.key_tags.note_change(&place, &name.id);
+    }
+
+    /// Returns a number that grows with every commit that is [`Changes::revising`] `group`.
+    pub(crate) fn revision(&self, group: &str) -> u64 {
+        self.revisions.get(group)
     }
 
     /// Reads a record, bypassing the caches.
@@ -840,6 +852,17 @@ impl Changes {
     pub(crate) fn delete(mut self, name: Name, version: u64) -> Self {
         self.transaction = self.transaction.delete(name, Expect::At(version));
         self
+    }
+
+    /// Makes the commit conflict unless the record still has this version.
+    pub(crate) fn relying_on(mut self, name: Name, version: u64) -> Self {
+        self.transaction = self.transaction.read(name, Expect::At(version));
+        self
+    }
+
+    /// Increments the [`Repository::revision`] of `group` on every node.
+    pub(crate) fn revising(self, group: &str) -> Self {
+        self.touching(Touched::Revision(group.to_owned()))
     }
 
     fn touching(mut self, touched: Touched) -> Self {

@@ -69,6 +69,13 @@ pub(crate) enum Thing<'t> {
 }
 
 impl Thing<'_> {
+    /// Returns whether `action` would sign with the key of a certificate authority. No policy and no
+    /// grant allows that, because it would bypass the CA's templates, records and permissions.
+    pub(crate) fn is_reserved(&self, action: &str) -> bool {
+        matches!(self, Self::Key(key) if key.record.certificate_authority.is_some())
+            && action.eq_ignore_ascii_case("kms:Sign")
+    }
+
     /// Its ARN; `None` of nothing in particular.
     pub(crate) fn arn(&self) -> Option<&str> {
         match self {
@@ -129,7 +136,7 @@ impl<'r> Requester<'r> {
         thing: &Thing<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<Verdict, Failure> {
-        if self.is_root_at_home(thing) {
+        if self.is_root_at_home(thing) && !thing.is_reserved(action) {
             return Ok(Verdict::Allowed);
         }
         let (decision, _) = self.explain(action, thing, fill)?;
@@ -143,7 +150,7 @@ impl<'r> Requester<'r> {
         thing: &Thing<'_>,
         fill: &dyn Fn(&mut Keys<'i>),
     ) -> Result<(Decision, Option<GrantId>), Failure> {
-        if self.is_kept_out(thing) {
+        if self.is_kept_out(thing) || thing.is_reserved(action) {
             let missing = Decision {
                 outcome: Outcome::Denied(Denial::Missing(PolicyType::Resource)),
                 matched: Matched::default(),

@@ -11,6 +11,7 @@ use crate::storage::records::{ConditionRecord, DenialRecord, TagRecord};
 
 /// The condition keys that are told, as AWS's documentation writes them: all that need no look-up.
 const TOLD: &[&str] = &[
+    "acm-pca:TemplateArn",
     "aws:CalledVia",
     "aws:CurrentTime",
     "aws:FederatedProvider",

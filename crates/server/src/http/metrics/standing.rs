@@ -9,6 +9,7 @@ use super::cluster::Cluster;
 use crate::audit::log::{AuditStatus, ReserveState};
 use crate::kms::Kms;
 use crate::server::Server;
+use crate::services::acm_pca::timers::{Expiries, expiries};
 
 /// What is asked for at a scrape.
 pub(super) struct Standing {
@@ -28,6 +29,7 @@ struct Open {
     measurements_dropped: u64,
     /// Nothing when no key material expires.
     expiry_seconds: Option<f64>,
+    certificates: Expiries,
     /// Nothing on a single server.
     cluster: Option<Cluster>,
 }
@@ -116,6 +118,16 @@ impl Standing {
             "Uses that CloudWatch's metrics lack for want of room in memory, since the domain was opened.",
             open.map(|open| open.measurements_dropped),
         )?;
+        families.seconds(
+            "ca_earliest_expiry_timestamp",
+            "When the first certificate authority that is neither disabled nor deleted expires.",
+            open.and_then(|open| open.certificates.authority.map(|end| end as f64)),
+        )?;
+        families.seconds(
+            "crl_earliest_expiry_timestamp",
+            "The earliest nextUpdate of the CRLs; 0 if one cannot be signed.",
+            open.and_then(|open| open.certificates.crl.map(|end| end as f64)),
+        )?;
         families.gauge(
             "keys_pending_deletion",
             "Keys whose next event is their deletion.",
@@ -148,6 +160,7 @@ impl Open {
             outbox_records: kms.records.outbox_length().ok(),
             measurements_dropped: kms.measurements.dropped(),
             keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
+            certificates: expiries(kms),
             cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),
             expiry_seconds: timers.next_expiry().map(|due| due.since(now).as_secs_f64()),
         }

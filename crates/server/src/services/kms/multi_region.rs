@@ -131,6 +131,7 @@ fn blank_replica(
         multi_region: Some(regions.clone().with_replica(&region)),
         pending_window_days: None,
         on_demand_rotations: mirrored.on_demand_rotations,
+        certificate_authority: None,
         region,
     })
 }

@@ -35,6 +35,7 @@ fn key() -> KeyRecord {
         multi_region: None,
         pending_window_days: None,
         on_demand_rotations: 0,
+        certificate_authority: None,
     }
 }
 

@@ -209,6 +209,7 @@ impl Repository {
             secrets,
             key_tags,
             data_trails,
+            revisions,
             timers,
         } = self;
         policies.clear();
@@ -223,6 +224,7 @@ impl Repository {
         secrets.clear();
         key_tags.clear();
         data_trails.clear();
+        revisions.increment_all();
         timers.note_all_changed();
     }
 }

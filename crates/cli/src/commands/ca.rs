@@ -1,0 +1,129 @@
+//! `strongroom ca`: certificate authorities, through the APIs that the AWS CLI also calls.
+
+mod create;
+
+use std::io::Write;
+
+use serde_json::{Value, json};
+use strongroom_aws::acm_pca;
+use strongroom_client::Service;
+
+use crate::Failed;
+use crate::customer::{Api, Asked, Customer};
+use crate::input::identifier;
+use crate::output::{self, Standard};
+use crate::table::table;
+
+const PRIVATE_CA: Service = Service {
+    signing_name: "acm-pca",
+    target_prefix: Some(acm_pca::TARGET_PREFIX),
+};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Create a root CA, or a subordinate one, with its key and certificate; prints its ARN
+    Create(create::Arguments),
+    /// Print the CAs of a Region, with their status and expiry
+    List {
+        #[command(flatten)]
+        api: Api,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print the root certificate that clients of a CA must trust
+    Root {
+        /// The ARN of the CA
+        #[arg(value_parser = identifier)]
+        authority: String,
+        #[command(flatten)]
+        api: Api,
+    },
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    match &arguments.action {
+        Action::Create(arguments) => create::run(arguments),
+        Action::List { api, json } => {
+            let mut customer = open(api, None)?;
+            let authorities = list(
+                &mut customer,
+                "ListCertificateAuthorities",
+                "CertificateAuthorities",
+                json!({}),
+            )?;
+            match json {
+                true => writeln!(Standard, "{:#}", Value::from(authorities))?,
+                false => output::print(&rows(&authorities))?,
+            }
+            Ok(())
+        }
+        Action::Root { authority, api } => {
+            let root = root_certificate(&mut open(api, Some(authority.as_str()))?, authority)?;
+            Ok(output::print(&root)?)
+        }
+    }
+}
+
+/// Connects to Private CA, in the Region of `authority` if there is one.
+fn open(api: &Api, authority: Option<&str>) -> Result<Customer, Failed> {
+    let mut customer = api.open()?;
+    customer.go_to(authority.unwrap_or_default())?;
+    customer.switch_to(PRIVATE_CA)?;
+    Ok(customer)
+}
+
+fn call(customer: &mut Customer, operation: &str, input: &Value) -> Result<Value, Failed> {
+    customer.call(&Asked::of(operation), input)
+}
+
+/// Returns the items under `member` of all pages.
+fn list(
+    customer: &mut Customer,
+    operation: &str,
+    member: &str,
+    input: Value,
+) -> Result<Vec<Value>, Failed> {
+    customer.list_pages(&Asked::of(operation), member, input, ["NextToken"; 2])
+}
+
+/// Returns the string at a JSON pointer of a response.
+fn text(response: &Value, pointer: &str) -> Result<String, Failed> {
+    let text = response.pointer(pointer).and_then(Value::as_str);
+    Ok(text
+        .ok_or_else(|| format!("the response has no {pointer}"))?
+        .to_owned())
+}
+
+fn root_certificate(customer: &mut Customer, authority: &str) -> Result<String, Failed> {
+    let input = json!({ "CertificateAuthorityArn": authority });
+    let path = call(customer, "GetCertificateAuthorityCertificate", &input)?;
+    let pem = text(&path, "/CertificateChain").or_else(|_| text(&path, "/Certificate"))?;
+    let last = pem.rfind("-----BEGIN").and_then(|start| pem.get(start..));
+    Ok(last.ok_or("the response has no certificate")?.to_owned())
+}
+
+fn rows(authorities: &[Value]) -> String {
+    let row = |authority: &Value| {
+        let field = |pointer| text(authority, pointer).unwrap_or_default();
+        let end = authority.get("NotAfter").and_then(Value::as_i64);
+        let end = end.and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+        [
+            field("/CertificateAuthorityConfiguration/Subject/CommonName"),
+            field("/Type"),
+            field("/Status"),
+            end.map(|end| end.strftime("%F").to_string())
+                .unwrap_or_default(),
+            field("/Arn"),
+        ]
+    };
+    let mut rows: Vec<_> = authorities.iter().map(row).collect();
+    rows.sort();
+    table(["NAME", "TYPE", "STATUS", "EXPIRES", "ARN"], &rows)
+}

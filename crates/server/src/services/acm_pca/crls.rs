@@ -1,0 +1,252 @@
+//! Certificate revocation lists. They are not stored: each node builds its own from the revocation
+//! records, and keeps it until a revocation, a change of the CA, or half of its lifetime.
+
+use std::collections::HashMap;
+use std::ops::ControlFlow;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use http::uri::Authority as Host;
+use strongroom_aws::acm_pca::{
+    Boolean, CrlConfiguration, CrlDistributionPointExtensionConfiguration, CrlType, Integer1To5000,
+    OcspConfiguration, RevocationConfiguration, RevocationReason,
+};
+use strongroom_aws::error::Refusal;
+use strongroom_base::UnixMillis;
+use strongroom_pki::validity::Period;
+use strongroom_pki::{Serial, crl};
+use strongroom_store::Cursor;
+
+use super::authority::{self, Authority};
+use super::records::{AuthorityRecord, CrlSettingsRecord, RevocationRecord};
+use super::{invalid_args, keys};
+use crate::failure::{Failure, Unreadable};
+use crate::kms::Kms;
+use crate::storage::records::Stored;
+use crate::storage::scan;
+use crate::threads::sharded::locked;
+
+const DAYS_DEFAULT: u16 = 7;
+const DAY_SECONDS: i64 = 24 * 60 * 60;
+
+/// A signed CRL.
+#[derive(Clone)]
+pub(crate) struct Crl {
+    /// The CRL in DER.
+    pub der: Bytes,
+    /// thisUpdate and nextUpdate.
+    pub period: Period,
+    number: u128,
+    /// The version of the CA's record and the revision of its revocations, before the build.
+    inputs: (u64, u64),
+}
+
+/// The latest CRL of each CA, by id. A slot is locked during a build.
+#[derive(Default)]
+struct Crls(Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Crl>>>>>);
+
+/// Converts a RevocationConfiguration. Errors: InvalidArgsException.
+pub(super) fn settings(
+    configuration: Option<&RevocationConfiguration>,
+) -> Result<Option<CrlSettingsRecord>, Refusal> {
+    let ocsp = configuration.and_then(|it| it.ocsp_configuration.as_ref());
+    if ocsp.is_some_and(|ocsp| ocsp.enabled.0 || ocsp.ocsp_custom_cname.is_some()) {
+        return Err(invalid_args("OCSP is not supported. Use a CRL."));
+    }
+    match configuration.and_then(|it| it.crl_configuration.as_ref()) {
+        Some(crl) if crl.enabled.0 => enabled_settings(crl).map(Some),
+        Some(crl) if *crl != disabled() => Err(invalid_args(
+            "A CrlConfiguration that is not enabled must have no other member.",
+        )),
+        _ => Ok(None),
+    }
+}
+
+/// Returns the RevocationConfiguration of these settings.
+pub(super) fn describe(settings: Option<&CrlSettingsRecord>) -> RevocationConfiguration {
+    let enabled = |settings: &CrlSettingsRecord| CrlConfiguration {
+        enabled: Boolean(true),
+        expiration_in_days: Some(Integer1To5000(settings.days.into())),
+        custom_cname: settings.host.as_deref().map(Into::into),
+        crl_distribution_point_extension_configuration: settings.omits_extension.then_some(
+            CrlDistributionPointExtensionConfiguration {
+                omit_extension: Boolean(true),
+            },
+        ),
+        ..disabled()
+    };
+    RevocationConfiguration {
+        crl_configuration: Some(settings.map_or_else(disabled, enabled)),
+        ocsp_configuration: Some(OcspConfiguration {
+            enabled: Boolean(false),
+            ocsp_custom_cname: None,
+        }),
+    }
+}
+
+/// Returns the CRL distribution point for the certificates of `authority`.
+pub(super) fn url(authority: &AuthorityRecord) -> Option<String> {
+    let settings = authority.crl.as_ref().filter(|it| !it.omits_extension)?;
+    let (host, id) = (settings.host.as_ref()?, &authority.name.id);
+    Some(format!("http://{host}/crl/{id}.crl"))
+}
+
+/// Returns the CRL of the CA with this id, if there is such a CA and it publishes one.
+pub(crate) async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
+    let Some(name) = kms.records.authority_name(id)? else {
+        return Ok(None);
+    };
+    match authority::read(kms, &name)? {
+        Some(authority) => current(kms, &authority).await,
+        None => Ok(None),
+    }
+}
+
+/// Returns the CRL of `authority`, if it publishes one. While its key is unusable, the last CRL is
+/// returned until that expires.
+pub(super) async fn current(kms: &Kms, authority: &Authority) -> Result<Option<Crl>, Failure> {
+    let (crls, record) = (kms.extensions.get::<Crls>(), &authority.record);
+    let is_published = !record.path.is_empty() && record.restorable_until.is_none();
+    let Some(settings) = record.crl.as_ref().filter(|_| is_published) else {
+        locked(&crls.0).remove(&record.name.id);
+        return Ok(None);
+    };
+    let slot = Arc::clone(locked(&crls.0).entry(record.name.id.clone()).or_default());
+    // Read before the wait, so that requests that arrive during one build share the next.
+    let inputs = (authority.version, kms.records.revision(&record.name.id));
+    let mut latest = slot.lock().await;
+    let now = kms.env.clock.now().seconds();
+    if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
+        return Ok(latest.clone());
+    }
+    let previous_number = latest.as_ref().map_or(0, |crl| crl.number);
+    match build(kms, authority, settings, previous_number).await {
+        Ok(crl) => *latest = Some(crl),
+        Err(Failure::Refused(_)) if latest.as_ref().is_some_and(|it| now < it.period.not_after) => {
+        }
+        Err(failure) => return Err(failure),
+    }
+    Ok(latest.clone())
+}
+
+impl Crl {
+    fn is_fresh(&self, (version, revision): (u64, u64), now: i64) -> bool {
+        let Period {
+            not_before,
+            not_after,
+        } = self.period;
+        self.inputs.0 >= version
+            && self.inputs.1 >= revision
+            && (not_before..not_before.midpoint(not_after)).contains(&now)
+    }
+}
+
+async fn build(
+    kms: &Kms,
+    authority: &Authority,
+    settings: &CrlSettingsRecord,
+    previous_number: u128,
+) -> Result<Crl, Failure> {
+    let record = &authority.record;
+    let key = keys::usable(kms, record)?;
+    let inputs = (authority.version, kms.records.revision(&record.name.id));
+    // Nodes share no counter, so the number is the time, with random low bits against ties.
+    let started = u128::from(kms.env.clock.now().0.unsigned_abs());
+    let number = (started << 32) | u128::from(u32::from_be_bytes(kms.env.random_bytes()));
+    let number = number.max(previous_number + 1);
+    let lifetime = i64::from(settings.days) * DAY_SECONDS;
+    let entries = entries(kms, &record.name.id, lifetime).await?;
+    let now = kms.env.clock.now().seconds();
+    let period = Period {
+        not_before: now,
+        not_after: now + lifetime,
+    };
+    let (issuer, algorithm) = (record.issuer()?, record.default_algorithm()?);
+    let encoding = tokio::task::spawn_blocking(move || {
+        let unsigned = crl::draft(&issuer, algorithm, number, period, &entries).ok()?;
+        Some((unsigned.digest(), unsigned))
+    });
+    let (digest, unsigned) = encoding.await.ok().flatten().ok_or(Unreadable)?;
+    let signature = keys::sign_digest(kms, &key, algorithm, &digest).await?;
+    Ok(Crl {
+        der: unsigned.with_signature(&signature)?.into(),
+        period,
+        number,
+        inputs,
+    })
+}
+
+/// Reads the revocations. RFC 5280 §3.3: an entry stays for one CRL after its certificate expires.
+async fn entries(kms: &Kms, authority: &str, lifetime: i64) -> Result<Vec<crl::Entry>, Failure> {
+    let oldest = kms.domain_time().seconds() - lifetime;
+    let mut entries = Vec::new();
+    let read = |after: Option<&Cursor>, limit| {
+        kms.records
+            .list_keyed(&[authority.as_bytes()], after, limit)
+    };
+    let take = |Stored { record, .. }: Stored<RevocationRecord>| {
+        if UnixMillis::from(record.expires).seconds() >= oldest {
+            entries.push(crl::Entry {
+                serial: Serial(record.serial),
+                revoked_at: UnixMillis::from(record.revoked).seconds(),
+                reason: RevocationReason::named(&record.reason)
+                    .unwrap_or(RevocationReason::Unspecified),
+            });
+        }
+        ControlFlow::Continue(())
+    };
+    scan::each(None, read, take).await?;
+    Ok(entries)
+}
+
+fn enabled_settings(crl: &CrlConfiguration) -> Result<CrlSettingsRecord, Refusal> {
+    if crl.s3_bucket_name.is_some() || crl.s3_object_acl.is_some() || crl.custom_path.is_some() {
+        return Err(invalid_args(
+            "CRLs are served at http://CustomCname/crl/ID.crl, and not stored in S3. Omit \
+             S3BucketName, S3ObjectAcl and CustomPath.",
+        ));
+    }
+    if crl.crl_type == Some(CrlType::Partitioned) {
+        return Err(invalid_args(
+            "Partitioned CRLs are not supported. Use COMPLETE.",
+        ));
+    }
+    let extension = crl.crl_distribution_point_extension_configuration.as_ref();
+    let omits_extension = extension.is_some_and(|it| it.omit_extension.0);
+    let host = crl.custom_cname.as_ref().map(|host| host.as_str());
+    if !host.map_or(omits_extension, is_host) {
+        return Err(invalid_args(
+            "CustomCname must be the host at which clients reach the server's CRL listener, with \
+             an optional port and without a scheme, such as pki.example.com:8080.",
+        ));
+    }
+    let days = crl
+        .expiration_in_days
+        .and_then(|days| u16::try_from(days.0).ok());
+    Ok(CrlSettingsRecord {
+        days: days.unwrap_or(DAYS_DEFAULT),
+        host: host.map(str::to_owned),
+        omits_extension,
+    })
+}
+
+fn is_host(text: &str) -> bool {
+    text.parse::<Host>().is_ok_and(|parsed| {
+        let port = parsed.port().map(|port| format!(":{port}"));
+        !parsed.host().is_empty()
+            && text == format!("{}{}", parsed.host(), port.unwrap_or_default())
+    })
+}
+
+fn disabled() -> CrlConfiguration {
+    CrlConfiguration {
+        enabled: Boolean(false),
+        expiration_in_days: None,
+        custom_cname: None,
+        s3_bucket_name: None,
+        s3_object_acl: None,
+        crl_distribution_point_extension_configuration: None,
+        crl_type: None,
+        custom_path: None,
+    }
+}

@@ -1,0 +1,265 @@
+//! IssueCertificate and GetCertificate, and the issuing that ACME shares with them.
+
+use strongroom_audit::Value;
+use strongroom_aws::acm_pca::CertificateAuthorityStatus::{
+    Active, Disabled, Expired, PendingCertificate,
+};
+use strongroom_aws::acm_pca::{
+    Arn, GetCertificateRequest, GetCertificateResponse, IssueCertificateRequest,
+    IssueCertificateResponse, IssueCertificateReturnValue,
+};
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::{pem, shape};
+use strongroom_base::UnixMillis;
+use strongroom_crypto::digest::sha256;
+use strongroom_pki::validity::Period;
+use strongroom_pki::{CertificateRequest, Csr, Serial, SignatureAlgorithm, Template};
+use strongroom_store::Expect;
+
+use super::authority::{self, Authority};
+use super::creation::TOKEN_LIFETIME;
+use super::queries::Keyed;
+use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
+use super::{crls, invalid_args, keys};
+use crate::access::authorize::{Authorized, Keys, Operation, Target};
+use crate::call::Call;
+use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::storage::records::{Millis, Stored};
+use crate::storage::repository::Changes;
+use crate::usage::last_use::Use;
+
+/// The longest validity in the usage mode SHORT_LIVED_CERTIFICATE.
+pub(crate) const SHORT_LIVED_SECONDS_MAX: i64 = 7 * 24 * 60 * 60;
+/// The condition key of the template.
+pub(crate) const TEMPLATE_KEY: &str = "acm-pca:templatearn";
+
+/// AWS Private CA API, IssueCertificate.
+pub(super) struct IssueCertificate;
+
+impl Operation for IssueCertificate {
+    type Input = IssueCertificateRequest;
+    type Output = IssueCertificateResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        let target = || authority::target(&input.certificate_authority_arn);
+        match returns_certificate(input) {
+            true => vec![target(), target()],
+            false => vec![target()],
+        }
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
+        if index == 0 {
+            keys.one(TEMPLATE_KEY, template_arn(input));
+        }
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let authority = authority::find(call, input.certificate_authority_arn.as_str())?;
+        call.note_resource(authority.record.arn());
+        let token = Token::of(call, &authority.record, input)?;
+        let certificate = match token.as_ref().and_then(Token::earlier_serial) {
+            Some(serial) => {
+                let found = call
+                    .kms
+                    .records
+                    .certificate(&authority.record.name.id, serial)?;
+                note_certificate(call, &authority.record, serial);
+                found.ok_or(Unreadable)?
+            }
+            None => {
+                let (certificate, mut changes) = issue_requested(call, &authority, input).await?;
+                if let Some(token) = token {
+                    changes = token.save(changes, &certificate);
+                }
+                request.commit(changes.insert(&certificate)).await?;
+                certificate
+            }
+        };
+        let arn = authority.record.certificate_arn(Serial(certificate.serial));
+        let content = returns_certificate(input).then(|| content(&authority.record, &certificate));
+        let content = content.unwrap_or_default();
+        Ok(IssueCertificateResponse {
+            certificate_arn: Some(arn.into()),
+            certificate: content.certificate,
+            certificate_chain: content.certificate_chain,
+        })
+    }
+}
+
+/// AWS Private CA API, GetCertificate.
+pub(super) struct GetCertificate;
+
+impl Operation for GetCertificate {
+    type Input = GetCertificateRequest;
+    type Output = GetCertificateResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![authority::target(&input.certificate_authority_arn)]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (kms, input) = (request.kms(), request.input());
+        let record =
+            authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
+        record.require_status(kms, &[PendingCertificate, Active, Disabled, Expired])?;
+        let arn = input.certificate_arn.as_str();
+        let serial = arn.rsplit('/').next().and_then(Serial::parse);
+        let found = match serial.filter(|serial| record.certificate_arn(*serial) == arn) {
+            Some(serial) => kms.records.certificate(&record.name.id, serial)?,
+            None => None,
+        };
+        let certificate = found.ok_or_else(|| {
+            let message = format!("The CA has no certificate {arn}.");
+            refuse_with(CertificateException::ResourceNotFound, message)
+        })?;
+        Ok(content(&record, &certificate))
+    }
+}
+
+/// Signs a certificate. Returns its record, and changes that conflict if the CA or its key has
+/// changed. The caller adds the record to them, and commits before it reveals the certificate.
+pub(crate) async fn issue(
+    call: &Call<'_>,
+    authority: &Authority,
+    request: &CertificateRequest<'_>,
+) -> Result<(CertificateRecord, Changes), Failure> {
+    let (kms, record) = (call.kms, &authority.record);
+    let now = kms.env.clock.now();
+    check_authority(call, record, request, now)?;
+    let key = keys::usable(kms, record)?;
+    let serial = Serial::new(kms.env.random_bytes());
+    let unsigned = request.draft(&record.issuer()?, serial, crls::url(record).as_deref())?;
+    let certificate = CertificateRecord {
+        authority: record.name.id.clone(),
+        serial: serial.0,
+        expires: Millis(request.validity.not_after.saturating_mul(1000)),
+        der: keys::sign(kms, &key, &unsigned).await?,
+        is_self_signed: request.template.is_root(),
+        acme_account: None,
+    };
+    call.note_key(&key);
+    note_certificate(call, record, serial);
+    // Otherwise GetKeyLastUsage would report the key as unused.
+    let used = Use {
+        operation: "Sign",
+        time: now.into(),
+        event_id: &call.event_id,
+        request_id: call.request_id,
+    };
+    kms.last_uses
+        .note(&key.name.account, used, std::slice::from_ref(&key.name));
+    let changes = Changes::default()
+        .if_unchanged(authority)
+        .relying_on_key(&key);
+    Ok((certificate, changes))
+}
+
+async fn issue_requested(
+    call: &Call<'_>,
+    authority: &Authority,
+    input: &IssueCertificateRequest,
+) -> Result<(CertificateRecord, Changes), Failure> {
+    let key_type = authority::key_type(&authority.record.configuration()?)?;
+    let now = call.kms.env.clock.now().seconds();
+    let request = CertificateRequest {
+        template: Template::of_arn(call.region.partition(), &template_arn(input))?,
+        algorithm: SignatureAlgorithm::new(input.signing_algorithm, key_type)?,
+        validity: Period::new(&input.validity, input.validity_not_before.as_ref(), now)?,
+        passthrough: input.api_passthrough.as_ref(),
+        csr: &Csr::parse(&input.csr.0)?,
+    };
+    issue(call, authority, &request).await
+}
+
+fn check_authority(
+    call: &Call<'_>,
+    record: &AuthorityRecord,
+    request: &CertificateRequest<'_>,
+    now: UnixMillis,
+) -> Result<(), Failure> {
+    if request.template.is_root() {
+        if !record.is_root {
+            return Err(invalid_args("Only a root CA can issue a root certificate.").into());
+        }
+        if record.is_disabled {
+            return record.require_status(call.kms, &[Active]);
+        }
+        return record.require_status(call.kms, &[PendingCertificate, Active, Expired]);
+    }
+    record.require_status(call.kms, &[Active])?;
+    if record.is_short_lived && request.validity.not_after - now.seconds() > SHORT_LIVED_SECONDS_MAX
+    {
+        let message = "A CA for short-lived certificates issues them for at most 7 days.";
+        return Err(invalid_args(message).into());
+    }
+    Ok(())
+}
+
+fn note_certificate(call: &Call<'_>, authority: &AuthorityRecord, serial: Serial) {
+    let arn = authority.certificate_arn(serial);
+    call.note_response(Value::texts([("certificateArn", arn.as_str())]));
+}
+
+fn content(authority: &AuthorityRecord, certificate: &CertificateRecord) -> GetCertificateResponse {
+    GetCertificateResponse {
+        certificate: Some(pem::encode(pem::CERTIFICATE, &certificate.der).into()),
+        certificate_chain: (!certificate.is_self_signed).then(|| authority.path_pem(0).into()),
+    }
+}
+
+fn returns_certificate(input: &IssueCertificateRequest) -> bool {
+    input.return_values == Some(IssueCertificateReturnValue::Certificate)
+}
+
+/// Returns the template's ARN. Policies see the default one if the request has none.
+fn template_arn(input: &IssueCertificateRequest) -> String {
+    let partition = input.certificate_authority_arn.as_str().split(':').nth(1);
+    let default = || Template::default_arn(partition.unwrap_or_default());
+    (input.template_arn.clone()).map_or_else(default, Arn::into_string)
+}
+
+/// The idempotency token of a request, bound to all of its parameters.
+struct Token {
+    hash: [u8; 32],
+    now: UnixMillis,
+    earlier: Option<Stored<IssueRequestRecord>>,
+}
+
+impl Token {
+    fn of(
+        call: &Call<'_>,
+        authority: &AuthorityRecord,
+        input: &IssueCertificateRequest,
+    ) -> Result<Option<Self>, Failure> {
+        if input.idempotency_token.is_none() {
+            return Ok(None);
+        }
+        let hash = sha256(&[&shape::encode(input)]);
+        Ok(Some(Self {
+            hash,
+            now: call.kms.env.clock.now(),
+            earlier: call
+                .kms
+                .records
+                .keyed(&[authority.name.id.as_bytes(), &hash])?,
+        }))
+    }
+
+    fn earlier_serial(&self) -> Option<Serial> {
+        let record = &self.earlier.as_ref()?.record;
+        (self.now < record.expires.into()).then_some(Serial(record.serial))
+    }
+
+    fn save(self, changes: Changes, certificate: &CertificateRecord) -> Changes {
+        let record = IssueRequestRecord {
+            authority: certificate.authority.clone(),
+            hash: self.hash,
+            expires: self.now.plus(TOKEN_LIFETIME).into(),
+            serial: certificate.serial,
+        };
+        let expect = (self.earlier).map_or(Expect::Absent, |stored| Expect::At(stored.version));
+        changes.put(record.store_name(), expect, &record)
+    }
+}

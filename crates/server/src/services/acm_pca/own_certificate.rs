@@ -1,0 +1,122 @@
+//! A CA's own CSR and certificate.
+
+use strongroom_aws::acm_pca::CertificateAuthorityStatus::{
+    Active, Disabled, Expired, PendingCertificate,
+};
+use strongroom_aws::acm_pca::{
+    GetCertificateAuthorityCertificateRequest, GetCertificateAuthorityCertificateResponse,
+    GetCertificateAuthorityCsrRequest, GetCertificateAuthorityCsrResponse,
+    ImportCertificateAuthorityCertificateRequest,
+};
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::pem;
+use strongroom_aws::shape::NoOutput;
+use strongroom_pki::validity::rfc3339;
+use strongroom_pki::{Error, Issuer};
+
+use super::records::AuthorityRecord;
+use super::{authorities, authority};
+use crate::access::authorize::{Authorized, Operation, Target};
+use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::storage::records::Millis;
+
+/// AWS Private CA API, GetCertificateAuthorityCsr.
+pub(super) struct GetCertificateAuthorityCsr;
+
+impl Operation for GetCertificateAuthorityCsr {
+    type Input = GetCertificateAuthorityCsrRequest;
+    type Output = GetCertificateAuthorityCsrResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![authority::target(&input.certificate_authority_arn)]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let arn = request.input().certificate_authority_arn.as_str();
+        let record = authority::find(request.call(), arn)?.record;
+        record.require_status(
+            request.kms(),
+            &[PendingCertificate, Active, Disabled, Expired],
+        )?;
+        Ok(GetCertificateAuthorityCsrResponse {
+            csr: Some(pem::encode(pem::CERTIFICATE_REQUEST, &record.csr).into()),
+        })
+    }
+}
+
+/// AWS Private CA API, GetCertificateAuthorityCertificate.
+pub(super) struct GetCertificateAuthorityCertificate;
+
+impl Operation for GetCertificateAuthorityCertificate {
+    type Input = GetCertificateAuthorityCertificateRequest;
+    type Output = GetCertificateAuthorityCertificateResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![authority::target(&input.certificate_authority_arn)]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let arn = request.input().certificate_authority_arn.as_str();
+        let record = authority::find(request.call(), arn)?.record;
+        record.require_status(request.kms(), &[Active, Disabled, Expired])?;
+        let certificate = record.path.first().ok_or(Unreadable)?;
+        Ok(GetCertificateAuthorityCertificateResponse {
+            certificate: Some(pem::encode(pem::CERTIFICATE, certificate).into()),
+            certificate_chain: (!record.is_root).then(|| record.path_pem(1).into()),
+        })
+    }
+}
+
+/// AWS Private CA API, ImportCertificateAuthorityCertificate. A later import renews the CA.
+pub(super) struct ImportCertificateAuthorityCertificate;
+
+impl Operation for ImportCertificateAuthorityCertificate {
+    type Input = ImportCertificateAuthorityCertificateRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![authority::target(&input.certificate_authority_arn)]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let (kms, input) = (request.kms(), request.input());
+        let mut authority =
+            authority::find(request.call(), input.certificate_authority_arn.as_str())?;
+        let record = &mut authority.record;
+        record.require_status(kms, &[PendingCertificate, Active, Disabled, Expired])?;
+        let chain = input
+            .certificate_chain
+            .as_ref()
+            .map_or(&[][..], |chain| &chain.0);
+        require_chain_for_type(record, chain)?;
+        let path = Issuer::import(&record.own_csr()?, &input.certificate.0, chain)?;
+        let issuer = Issuer::of_path(&path)?;
+        check_replacement(record, &issuer, kms.env.clock.now().seconds())?;
+        record.expires = Some(Millis(issuer.validity.not_after.saturating_mul(1000)));
+        record.path = path.into_iter().map(Into::into).collect();
+        authorities::save(&request, authority).await
+    }
+}
+
+fn require_chain_for_type(record: &AuthorityRecord, chain: &[u8]) -> Result<(), Failure> {
+    let message = match (record.is_root, chain.is_empty()) {
+        (true, false) => "A root CA has no CertificateChain. Omit it.",
+        (false, true) => "A subordinate CA needs a CertificateChain that ends with the root.",
+        _ => return Ok(()),
+    };
+    Err(refuse_with(CertificateException::InvalidRequest, message))
+}
+
+fn check_replacement(record: &AuthorityRecord, issuer: &Issuer, now: i64) -> Result<(), Failure> {
+    if issuer.validity.not_after < now {
+        let end = rfc3339(issuer.validity.not_after);
+        let message = format!("The certificate or its chain expired at {end}.");
+        return Err(Error::Certificate(message).into());
+    }
+    if !record.path.is_empty() && !issuer.can_replace(&record.issuer()?) {
+        let message = "The certificate must encode the same subject and subject key identifier as \
+                       the one that it replaces, or issued certificates would no longer verify.";
+        return Err(Error::Mismatch(message.to_owned()).into());
+    }
+    Ok(())
+}

@@ -1,0 +1,64 @@
+//! Deletes records that have expired or lost their owner, one page of a table at a time.
+
+use std::collections::HashMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+use strongroom_store::{Cursor, Table};
+
+use super::queries::Keyed;
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::repository::Changes;
+use crate::threads::sharded::locked;
+
+/// The number of records that one step examines. One commit can delete them all.
+const PAGE_SIZE: usize = 200;
+/// The pause between two passes over a table.
+const PAUSE: Duration = Duration::from_secs(60 * 60);
+
+/// The position of the sweep in each table.
+#[derive(Default)]
+struct Positions(Mutex<HashMap<Table, Position>>);
+
+#[derive(Clone)]
+enum Position {
+    After(Cursor),
+    PausedUntil(UnixMillis),
+}
+
+/// Examines the next page of `R`'s table. Call it only on the leader.
+pub(crate) async fn step<R: Keyed>(
+    kms: &Kms,
+    is_garbage: fn(&Kms, &R) -> Result<bool, Failure>,
+) -> Result<(), Failure> {
+    let (positions, now) = (kms.extensions.get::<Positions>(), kms.domain_time());
+    let position = locked(&positions.0).get(&R::TABLE).cloned();
+    let after = match position {
+        Some(Position::PausedUntil(end)) if now < end => return Ok(()),
+        Some(Position::After(cursor)) => Some(cursor),
+        Some(Position::PausedUntil(_)) | None => None,
+    };
+    let pause = Position::PausedUntil(now.plus(PAUSE));
+    // If the page cannot be read, it is not retried at every tick.
+    locked(&positions.0).insert(R::TABLE, pause.clone());
+    let page = kms
+        .records
+        .list_keyed::<R>(&[], after.as_ref(), PAGE_SIZE)?;
+    locked(&positions.0).insert(R::TABLE, page.next.map_or(pause, Position::After));
+    let mut changes: Option<Changes> = None;
+    for stored in page.records {
+        if is_garbage(kms, &stored.record)? {
+            changes = Some(changes.unwrap_or_default().remove(&stored));
+        }
+    }
+    let Some(changes) = changes else {
+        return Ok(());
+    };
+    match kms.records.commit(changes).await {
+        // The next pass examines them again.
+        Ok(()) | Err(Failure::Conflict) => Ok(()),
+        Err(failure) => Err(failure),
+    }
+}

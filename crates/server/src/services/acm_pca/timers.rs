@@ -1,0 +1,128 @@
+//! Background work of Private CA. Every node refreshes its CRLs; the leader also purges deleted CAs
+//! and sweeps expired records.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use strongroom_audit::{Record, Resource};
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_store::Cursor;
+
+use super::authority::Authority;
+use super::records::{
+    AuthorityRecord, CertificateRecord, IssueRequestRecord, ResourceName, RevocationRecord,
+};
+use super::{SERVICE, crls, keys, sweep};
+use crate::audit::server_events::{self, encoded};
+use crate::failure::{Failure, Unreadable};
+use crate::kms::Kms;
+use crate::storage::records::Millis;
+use crate::storage::scan;
+use crate::threads::sharded::locked;
+
+/// How long a certificate and its revocation are kept after it expires.
+const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// The shortest pause between two rounds over all CAs.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The pause lasts this many times as long as the round, which bounds its share of a processor.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The earliest expiry times, in seconds since the Unix epoch.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Expiries {
+    /// Of the CAs that are neither disabled nor deleted.
+    pub authority: Option<i64>,
+    /// Of the CRLs that this node serves. Zero if one is unavailable.
+    pub crl: Option<i64>,
+}
+
+/// The result of the last round, and the monotonic time of the next.
+#[derive(Default)]
+struct Rounds(Mutex<(Expiries, Duration)>);
+
+/// Returns the expiry times as of the last round.
+pub(crate) fn expiries(kms: &Kms) -> Expiries {
+    let rounds = kms.extensions.get::<Rounds>();
+    locked(&rounds.0).0
+}
+
+/// Does the work that is due.
+pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
+    let (rounds, Instant(start)) = (kms.extensions.get::<Rounds>(), kms.env.clock.monotonic());
+    let is_due = locked(&rounds.0).1 <= start;
+    if is_due {
+        let expiries = round(kms).await?;
+        let Instant(end) = kms.env.clock.monotonic();
+        let pause = PAUSE_MIN.max(end.saturating_sub(start) * PAUSE_FACTOR);
+        *locked(&rounds.0) = (expiries, end + pause);
+    }
+    let Some(_lead) = kms.lead() else {
+        return Ok(());
+    };
+    sweep::step(kms, |kms, it: &CertificateRecord| {
+        is_obsolete(kms, &it.authority, it.expires)
+    })
+    .await?;
+    sweep::step(kms, |kms, it: &RevocationRecord| {
+        is_obsolete(kms, &it.authority, it.expires)
+    })
+    .await?;
+    sweep::step(kms, |kms, it: &IssueRequestRecord| {
+        Ok(kms.domain_time() > it.expires.into())
+    })
+    .await
+}
+
+async fn round(kms: &Kms) -> Result<Expiries, Failure> {
+    let read = |after: Option<&Cursor>, limit| {
+        kms.records.list_keyed::<AuthorityRecord>(&[], after, limit)
+    };
+    let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
+    let mut expiries = Expiries::default();
+    for authority in scan::all(read).await? {
+        let record = &authority.record;
+        let crl = match crls::current(kms, &authority).await {
+            Ok(crl) => crl.map(|crl| crl.period.not_after),
+            Err(_) => Some(0),
+        };
+        expiries.crl = earlier(expiries.crl, crl);
+        let is_in_use = !record.is_disabled && record.restorable_until.is_none();
+        let end = record.expires.filter(|_| is_in_use).map(UnixMillis::from);
+        expiries.authority = earlier(expiries.authority, end.map(UnixMillis::seconds));
+        if record.is_purgeable(kms) {
+            match purge(kms, &authority).await {
+                // The next round tries again.
+                Ok(()) | Err(Failure::Conflict) => {}
+                Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
+            }
+        }
+    }
+    Ok(expiries)
+}
+
+/// Deletes a CA whose restoration period is over. The sweep deletes its certificates.
+async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+    let Some(_lead) = kms.lead() else {
+        return Ok(());
+    };
+    let (name, arn) = (&authority.record.name, authority.record.arn());
+    let index = kms.records.keyed::<ResourceName>(&[name.id.as_bytes()])?;
+    let (operation, region) = ("DeleteCertificateAuthority", name.region.clone());
+    let event = Record {
+        resources: vec![Resource::new(&arn)],
+        ..server_events::event(&kms.env, SERVICE.name, operation, &name.account, region)
+    };
+    let _making = kms.making_token().await;
+    let changes = keys::retire(kms, &authority.record).await?;
+    let changes = changes.remove(authority).remove(&index.ok_or(Unreadable)?);
+    kms.records
+        .commit(changes.put_outbox(&event.event_id, &encoded(&event)?))
+        .await?;
+    tracing::info!(ca = arn, "CA deleted");
+    Ok(())
+}
+
+fn is_obsolete(kms: &Kms, authority: &str, expires: Millis) -> Result<bool, Failure> {
+    let is_expired = UnixMillis::from(expires).plus(RETENTION) < kms.domain_time();
+    Ok(is_expired || kms.records.authority_name(authority)?.is_none())
+}
