@@ -166,7 +166,8 @@ async fn back_up_now(kms: &Kms, id: &str) -> Option<BackupOutcome> {
     Some(outcome.map_or_else(BackupOutcome::Failed, BackupOutcome::Created))
 }
 
-/// Wakes the reconciler whenever a cluster changes, and maintains the clusters while this node leads.
+/// Wakes the reconciler whenever a cluster or node changes, and maintains the clusters while this
+/// node leads.
 pub(super) async fn run(kms_handle: Weak<Kms>, nodes: Arc<Nodes>) {
     tokio::join!(
         wake_reconciler(&kms_handle, &nodes),
@@ -176,9 +177,15 @@ pub(super) async fn run(kms_handle: Weak<Kms>, nodes: Arc<Nodes>) {
 
 async fn wake_reconciler(kms_handle: &Weak<Kms>, nodes: &Nodes) {
     let mut clusters = nodes.changes(Table::HsmClusters);
+    // Which HSMs are local also depends on the list of nodes, which is empty in a new history.
+    let mut roster = nodes.changes(Table::Nodes);
     while let Some(registry) = kms_handle.upgrade().map(|kms| HsmRegistry::of(&kms)) {
         registry.request_reconcile();
-        if clusters.changed().await.is_err() {
+        let changed = tokio::select! {
+            changed = clusters.changed() => changed,
+            changed = roster.changed() => changed,
+        };
+        if changed.is_err() {
             return;
         }
     }
