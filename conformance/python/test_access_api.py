@@ -1,7 +1,9 @@
 """ExplainAccess and ListAccess: their permission, their scope, their answers and their audit records."""
 
 import json
+import os
 import re
+import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -10,6 +12,7 @@ import pytest
 from access_api import AccessApi
 from clients import fresh_account, refused
 from deployment import eventually
+from pages import block
 from secret_clients import create_user
 
 Statement = dict[str, Any]
@@ -69,6 +72,30 @@ def test_the_deciding_statements_and_missing_keys_are_named(own: Account) -> Non
     assert (of_key["PolicyType"], of_key["Policy"]) == ("resource", f"key policy of {own.key}")
     assert (of_user["Policy"], of_user["Number"], of_user["Sid"]) == ("inline policy p of user dave", 1, "Logs")
     assert json.loads(of_user["Text"]) == statement
+
+
+def test_the_documented_request_works(own: Account) -> None:
+    variables = {"AWS_ENDPOINT_URL": own.endpoint, "AWS_REGION": "us-east-1", "PATH": os.environ["PATH"]}
+    variables |= {"AWS_ACCESS_KEY_ID": own.id, "AWS_SECRET_ACCESS_KEY": "test"}
+    printed = subprocess.check_output(["sh", "-c", block("docs/reference/explain.md", "curl")], env=variables)
+    [root] = json.loads(printed)["Principals"]
+    assert (root["Arn"], [result["Allowed"] for result in root["Results"]]) == (own.root, [True, True])
+
+
+def test_the_audit_record_of_a_denial_suffices_to_explain_it(own: Account) -> None:
+    condition = {"StringEquals": {"kms:EncryptionContext:stage": "live"}, "IpAddress": {"aws:SourceIp": "127.0.0.1"}}
+    user = create_user(own.iam, allow("kms:*"), allow("kms:Encrypt", Effect="Deny", Sid="Live", Condition=condition))
+    request = {"KeyId": own.key, "Plaintext": b"a", "EncryptionContext": {"stage": "live"}}
+    refused(dev_server.client(own.endpoint, "kms", user).encrypt, "AccessDeniedException", **request)
+    trail, query = own.client("cloudtrail"), [{"AttributeKey": "EventName", "AttributeValue": "Encrypt"}]
+    eventually(lambda: trail.lookup_events(LookupAttributes=query)["Events"])
+    event = json.loads(trail.lookup_events(LookupAttributes=query)["Events"][0]["CloudTrailEvent"])
+    [(action, resource)] = re.findall(r"perform: (\S+) on resource: (\S+)", event["errorMessage"])
+    pairs = event["requestParameters"]["encryptionContext"].items()
+    context = [{"Key": f"kms:EncryptionContext:{key}", "Values": [value]} for key, value in pairs]
+    context.append({"Key": "aws:SourceIp", "Values": [event["sourceIPAddress"]]})
+    answer = own.api.explain(Principal=event["userIdentity"]["arn"], Action=action, Resource=resource, Context=context)
+    assert (answer["Message"], answer["Statements"][0]["Sid"]) == (event["errorMessage"], "Live")
 
 
 def test_a_grant_is_named(own: Account) -> None:

@@ -1,6 +1,7 @@
 """The console's listener: its files and headers, the API on it, and everything that it must not serve."""
 
 import contextlib
+import hashlib
 import http.client
 import json
 import os
@@ -157,6 +158,15 @@ def test_bucket_settings_are_readable_but_objects_are_not(ready: dict[str, str],
     assert [send(console, target)[0] for target in (f"/{bucket}/page.html", presigned)] == [404, 404]
     assert send(console, "/page.html", headers={"Host": f"{bucket}.s3.localhost"})[0] == 404
     assert s3.get_object(**page)["Body"].read() == b"<h1>uploaded</h1>"
+
+
+def test_bucket_reads_work_over_http2(ready: dict[str, str], console: str) -> None:
+    """Browsers use HTTP/2 with TLS, and it has no Host header."""
+    account = fresh_account()
+    dev_server.client(ready["endpoint"], "s3", account).create_bucket(Bucket=f"h2-{account}")
+    command = ["curl", "--silent", "--noproxy", "*", "--http2-prior-knowledge", "--aws-sigv4", "aws:amz:us-east-1:s3"]
+    command += ["--user", f"{account}:test", "--header", f"x-amz-content-sha256: {hashlib.sha256().hexdigest()}"]
+    assert f"<Name>h2-{account}</Name>" in subprocess.check_output([*command, console], text=True)
 
 
 def test_pages_of_other_origins_cannot_call(ready: dict[str, str], console: str) -> None:

@@ -11,11 +11,12 @@ use strongroom_server::http::console::{Console, File, Files};
 use crate::{Failed, input};
 
 /// The kernel chooses the port. Any fixed port could be the one that another server needs.
-const DEVELOPMENT_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
+pub(crate) const DEFAULT_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 0);
 
 /// A console and its address.
 pub(crate) struct Listen {
-    pub(crate) address: SocketAddr,
+    /// `None` for the default of a development server, which runs without a console if it must.
+    pub(crate) address: Option<SocketAddr>,
     pub(crate) console: Console,
 }
 
@@ -35,8 +36,10 @@ pub(crate) struct ConsoleArguments {
 impl Listen {
     /// Returns the console of a production server.
     pub(crate) fn new(address: SocketAddr) -> Self {
-        let console = Console::new(Arc::new(embedded));
-        Self { address, console }
+        Self {
+            address: Some(address),
+            console: Console::new(Arc::new(embedded)),
+        }
     }
 }
 
@@ -58,7 +61,7 @@ impl ConsoleArguments {
             }
         };
         Ok(Some(Listen {
-            address: self.console.unwrap_or(DEVELOPMENT_ADDRESS.into()),
+            address: self.console,
             console: Console::for_development(files, "test", "test"),
         }))
     }

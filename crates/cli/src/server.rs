@@ -152,7 +152,7 @@ pub(crate) async fn run(
     let (pki, pki_addresses) = listen.pki.bind().await?;
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
-        Some(console::Listen { address, console }) => Some((bind(address).await?, console)),
+        Some(listen) => (bind_console(listen.address).await?).map(|bound| (bound, listen.console)),
         None => None,
     };
     let xks_proxy = match listen.xks_proxy {
@@ -210,6 +210,16 @@ pub(crate) async fn run(
     http::serve(Arc::clone(&service), listeners, Box::pin(stop)).await;
     service.close().await;
     Ok(())
+}
+
+/// Fails only for an address that was configured: 127.0.0.1 may not exist, as on an IPv6-only host.
+async fn bind_console(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failed> {
+    if let Some(address) = address {
+        return bind(address).await.map(Some);
+    }
+    let bound = bind(console::DEFAULT_ADDRESS.into()).await;
+    let warn = |error: &Failed| tracing::warn!(%error, "there is no console; set --console ADDR");
+    Ok(bound.inspect_err(warn).ok())
 }
 
 /// Serves the operators' socket, and returns the bound sockets of `services`.

@@ -1,0 +1,46 @@
+"""Behind a load balancer, the console's calls reach any node."""
+
+from collections.abc import Iterator
+
+import pytest
+from access_api import AccessApi
+from clients import status
+from etcd import Etcd
+from nodes import REGION, Nodes
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
+    folder = tmp_path_factory.mktemp("n")
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
+        for name in "ab":
+            nodes.admit(nodes.add(name))
+        yield nodes
+
+
+def test_a_change_that_is_resent_to_another_node_runs_once(nodes: Nodes) -> None:
+    clients = [node.connect("kms") for node in nodes]
+    for kms in clients:
+        kms.meta.events.register(
+            "before-sign", lambda request, **_: request.headers.add_header("x-strongroom-request-token", "once")
+        )
+    clients[-1].create_key(Description="once")
+    for kms in clients:
+        assert status(kms.create_key, Description="once") == (409, "DuplicateRequestException")
+    keys = [clients[0].describe_key(KeyId=key["KeyId"])["KeyMetadata"] for key in clients[0].list_keys()["Keys"]]
+    assert [key["Description"] for key in keys].count("once") == 1
+
+
+def test_every_node_explains_a_grant_as_soon_as_it_changes(nodes: Nodes) -> None:
+    kms = nodes.all[0].connect("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    user = nodes.all[0].connect("iam").create_user(UserName="dave")["User"]["Arn"]
+
+    def grants() -> set[str | None]:
+        apis = (AccessApi(node.endpoint, nodes.root, REGION) for node in nodes)
+        return {api.explain(Principal=user, Action="kms:Decrypt", Resource=key).get("GrantId") for api in apis}
+
+    grant = kms.create_grant(KeyId=key, GranteePrincipal=user, Operations=["Decrypt"])["GrantId"]
+    assert grants() == {grant}
+    kms.revoke_grant(KeyId=key, GrantId=grant)
+    assert grants() == {None}
