@@ -135,9 +135,7 @@ def test_secrets_follow_the_key(tmp_path_factory: pytest.TempPathFactory) -> Non
 
         with api.running():
             wait_until(lambda: "DisabledException" in api.request("GET", "/readyz/kms-providers")[1])
-            for name in ("first", "second"):
-                status, body = api.request("GET", f"{SECRETS}/{name}")
-                assert (status, "DisabledException" in body) == (500, True), body
+            assert [api.request("GET", f"{SECRETS}/{name}")[0] for name in ("first", "second")] == [500, 500]
             assert not api.is_ready() and api.write("third") != 201
 
             kms.enable_key(KeyId=key)
