@@ -174,6 +174,25 @@ exceptions! {
         PolicyEvaluation = "PolicyEvaluation",
         ServiceFailure = "ServiceFailure",
     }
+    Modelled 400 {
+        DashboardInvalidInput = "InvalidParameterInput",
+        InvalidFormat = "InvalidFormat",
+        // CloudWatch's, which differs from IAM's in status and shape.
+        LimitExceededFault = "LimitExceeded",
+    }
+    Modelled 404 {
+        ResourceNotFound = "ResourceNotFound",
+        // Differs from `ResourceNotFound` only in its shape.
+        DashboardNotFound = "ResourceNotFound",
+        TaggedResourceNotFound = "ResourceNotFoundException",
+    }
+    Modelled 409 {
+        Conflict = "ConflictException",
+        ResourceConflict = "ResourceConflict",
+    }
+    Modelled 429 {
+        ConcurrentTagModification = "ConcurrentModificationException",
+    }
     Common 400 {
         MalformedInput = "MalformedInput",
         Throttling = "Throttling",

@@ -15,7 +15,7 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{Failed, cluster, documents, rotation_functions, secret_source, xks_proxy};
+use crate::{Failed, cluster, documents, rotation_functions, secret_source, webhooks, xks_proxy};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -69,6 +69,9 @@ pub(crate) struct Config {
     /// The functions that rotate secrets.
     #[serde(default)]
     pub(crate) rotation: Vec<rotation_functions::Function>,
+    /// The webhooks that alarms can notify.
+    #[serde(default)]
+    pub(crate) webhook: Vec<webhooks::Webhook>,
     /// The listener for clients of Vault's KV API.
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
@@ -245,6 +248,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
         proxy.place(folder)?;
     }
     place_keys(&mut config.oidc, folder)?;
+    for webhook in &mut config.webhook {
+        webhook.place(folder)?;
+    }
     for function in &mut config.rotation {
         function.place(folder)?;
     }

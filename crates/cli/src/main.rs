@@ -30,6 +30,7 @@ mod server;
 mod table;
 mod terminal;
 mod unseal_secret;
+mod webhooks;
 mod xks_proxy;
 
 use std::io::Write;

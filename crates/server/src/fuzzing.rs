@@ -20,7 +20,7 @@ use crate::kms::{Kms, Settings};
 use crate::protocol::{self, Reply, Request};
 use crate::server::audit_folder;
 use crate::server::domain::{self, NewSeal};
-use crate::services::{acm_pca, cloudhsm, s3};
+use crate::services::{acm_pca, cloudhsm, cloudwatch, s3};
 use crate::state::AccountRule;
 use crate::storage::records;
 
@@ -104,6 +104,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::secrets::ALL,
     acm_pca::records::ALL,
     cloudhsm::records::ALL,
+    cloudwatch::records::ALL,
     s3::object_store::ALL,
     crate::identity::access_key_ids::ALL,
 ];

@@ -33,9 +33,12 @@ use crate::usage::series::Measurements;
 
 mod hooks;
 mod rotation_functions;
+mod webhooks;
 
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use rotation_functions::{FunctionOptions, RotationFunctions};
+pub(crate) use webhooks::DeliveryError;
+pub use webhooks::{WebhookOptions, Webhooks};
 
 /// What is fixed while the service runs, but for identity providers, whose keys are read again.
 #[derive(Clone)]
@@ -54,6 +57,8 @@ pub struct Settings {
     pub quotas: Option<Arc<Quotas>>,
     /// The functions that rotate secrets.
     pub rotation_functions: Arc<RotationFunctions>,
+    /// The webhooks that alarms can notify.
+    pub webhooks: Arc<Webhooks>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
 }
@@ -69,6 +74,7 @@ impl Settings {
             strictness: Strictness::default(),
             quotas: None,
             rotation_functions: Arc::default(),
+            webhooks: Arc::default(),
             development: None,
         }
     }

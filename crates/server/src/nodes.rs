@@ -295,6 +295,12 @@ impl Nodes {
         self.roster().joined().cloned().collect()
     }
 
+    /// Returns whether a node that has joined is not serving, so that reads omit its data.
+    pub(crate) fn lacks_a_member(&self) -> bool {
+        let is_missing = |it: &Member| it.has_joined() && it.state != MemberState::Present;
+        self.members().iter().any(is_missing)
+    }
+
     /// Returns the index of the last commit that the copy and its caches have.
     pub(crate) fn index(&self) -> u64 {
         self.view.borrow().position.index

@@ -3,6 +3,7 @@
 
 pub(crate) mod buckets;
 mod callers;
+mod compression;
 pub(crate) mod crl;
 pub(crate) mod forwarding;
 mod query_compatible;
@@ -18,6 +19,7 @@ use http::header::{AsHeaderName, CONTENT_TYPE, HOST, REFERER, USER_AGENT};
 use http::{HeaderMap, HeaderName, Method, StatusCode, Uri};
 use strongroom_audit::Tls;
 use strongroom_aws::cbor;
+use strongroom_aws::cloudwatch;
 use strongroom_aws::error::{self, Exception, KmsException, Origin, Refusal};
 use strongroom_aws::json::{self, Json, NotJson};
 use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
@@ -197,7 +199,8 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
 /// Returns how a reply to `request` is written.
 fn form_of(request: &Request) -> ReplyForm {
     let protocol = Protocol::of(request);
-    let parsed = parse(request, protocol);
+    let decompressed = compression::decompress(request);
+    let parsed = parse(request, decompressed.as_deref(), protocol);
     let service = parsed.map_or(protocol.usual_service(), |parsed| parsed.service());
     ReplyForm { protocol, service }
 }
@@ -250,7 +253,8 @@ async fn answer_with(
     request_id: &str,
 ) -> (ReplyForm, Result<Vec<u8>, Unanswered>) {
     let protocol = Protocol::of(request);
-    let parsed = parse(request, protocol);
+    let decompressed = compression::decompress(request);
+    let parsed = parse(request, decompressed.as_deref(), protocol);
     let service = parsed
         .as_ref()
         .map_or(protocol.usual_service(), Parsed::service);
@@ -405,8 +409,11 @@ async fn answer_open(
     let lead = lead?;
     let Some(Row { op, run }) = row else {
         return Err(match parsed {
-            Parsed::Json { .. } | Parsed::Cbor { .. } => {
-                Unanswered::Refused(Refusal::bare(KmsException::UnknownOperation))
+            Parsed::Json { operation, .. } | Parsed::Cbor { operation, .. } => {
+                Unanswered::Refused(Refusal {
+                    exception: KmsException::UnknownOperation.into(),
+                    message: cloudwatch::text::unsupported_operation(operation),
+                })
             }
             Parsed::Query { form, .. } => Unanswered::UnknownAction(form),
         });
@@ -443,15 +450,20 @@ async fn answer_open(
 }
 
 /// Reads what is asked for, strictly, before anyone is asked who they are.
-fn parse(request: &Request, protocol: Protocol) -> Result<Parsed<'_>, Unanswered> {
+fn parse<'r>(
+    request: &'r Request,
+    decompressed: Option<&'r [u8]>,
+    protocol: Protocol,
+) -> Result<Parsed<'r>, Unanswered> {
+    let body = decompressed.unwrap_or(&request.body);
     match protocol {
-        Protocol::Json => parse_json(request),
-        Protocol::Query => parse_query(request),
-        Protocol::Cbor => parse_cbor(request),
+        Protocol::Json => parse_json(request, body),
+        Protocol::Query => parse_query(request, body),
+        Protocol::Cbor => parse_cbor(request, body),
     }
 }
 
-fn parse_json(request: &Request) -> Result<Parsed<'_>, Unanswered> {
+fn parse_json<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Unanswered> {
     let headers = &request.headers;
     let content_type = header(headers, CONTENT_TYPE)
         .map(|value| value.split(';').next().unwrap_or_default().trim());
@@ -460,7 +472,7 @@ fn parse_json(request: &Request) -> Result<Parsed<'_>, Unanswered> {
         json.is_some_and(|json| content_type == Some(json.content_type))
     };
     let input = match services::service(is_json).is_some() {
-        true => json::parse(&request.body).map_err(unreadable)?,
+        true => json::parse(body).map_err(unreadable)?,
         // Another type is another protocol, which has no operations here.
         false => Json::Null,
     };
@@ -499,9 +511,9 @@ fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
 }
 
 /// Query: the service is known by the version of its API. The form may stand in the URL.
-fn parse_query(request: &Request) -> Result<Parsed<'_>, Unanswered> {
+fn parse_query<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Unanswered> {
     let in_url = request.uri.query().unwrap_or_default();
-    let form = query::parse_with_url(in_url, &request.body).map_err(Unanswered::NotForm)?;
+    let form = query::parse_with_url(in_url, body).map_err(Unanswered::NotForm)?;
     let service = services::service(|service| {
         let query = service.query.as_ref();
         query.is_some_and(|query| query.version == form.version)
@@ -511,10 +523,10 @@ fn parse_query(request: &Request) -> Result<Parsed<'_>, Unanswered> {
 }
 
 /// Smithy RPC v2 CBOR: the operation is in the path.
-fn parse_cbor(request: &Request) -> Result<Parsed<'_>, Unanswered> {
+fn parse_cbor<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Unanswered> {
     let is_cbor = header(&request.headers, CONTENT_TYPE) == Some(cbor::CONTENT_TYPE);
-    let input = match is_cbor || request.body.is_empty() {
-        true => cbor::parse(&request.body),
+    let input = match is_cbor || body.is_empty() {
+        true => cbor::parse(body),
         false => Err(NotJson::Malformed),
     };
     let input = input.map_err(unreadable)?;

@@ -2,6 +2,7 @@
 //! then the answer may leave. What is read before, who calls and which operation, is in `protocol`.
 
 mod attempts;
+mod measurements;
 
 use std::hash::Hash;
 use std::pin::Pin;
@@ -61,7 +62,9 @@ pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
     }
     let result = record(call, result).await;
     hide(call, arrived).await;
-    count(call, CallResult::from(&result), arrived.elapsed());
+    let took = arrived.elapsed();
+    count(call, CallResult::from(&result), took);
+    measurements::note(call, result.as_ref().err(), took);
     result
 }
 

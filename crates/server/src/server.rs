@@ -690,6 +690,9 @@ impl Server {
         let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
         self.audit.set_signer(Arc::new(signer));
         tokio::spawn(timers::run(Arc::downgrade(&kms)));
+        tokio::spawn(crate::services::cloudwatch::timers::run(Arc::downgrade(
+            &kms,
+        )));
         let audit_keys = timers::look_after_audit_keys(Arc::downgrade(&kms), log.clone());
         tokio::spawn(audit_keys);
         if let Some(delivery) = &self.delivery {

@@ -136,6 +136,22 @@ pub enum Table {
     DiscardedSecretValues = 83,
     /// Access key id -> the account of a deleted key whose id does not contain it.
     DeletedAccessKeys = 100,
+    /// Account, Region, name -> CloudWatch alarm.
+    Alarms = 110,
+    /// Account, Region, name of an alarm, its id, slot -> item of the alarm's history.
+    AlarmHistory = 111,
+    /// Topic, name of an alarm, message id -> notification that awaits delivery.
+    AlarmNotifications = 112,
+    /// Nothing -> the last minute for which all alarms were evaluated.
+    AlarmProgress = 113,
+    /// Account, partition, name -> CloudWatch dashboard, without its body.
+    Dashboards = 114,
+    /// Account, partition, name -> body of a dashboard.
+    DashboardBodies = 115,
+    /// Account, Region, metric -> unit and last use of a custom metric.
+    CustomMetrics = 116,
+    /// Account, kind -> number of alarms, dashboards or custom metrics.
+    CloudWatchCounts = 117,
     /// Account, Region, id -> certificate authority.
     CertificateAuthorities = 120,
     /// Id of a certificate authority -> its account and Region.

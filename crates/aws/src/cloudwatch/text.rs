@@ -34,10 +34,17 @@ pub fn invalid_period(parameter: &str) -> String {
     format!("The parameter {parameter} must be 1, 5, 10, 20, 30 or a multiple of 60.")
 }
 
-/// OWN: percentiles and the like would need every single value.
+/// OWN
 pub fn unknown_statistic(parameter: &str, statistic: &str) -> String {
     format!(
-        "The parameter {parameter} has the value {statistic}; this server has SampleCount, Average, Sum, Minimum and Maximum only."
+        "The parameter {parameter} has the value {statistic}; the supported statistics are SampleCount, Average, Sum, Minimum, Maximum and the percentiles p0 to p100."
+    )
+}
+
+/// OWN
+pub fn not_a_percentile(parameter: &str, statistic: &str) -> String {
+    format!(
+        "The parameter {parameter} has the value {statistic}; the supported extended statistics are the percentiles p0 to p100."
     )
 }
 
@@ -76,11 +83,6 @@ pub fn not_one_of_metric_stat_and_expression(id: &str) -> String {
     format!("The query {id} must have exactly one of MetricStat and Expression.")
 }
 
-/// OWN
-pub fn expressions_not_served(id: &str) -> String {
-    format!("The query {id} is an expression; this server answers queries with MetricStat only.")
-}
-
 /// OWN: the part of a metric that a query must have.
 pub fn incomplete_metric(id: &str, member: &str) -> String {
     format!("The metric of the query {id} must have {member}.")
@@ -93,3 +95,26 @@ pub const NO_DATA_RETURNED: &str = "At least one query must return data.";
 pub fn invalid_max_datapoints(max: usize) -> String {
     format!("The parameter MaxDatapoints must be at least 1 and at most {max}.")
 }
+
+// --- UnknownOperationException ---
+
+/// OWN: why `operation` is refused, if it belongs to a type of alarm that is not supported.
+pub fn unsupported_operation(operation: &str) -> Option<String> {
+    let reason = match operation {
+        "PutCompositeAlarm" => NO_COMPOSITE_ALARMS,
+        "PutAnomalyDetector" | "DescribeAnomalyDetectors" | "DeleteAnomalyDetector" => {
+            NO_ANOMALY_DETECTION
+        }
+        "PutLogAlarm" => "Log alarms are not supported. Use a metric alarm.",
+        _ => return None,
+    };
+    Some(format!("{operation} is not available. {reason}"))
+}
+
+/// OWN
+pub const NO_COMPOSITE_ALARMS: &str =
+    "Composite alarms are not supported. Combine conditions in a metric alarm with AND or OR.";
+
+/// OWN
+pub const NO_ANOMALY_DETECTION: &str =
+    "Anomaly detection alarms are not supported. Use a static Threshold.";

@@ -34,9 +34,14 @@ fn names_are_unique() {
     for exception in KmsException::ALL {
         assert_eq!(KmsException::named(exception.name()), Some(*exception));
     }
-    for exception in QueryException::ALL {
-        assert_eq!(QueryException::named(exception.name()), Some(*exception));
-    }
+    // CloudWatch's model uses these codes a second time.
+    let is_shadowed = |it: &&QueryException| QueryException::named(it.name()) != Some(**it);
+    let shadowed: Vec<_> = QueryException::ALL.iter().filter(is_shadowed).collect();
+    let expected = [
+        &QueryException::LimitExceededFault,
+        &QueryException::DashboardNotFound,
+    ];
+    assert_eq!(shadowed, expected);
 }
 
 #[test]

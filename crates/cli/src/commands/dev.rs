@@ -30,7 +30,9 @@ use crate::operator::quoted;
 use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
-use crate::{Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server};
+use crate::{
+    Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server, webhooks,
+};
 
 const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
@@ -90,6 +92,9 @@ pub(crate) struct Arguments {
     xks_proxy: Option<PathBuf>,
     #[command(flatten)]
     rotation: rotation_functions::RotationArguments,
+    /// A webhook that alarms can notify: its SNS topic ARN and its URL. Repeat for more
+    #[arg(long, value_name = "ARN=URL", value_parser = webhooks::Webhook::parse_option)]
+    webhook: Vec<webhooks::Webhook>,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -138,6 +143,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let xks_proxy = arguments.xks_proxy.as_deref();
     let xks_proxy = xks_proxy.map(|path| config::read_xks_proxy(path)?.open());
     let (xks_proxy, renewals) = xks_proxy.transpose()?.unzip();
+    let webhooks = webhooks::open(&arguments.webhook)?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -160,6 +166,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             strictness: arguments.strict_audit.into(),
             quotas: None,
             rotation_functions,
+            webhooks,
             development: Some(Arc::new(development)),
         },
         folder,

@@ -30,7 +30,8 @@ use crate::secret_source::errand::ByErrand;
 use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, operator, output, ownership, rotation_functions, server, xks_proxy,
+    Failed, config, console, operator, output, ownership, rotation_functions, server, webhooks,
+    xks_proxy,
 };
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -134,6 +135,7 @@ fn options(
             strictness: config.audit.strict.into(),
             quotas: quotas.transpose()?.map(Arc::new),
             rotation_functions: rotation_functions::open(&config.rotation)?,
+            webhooks: webhooks::open(&config.webhook)?,
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,

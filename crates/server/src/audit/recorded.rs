@@ -136,20 +136,25 @@ fn value(model: &Model, json: &Json<'_>, names: Names) -> Option<Value> {
             Some(Value::Object(entries.iter().filter_map(recorded).collect()))
         }
         (Kind::Structure(members), json) => Some(structure(model, members, json, names)),
-        // No request has a double, and CloudTrail's values have no form of one.
-        (Kind::Double, _)
-        | (Kind::Integer(_) | Kind::Boolean | Kind::List(..) | Kind::Map(..), _) => None,
+        // Records have no floating-point type.
+        (Kind::Double, json) => text(json),
+        (Kind::Integer(_) | Kind::Boolean | Kind::List(..) | Kind::Map(..), _) => None,
     }
 }
 
 fn structure(model: &Model, members: &[Member], json: &Json<'_>, names: Names) -> Value {
     let recorded = members.iter().filter_map(|member| {
-        let sent = json.get(member.name)?;
+        let sent = json.get(member.name).filter(|_| !is_bulk_data(member))?;
         let recorded = value(member.model, sent, names);
         let recorded = recorded.filter(|_| !WITHHELD.contains(&member.name))?;
         Some(names.member(model, member, recorded))
     });
     Value::Object(recorded.collect())
+}
+
+/// Returns whether `member` holds the data points of PutMetricData, which CloudTrail omits too.
+fn is_bulk_data(member: &Member) -> bool {
+    matches!(member.name, "MetricData" | "EntityMetricData")
 }
 
 /// Strings; in maps of strings other scalars stand for their texts.

@@ -15,7 +15,7 @@ use crate::kms::Kms;
 use crate::request::Running;
 use crate::server::timers;
 use crate::services::cloudhsm::registry::HsmRegistry;
-use crate::services::secretsmanager;
+use crate::services::{cloudwatch, secretsmanager};
 
 /// How far the clock may be moved at once: every rotation and deletion on the way happens.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
@@ -89,6 +89,7 @@ async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
     }
     kms.move_domain_time(to);
     secretsmanager::timers::run_due(kms).await?;
+    cloudwatch::timers::evaluate_early(kms).await?;
     // HSM backups may have expired.
     HsmRegistry::of(kms).request_reconcile();
     // Whoever reads the answer finds all of it in the audit log.

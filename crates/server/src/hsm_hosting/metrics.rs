@@ -12,16 +12,12 @@ use crate::usage::series::{dimension, note_sample};
 pub(super) fn record_usage(kms: &Kms, cluster: &ResourceName, hsm: &str, usage: Option<&Usage>) {
     let now = kms.env.clock.now();
     let record = |metric, value: u32| {
-        let series = Series {
-            account: cluster.account,
-            region: cluster.region.clone(),
-            metric,
-            dimensions: vec![
-                dimension(MetricDimension::ClusterId, cluster.id.as_str()),
-                dimension(MetricDimension::HsmId, hsm),
-                dimension(MetricDimension::Region, cluster.region.as_str()),
-            ],
-        };
+        let dimensions = vec![
+            dimension(MetricDimension::ClusterId, cluster.id.as_str()),
+            dimension(MetricDimension::HsmId, hsm),
+            dimension(MetricDimension::Region, cluster.region.as_str()),
+        ];
+        let series = Series::in_region(cluster.account, &cluster.region, metric, dimensions);
         note_sample(&kms.measurements, series, now, value.into());
     };
     record(MetricKind::HsmUnhealthy, usage.is_none().into());

@@ -189,7 +189,8 @@ fn is_name(name: &str) -> bool {
     (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
-fn bearer(token: &Secret<Vec<u8>>) -> Result<HeaderValue, &'static str> {
+/// Returns the `Authorization` header for a token.
+pub(super) fn bearer(token: &Secret<Vec<u8>>) -> Result<HeaderValue, &'static str> {
     const INVALID: &str = "the token must be one line of printable ASCII characters without spaces";
     let token = token.expose().trim_ascii();
     if token.is_empty() || !token.iter().all(u8::is_ascii_graphic) {

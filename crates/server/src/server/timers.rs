@@ -20,7 +20,7 @@ use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
 use crate::services::cloudhsm::crypto_user;
-use crate::services::{acm_pca, s3, secretsmanager};
+use crate::services::{acm_pca, cloudwatch, s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
@@ -60,6 +60,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         ),
     }
     log_failure("the secrets", secretsmanager::timers::tick(kms).await);
+    log_failure("alarm notifications", cloudwatch::timers::dispatch(kms));
     log_failure(
         "the certificate authorities",
         acm_pca::timers::tick(kms).await,

@@ -7,6 +7,7 @@ mod buckets;
 mod credentials;
 mod denials;
 mod grants;
+mod histogram;
 mod identities;
 mod instance_profiles;
 mod mfa_devices;
@@ -42,6 +43,7 @@ pub(crate) use grants::{
     GrantCountRecord, GrantId, GrantOperation, GrantParty, GrantRecord, GrantReference, GrantTerms,
     GranteeIndexRecord, NamedGrantRecord,
 };
+pub(crate) use histogram::Histogram;
 pub(crate) use identities::{
     Entity, EntityKind, EntityReference, GroupRecord, InlinePolicyRecord, ManagedPolicyRecord,
     PoliciesRecord, PolicyReference, PolicyVersionRecord, RoleRecord, SessionClaimsRecord,
@@ -52,7 +54,8 @@ pub(crate) use mfa_devices::{DeviceHolderRecord, HeldDeviceRecord, MfaDeviceReco
 pub(crate) use oidc_providers::OidcProviderRecord;
 pub(crate) use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::{
-    DimensionRecord, MetricDimension, MetricKind, Sample, SampleRecord, SamplesRecord, SeriesRecord,
+    CustomName, DimensionRecord, MetricDimension, MetricKind, Sample, SampleRecord, SamplesRecord,
+    SeriesRecord,
 };
 pub(crate) use service_keys::ServiceKeyRecord;
 

@@ -60,7 +60,7 @@ pub(crate) use mfa_devices::DeviceName;
 pub(crate) use policy_uses::PolicyUse;
 use revisions::Revisions;
 use secrets::Secrets;
-pub(crate) use series::{Series, Span};
+pub(crate) use series::{OWN_NAMESPACE, Series, Span};
 pub(crate) use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::tags::KeyTags;
 use views::{Current, Views};

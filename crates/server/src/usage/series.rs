@@ -5,6 +5,7 @@
 //! how long samples are kept.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
@@ -21,13 +22,16 @@ use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Samp
 use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
 
+mod calls;
 mod flushing;
 mod noted;
 mod retention;
+mod sample;
 mod stored;
 mod time;
 
-pub(crate) use flushing::flush;
+pub(crate) use calls::{note_denial, note_latency, note_pending_deletion_use};
+pub(crate) use flushing::{flush, store_directly};
 use noted::Noted;
 pub(crate) use noted::Place;
 pub(crate) use time::{Minute, Minutes};
@@ -38,43 +42,6 @@ const SERIES_MAX: usize = 65_536;
 const REQUESTS_MAX: usize = SERIES_MAX;
 /// The most minutes of one series that are in memory only, as when the store cannot be written.
 const MINUTES_MAX: usize = 180;
-
-impl Sample {
-    fn one(value: f64) -> Self {
-        Self::equal(1, value)
-    }
-
-    /// So many of one value.
-    fn equal(count: u32, value: f64) -> Self {
-        Self {
-            count: count.into(),
-            sum: f64::from(count) * value,
-            min: value,
-            max: value,
-        }
-    }
-
-    /// What both measured.
-    pub(crate) fn and(self, other: Self) -> Self {
-        Self {
-            count: self.count.saturating_add(other.count),
-            sum: self.sum + other.sum,
-            min: self.min.min(other.min),
-            max: self.max.max(other.max),
-        }
-    }
-
-    /// What is left after `stored`, of which this has grown. Least and greatest may stay: it does not matter how often
-    /// they are taken into account.
-    fn without(self, stored: Self) -> Option<Self> {
-        let count = self.count.saturating_sub(stored.count);
-        (count > 0).then_some(Self {
-            count,
-            sum: self.sum - stored.sum,
-            ..self
-        })
-    }
-}
 
 /// Returns a dimension of a series.
 pub(crate) fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRecord {
@@ -122,6 +89,8 @@ pub(crate) struct Measurements {
     noted: Noted,
     /// What belongs to `noted`, too, but of the present minute: a request then costs an addition.
     requests: Sharded<Request, Count>,
+    /// The latencies of the present minute, which also belong to `noted`.
+    calls: calls::Calls,
     dropped: AtomicU64,
     /// Held while measurements move to the store: who reads meanwhile would find them in both places.
     moving: RwLock<()>,
@@ -208,15 +177,16 @@ impl Measurements {
                 self.settle(&request, &count);
             }
         }
+        self.settle_latencies();
     }
 
     fn settle(&self, request: &Request, count: &Count) {
         let Request { first, last, .. } = request;
-        let sample = Sample::equal(count.requests, 1.0);
+        let sample = Sample::equal(count.requests.into(), 1.0);
         let metric = MetricKind::SuccessfulRequest;
         if first.account != last.account {
             let series = Series::new(first, metric, request.dimensions());
-            self.note(series, count.minute, sample);
+            self.note(series, count.minute, sample.clone());
         }
         let series = Series::new(last, metric, request.dimensions());
         self.note(series, count.minute, sample);
@@ -225,16 +195,16 @@ impl Measurements {
     fn note(&self, series: Series, minute: Minute, sample: Sample) {
         let mut shard = self.noted.shard(&series);
         if shard.len() >= SERIES_MAX / SHARDS && !shard.contains_key(&series) {
-            return self.drop_all_of(sample);
+            return self.drop_all_of(&sample);
         }
         let minutes = shard.entry(series).or_default();
         if minutes.len() >= MINUTES_MAX && !minutes.contains_key(&minute) {
-            return self.drop_all_of(sample);
+            return self.drop_all_of(&sample);
         }
         add(minutes, minute, sample);
     }
 
-    fn drop_all_of(&self, sample: Sample) {
+    fn drop_all_of(&self, sample: &Sample) {
         self.dropped.fetch_add(sample.count, Ordering::Relaxed);
     }
 
@@ -245,7 +215,7 @@ impl Measurements {
             return;
         };
         for (minute, stored) in stored {
-            let left = minutes.remove(minute).and_then(|all| all.without(*stored));
+            let left = minutes.remove(minute).and_then(|all| all.without(stored));
             minutes.extend(left.map(|left| (*minute, left)));
         }
         if minutes.is_empty() {
@@ -302,7 +272,12 @@ fn sample_expiries(state: &State, measurements: &Measurements) {
     if sampled.is_none_or(|sampled| sampled == minute) || state.lead().is_none() {
         return;
     }
-    let now = state.domain_time();
+    note_expiries(state, measurements);
+}
+
+/// Records the time until the imported material of each key expires.
+pub(crate) fn note_expiries(state: &State, measurements: &Measurements) {
+    let (minute, now) = (Minute::of(state.env.clock.now()), state.domain_time());
     for (key, due) in state.records.timers.expiring() {
         let left = due.0.saturating_sub(now.0) / 1000;
         // Exact: an f64 holds more seconds than there are between any two times here.
@@ -312,6 +287,9 @@ fn sample_expiries(state: &State, measurements: &Measurements) {
         let metric = MetricKind::SecondsUntilKeyMaterialExpiration;
         let dimensions = vec![dimension(MetricDimension::KeyId, key.id.as_str())];
         let series = Series::new(&key, metric, dimensions);
+        measurements.note(series, minute, Sample::one(left.into()));
+        let metric = MetricKind::SecondsUntilAnyKeyMaterialExpiration;
+        let series = Series::new(&key, metric, Vec::new());
         measurements.note(series, minute, Sample::one(left.into()));
     }
 }
@@ -354,11 +332,14 @@ fn sum(
     found
 }
 
-fn add<K: Ord>(samples: &mut BTreeMap<K, Sample>, at: K, sample: Sample) {
-    let known = samples.entry(at);
-    known
-        .and_modify(|known| *known = known.and(sample))
-        .or_insert(sample);
+/// Merges `sample` into the entry `at`.
+pub(crate) fn add<K: Ord>(samples: &mut BTreeMap<K, Sample>, at: K, sample: Sample) {
+    match samples.entry(at) {
+        Entry::Occupied(known) => known.into_mut().merge(&sample),
+        Entry::Vacant(empty) => {
+            empty.insert(sample);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -51,6 +51,8 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     services.sort();
     let mut functions: Vec<_> = config.rotation.iter().map(|it| &it.function).collect();
     functions.sort();
+    let mut topics: Vec<_> = config.webhook.iter().map(|it| &it.topic).collect();
+    topics.sort();
     let fixed = [
         ("[audit] strict", json!(config.audit.strict)),
         ("[delivery]", json!(config.delivery.is_some())),
@@ -58,6 +60,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         ("[tls]", json!(config.tls.is_some())),
         ("[[rotation]]", json!(functions)),
         ("[[service]]", json!(services)),
+        ("[[webhook]]", json!(topics)),
     ];
     let providers = config.oidc.iter();
     let providers =

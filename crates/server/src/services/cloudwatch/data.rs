@@ -1,33 +1,32 @@
-//! GetMetricData: many metrics at once, without expressions.
+//! GetMetricData: many metrics and metric math expressions at once.
 
 use strongroom_aws::cloudwatch::text;
 use strongroom_aws::cloudwatch::{
     DatapointValue, DatapointValues, GetMetricDataInput, GetMetricDataMaxDatapoints,
-    GetMetricDataOutput, Metric, MetricDataQueries, MetricDataQuery, MetricDataResult,
-    MetricDataResultMessages, MetricDataResults, MetricStat, NextToken, ReturnData, ScanBy,
-    StatusCode, Timestamp, Timestamps,
+    GetMetricDataOutput, MetricDataQuery, MetricDataResult, MetricDataResultMessages,
+    MetricDataResults, NextToken, ScanBy, StatusCode, Timestamp, Timestamps,
 };
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::shape;
 use strongroom_base::UnixMillis;
 
-use super::window::{Window, is_period};
-use super::{NAMESPACE_KEY, Statistic, place, require_unique, series, token, unit};
+use super::catalog::NAMESPACE_KEY;
+use super::page_tokens::{place, token};
+use super::queries::{Datapoints, Queries, invalid, returns_data};
+use super::window::Window;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse_with};
-use crate::storage::repository::Series;
 use crate::threads::aside::aside;
 
-/// CloudWatch API, GetMetricData: "as many as 500 different metrics in a single request, with a total of as many as
-/// 100,800 data points".
-pub(super) const QUERIES_MAX: usize = 500;
+/// CloudWatch API, GetMetricData: "a total of as many as 100,800 data points".
 pub(super) const DATAPOINTS_MAX: usize = 100_800;
 /// The records that one page reads, beyond those of its first query; the rest is left to the next page.
 const RECORDS_MAX: usize = 4096;
+/// The most time series on a page. An expression can return many.
+const RESULTS_MAX: usize = 2000;
 
-/// CloudWatch API, GetMetricData. Queries with MetricStat only; labels are as given or the name of the metric, and
-/// LabelOptions change nothing, as no label tells a time.
-pub(in crate::services) struct GetMetricData;
+/// CloudWatch API, GetMetricData. LabelOptions change nothing, as no label contains a time.
+pub(super) struct GetMetricData;
 
 impl Operation for GetMetricData {
     type Input = GetMetricDataInput;
@@ -38,15 +37,15 @@ impl Operation for GetMetricData {
     }
 
     fn condition_keys<'i>(input: &'i GetMetricDataInput, _: usize, keys: &mut Keys<'i>) {
-        let metrics = queries(input).iter().filter_map(metric);
-        let namespaces = metrics.filter_map(|metric| metric.namespace.as_ref());
+        let queries = input.metric_data_queries.0.iter();
+        let stats = queries.filter_map(|query| query.metric_stat.as_ref());
+        let namespaces = stats.filter_map(|stat| stat.metric.namespace.as_ref());
         let namespaces = namespaces.map(|namespace| namespace.as_str().into());
         keys.many(NAMESPACE_KEY, namespaces.collect());
     }
 
     fn check(input: &GetMetricDataInput) -> Result<(), Refusal> {
         require_range(input)?;
-        require_queries(queries(input))?;
         let GetMetricDataMaxDatapoints(max) = input
             .max_datapoints
             .unwrap_or(GetMetricDataMaxDatapoints(1));
@@ -57,31 +56,26 @@ impl Operation for GetMetricData {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<GetMetricDataOutput, Failure> {
+        // Compiling 500 expressions is long work, so it comes after authorization.
+        aside().await;
+        let all = request.input().metric_data_queries.0.clone();
+        let queries = Queries::compile("MetricDataQueries", all)?;
         let mut page = Page::new(&request)?;
-        for index in page.place.query..queries(request.input()).len() {
-            // Many series are many reads.
-            aside().await;
-            page.place.query = index;
-            if page.is_full() || page.add(&request).await? {
-                return Ok(page.output(&request, true));
+        let rest = queries.all.iter().enumerate().skip(page.place.query);
+        for (index, query) in rest {
+            if returns_data(query)
+                && (page.is_full() || page.add(&request, &queries, query).await?)
+            {
+                let next = page.place.token(&request);
+                return Ok(page.output(Some(next)));
             }
-            page.place.after = None;
+            page.place = Place {
+                query: index + 1,
+                ..Place::default()
+            };
         }
-        Ok(page.output(&request, false))
+        Ok(page.output(None))
     }
-}
-
-fn queries(input: &GetMetricDataInput) -> &[MetricDataQuery] {
-    let MetricDataQueries(queries) = &input.metric_data_queries;
-    queries
-}
-
-fn metric(query: &MetricDataQuery) -> Option<&Metric> {
-    query.metric_stat.as_ref().map(|stat| &stat.metric)
-}
-
-fn invalid(text: impl Into<String>) -> Refusal {
-    Refusal::new(QueryException::Validation, text)
 }
 
 fn require_range(input: &GetMetricDataInput) -> Result<(), Refusal> {
@@ -94,94 +88,21 @@ fn require_range(input: &GetMetricDataInput) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn require_queries(queries: &[MetricDataQuery]) -> Result<(), Refusal> {
-    if queries.is_empty() {
-        return Err(invalid(text::NO_QUERIES));
-    }
-    if queries.len() > QUERIES_MAX {
-        return Err(invalid(text::too_many_queries(QUERIES_MAX)));
-    }
-    require_unique_ids(queries)?;
-    for (index, query) in queries.iter().enumerate() {
-        require_query(index, query)?;
-    }
-    match queries.iter().any(returns_data) {
-        true => Ok(()),
-        false => Err(invalid(text::NO_DATA_RETURNED)),
-    }
-}
-
-fn require_unique_ids(queries: &[MetricDataQuery]) -> Result<(), Refusal> {
-    let mut ids: Vec<&str> = queries.iter().map(|query| query.id.as_str()).collect();
-    ids.sort_unstable();
-    match ids.array_windows().find(|[one, next]| one == next) {
-        Some([id, _]) => Err(invalid(text::repeated_query_id(id))),
-        None => Ok(()),
-    }
-}
-
-fn require_query(index: usize, query: &MetricDataQuery) -> Result<(), Refusal> {
-    let id = query.id.as_str();
-    if !is_id(id) {
-        return Err(invalid(text::invalid_query_id(id)));
-    }
-    match (&query.metric_stat, &query.expression) {
-        (Some(stat), None) => require_stat(index, id, stat),
-        (None, Some(_)) => Err(invalid(text::expressions_not_served(id))),
-        _ => Err(invalid(text::not_one_of_metric_stat_and_expression(id))),
-    }
-}
-
-/// CloudWatch API, MetricDataQuery, Id: "The valid characters are letters, numbers, and underscore. The first character
-/// must be a lowercase letter."
-fn is_id(id: &str) -> bool {
-    id.starts_with(|first: char| first.is_ascii_lowercase())
-        && id
-            .bytes()
-            .all(|one| one.is_ascii_alphanumeric() || one == b'_')
-}
-
-fn require_stat(index: usize, id: &str, stat: &MetricStat) -> Result<(), Refusal> {
-    let path = format!(
-        "MetricDataQueries.member.{}.MetricStat",
-        index.saturating_add(1)
-    );
-    if stat.metric.namespace.is_none() {
-        return Err(invalid(text::incomplete_metric(id, "Namespace")));
-    }
-    if stat.metric.metric_name.is_none() {
-        return Err(invalid(text::incomplete_metric(id, "MetricName")));
-    }
-    if !is_period(stat.period) {
-        return Err(invalid(text::invalid_period(&format!("{path}.Period"))));
-    }
-    let name = stat.stat.as_str();
-    if Statistic::named(name).is_none() {
-        return Err(invalid(text::unknown_statistic(
-            &format!("{path}.Stat"),
-            name,
-        )));
-    }
-    require_unique(stat.metric.dimensions.as_ref())
-}
-
-fn returns_data(query: &MetricDataQuery) -> bool {
-    query.return_data != Some(ReturnData(false))
-}
-
 /// Where a page begins, and at last where the next one does.
+#[derive(Default)]
 struct Place {
     /// The index of the query.
     query: usize,
-    /// The last datapoint of it that was returned.
+    /// The index of a time series in its result.
+    member: usize,
+    /// The last datapoint of that series that was returned.
     after: Option<UnixMillis>,
 }
 
 impl Place {
     fn asked(request: &Authorized<'_, GetMetricData>) -> Result<Self, Failure> {
         let Some(token) = &request.input().next_token else {
-            let (query, after) = (0, None);
-            return Ok(Self { query, after });
+            return Ok(Self::default());
         };
         let place = place(request.call(), &asked(request), token);
         let found = place.as_deref().and_then(Self::from_bytes);
@@ -189,20 +110,17 @@ impl Place {
     }
 
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let (query, after) = bytes.split_first_chunk()?;
-        let after = match after {
-            [] => None,
-            _ => Some(UnixMillis(i64::from_be_bytes(after.try_into().ok()?))),
-        };
-        let query = usize::from(u16::from_be_bytes(*query));
-        Some(Self { query, after })
+        let (query, member, after): (usize, usize, Option<i64>) = minicbor::decode(bytes).ok()?;
+        Some(Self {
+            query,
+            member,
+            after: after.map(UnixMillis),
+        })
     }
 
     fn token(&self, request: &Authorized<'_, GetMetricData>) -> NextToken {
-        // No request has so many queries that the index would not fit.
-        let query = u16::try_from(self.query).unwrap_or(u16::MAX);
-        let mut place = query.to_be_bytes().to_vec();
-        place.extend(self.after.iter().flat_map(|time| time.0.to_be_bytes()));
+        let place = (self.query, self.member, self.after.map(|time| time.0));
+        let place = minicbor::to_vec(place).unwrap_or_default();
         token(request.call(), &asked(request), &place)
     }
 }
@@ -235,52 +153,53 @@ impl Page {
     }
 
     fn is_full(&self) -> bool {
-        self.datapoints_left == 0 || self.records_left == 0
+        self.datapoints_left == 0 || self.records_left == 0 || self.results.len() >= RESULTS_MAX
     }
 
     /// Adds what is left of the query at the place, and says whether that was too much for this page.
-    async fn add(&mut self, request: &Authorized<'_, GetMetricData>) -> Result<bool, Failure> {
-        let query = queries(request.input()).get(self.place.query);
-        let Some((query, stat)) =
-            query.and_then(|query| Some((query, query.metric_stat.as_ref()?)))
-        else {
-            return Ok(false);
-        };
-        if !returns_data(query) {
-            return Ok(false);
-        }
-        let mut datapoints = self.datapoints(request, query, stat).await?;
-        let is_cut = datapoints.len() > self.datapoints_left;
-        datapoints.truncate(self.datapoints_left);
-        self.datapoints_left = self.datapoints_left.saturating_sub(datapoints.len());
-        self.place.after = datapoints.last().map(|(time, _)| *time);
-        let status = match (is_cut, is_own(request, query)) {
-            (_, false) => StatusCode::Forbidden,
-            (true, true) => StatusCode::PartialData,
-            (false, true) => StatusCode::Complete,
-        };
-        self.results.push(result(query, stat, &datapoints, status));
-        Ok(is_cut)
-    }
-
-    async fn datapoints(
+    async fn add(
         &mut self,
         request: &Authorized<'_, GetMetricData>,
+        queries: &Queries,
         query: &MetricDataQuery,
-        stat: &MetricStat,
-    ) -> Result<Vec<(UnixMillis, f64)>, Failure> {
-        let Some(series) = asked_series(request, query, stat) else {
-            return Ok(Vec::new());
+    ) -> Result<bool, Failure> {
+        let (call, input, index) = (request.call(), request.input(), self.place.query);
+        let home = (call.caller.account, &call.region);
+        let window = Window::new(input.start_time, input.end_time, queries.period(index)?);
+        let window = window.rounded(call.kms.env.clock.now());
+        let reading = queries.read(call.kms, home, index, window).await?;
+        self.records_left = self.records_left.saturating_sub(reading.cost);
+        let complete = match queries.is_own(index, home.0) {
+            true => StatusCode::Complete,
+            false => StatusCode::Forbidden,
         };
-        let input = request.input();
-        let window = Window::new(input.start_time, input.end_time, stat.period);
-        let (samples, read) = window.samples(request.kms(), &series).await?;
-        self.records_left = self.records_left.saturating_sub(read);
-        let statistic = Statistic::named(stat.stat.as_str());
-        let values = samples.iter();
-        let values = values.filter_map(|(time, sample)| Some((*time, statistic?.of(sample))));
-        let after = self.place.after;
-        Ok(match input.scan_by {
+        for (label, datapoints) in reading.series.into_iter().skip(self.place.member) {
+            if self.datapoints_left == 0 || self.results.len() >= RESULTS_MAX {
+                return Ok(true);
+            }
+            let mut datapoints = self.remaining(datapoints, input.scan_by);
+            let is_cut = datapoints.len() > self.datapoints_left;
+            datapoints.truncate(self.datapoints_left);
+            self.datapoints_left -= datapoints.len();
+            let status = if is_cut {
+                StatusCode::PartialData
+            } else {
+                complete
+            };
+            self.results.push(result(query, label, &datapoints, status));
+            if is_cut {
+                self.place.after = datapoints.last().map(|(time, _)| *time);
+                return Ok(true);
+            }
+            (self.place.member, self.place.after) = (self.place.member + 1, None);
+        }
+        Ok(false)
+    }
+
+    /// Returns the data points that follow the place, in the requested order.
+    fn remaining(&self, datapoints: Datapoints, order: Option<ScanBy>) -> Vec<(UnixMillis, f64)> {
+        let (values, after) = (datapoints.into_iter(), self.place.after);
+        match order {
             Some(ScanBy::TimestampAscending) => values
                 .filter(|(time, _)| after.is_none_or(|after| *time > after))
                 .collect(),
@@ -288,51 +207,29 @@ impl Page {
                 .rev()
                 .filter(|(time, _)| after.is_none_or(|after| *time < after))
                 .collect(),
-        })
+        }
     }
 
-    fn output(self, request: &Authorized<'_, GetMetricData>, goes_on: bool) -> GetMetricDataOutput {
+    fn output(self, next_token: Option<NextToken>) -> GetMetricDataOutput {
         GetMetricDataOutput {
-            next_token: goes_on.then(|| self.place.token(request)),
+            next_token,
             metric_data_results: Some(MetricDataResults(self.results)),
             messages: Some(MetricDataResultMessages::default()),
         }
     }
 }
 
-/// The series that a query is about, if there can be one with data for the caller.
-fn asked_series(
-    request: &Authorized<'_, GetMetricData>,
-    query: &MetricDataQuery,
-    stat: &MetricStat,
-) -> Option<Series> {
-    let metric = &stat.metric;
-    let (namespace, name) = (metric.namespace.as_ref()?, metric.metric_name.as_ref()?);
-    let found = series(request.call(), namespace, name, metric.dimensions.as_ref())?;
-    let fits = stat.unit.is_none_or(|asked| asked == unit(found.metric));
-    (fits && is_own(request, query)).then_some(found)
-}
-
-/// Accounts are not linked: each sees its own metrics only.
-fn is_own(request: &Authorized<'_, GetMetricData>, query: &MetricDataQuery) -> bool {
-    let own = request.caller().account;
-    let asked = query.account_id.as_ref();
-    asked.is_none_or(|asked| asked.as_str() == own.as_str())
-}
-
 fn result(
     query: &MetricDataQuery,
-    stat: &MetricStat,
+    label: String,
     datapoints: &[(UnixMillis, f64)],
     status: StatusCode,
 ) -> MetricDataResult {
-    let name = stat.metric.metric_name.as_ref();
-    let label = query.label.clone();
     let times = datapoints.iter().map(|(time, _)| Timestamp(*time));
     let values = datapoints.iter().map(|(_, value)| DatapointValue(*value));
     MetricDataResult {
         id: Some(query.id.clone()),
-        label: label.or_else(|| name.map(|name| name.as_str().into())),
+        label: Some(label.into()),
         timestamps: Some(Timestamps(times.collect())),
         values: Some(DatapointValues(values.collect())),
         status_code: Some(status),

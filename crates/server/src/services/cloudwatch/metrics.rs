@@ -10,7 +10,8 @@ use strongroom_aws::shape;
 use strongroom_base::UnixMillis;
 use strongroom_store::Cursor;
 
-use super::{NAMESPACE_KEY, place, token};
+use super::catalog::NAMESPACE_KEY;
+use super::page_tokens::{place, token};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse_with};
 use crate::services::gathering;
@@ -33,7 +34,7 @@ const STORED: u8 = 1;
 const NOTED: u8 = 2;
 
 /// CloudWatch API, ListMetrics. A page may hold less than 500 metrics, or none, although others follow.
-pub(in crate::services) struct ListMetrics;
+pub(super) struct ListMetrics;
 
 impl Operation for ListMetrics {
     type Input = ListMetricsInput;
@@ -202,28 +203,27 @@ fn fits(input: &ListMetricsInput, series: &Series) -> bool {
         .dimensions
         .iter()
         .flat_map(|DimensionFilters(all)| all);
-    namespace.is_none_or(|asked| asked.as_str() == series.metric.namespace())
-        && name.is_none_or(|asked| asked.as_str() == series.metric.name())
+    namespace.is_none_or(|asked| asked.as_str() == series.namespace())
+        && name.is_none_or(|asked| asked.as_str() == series.name())
         && owner.is_none_or(|asked| asked.as_str() == series.account.as_str())
         && filters.into_iter().all(|filter| has(series, filter))
 }
 
 fn has(series: &Series, filter: &DimensionFilter) -> bool {
-    series.dimensions.iter().any(|dimension| {
-        let value = filter.value.as_ref();
-        dimension.name.name() == filter.name.as_str()
-            && value.is_none_or(|asked| asked.as_str() == dimension.value)
+    series.dimensions().any(|(name, value)| {
+        let wanted = filter.value.as_ref();
+        name == filter.name.as_str() && wanted.is_none_or(|wanted| wanted.as_str() == value)
     })
 }
 
 fn metric(series: &Series) -> Metric {
-    let dimensions = series.dimensions.iter().map(|one| Dimension {
-        name: one.name.name().into(),
-        value: one.value.as_str().into(),
+    let dimensions = series.dimensions().map(|(name, value)| Dimension {
+        name: name.into(),
+        value: value.into(),
     });
     Metric {
-        namespace: Some(series.metric.namespace().into()),
-        metric_name: Some(series.metric.name().into()),
+        namespace: Some(series.namespace().into()),
+        metric_name: Some(series.name().into()),
         dimensions: Some(Dimensions(dimensions.collect())),
     }
 }

@@ -3,13 +3,15 @@
 use strongroom_aws::cloudwatch::Statistic as Wanted;
 use strongroom_aws::cloudwatch::text;
 use strongroom_aws::cloudwatch::{
-    Datapoint, DatapointValue, Datapoints, ExtendedStatistics, GetMetricStatisticsInput,
-    GetMetricStatisticsOutput, Statistics, Timestamp,
+    Datapoint, DatapointValue, DatapointValueMap, Datapoints, ExtendedStatistic,
+    GetMetricStatisticsInput, GetMetricStatisticsOutput, Metric, StandardUnit, Statistics,
+    Timestamp,
 };
 use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_cloudwatch::Statistic;
 
+use super::catalog::{self, NAMESPACE_KEY, require_unique};
 use super::window::{Window, is_period};
-use super::{NAMESPACE_KEY, Statistic, require_unique, series, unit};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::Failure;
 use crate::storage::records::Sample;
@@ -19,8 +21,8 @@ use crate::threads::aside::aside;
 /// CloudWatch API, GetMetricStatistics: "The maximum number of data points returned from a single call is 1,440."
 pub(super) const DATAPOINTS_MAX: i64 = 1440;
 
-/// CloudWatch API, GetMetricStatistics. Datapoints are in the order of time. Percentiles are refused.
-pub(in crate::services) struct GetMetricStatistics;
+/// CloudWatch API, GetMetricStatistics. Datapoints are in the order of time.
+pub(super) struct GetMetricStatistics;
 
 impl Operation for GetMetricStatistics {
     type Input = GetMetricStatisticsInput;
@@ -43,16 +45,14 @@ impl Operation for GetMetricStatistics {
     async fn run(request: Authorized<'_, Self>) -> Result<GetMetricStatisticsOutput, Failure> {
         let input = request.input();
         let label = input.metric_name.as_str().into();
-        let dimensions = input.dimensions.as_ref();
-        let asked = series(
-            request.call(),
-            &input.namespace,
-            &input.metric_name,
-            dimensions,
-        );
-        let fits = |series: &Series| input.unit.is_none_or(|asked| asked == unit(series.metric));
-        let datapoints = match asked.filter(fits) {
-            Some(series) => datapoints(&request, &series).await?,
+        let metric = Metric {
+            namespace: Some(input.namespace.clone()),
+            metric_name: Some(input.metric_name.clone()),
+            dimensions: input.dimensions.clone(),
+        };
+        let home = (request.caller().account, &request.call().region);
+        let datapoints = match catalog::find(request.kms(), home, &metric, input.unit)? {
+            Some((series, unit)) => datapoints(&request, &series, unit).await?,
             None => Vec::new(),
         };
         Ok(GetMetricStatisticsOutput {
@@ -63,17 +63,22 @@ impl Operation for GetMetricStatistics {
 }
 
 fn require_statistics(input: &GetMetricStatisticsInput) -> Result<(), Refusal> {
-    match (&input.statistics, &input.extended_statistics) {
-        (None, None) => Err(Refusal::new(
-            QueryException::InvalidParameterCombination,
-            text::NO_STATISTICS,
-        )),
-        (_, Some(ExtendedStatistics(names))) => Err(invalid(text::unknown_statistic(
-            "ExtendedStatistics.member.1",
-            names.first().map_or("", |name| name.as_str()),
-        ))),
-        (Some(_), None) => Ok(()),
+    if input.statistics.is_none() && input.extended_statistics.is_none() {
+        let exception = QueryException::InvalidParameterCombination;
+        return Err(Refusal::new(exception, text::NO_STATISTICS));
     }
+    for (number, name) in (1_u8..).zip(extended(input)) {
+        if Statistic::percentile(name.as_str()).is_none() {
+            let parameter = format!("ExtendedStatistics.member.{number}");
+            return Err(invalid(text::not_a_percentile(&parameter, name.as_str())));
+        }
+    }
+    Ok(())
+}
+
+fn extended(input: &GetMetricStatisticsInput) -> &[ExtendedStatistic] {
+    let names = input.extended_statistics.as_ref();
+    names.map_or(&[], |names| &names.0)
 }
 
 fn require_range(input: &GetMetricStatisticsInput) -> Result<(), Refusal> {
@@ -106,24 +111,35 @@ fn window(input: &GetMetricStatisticsInput) -> Window {
 async fn datapoints(
     request: &Authorized<'_, GetMetricStatistics>,
     series: &Series,
+    unit: StandardUnit,
 ) -> Result<Vec<Datapoint>, Failure> {
     let (kms, input) = (request.kms(), request.input());
     aside().await;
-    let (samples, _) = window(input).samples(kms, series).await?;
+    let window = window(input).rounded(kms.env.clock.now());
+    let (samples, _) = window.samples(kms, series).await?;
     let statistics = input.statistics.as_ref();
     let wanted = statistics.map_or(&[][..], |Statistics(all)| all);
     let datapoint = |(time, sample)| Datapoint {
         timestamp: Some(Timestamp(time)),
-        unit: Some(unit(series.metric)),
+        unit: Some(unit),
+        extended_statistics: percentiles_of(&sample, extended(input)),
         ..statistics_of(&sample, wanted)
     };
     Ok(samples.into_iter().map(datapoint).collect())
 }
 
+fn percentiles_of(sample: &Sample, names: &[ExtendedStatistic]) -> Option<DatapointValueMap> {
+    let values = names.iter().filter_map(|name| {
+        let value = sample.statistic(Statistic::percentile(name.as_str())?)?;
+        Some((name.clone(), DatapointValue(value)))
+    });
+    (!names.is_empty()).then(|| DatapointValueMap(values.collect()))
+}
+
 fn statistics_of(sample: &Sample, wanted: &[Wanted]) -> Datapoint {
     let value = |one: Wanted, statistic: Statistic| {
-        let value = DatapointValue(statistic.of(sample));
-        wanted.contains(&one).then_some(value)
+        let value = sample.statistic(statistic).map(DatapointValue);
+        value.filter(|_| wanted.contains(&one))
     };
     Datapoint {
         sample_count: value(Wanted::SampleCount, Statistic::SampleCount),

@@ -201,10 +201,10 @@ async fn statistics_that_cannot_be_are_refused() {
             ),
         ),
         (
-            json!({"ExtendedStatistics": ["p99"]}),
+            json!({"ExtendedStatistics": ["tm99"]}),
             (
                 value,
-                "The parameter ExtendedStatistics.member.1 has the value p99; this server has SampleCount, Average, Sum, Minimum and Maximum only.",
+                "The parameter ExtendedStatistics.member.1 has the value tm99; the supported extended statistics are the percentiles p0 to p100.",
             ),
         ),
         (
@@ -333,9 +333,9 @@ async fn data_that_cannot_be_are_refused() {
             "The value A for parameter Id must begin with a lower-case letter and hold letters, digits and underscores only.",
         ),
         (
-            vec![json!({"Id": "a", "Expression": "SUM(METRICS())"})],
+            vec![json!({"Id": "a", "Expression": "SEARCH('x')"})],
             json!({}),
-            "The query a is an expression; this server answers queries with MetricStat only.",
+            "Error in expression 'a': The function SEARCH is not supported.",
         ),
         (
             vec![both],
@@ -343,9 +343,9 @@ async fn data_that_cannot_be_are_refused() {
             "The query a must have exactly one of MetricStat and Expression.",
         ),
         (
-            vec![query("a", "k", json!({"Stat": "p99"}))],
+            vec![query("a", "k", json!({"Stat": "tm99"}))],
             json!({}),
-            "The parameter MetricDataQueries.member.1.MetricStat.Stat has the value p99; this server has SampleCount, Average, Sum, Minimum and Maximum only.",
+            "The parameter MetricDataQueries.member.1.MetricStat.Stat has the value tm99; the supported statistics are SampleCount, Average, Sum, Minimum, Maximum and the percentiles p0 to p100.",
         ),
         (
             vec![query("a", "k", json!({"Period": 61}))],
@@ -385,6 +385,9 @@ async fn listed(bench: &Bench, asked: Value) -> Vec<String> {
     loop {
         let told = bench.monitor("ListMetrics", &asked).await.unwrap();
         for metric in told["Metrics"].as_array().unwrap() {
+            if metric["Namespace"] == "Strongroom" {
+                continue;
+            }
             assert_eq!(metric["Namespace"], "AWS/KMS");
             found.push(
                 metric["Dimensions"][0]["Value"]
@@ -491,7 +494,12 @@ async fn others_see_none_of_it() {
             .await;
         assert_eq!(sums(&told.unwrap()), []);
         let told = bench
-            .monitor_as(account, region, "ListMetrics", &json!({}))
+            .monitor_as(
+                account,
+                region,
+                "ListMetrics",
+                &json!({"Namespace": "AWS/KMS"}),
+            )
             .await;
         assert_eq!(told.unwrap()["Metrics"], json!([]));
     }

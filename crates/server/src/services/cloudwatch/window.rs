@@ -10,7 +10,7 @@ use crate::kms::Kms;
 use crate::services::gathering;
 use crate::storage::records::Sample;
 use crate::storage::repository::Series;
-use crate::usage::series::{Minute, Minutes};
+use crate::usage::series::{self, Minute, Minutes};
 
 const SECOND_MILLIS: i64 = 1000;
 const MINUTE_SECONDS: i64 = 60;
@@ -52,13 +52,31 @@ impl Window {
         parts.saturating_add(i64::from(rest > 0))
     }
 
+    /// Returns when the part `index` begins.
+    pub(super) fn time_of(&self, index: usize) -> UnixMillis {
+        let index = i64::try_from(index).unwrap_or(i64::MAX);
+        let offset = index.saturating_mul(self.period_millis());
+        UnixMillis(self.start.0.saturating_add(offset))
+    }
+
+    /// Returns the number of parts, as a length.
+    pub(super) fn length(&self) -> usize {
+        usize::try_from(self.parts()).unwrap_or(usize::MAX)
+    }
+
+    /// Expands the parts that have a value to one entry for each part.
+    pub(super) fn dense(&self, values: &BTreeMap<UnixMillis, f64>) -> Vec<Option<f64>> {
+        let times = (0..self.length()).map(|index| self.time_of(index));
+        times.map(|time| values.get(&time).copied()).collect()
+    }
+
     fn period_millis(&self) -> i64 {
         self.period.saturating_mul(SECOND_MILLIS).max(1)
     }
 
     /// CloudWatch API, GetMetricStatistics, StartTime: rounded down to a minute; of more than 15 days ago, to five; of
     /// more than 63, to an hour.
-    fn rounded_start(&self, now: UnixMillis) -> i64 {
+    pub(super) fn rounded(self, now: UnixMillis) -> Self {
         let days = now.0.saturating_sub(self.start.0).div_euclid(DAY_MILLIS);
         let seconds = match days {
             63.. => HOUR_SECONDS,
@@ -66,17 +84,18 @@ impl Window {
             _ => MINUTE_SECONDS,
         };
         let unit = seconds.saturating_mul(SECOND_MILLIS);
-        self.start.0.div_euclid(unit).saturating_mul(unit)
+        let start = UnixMillis(self.start.0.div_euclid(unit).saturating_mul(unit));
+        Self { start, ..self }
     }
 
     /// What `series` measured in each part, by when the part begins, and how many records that took. Parts without
-    /// samples are left out.
+    /// samples are left out. The window must start at a full minute.
     pub(super) async fn samples(
         &self,
         kms: &Kms,
         series: &Series,
     ) -> Result<(BTreeMap<UnixMillis, Sample>, usize), Failure> {
-        let start = self.rounded_start(kms.env.clock.now());
+        let start = self.start.0;
         let last = Minute::of(UnixMillis(self.end.0.saturating_sub(1)));
         let minutes = Minutes {
             from: Minute::of(UnixMillis(start)),
@@ -89,9 +108,7 @@ impl Window {
             let before = minute.start().0.saturating_sub(start);
             let begin = before.div_euclid(self.period_millis());
             let begin = start.saturating_add(begin.saturating_mul(self.period_millis()));
-            let part = parts.entry(UnixMillis(begin));
-            part.and_modify(|known| *known = known.and(sample))
-                .or_insert(sample);
+            series::add(&mut parts, UnixMillis(begin), sample);
         }
         Ok((parts, read))
     }

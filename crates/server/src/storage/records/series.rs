@@ -4,6 +4,7 @@
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 
+use super::histogram::Histogram;
 use super::{Millis, text};
 
 /// A metric, of a key or of an HSM.
@@ -37,6 +38,35 @@ pub(crate) enum MetricKind {
     /// How many it may have in all.
     #[n(9)]
     HsmUsersMax,
+    /// Published with PutMetricData, and named by a [`CustomName`].
+    #[n(30)]
+    Custom,
+    /// The duration of calls.
+    #[n(31)]
+    Latency,
+    /// Calls that authorization denied.
+    #[n(32)]
+    DeniedCalls,
+    /// Attempts to use a key that is pending deletion.
+    #[n(33)]
+    PendingDeletionKeyUse,
+    /// The time until imported material expires, across all keys.
+    #[n(34)]
+    SecondsUntilAnyKeyMaterialExpiration,
+}
+
+/// The name of a custom metric.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+pub(crate) struct CustomName {
+    /// The namespace.
+    #[n(0)]
+    pub namespace: String,
+    /// The metric name.
+    #[n(1)]
+    pub name: String,
+    /// The names and values of the dimensions, sorted.
+    #[n(2)]
+    pub dimensions: Vec<(String, String)>,
 }
 
 /// A dimension of a metric, in the order of their names.
@@ -64,6 +94,9 @@ pub(crate) enum MetricDimension {
     /// The Region of an HSM.
     #[n(8)]
     Region,
+    /// The signing name of a service.
+    #[n(30)]
+    Service,
     /// Of ReEncrypt, the key that decrypts.
     #[n(5)]
     SourceKeyArn,
@@ -104,10 +137,13 @@ pub(crate) struct SeriesRecord {
     /// Days since the epoch that have samples by the hour, in one record.
     #[n(6)]
     pub days_by_hour: Vec<i64>,
+    /// The name, if the metric is [`MetricKind::Custom`].
+    #[n(7)]
+    pub custom: Option<CustomName>,
 }
 
 /// What was measured in some time.
-#[derive(Clone, Copy, Debug, PartialEq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
 pub(crate) struct Sample {
     /// How often.
     #[n(0)]
@@ -121,10 +157,13 @@ pub(crate) struct Sample {
     /// The greatest.
     #[n(3)]
     pub max: f64,
+    /// The distribution of the values. Omitted if all are equal, or if it is unknown.
+    #[n(4)]
+    pub histogram: Option<Histogram>,
 }
 
 /// A sample and when.
-#[derive(Clone, Copy, Debug, PartialEq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
 pub(crate) struct SampleRecord {
     /// The minute of the hour, or the hour of the day.
     #[n(0)]

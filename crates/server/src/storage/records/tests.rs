@@ -286,6 +286,7 @@ fn series_record_bytes_do_not_change() {
         sum: 3.5,
         min: 1.0,
         max: 2.5,
+        histogram: None,
     };
     let samples = vec![SampleRecord { at: 59, sample }];
     check_golden(
@@ -310,6 +311,7 @@ fn series_record_bytes_do_not_change() {
         last: Millis(3_600_000),
         days_by_minute: vec![20_000],
         days_by_hour: vec![-1, 19_000],
+        custom: None,
     };
     check_golden(
         &series,

@@ -7,8 +7,12 @@ use super::{Changes, Listed, Repository};
 use crate::failure::Failure;
 use crate::storage::key::KeyName;
 use crate::storage::records::{
-    DimensionRecord, MetricDimension, MetricKind, Millis, SamplesRecord, SeriesRecord, Stored,
+    CustomName, DimensionRecord, MetricDimension, MetricKind, Millis, SamplesRecord, SeriesRecord,
+    Stored,
 };
+
+/// The namespace of the metrics that AWS does not have.
+pub(crate) const OWN_NAMESPACE: &str = "Strongroom";
 
 /// The time of one record of samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,8 +24,12 @@ pub(crate) enum Span {
 }
 
 impl MetricKind {
-    /// Every metric.
-    pub(crate) const ALL: [Self; 9] = [
+    /// Every metric that the server publishes.
+    pub(crate) const ALL: &[Self] = &[
+        Self::Latency,
+        Self::DeniedCalls,
+        Self::PendingDeletionKeyUse,
+        Self::SecondsUntilAnyKeyMaterialExpiration,
         Self::SuccessfulRequest,
         Self::SecondsUntilKeyMaterialExpiration,
         Self::HsmUnhealthy,
@@ -36,6 +44,11 @@ impl MetricKind {
     /// The namespace, as CloudWatch has it.
     pub(crate) fn namespace(self) -> &'static str {
         match self {
+            Self::Custom => "",
+            Self::Latency
+            | Self::DeniedCalls
+            | Self::PendingDeletionKeyUse
+            | Self::SecondsUntilAnyKeyMaterialExpiration => OWN_NAMESPACE,
             Self::SuccessfulRequest | Self::SecondsUntilKeyMaterialExpiration => "AWS/KMS",
             Self::HsmUnhealthy
             | Self::HsmKeysSessionOccupied
@@ -50,6 +63,11 @@ impl MetricKind {
     /// The name, as CloudWatch has it.
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Self::Custom => "",
+            Self::Latency => "Latency",
+            Self::DeniedCalls => "DeniedCalls",
+            Self::PendingDeletionKeyUse => "PendingDeletionKeyUse",
+            Self::SecondsUntilAnyKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",
             Self::SuccessfulRequest => "SuccessfulRequest",
             Self::SecondsUntilKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",
             Self::HsmUnhealthy => "HsmUnhealthy",
@@ -64,7 +82,7 @@ impl MetricKind {
 }
 
 impl MetricDimension {
-    const ALL: [Self; 8] = [
+    const ALL: &[Self] = &[
         Self::ClusterId,
         Self::DestinationKeyArn,
         Self::HsmId,
@@ -72,6 +90,7 @@ impl MetricDimension {
         Self::KeyId,
         Self::Operation,
         Self::Region,
+        Self::Service,
         Self::SourceKeyArn,
     ];
 
@@ -85,13 +104,14 @@ impl MetricDimension {
             Self::KeyId => "KeyId",
             Self::Operation => "Operation",
             Self::Region => "Region",
+            Self::Service => "Service",
             Self::SourceKeyArn => "SourceKeyArn",
         }
     }
 
     /// The dimension with this name.
     pub(crate) fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.name() == name)
+        Self::ALL.iter().copied().find(|one| one.name() == name)
     }
 }
 
@@ -106,19 +126,43 @@ pub(crate) struct Series {
     pub metric: MetricKind,
     /// The dimensions, each once and in their order.
     pub dimensions: Vec<DimensionRecord>,
+    /// The name, if the metric is [`MetricKind::Custom`].
+    pub custom: Option<CustomName>,
 }
 
 impl Series {
     /// What the series is told apart by in its account and Region: metric, and dimensions with their lengths.
     pub(crate) fn id(&self) -> Vec<u8> {
-        let mut id = self.metric.name().as_bytes().to_vec();
-        for dimension in &self.dimensions {
-            for part in [dimension.name.name(), &dimension.value] {
+        // Metrics of AWS keep the identifiers under which their samples are already stored.
+        let (mut id, names) = match self.metric.namespace().starts_with("AWS/") {
+            true => (self.name().as_bytes().to_vec(), Vec::new()),
+            false => (Vec::new(), vec![(self.namespace(), self.name())]),
+        };
+        for (name, value) in names.into_iter().chain(self.dimensions()) {
+            for part in [name, value] {
                 id.extend(part.len().to_be_bytes());
                 id.extend(part.as_bytes());
             }
         }
         id
+    }
+
+    /// Returns the namespace.
+    pub(crate) fn namespace(&self) -> &str {
+        (self.custom.as_ref()).map_or(self.metric.namespace(), |custom| &custom.namespace)
+    }
+
+    /// Returns the metric name.
+    pub(crate) fn name(&self) -> &str {
+        (self.custom.as_ref()).map_or(self.metric.name(), |custom| &custom.name)
+    }
+
+    /// Returns the names and values of the dimensions.
+    pub(crate) fn dimensions(&self) -> impl Iterator<Item = (&str, &str)> {
+        let own = self.dimensions.iter();
+        let custom = self.custom.iter().flat_map(|custom| &custom.dimensions);
+        own.map(|it| (it.name.name(), it.value.as_str()))
+            .chain(custom.map(|(name, value)| (name.as_str(), value.as_str())))
     }
 
     /// The series that `record` tells of.
@@ -128,6 +172,7 @@ impl Series {
             region: record.region.clone(),
             metric: record.metric,
             dimensions: record.dimensions.clone(),
+            custom: record.custom.clone(),
         }
     }
 
@@ -141,16 +186,28 @@ impl Series {
             last: Millis(i64::MIN),
             days_by_minute: Vec::new(),
             days_by_hour: Vec::new(),
+            custom: self.custom.clone(),
         }
     }
 
     /// The series of `key`.
     pub(crate) fn new(key: &KeyName, metric: MetricKind, dimensions: Vec<DimensionRecord>) -> Self {
+        Self::in_region(key.account, &key.region, metric, dimensions)
+    }
+
+    /// Returns the series of a metric that the server publishes.
+    pub(crate) fn in_region(
+        account: AccountId,
+        region: &Region,
+        metric: MetricKind,
+        dimensions: Vec<DimensionRecord>,
+    ) -> Self {
         Self {
-            account: key.account,
-            region: key.region.clone(),
+            account,
+            region: region.clone(),
             metric,
             dimensions,
+            custom: None,
         }
     }
 }

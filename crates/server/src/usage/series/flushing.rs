@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use strongroom_base::Instant;
-use strongroom_store::Expect;
+use strongroom_store::{COMMIT_WRITES_MAX, Expect};
 
 use super::noted::{Place, Samples};
 use super::time::{Minute, day_of_hour};
@@ -78,6 +78,45 @@ pub(crate) async fn flush(state: &State, measurements: &Measurements) -> Result<
     result
 }
 
+/// Stores `samples` before it returns, bypassing the buffer and its limits. Many series take
+/// several commits, and a failure does not undo the earlier ones.
+pub(crate) async fn store_directly(
+    state: &State,
+    measurements: &Measurements,
+    samples: BTreeMap<Series, Samples>,
+) -> Result<(), Failure> {
+    let mut parts = Vec::new();
+    for (series, samples) in samples {
+        let mut hours: BTreeMap<i64, Samples> = BTreeMap::new();
+        for (minute, sample) in samples {
+            hours
+                .entry(minute.hour())
+                .or_default()
+                .insert(minute, sample);
+        }
+        // With the record of its series, a full part fills a commit, so no commit has a series twice.
+        while let Some(end) = hours.keys().nth(COMMIT_WRITES_MAX - 1).copied() {
+            let rest = hours.split_off(&end);
+            parts.push((series.clone(), std::mem::replace(&mut hours, rest)));
+        }
+        parts.push((series, hours));
+    }
+    let mut parts = parts.iter().peekable();
+    while parts.peek().is_some() {
+        aside().await;
+        let _moving = measurements.moving().await;
+        let (mut changes, mut writes) = (Changes::default(), 0);
+        while let Some((series, hours)) =
+            parts.next_if(|(_, hours)| writes + hours.len() < COMMIT_WRITES_MAX)
+        {
+            changes = put(state, changes, series, hours)?;
+            writes += hours.len() + 1;
+        }
+        state.local_records().commit(changes).await?;
+    }
+    Ok(())
+}
+
 async fn store(
     state: &State,
     measurements: &Measurements,
@@ -107,7 +146,7 @@ fn first_hours(noted: &Samples) -> BTreeMap<i64, Samples> {
         hours
             .entry(minute.hour())
             .or_default()
-            .insert(*minute, *sample);
+            .insert(*minute, sample.clone());
     }
     hours
 }
@@ -121,7 +160,9 @@ fn put(
     for (hour, samples) in hours {
         let span = Span::Hour(*hour);
         let old = state.local_records().samples(series, span)?;
-        let more = samples.iter().map(|(minute, one)| (minute.in_hour(), *one));
+        let more = samples
+            .iter()
+            .map(|(minute, one)| (minute.in_hour(), one.clone()));
         let record = stored::with(old.as_ref().map(|old| &old.record), more);
         changes = changes.put_samples(series, span, expected(old.as_ref()), &record);
     }

@@ -88,10 +88,5 @@ impl Noted {
 
 /// What comes before every series of an account in a Region.
 fn least(account: &AccountId, region: &Region) -> Series {
-    Series {
-        account: *account,
-        region: region.clone(),
-        metric: MetricKind::SuccessfulRequest,
-        dimensions: Vec::new(),
-    }
+    Series::in_region(*account, region, MetricKind::SuccessfulRequest, Vec::new())
 }

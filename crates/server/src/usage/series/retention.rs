@@ -94,7 +94,7 @@ async fn roll(
         let Some(stored) = state.local_records().samples(&series, span)? else {
             continue;
         };
-        for one in &stored.record.samples {
+        for one in stored.record.samples {
             add(&mut by_hour, at, one.sample);
         }
         changes = changes.delete_samples(&series, span, stored.version);

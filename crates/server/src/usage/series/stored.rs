@@ -25,7 +25,7 @@ pub(super) fn read(
     );
     for span in &spans {
         if let Some(stored) = records.samples(series, *span)? {
-            let samples = stored.record.samples.iter();
+            let samples = stored.record.samples.into_iter();
             found.extend(samples.map(|one| (minute(*span, one.at), one.sample)));
         }
     }
@@ -63,7 +63,7 @@ pub(super) fn with(
 ) -> SamplesRecord {
     let known = record.map_or(&[][..], |record| &record.samples);
     let mut samples: BTreeMap<u8, Sample> = BTreeMap::new();
-    let known = known.iter().map(|one| (one.at, one.sample));
+    let known = known.iter().map(|one| (one.at, one.sample.clone()));
     for (at, sample) in known.chain(more) {
         add(&mut samples, at, sample);
     }

@@ -311,6 +311,8 @@ async fn failed_and_other_calls_are_not_counted() {
         ),
     ] {
         let _ = bench.call(operation, &input).await;
-        assert_eq!(unstored(&bench.kms.measurements), [], "{operation}");
+        let mut series = unstored(&bench.kms.measurements);
+        series.retain(|series| series.metric != MetricKind::Latency);
+        assert_eq!(series, [], "{operation}");
     }
 }

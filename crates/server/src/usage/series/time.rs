@@ -27,7 +27,7 @@ impl Minute {
         Self(hour.saturating_mul(HOUR_MINUTES))
     }
 
-    pub(super) fn hour(self) -> i64 {
+    pub(crate) fn hour(self) -> i64 {
         self.0.div_euclid(HOUR_MINUTES)
     }
 
@@ -36,7 +36,7 @@ impl Minute {
         u8::try_from(self.0.rem_euclid(HOUR_MINUTES)).unwrap_or_default()
     }
 
-    pub(super) fn day(self) -> i64 {
+    pub(crate) fn day(self) -> i64 {
         day_of_hour(self.hour())
     }
 }

@@ -1,0 +1,329 @@
+//! The operations that change alarms.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use strongroom_aws::cloudwatch::{
+    AlarmName, AlarmNames, DeleteAlarmsInput, DisableAlarmActionsInput, EnableAlarmActionsInput,
+    PutMetricAlarmInput, SetAlarmStateInput, text,
+};
+use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::shape::{self, NoOutput};
+use strongroom_base::id::uuid;
+
+use super::definition::{self, Definition};
+use super::draft::{ConfigurationChange, Draft};
+use super::evaluation;
+use crate::access::authorize::{Authorized, Keys, Operation, Target};
+use crate::call::Call;
+use crate::failure::{Failure, refuse_with};
+use crate::services::cloudwatch::queries::invalid;
+use crate::services::cloudwatch::records::{AlarmRecord, AlarmState, StateRecord};
+use crate::services::cloudwatch::resources::{self, alarm_key, alarm_target};
+use crate::services::cloudwatch::tables::Quota;
+use crate::services::cloudwatch::tags;
+use crate::storage::records::{Record, Stored};
+use crate::storage::repository::Changes;
+use crate::threads::aside::aside;
+
+pub(in crate::services::cloudwatch) const ALARMS_MAX: usize = 5000;
+/// CloudWatch API, PutMetricAlarm.
+const DEFINITION_BYTES_MAX: usize = 120 * 1024;
+/// The most bytes of alarms that one call rewrites, so that they fit a commit of a shared store.
+const BATCH_BYTES_MAX: usize = 640 * 1024;
+
+const QUOTA: Quota = Quota {
+    resources: "alarms",
+    max: ALARMS_MAX,
+};
+
+/// CloudWatch API, PutMetricAlarm.
+pub(in crate::services::cloudwatch) struct PutMetricAlarm;
+
+impl Operation for PutMetricAlarm {
+    type Input = PutMetricAlarmInput;
+    type Output = NoOutput;
+
+    fn targets(input: &PutMetricAlarmInput) -> Vec<Target<'_>> {
+        let target = || alarm_target(input.alarm_name.as_str());
+        match tags::listed(input.tags.as_ref()) {
+            [] => vec![target()],
+            _ => vec![target(), target()],
+        }
+    }
+
+    fn condition_keys<'i>(input: &'i PutMetricAlarmInput, _: usize, keys: &mut Keys<'i>) {
+        tags::condition_keys(tags::listed(input.tags.as_ref()), keys);
+        let actions: Vec<Cow<'i, str>> = definition::actions(input).map(Cow::from).collect();
+        if !actions.is_empty() {
+            keys.many("cloudwatch:alarmactions", actions);
+        }
+    }
+
+    fn check(input: &PutMetricAlarmInput) -> Result<(), Refusal> {
+        if input.alarm_name.as_str().contains(char::is_control) {
+            return Err(invalid("AlarmName must not contain control characters."));
+        }
+        tags::check(tags::listed(input.tags.as_ref()))
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        aside().await;
+        let definition = validate(request.call(), request.input())?;
+        let (_guard, request) = resources::lock(request).await?;
+        let (call, input) = (request.call(), request.input());
+        request.commit(put(call, input, definition)?).await?;
+        evaluation::request(call.kms, alarm_key(call, input.alarm_name.as_str()));
+        Ok(NoOutput)
+    }
+}
+
+/// CloudWatch API, SetAlarmState. The state lasts until the next evaluation.
+pub(in crate::services::cloudwatch) struct SetAlarmState;
+
+impl Operation for SetAlarmState {
+    type Input = SetAlarmStateInput;
+    type Output = NoOutput;
+
+    fn targets(input: &SetAlarmStateInput) -> Vec<Target<'_>> {
+        vec![alarm_target(input.alarm_name.as_str())]
+    }
+
+    fn check(input: &SetAlarmStateInput) -> Result<(), Refusal> {
+        let data = input.state_reason_data.as_ref().map(|it| it.as_str());
+        let data = data.filter(|data| !data.is_empty());
+        match data.map(serde_json::from_str::<serde_json::Value>) {
+            Some(Err(_)) => Err(Refusal::new(
+                QueryException::InvalidFormat,
+                "StateReasonData must be JSON.",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let (_guard, request) = resources::lock(request).await?;
+        let (call, input) = (request.call(), request.input());
+        let (kms, name) = (call.kms, input.alarm_name.as_str());
+        let Some(stored) = kms.records.alarm(&alarm_key(call, name))? else {
+            let text = format!("The alarm {name} does not exist.");
+            return Err(refuse_with(QueryException::ResourceNotFound, text));
+        };
+        let mut state = StateRecord {
+            value: AlarmState::of(input.state_value),
+            reason: input.state_reason.as_str().to_owned(),
+            reason_data: input.state_reason_data.clone().map(|it| it.into_string()),
+            since: kms.env.clock.now().into(),
+        };
+        let mut draft = Draft::update(kms, Changes::default(), stored);
+        if state.value == draft.record.state.value {
+            state.since = draft.record.state.since;
+            draft.record.state = state;
+        } else {
+            draft = draft.transition(state, evaluation::due_minute(kms))?;
+        }
+        request.commit(draft.save()).await?;
+        Ok(NoOutput)
+    }
+}
+
+/// CloudWatch API, DeleteAlarms. A name without an alarm is not an error.
+pub(in crate::services::cloudwatch) struct DeleteAlarms;
+
+impl Operation for DeleteAlarms {
+    type Input = DeleteAlarmsInput;
+    type Output = NoOutput;
+
+    fn targets(input: &DeleteAlarmsInput) -> Vec<Target<'_>> {
+        targets(&input.alarm_names)
+    }
+
+    fn check(input: &DeleteAlarmsInput) -> Result<(), Refusal> {
+        require_names(&input.alarm_names)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        aside().await;
+        let (_guard, request) = resources::lock(request).await?;
+        let (call, kms) = (request.call(), request.kms());
+        let (mut changes, mut difference) = (Changes::default(), 0);
+        for stored in existing(call, &request.input().alarm_names)? {
+            let draft = Draft::update(kms, changes, stored);
+            changes = draft
+                .log_configuration(ConfigurationChange::Delete)?
+                .delete();
+            difference -= 1;
+        }
+        let changes = QUOTA.add(&kms.records, changes, call.caller.account, difference)?;
+        request.commit(changes).await?;
+        Ok(NoOutput)
+    }
+}
+
+/// CloudWatch API, EnableAlarmActions.
+pub(in crate::services::cloudwatch) struct EnableAlarmActions;
+
+impl Operation for EnableAlarmActions {
+    type Input = EnableAlarmActionsInput;
+    type Output = NoOutput;
+
+    fn targets(input: &EnableAlarmActionsInput) -> Vec<Target<'_>> {
+        targets(&input.alarm_names)
+    }
+
+    fn check(input: &EnableAlarmActionsInput) -> Result<(), Refusal> {
+        require_names(&input.alarm_names)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        aside().await;
+        let (_guard, request) = resources::lock(request).await?;
+        let mut alarms = existing(request.call(), &request.input().alarm_names)?;
+        alarms.retain(|alarm| !alarm.record.actions_enabled);
+        request
+            .commit(toggle_actions(request.call(), alarms)?)
+            .await?;
+        Ok(NoOutput)
+    }
+}
+
+/// CloudWatch API, DisableAlarmActions. Notifications that are already queued are still sent.
+pub(in crate::services::cloudwatch) struct DisableAlarmActions;
+
+impl Operation for DisableAlarmActions {
+    type Input = DisableAlarmActionsInput;
+    type Output = NoOutput;
+
+    fn targets(input: &DisableAlarmActionsInput) -> Vec<Target<'_>> {
+        targets(&input.alarm_names)
+    }
+
+    fn check(input: &DisableAlarmActionsInput) -> Result<(), Refusal> {
+        require_names(&input.alarm_names)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        aside().await;
+        let (_guard, request) = resources::lock(request).await?;
+        let mut alarms = existing(request.call(), &request.input().alarm_names)?;
+        alarms.retain(|alarm| alarm.record.actions_enabled);
+        request
+            .commit(toggle_actions(request.call(), alarms)?)
+            .await?;
+        Ok(NoOutput)
+    }
+}
+
+/// Returns the stored form of a valid definition. This runs after authorization, because its
+/// errors reveal which webhooks exist.
+fn validate(call: &Call<'_>, input: &PutMetricAlarmInput) -> Result<Vec<u8>, Refusal> {
+    let stored = shape::encode(&PutMetricAlarmInput {
+        tags: None,
+        actions_enabled: None,
+        ..input.clone()
+    });
+    if stored.len() > DEFINITION_BYTES_MAX {
+        let text = format!("An alarm's definition must not exceed {DEFINITION_BYTES_MAX} bytes.");
+        return Err(invalid(text));
+    }
+    let (account, region) = (call.caller.account, &call.region);
+    let Definition { queries, .. } = Definition::compile(input)?;
+    if !(0..queries.all.len()).all(|index| queries.is_own(index, account)) {
+        return Err(invalid(
+            "An alarm cannot watch the metrics of another account.",
+        ));
+    }
+    let webhooks = &call.kms.settings.webhooks;
+    match definition::actions(input).find(|topic| !webhooks.serves(topic, account, region)) {
+        None => Ok(stored),
+        Some(action) => Err(invalid(format!(
+            "The action {action} is not a configured webhook. Use an ARN of the form \
+             arn:{}:sns:{}:{account}:NAME that the server's operator has added in a [[webhook]] table.",
+            region.partition(),
+            region.as_str(),
+        ))),
+    }
+}
+
+fn put(
+    call: &Call<'_>,
+    input: &PutMetricAlarmInput,
+    definition: Vec<u8>,
+) -> Result<Changes, Failure> {
+    let (kms, key) = (call.kms, alarm_key(call, input.alarm_name.as_str()));
+    let old = kms.records.alarm(&key)?;
+    let now = kms.env.clock.now().into();
+    let new = AlarmRecord {
+        key,
+        id: uuid(&*kms.env.random),
+        definition,
+        actions_enabled: input.actions_enabled.is_none_or(|enabled| enabled.0),
+        tags: Vec::new(),
+        configured: now,
+        state: StateRecord {
+            value: AlarmState::InsufficientData,
+            reason: "Unchecked: Initial alarm creation".to_owned(),
+            reason_data: None,
+            since: now,
+        },
+        as_of: evaluation::due_minute(kms),
+        history_count: 0,
+    };
+    let (mut draft, change, difference) = match old {
+        None => (Draft::create(kms, new), ConfigurationChange::Create, 1),
+        Some(Stored { version, record }) => {
+            let record = AlarmRecord {
+                definition: new.definition,
+                actions_enabled: new.actions_enabled,
+                configured: new.configured,
+                as_of: new.as_of,
+                ..record
+            };
+            let draft = Draft::update(kms, Changes::default(), Stored { version, record });
+            (draft, ConfigurationChange::Update, 0)
+        }
+    };
+    tags::merge(&mut draft.record.tags, tags::listed(input.tags.as_ref()))?;
+    let changes = draft.log_configuration(change)?.save();
+    QUOTA.add(&kms.records, changes, call.caller.account, difference)
+}
+
+fn toggle_actions(call: &Call<'_>, alarms: Vec<Stored<AlarmRecord>>) -> Result<Changes, Failure> {
+    let bytes: usize = alarms.iter().map(|it| it.record.to_bytes().len()).sum();
+    if bytes > BATCH_BYTES_MAX {
+        return Err(
+            invalid("These alarms are too large for one call. Name fewer at a time.").into(),
+        );
+    }
+    let mut changes = Changes::default();
+    for stored in alarms {
+        let mut draft = Draft::update(call.kms, changes, stored);
+        draft.record.actions_enabled = !draft.record.actions_enabled;
+        draft.record.configured = call.kms.env.clock.now().into();
+        changes = draft.log_configuration(ConfigurationChange::Update)?.save();
+    }
+    Ok(changes)
+}
+
+fn targets(AlarmNames(names): &AlarmNames) -> Vec<Target<'_>> {
+    names
+        .iter()
+        .map(|name| alarm_target(name.as_str()))
+        .collect()
+}
+
+/// Refuses an empty list, which has no target to authorize.
+fn require_names(AlarmNames(names): &AlarmNames) -> Result<(), Refusal> {
+    match names.is_empty() {
+        true => Err(invalid(text::required("AlarmNames"))),
+        false => Ok(()),
+    }
+}
+
+/// Returns each named alarm that exists, once.
+fn existing(call: &Call<'_>, names: &AlarmNames) -> Result<Vec<Stored<AlarmRecord>>, Failure> {
+    let names: BTreeSet<&AlarmName> = names.0.iter().collect();
+    let keys = names.iter().map(|name| alarm_key(call, name.as_str()));
+    keys.filter_map(|key| call.kms.records.alarm(&key).transpose())
+        .collect()
+}

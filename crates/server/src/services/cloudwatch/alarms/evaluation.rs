@@ -1,0 +1,200 @@
+//! Evaluates one alarm against the metrics of all nodes, and commits its state if that changes.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use strongroom_audit::{Record, Value};
+use strongroom_aws::cloudwatch::MetricStat;
+use strongroom_base::UnixMillis;
+use strongroom_store::StoreError;
+
+use super::definition::Definition;
+use super::draft::Draft;
+use super::messages;
+use crate::audit::server_events;
+use crate::failure::{Failure, Unreadable};
+use crate::kms::Kms;
+use crate::services::cloudwatch::catalog::Home;
+use crate::services::cloudwatch::queries::read_metric;
+use crate::services::cloudwatch::records::{AlarmKey, AlarmRecord, AlarmState, StateRecord};
+use crate::services::cloudwatch::resources::RESOURCES_LOCK;
+use crate::services::cloudwatch::window::Window;
+use crate::storage::repository::Changes;
+use crate::threads::sharded::locked;
+use crate::usage::series::Minute;
+
+/// The wait after a minute has ended, for calls in flight and nodes whose clocks lag.
+const SETTLING_MILLIS: i64 = 2000;
+
+/// An evaluation of alarms.
+#[derive(Clone, Copy)]
+pub(in crate::services::cloudwatch) struct Round {
+    /// The evaluation range ends where this minute begins.
+    pub end: Minute,
+    /// Whether alarms that span more than a day take part.
+    pub includes_hourly: bool,
+}
+
+/// The alarms that were created or updated, and are evaluated without waiting for the next minute.
+#[derive(Default)]
+struct Requested(Mutex<BTreeSet<AlarmKey>>);
+
+/// Returns the end of the latest evaluation range whose data is complete.
+pub(in crate::services::cloudwatch) fn due_minute(kms: &Kms) -> Minute {
+    Minute::of(UnixMillis(
+        kms.env.clock.now().0.saturating_sub(SETTLING_MILLIS),
+    ))
+}
+
+/// Requests a prompt evaluation. If the request is lost, the next minute's evaluation replaces it.
+pub(super) fn request(kms: &Kms, key: AlarmKey) {
+    locked(&kms.extensions.get::<Requested>().0).insert(key);
+}
+
+/// Returns and clears the requests.
+pub(in crate::services::cloudwatch) fn take_requested(kms: &Kms) -> BTreeSet<AlarmKey> {
+    let requested = kms.extensions.get::<Requested>();
+    std::mem::take(&mut *locked(&requested.0))
+}
+
+/// Evaluates `alarm`. Repeating a round changes nothing, unless new data has arrived.
+pub(in crate::services::cloudwatch) async fn evaluate(
+    kms: &Kms,
+    alarm: &AlarmRecord,
+    round: Round,
+) -> Result<(), Failure> {
+    let definition = Definition::compile(&alarm.input()?).map_err(|_| Unreadable)?;
+    if definition.is_hourly() && !round.includes_hourly {
+        return Ok(());
+    }
+    let state = match decide(kms, &alarm.key, &definition, round.end).await {
+        // The expression exceeds the limit of work.
+        Err(Failure::Refused(refusal)) => Some(StateRecord {
+            value: AlarmState::InsufficientData,
+            reason: refusal.message.unwrap_or_default(),
+            reason_data: None,
+            since: kms.env.clock.now().into(),
+        }),
+        decided => decided?,
+    };
+    match state.filter(|state| state.value != alarm.state.value) {
+        Some(state) if !may_lack_breaching_data(kms, alarm, &definition) => {
+            commit(kms, alarm, state, round.end).await
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the state that the data calls for, or `None` if the alarm keeps its state.
+async fn decide(
+    kms: &Kms,
+    key: &AlarmKey,
+    definition: &Definition,
+    end: Minute,
+) -> Result<Option<StateRecord>, Failure> {
+    let (home, end) = ((key.account, &key.region), end.start());
+    let window = Window {
+        start: UnixMillis(end.0.saturating_sub(range_millis(definition))),
+        end,
+        period: definition.period.0.into(),
+    };
+    let Some(values) = values(kms, home, definition, window).await? else {
+        return Ok(None);
+    };
+    let (rule, now) = (&definition.rule, kms.env.clock.now());
+    let verdict = rule.evaluate(&values);
+    Ok(verdict.map(|verdict| messages::state(rule, &verdict, window, now)))
+}
+
+/// Returns the value of each period, or `None` if the latest has too few samples to judge.
+async fn values(
+    kms: &Kms,
+    home: Home<'_>,
+    definition: &Definition,
+    window: Window,
+) -> Result<Option<Vec<Option<f64>>>, Failure> {
+    let queries = &definition.queries;
+    let mut reading = queries.read(kms, home, definition.watched, window).await?;
+    let (_, mut datapoints) = reading.series.pop().unwrap_or_default();
+    if let Some((stat, percentile)) = &definition.guarded_percentile {
+        let stat = MetricStat {
+            stat: "SampleCount".into(),
+            ..stat.clone()
+        };
+        let (counts, _) = read_metric(kms, home, &stat, window).await?;
+        let is_low = |count: &f64| percentile.is_undersampled(*count);
+        if counts.values().next_back().is_some_and(is_low) {
+            return Ok(None);
+        }
+        datapoints.retain(|time, _| !counts.get(time).is_some_and(is_low));
+    }
+    Ok(Some(window.dense(&datapoints)))
+}
+
+fn range_millis(definition: &Definition) -> i64 {
+    definition
+        .seconds(definition.rule.range())
+        .saturating_mul(1000)
+}
+
+/// Returns whether a node is missing that may hold the samples which raised the alarm. Clearing
+/// the alarm would then report a false recovery, and a second alarm when the node returns.
+fn may_lack_breaching_data(kms: &Kms, alarm: &AlarmRecord, definition: &Definition) -> bool {
+    let age = kms.env.clock.now().0.saturating_sub(alarm.state.since.0);
+    alarm.state.value == AlarmState::Alarm
+        && age < range_millis(definition)
+        && kms.nodes().is_some_and(|nodes| nodes.lacks_a_member())
+}
+
+async fn commit(
+    kms: &Kms,
+    evaluated: &AlarmRecord,
+    state: StateRecord,
+    end: Minute,
+) -> Result<(), Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = kms
+        .locks
+        .write(RESOURCES_LOCK, &evaluated.key.account)
+        .await;
+    let Some(stored) = kms.records.alarm(&evaluated.key)? else {
+        return Ok(());
+    };
+    let current = &stored.record;
+    // A change from the future means that the clock was set back, and must not block evaluation.
+    let latest = Minute::of(kms.env.clock.now()).0.saturating_add(1);
+    let is_outdated = end < current.as_of && current.as_of.0 <= latest;
+    if is_outdated || current.definition != evaluated.definition || current.state != evaluated.state
+    {
+        return Ok(());
+    }
+    let event = audit_event(kms, current, &state);
+    let draft = Draft::update(kms, Changes::default(), stored);
+    let changes = draft.transition(state, end)?.save();
+    let changes = changes.put_outbox(&event.event_id, &server_events::encoded(&event)?);
+    kms.records.commit(changes).await
+}
+
+fn audit_event(kms: &Kms, alarm: &AlarmRecord, state: &StateRecord) -> Record {
+    let AlarmKey {
+        account,
+        region,
+        name,
+    } = &alarm.key;
+    let details = Value::texts([
+        ("alarmName", name.as_str()),
+        ("previousStateValue", alarm.state.value.name()),
+        ("stateValue", state.value.name()),
+        ("stateReason", state.reason.as_str()),
+    ]);
+    Record {
+        details: Some(details),
+        ..server_events::event(
+            &kms.env,
+            "monitoring",
+            "AlarmStateChange",
+            account,
+            region.clone(),
+        )
+    }
+}

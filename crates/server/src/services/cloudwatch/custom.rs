@@ -1,0 +1,202 @@
+//! PutMetricData, and the registry that gives each custom metric one unit and limits their number.
+//! The whole request is validated before anything is stored.
+
+mod datum;
+
+use std::collections::BTreeMap;
+
+use strongroom_aws::cloudwatch::{PutMetricDataInput, StandardUnit, text};
+use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::shape::NoOutput;
+use strongroom_base::id::AccountId;
+use strongroom_store::{Expect, Name};
+
+use super::catalog::{self, NAMESPACE_KEY};
+use super::records::CustomMetricRecord;
+use super::tables::{self, Quota};
+use crate::access::authorize::{Authorized, Keys, Operation, Target};
+use crate::call::Call;
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::request::lock_and_reauthorize;
+use crate::storage::records::{Sample, Stored};
+use crate::storage::repository::{Changes, Series};
+use crate::threads::aside::aside;
+use crate::threads::locks::LockClass;
+use crate::usage::series::{self, Minute};
+
+use datum::invalid;
+
+/// CloudWatch API, PutMetricData.
+pub(super) const ITEMS_MAX: usize = 1000;
+pub(super) const METRICS_MAX: usize = 10_000;
+/// A metric stays registered for as long as its samples are kept.
+const REGISTERED_DAYS: i64 = 456;
+/// Both limits lie below those of a commit in a shared store.
+const REGISTRATIONS_PER_COMMIT: usize = 200;
+const REGISTRATION_BYTES_PER_COMMIT: usize = 512 * 1024;
+
+const METRICS_LOCK: LockClass = LockClass("CloudWatch custom metrics");
+const QUOTA: Quota = Quota {
+    resources: "custom metrics",
+    max: METRICS_MAX,
+};
+
+/// CloudWatch API, PutMetricData.
+pub(super) struct PutMetricData;
+
+impl Operation for PutMetricData {
+    type Input = PutMetricDataInput;
+    type Output = NoOutput;
+
+    fn targets(_: &PutMetricDataInput) -> Vec<Target<'_>> {
+        vec![Target::Account]
+    }
+
+    fn condition_keys<'i>(input: &'i PutMetricDataInput, _: usize, keys: &mut Keys<'i>) {
+        keys.one(NAMESPACE_KEY, input.namespace.as_str());
+    }
+
+    fn check(input: &PutMetricDataInput) -> Result<(), Refusal> {
+        if catalog::is_reserved(input.namespace.as_str()) {
+            return Err(invalid(
+                "The namespace Strongroom and those that begin with AWS/ are reserved.",
+            ));
+        }
+        datum::require_printable("Namespace", input.namespace.as_str())?;
+        if input.entity_metric_data.iter().any(|it| !it.0.is_empty()) {
+            return Err(invalid(
+                "EntityMetricData is not supported. Use MetricData.",
+            ));
+        }
+        match input.metric_data.as_ref().map_or(0, |data| data.0.len()) {
+            0 => Err(Refusal::new(
+                QueryException::MissingParameter,
+                text::required("MetricData"),
+            )),
+            1..=ITEMS_MAX => Ok(()),
+            _ => Err(invalid(format!(
+                "The collection MetricData must not have a size greater than {ITEMS_MAX}."
+            ))),
+        }
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        aside().await;
+        let batch = Batch::of(request.call(), request.input())?;
+        let account = request.caller().account;
+        let (_guard, request) = lock_and_reauthorize(request, METRICS_LOCK, &account).await?;
+        let kms = request.kms();
+        register(kms, account, registrations(kms, batch.units)?).await?;
+        series::store_directly(kms, &kms.measurements, batch.samples).await?;
+        Ok(NoOutput)
+    }
+}
+
+/// Removes a metric from the registry if all its samples have expired.
+pub(super) async fn expire(kms: &Kms, stored: Stored<CustomMetricRecord>) -> Result<(), Failure> {
+    let Stored { version, record } = stored;
+    if Minute::of(kms.domain_time()).day() <= record.last_day.saturating_add(REGISTERED_DAYS) {
+        return Ok(());
+    }
+    let _guard = kms.locks.write(METRICS_LOCK, &record.account).await;
+    let series = catalog::custom((record.account, &record.region), record.name);
+    let changes = Changes::default().delete(tables::custom_metric(&series), version);
+    let changes = QUOTA.add(&kms.records, changes, record.account, -1)?;
+    kms.records.commit(changes).await
+}
+
+/// The content of a request.
+#[derive(Default)]
+struct Batch {
+    units: BTreeMap<Series, StandardUnit>,
+    samples: BTreeMap<Series, BTreeMap<Minute, Sample>>,
+}
+
+impl Batch {
+    fn of(call: &Call<'_>, input: &PutMetricDataInput) -> Result<Self, Refusal> {
+        let (mut batch, now) = (Self::default(), call.kms.env.clock.now());
+        let data = input.metric_data.iter().flat_map(|data| &data.0);
+        for (number, item) in (1_usize..).zip(data) {
+            let (minute, sample) = datum::read(&format!("MetricData.member.{number}"), item, now)?;
+            let (namespace, name) = (input.namespace.as_str(), item.metric_name.as_str());
+            let name = catalog::custom_name(namespace, name, item.dimensions.as_ref());
+            let series = catalog::custom((call.caller.account, &call.region), name);
+            let unit = item.unit.unwrap_or(StandardUnit::None);
+            let first = batch.units.entry(series.clone()).or_insert(unit);
+            require_unit(&series, first.as_str(), unit)?;
+            series::add(batch.samples.entry(series).or_default(), minute, sample);
+        }
+        Ok(batch)
+    }
+}
+
+/// A write to the registry.
+struct Registration {
+    name: Name,
+    expect: Expect,
+    record: CustomMetricRecord,
+    bytes: usize,
+}
+
+/// Returns the writes for the metrics that are new, or were last published before today.
+fn registrations(
+    kms: &Kms,
+    units: BTreeMap<Series, StandardUnit>,
+) -> Result<Vec<Registration>, Failure> {
+    let today = Minute::of(kms.later_time()).day();
+    let mut registrations = Vec::new();
+    for (series, unit) in units {
+        let old = kms.records.custom_metric(&series)?;
+        if let Some(old) = &old {
+            require_unit(&series, &old.record.unit, unit)?;
+        }
+        if let Some(name) = &series.custom
+            && old.as_ref().is_none_or(|old| old.record.last_day < today)
+        {
+            registrations.push(Registration {
+                name: tables::custom_metric(&series),
+                expect: tables::expect(old.as_ref()),
+                bytes: series.id().len(),
+                record: CustomMetricRecord {
+                    account: series.account,
+                    region: series.region.clone(),
+                    name: name.clone(),
+                    unit: unit.as_str().to_owned(),
+                    last_day: today,
+                },
+            });
+        }
+    }
+    Ok(registrations)
+}
+
+async fn register(kms: &Kms, account: AccountId, all: Vec<Registration>) -> Result<(), Failure> {
+    let count = |part: &[Registration]| -> isize {
+        let is_new = |it: &Registration| isize::from(it.expect == Expect::Absent);
+        part.iter().map(is_new).sum()
+    };
+    // Checks the quota for all parts before the first is committed.
+    QUOTA.add(&kms.records, Changes::default(), account, count(&all))?;
+    let largest = all.iter().map(|it| it.bytes).max().unwrap_or(0).max(1);
+    let part_size = (REGISTRATION_BYTES_PER_COMMIT / largest).clamp(1, REGISTRATIONS_PER_COMMIT);
+    for part in all.chunks(part_size) {
+        let mut changes = QUOTA.add(&kms.records, Changes::default(), account, count(part))?;
+        for write in part {
+            changes = changes.put(write.name.clone(), write.expect, &write.record);
+        }
+        kms.records.commit(changes).await?;
+    }
+    Ok(())
+}
+
+fn require_unit(series: &Series, known: &str, unit: StandardUnit) -> Result<(), Refusal> {
+    if known == unit.as_str() {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "The metric {} has the unit {known}, not {}. Use that unit or another metric name.",
+        series.name(),
+        unit.as_str()
+    )))
+}

@@ -1,0 +1,190 @@
+//! The stored form of alarms, dashboards and the registry of custom metrics.
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::{AccountId, Region};
+
+use crate::storage::records::{CustomName, Millis, TagRecord, records, text};
+use crate::usage::series::Minute;
+
+/// The full name of an alarm.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub(super) struct AlarmKey {
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    #[n(2)]
+    pub name: String,
+}
+
+/// A metric alarm.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct AlarmRecord {
+    #[n(0)]
+    pub key: AlarmKey,
+    /// Distinguishes it from deleted alarms of the same name, whose history remains.
+    #[n(1)]
+    pub id: String,
+    /// The PutMetricAlarm request in AWS JSON, without `Tags` and `ActionsEnabled`.
+    #[cbor(n(2), with = "minicbor::bytes")]
+    pub definition: Vec<u8>,
+    #[n(3)]
+    pub actions_enabled: bool,
+    #[n(4)]
+    pub tags: Vec<TagRecord>,
+    /// When the configuration last changed.
+    #[n(5)]
+    pub configured: Millis,
+    #[n(6)]
+    pub state: StateRecord,
+    /// The minute of the last change. An evaluation for an earlier minute must not undo it.
+    #[n(7)]
+    pub as_of: Minute,
+    /// The number of history items written so far.
+    #[n(8)]
+    pub history_count: u64,
+}
+
+/// The state of an alarm, and its cause.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct StateRecord {
+    #[n(0)]
+    pub value: AlarmState,
+    #[n(1)]
+    pub reason: String,
+    /// The reason as JSON.
+    #[n(2)]
+    pub reason_data: Option<String>,
+    #[n(3)]
+    pub since: Millis,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub(super) enum AlarmState {
+    #[n(0)]
+    InsufficientData,
+    #[n(1)]
+    Ok,
+    #[n(2)]
+    Alarm,
+}
+
+/// An item of an alarm's history.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct AlarmHistoryRecord {
+    #[n(0)]
+    pub alarm: AlarmKey,
+    #[n(1)]
+    pub alarm_id: String,
+    /// The number of items before this one.
+    #[n(2)]
+    pub sequence: u64,
+    #[n(3)]
+    pub time: Millis,
+    #[n(4)]
+    pub kind: HistoryKind,
+    #[n(5)]
+    pub summary: String,
+    /// The details as JSON.
+    #[n(6)]
+    pub data: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub(super) enum HistoryKind {
+    #[n(0)]
+    ConfigurationUpdate,
+    #[n(1)]
+    StateUpdate,
+    #[n(2)]
+    Action,
+}
+
+/// A state change that a webhook has not accepted yet.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct NotificationRecord {
+    /// The message ID, which is the same in every attempt.
+    #[n(0)]
+    pub id: String,
+    #[n(1)]
+    pub topic: String,
+    #[n(2)]
+    pub alarm: AlarmKey,
+    #[n(3)]
+    pub alarm_id: String,
+    #[n(4)]
+    pub created: Millis,
+    /// Orders the notifications of one alarm that were created in the same millisecond.
+    #[n(5)]
+    pub sequence: u64,
+    /// The request body.
+    #[n(6)]
+    pub message: String,
+    /// Whether the history already reports a failed attempt.
+    #[n(7)]
+    pub has_failed: bool,
+}
+
+/// The last minute for which all alarms were evaluated.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct AlarmProgressRecord {
+    #[n(0)]
+    pub evaluated: Minute,
+}
+
+/// A dashboard without its body, so that lists are cheap.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct DashboardRecord {
+    #[n(0)]
+    pub name: String,
+    #[n(1)]
+    pub modified: Millis,
+    #[n(2)]
+    pub body_bytes: usize,
+    #[n(3)]
+    pub tags: Vec<TagRecord>,
+}
+
+/// The body of a dashboard, exactly as it was sent.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct DashboardBodyRecord {
+    #[n(0)]
+    pub body: String,
+}
+
+/// A custom metric. Its samples are stored like those of the server's own metrics.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct CustomMetricRecord {
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    #[n(2)]
+    pub name: CustomName,
+    /// A value of `StandardUnit`.
+    #[n(3)]
+    pub unit: String,
+    /// The day of the last PutMetricData, since the epoch.
+    #[n(4)]
+    pub last_day: i64,
+}
+
+/// The number of an account's resources of one kind.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub(super) struct CloudWatchCountRecord {
+    #[n(0)]
+    pub count: usize,
+}
+
+records!(
+    AlarmHistoryRecord,
+    AlarmProgressRecord,
+    AlarmRecord,
+    CloudWatchCountRecord,
+    CustomMetricRecord,
+    DashboardBodyRecord,
+    DashboardRecord,
+    NotificationRecord
+);

@@ -1,0 +1,150 @@
+//! The metrics of API calls: latency, denials, and uses of keys that are pending deletion.
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::{Hash, Hasher};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+use strongroom_base::id::{AccountId, Region};
+
+use super::{Measurements, Minute, REQUESTS_MAX, dimension, note_sample};
+use crate::operation::Op;
+use crate::storage::key::KeyName;
+use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
+use crate::storage::repository::Series;
+use crate::threads::sharded::{SHARDS, Sharded, locked};
+
+/// The most Regions in which the calls of one account are measured. A caller needs no permission
+/// to invent a Region, and must not fill the store or displace other accounts' samples that way.
+const REGIONS_PER_ACCOUNT_MAX: usize = 64;
+
+/// The state of the call metrics.
+#[derive(Default)]
+pub(super) struct Calls {
+    latencies: Sharded<Subject, (Minute, Sample)>,
+    /// The Regions in which each account's calls were measured since unsealing.
+    regions: Mutex<HashMap<AccountId, BTreeSet<Region>>>,
+}
+
+/// An operation in one account and Region.
+struct Subject {
+    account: AccountId,
+    region: Region,
+    op: &'static Op,
+}
+
+impl PartialEq for Subject {
+    fn eq(&self, other: &Self) -> bool {
+        (self.op.number, self.account, &self.region)
+            == (other.op.number, other.account, &other.region)
+    }
+}
+
+impl Eq for Subject {}
+
+/// Omits the Region: every call computes this hash, and an account has few Regions.
+impl Hash for Subject {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.account, self.op.number).hash(state);
+    }
+}
+
+impl Subject {
+    fn latency(&self) -> Series {
+        let dimensions = dimensions(self.op);
+        Series::in_region(self.account, &self.region, MetricKind::Latency, dimensions)
+    }
+}
+
+impl Measurements {
+    /// Moves the latencies of the present minute to the buffered series.
+    pub(super) fn settle_latencies(&self) {
+        for mut shard in self.calls.latencies.shards() {
+            for (subject, (minute, sample)) in shard.drain() {
+                self.note(subject.latency(), minute, sample);
+            }
+        }
+    }
+
+    /// Returns whether calls in `region` are measured, and counts a dropped sample if not.
+    fn admit(&self, account: AccountId, region: &Region) -> bool {
+        let mut all = locked(&self.calls.regions);
+        let regions = all.entry(account).or_default();
+        if regions.len() < REGIONS_PER_ACCOUNT_MAX {
+            regions.insert(region.clone());
+        }
+        let is_admitted = regions.contains(region);
+        if !is_admitted {
+            self.drop_all_of(&Sample::one(0.0));
+        }
+        is_admitted
+    }
+}
+
+/// Records the duration of a call that ended at `time`.
+pub(crate) fn note_latency(
+    measurements: &Measurements,
+    (account, region): (AccountId, &Region),
+    op: &'static Op,
+    time: UnixMillis,
+    duration: Duration,
+) {
+    let (minute, millis) = (Minute::of(time), duration.as_secs_f64() * 1000.0);
+    let subject = Subject {
+        account,
+        region: region.clone(),
+        op,
+    };
+    let mut shard = measurements.calls.latencies.shard(&subject);
+    let is_full = shard.len() >= REQUESTS_MAX / SHARDS;
+    match shard.get_mut(&subject) {
+        Some((current, sample)) if *current == minute => sample.record(millis),
+        Some(entry) => {
+            let (ended, sample) = std::mem::replace(entry, (minute, Sample::one(millis)));
+            measurements.note(subject.latency(), ended, sample);
+        }
+        None if !measurements.admit(account, region) => {}
+        None if is_full => note_sample(measurements, subject.latency(), time, millis),
+        None => {
+            shard.insert(subject, (minute, Sample::one(millis)));
+        }
+    }
+}
+
+/// Counts a denied call. A call that resolved a key is always counted, because its Region is in use.
+pub(crate) fn note_denial(
+    measurements: &Measurements,
+    (account, region): (AccountId, &Region),
+    op: &Op,
+    keys: &[KeyName],
+    time: UnixMillis,
+) {
+    if keys.is_empty() && !measurements.admit(account, region) {
+        return;
+    }
+    for dimensions in [Vec::new(), dimensions(op)] {
+        let series = Series::in_region(account, region, MetricKind::DeniedCalls, dimensions);
+        note_sample(measurements, series, time, 1.0);
+    }
+}
+
+/// Counts an attempt to use a key that is pending deletion, for the key's owner.
+pub(crate) fn note_pending_deletion_use(
+    measurements: &Measurements,
+    key: &KeyName,
+    time: UnixMillis,
+) {
+    let of_key = vec![dimension(MetricDimension::KeyArn, key.arn())];
+    for dimensions in [Vec::new(), of_key] {
+        let series = Series::new(key, MetricKind::PendingDeletionKeyUse, dimensions);
+        note_sample(measurements, series, time, 1.0);
+    }
+}
+
+fn dimensions(op: &Op) -> Vec<DimensionRecord> {
+    vec![
+        dimension(MetricDimension::Operation, op.name),
+        dimension(MetricDimension::Service, op.service.name),
+    ]
+}
