@@ -9,7 +9,7 @@ from botocore.loaders import Loader
 from programs import answers
 
 # How many operations are served, which is all that botocore knows of KMS.
-SERVED = {"kms": 56, "iam": 130, "sts": 7, "cloudtrail": 16, "cloudwatch": 3, "cloudhsmv2": 18}
+SERVED = {"kms": 56, "iam": 130, "sts": 7, "cloudtrail": 16, "cloudwatch": 19, "cloudhsmv2": 18}
 SERVED |= {"secretsmanager": 26, "resourcegroupstaggingapi": 3, "acm-pca": 15, "acm": 22}
 # Whose exceptions are one set of ours.
 FAMILIES = {
@@ -80,6 +80,7 @@ def in_our_names(name: str, shape: Shape) -> Shape:
     # How many filters there may be is for the service to check.
     if shape["type"] == "map":
         shape.pop("max", None)
+        shape.pop("min", None)
     # A length without a least one is at least nothing.
     if shape["type"] in ("string", "list") and "max" in shape:
         shape.setdefault("min", 0)

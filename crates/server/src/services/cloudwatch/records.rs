@@ -188,3 +188,6 @@ records!(
     DashboardRecord,
     NotificationRecord
 );
+
+#[cfg(test)]
+mod tests;

@@ -195,3 +195,6 @@ async fn store_progress(kms: &Kms, evaluated: Minute) -> Result<(), Failure> {
     let changes = Changes::default().put(tables::progress(), expect, &record);
     kms.records.commit(changes).await
 }
+
+#[cfg(test)]
+mod tests;

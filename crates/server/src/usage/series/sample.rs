@@ -96,3 +96,6 @@ impl Sample {
         })
     }
 }
+
+#[cfg(test)]
+mod tests;
