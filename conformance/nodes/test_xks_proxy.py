@@ -16,6 +16,7 @@ def test_every_node_serves_until_an_admin_changes_the_password(folder: pathlib.P
     with cluster_nodes.running(folder) as nodes:
         zones = Zones(nodes)
         zones.begin(ZONES)
+        zones.keep_authority()
         machine = zones.remote(nodes.all[0])
         machine.add_user("one")
         options = "--key-length-bytes 32 --share-crypto-users one --attributes encrypt=true decrypt=true"

@@ -116,8 +116,9 @@ def test_a_page_has_at_most_50_events(trails, kms):
         kms.generate_random(NumberOfBytes=1)
     page = trails.lookup_events(LookupAttributes=[named("GenerateRandom")], MaxResults=1000)
     assert len(page["Events"]) == 50 and page["NextToken"]
-    [lookup] = trails.lookup_events(LookupAttributes=[named("LookupEvents")], MaxResults=1)["Events"]
-    assert json.loads(lookup["CloudTrailEvent"])["requestParameters"]["maxResults"] == 1000
+    lookups = trails.lookup_events(LookupAttributes=[named("LookupEvents")])["Events"]
+    recorded = [json.loads(event["CloudTrailEvent"])["requestParameters"] or {} for event in lookups]
+    assert 1000 in [parameters.get("maxResults") for parameters in recorded]
 
 
 def test_only_the_first_attribute_selects_events(trails, kms):

@@ -5,6 +5,7 @@ import time
 
 import boto3
 import clients
+import dev_server
 import identity_provider
 import pytest
 from botocore import UNSIGNED
@@ -169,6 +170,17 @@ def test_temporary_and_deleted_keys_tell_their_account(iam, dave, account):
     for key in temporary, deleted:
         assert other.get_access_key_info(AccessKeyId=key)["Account"] == account
     refused(other.get_access_key_info, "ValidationError", AccessKeyId="AKIA" + "A" * 16)
+
+
+def test_a_deleted_key_whose_id_lacks_the_account_is_remembered(tmp_path):
+    account, key = "111122223333", "AKIASEEDEDALICE00001"
+    user = f'[[account.user]]\nname = "alice"\n[[account.user.access_key]]\nid = "{key}"\nsecret = "the secret of alice"\n'
+    (tmp_path / "seed.toml").write_text(f'[[account]]\nid = "{account}"\n{user}')
+    with dev_server.running(tmp_path, "--seed", tmp_path / "seed.toml") as endpoint:
+        dev_server.client(endpoint, "iam", account).delete_access_key(UserName="alice", AccessKeyId=key)
+    with dev_server.running(tmp_path) as endpoint:
+        sts = dev_server.client(endpoint, "sts", "444455556666")
+        assert sts.get_access_key_info(AccessKeyId=key)["Account"] == account
 
 
 def test_tokens_of_an_identity_provider_need_no_signature(iam, account):

@@ -156,7 +156,7 @@ def test_a_cluster_from_a_backup_decrypts(server: ProxyServer) -> None:
     client = start(server, "restored")
     key = server.new_key(user="restored")
     encrypted = client.encrypt(key)
-    server.run(server.program, "cloudhsm", "backup", "--data", "data")
+    server.run(server.program, "cloudhsm", "backup", "--data", "data", STRONGROOM_PKCS11=server.cluster.configuration)
     backups = server.client.describe_backups(Filters={"clusterIds": [server.cluster.id]}, SortAscending=False)
     restored = Cluster(server, SourceBackupId=backups["Backups"][0]["BackupId"])
     until(restored.shown, lambda shown: shown["State"] == "ACTIVE")
@@ -206,8 +206,8 @@ def test_mutual_tls_checks_the_ca_and_the_name(server: ProxyServer, tmp_path: pa
         ("one.password", "secret", "what password_file of the XKS proxy names"),
         ("one.password", "one.credentials", "it must have one line, with the crypto user's password"),
         ("one.credentials", "one.password", "a line must be ACCESS_KEY_ID:SECRET_ACCESS_KEY"),
-        ("proxy.key", "secret", "what [xks_proxy] key names"),
-        ("proxy.key", "ca.key", "this is not the key of the certificate"),
+        ("/proxy.key", "/secret", "what [xks_proxy] key names"),
+        ("/proxy.key", "/ca.key", "this is not the key of the certificate"),
         ('key"\n', 'key"\nclient_certificates = {ca = "ca.pem", common_names = []}\n', "common_names must list"),
         ('key"\n', 'key"\nclient_certificates = {ca = "ca.key", common_names = ["a"]}\n', "no PEM certificate"),
     ],

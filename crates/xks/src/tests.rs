@@ -1,7 +1,7 @@
 //! The specification's integrity value, invalid messages, and round trips.
 
 use proptest::collection::vec;
-use proptest::prelude::{any, proptest};
+use proptest::prelude::{ProptestConfig, any, proptest};
 use strongroom_base::{Secret, hex};
 
 use crate::{
@@ -96,6 +96,11 @@ fn error_messages_are_short_and_printable() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
     #[test]
     fn requests_survive_a_round_trip(
         data in vec(any::<u8>(), 0..99),

@@ -69,7 +69,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetAccessKeyInfo",
-        "Knows the long-term, temporary and deleted keys of the accounts on this server, except temporary keys that version 0.2.0 or older issued and keys that it deleted.",
+        "Knows the long-term, temporary and deleted keys of the accounts on this server. It may not know a temporary key that an older version issued, or a key that an older version deleted.",
     ),
 ];
 
