@@ -37,6 +37,11 @@ pub(crate) async fn forward(
     ) {
         return relay(gateway.service.call(&message).await?);
     }
+    // Only an authorized request may wait for the bucket's lock, since it holds a request slot.
+    let authorized = gateway.service.call(&DryRun(message.clone())).await?;
+    if !is_success(&authorized) {
+        return relay(authorized);
+    }
     // Run as a separate task, so that a client disconnect cannot leave the change half done.
     let task = tokio::spawn(change(
         Arc::clone(gateway),
