@@ -13,6 +13,8 @@ const CONNECTIONS: u64 = 16;
 const VALUE: &str = r#"{"password":"mJ4vT8qLx2Rw9ZkB6nYc3HsD7fGp5AeU","username":"app"}"#;
 /// The secrets that the filtered lists find, on both servers.
 const RARE: u64 = 50;
+/// Fewer access dates than a server keeps in memory before it stores them.
+const DATES_PER_RESTART: u64 = 60_000;
 const SAME_COST: Goal = Goal::AtMost(1.1);
 /// The lists of `bench/src/lists.rs`. The output of the unfiltered ones grows tenfold.
 const LISTS: &[(&str, Goal)] = &[
@@ -84,7 +86,8 @@ fn growth(
 
 /// Starts a server with `count` secrets under `load/` and [`RARE`] under `rare/`, each tagged with its prefix.
 fn start(lab: &Lab, name: &str, count: u64) -> Outcome<Rc<Subject>> {
-    let server = lab.start(name, &[])?;
+    let mut server = lab.start(name, &[])?;
+    let program = lab.program("strongroom-load");
     for (prefix, count) in [("load", count), ("rare", RARE)] {
         let body = format!(
             r#"{{"Name":"{prefix}/${{number}}","ClientRequestToken":"00000000-0000-4000-8000-000000000000","SecretString":{},"Tags":[{{"Key":"group","Value":"{prefix}"}}]}}"#,
@@ -92,18 +95,29 @@ fn start(lab: &Lab, name: &str, count: u64) -> Outcome<Rc<Subject>> {
         );
         calling("CreateSecret", &body, "ARN")
             .with("--calls", count)
-            .prepare(&lab.program("strongroom-load"), &server)?;
+            .prepare(&program, &server)?;
+    }
+    // The first read of a day causes a write in the background. A shutdown completes these writes.
+    for _ in 0..count.div_ceil(DATES_PER_RESTART) {
+        reads().with("--calls", count).prepare(&program, &server)?;
+        server.stop()?;
+        server = lab.resume(name, "127.0.0.1:0")?;
+        lab.wait_for_survey(name)?;
     }
     Ok(Rc::new(server))
 }
 
-/// Reads `count` secrets in turn. The first read of a day also stores the date, so it is made beforehand.
+/// Reads `count` secrets in turn, after one pass that fills the cache.
 fn reading(lab: &Lab, name: &'static str, server: &Rc<Subject>, count: u64) -> Outcome<Variant> {
-    let body = r#"{"SecretId":"load/${number}"}"#;
-    let load = calling("GetSecretValue", body, &quoted(VALUE));
+    let load = reads();
     let each_once = load.clone().with("--calls", count);
     each_once.prepare(&lab.program("strongroom-load"), server)?;
     Ok(Variant::new(name, server, load.with("--prepared", count)))
+}
+
+fn reads() -> Load {
+    let body = r#"{"SecretId":"load/${number}"}"#;
+    calling("GetSecretValue", body, &quoted(VALUE))
 }
 
 fn calling(operation: &str, body: &str, expected: &str) -> Load {
