@@ -70,6 +70,12 @@ pub const SECRETS_MANAGER: Api = Api {
     content_type: kms::CONTENT_TYPE,
     target_prefix: Some("secretsmanager"),
 };
+/// Private CA.
+pub const PRIVATE_CA: Api = Api {
+    service: "acm-pca",
+    content_type: kms::CONTENT_TYPE,
+    target_prefix: Some("ACMPrivateCA"),
+};
 /// The Resource Groups Tagging API.
 pub const TAGGING: Api = Api {
     service: "tagging",

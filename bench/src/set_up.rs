@@ -100,7 +100,7 @@ pub fn await_answer(endpoint: &Endpoint, signer: &Signer, call: &Call) -> Outcom
 }
 
 /// Makes `count` calls and reads something from every reply, in their order. Fails at the first that is not good.
-fn call_all(
+pub fn call_all(
     endpoint: &Endpoint,
     signer: &Signer,
     count: usize,

@@ -2,6 +2,7 @@
 //! very run. Says medians and ratios, never a single run, and never hides a goal that is not met.
 
 mod audit;
+mod certificates;
 mod clusters;
 mod finding;
 mod keys;
@@ -80,6 +81,7 @@ const ROWS: &[Row] = &[
     Row::always("openbao", openbao::measure),
     Row::always("s3", s3::measure),
     Row::always("secrets", secrets::measure),
+    Row::always("certificates", certificates::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::asked("nodes", nodes::measure),

@@ -31,6 +31,7 @@ const SUITES: &[(&str, Client)] = &[
     ("nodes", Client::Python("nodes")),
     ("secrets", Client::Python("secrets")),
     ("s3", Client::Python("s3")),
+    ("certificates", Client::Python("certificates")),
     ("hsm", Client::Python("hsm")),
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
@@ -239,6 +240,10 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python("secrets") => {
             tools::install_databases()?;
             pytest("secrets")
+        }
+        Client::Python("certificates") => {
+            tools::install_certificate_clients()?;
+            pytest("certificates")
         }
         Client::Python(folder) => pytest(folder),
         Client::Recipes => {

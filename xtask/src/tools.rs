@@ -92,6 +92,29 @@ const DATABASES: &[Tool] = &[
     ),
     BOTO3,
 ];
+/// The verifiers and ACME clients of the `certificates` suite. certbot and pkilint come from PyPI.
+const CERTIFICATE_CLIENTS: &[Tool] = &[
+    OPENSSL,
+    CURL,
+    tool(
+        &["certtool", "--version"],
+        "gnutls-bin",
+        "certtool of GnuTLS",
+    ),
+    tool(
+        &["sh", "-c", "command -v vfychain"],
+        "libnss3-tools",
+        "vfychain of NSS",
+    ),
+    tool(&["/usr/sbin/nginx", "-v"], "nginx", "nginx"),
+    tool(&["caddy", "version"], "caddy", "Caddy"),
+    tool(&["lego", "--version"], "lego", "lego"),
+    tool(
+        &["sh", "-c", "command -v dehydrated"],
+        "dehydrated",
+        "dehydrated",
+    ),
+];
 const FOR_PROOF: &[Tool] = &[
     VALGRIND,
     tool(&["c++", "--version"], "g++", "a C++ compiler"),
@@ -139,7 +162,13 @@ const VALGRIND: Tool = tool(
 /// Makes sure of what `cargo xtask test` needs.
 pub(crate) fn install_for_tests() -> Outcome<()> {
     install(FOR_TESTS)?;
+    install_certificate_clients()?;
     install_databases()
+}
+
+/// Installs what the `certificates` suite runs.
+pub(crate) fn install_certificate_clients() -> Outcome<()> {
+    install(CERTIFICATE_CLIENTS)
 }
 
 /// Installs what the `secrets` suite runs.

@@ -76,6 +76,8 @@ pub(crate) struct Config {
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
     pub(crate) crl: Option<crate::pki_listeners::Crl>,
+    /// The listener for ACME clients.
+    pub(crate) acme: Option<crate::pki_listeners::Acme>,
     /// The listener of the web console.
     pub(crate) console: Option<Console>,
     /// The proxy through which AWS KMS uses keys in a CloudHSM cluster.

@@ -127,6 +127,15 @@ impl Customer {
         Ok(serde_json::from_slice(&output).unwrap_or_default())
     }
 
+    /// Calls an operation of a Query API with `form`, and discards its output.
+    pub(crate) fn call_with_form(&mut self, asked: &Asked<'_>, form: &str) -> Result<(), Failed> {
+        let sent = self
+            .runtime
+            .block_on(self.client.call(asked.operation, form.as_bytes()));
+        sent.map(drop)
+            .map_err(|error| self.explained(&error, asked))
+    }
+
     /// All that the pages of a list have under `member`.
     pub(crate) fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, Failed> {
         self.list_pages(asked, member, json!({}), ["NextMarker", "Marker"])

@@ -83,7 +83,7 @@ enum Command {
     Encrypt(commands::encrypt::Arguments),
     /// Decrypt a file
     Decrypt(commands::decrypt::Arguments),
-    /// Create and list certificate authorities
+    /// Create and list certificate authorities, and set up ACME
     Ca(commands::ca::Arguments),
     /// Print the token with which a database reads secrets through the Vault listener
     VaultToken(commands::vault_token::Arguments),

@@ -2,13 +2,15 @@
 
 use std::net::SocketAddr;
 
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use strongroom_server::http::PkiListeners;
+use strongroom_server::kms::Settings;
 use tokio::net::TcpListener;
 
-use crate::input::fields;
-use crate::{Failed, input, server};
+use crate::input::{self, fields};
+use crate::{Failed, server};
 
 /// The `[crl]` table.
 #[derive(Deserialize)]
@@ -19,51 +21,82 @@ pub(crate) struct Crl {
     listen: SocketAddr,
 }
 
-/// The options of `strongroom dev`.
+/// The `[acme]` table.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Acme {
+    /// The address. It uses TLS if the API does.
+    #[serde(deserialize_with = "fields::listen")]
+    listen: SocketAddr,
+    /// The scheme, host and port at which clients reach it. Requests are signed for this URL.
+    #[serde(deserialize_with = "base_url_field")]
+    url: String,
+}
+
+/// Where to listen. These are also the options of `strongroom dev`.
 #[derive(Clone, clap::Args)]
 #[group(skip)]
 pub(crate) struct Listen {
     /// Where to serve the revocation lists of certificate authorities; port 0 chooses a free one
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     crl: Option<SocketAddr>,
+    /// Where to serve ACME clients; port 0 chooses a free one
+    #[arg(long, value_name = "ADDR", value_parser = input::listen)]
+    acme: Option<SocketAddr>,
+    /// The URL at which ACME clients reach that address; by default http://ADDR
+    #[arg(long, value_name = "URL", requires = "acme", value_parser = base_url)]
+    acme_url: Option<String>,
 }
 
 /// The bound addresses.
 #[derive(Clone, Copy)]
 pub(crate) struct Addresses {
     crl: Option<SocketAddr>,
+    pub(crate) acme: Option<SocketAddr>,
 }
 
 impl Listen {
     /// Returns the listeners of a configuration.
-    pub(crate) fn configured(crl: Option<&Crl>) -> Self {
+    pub(crate) fn configured(crl: Option<&Crl>, acme: Option<&Acme>) -> Self {
         Self {
             crl: crl.map(|crl| crl.listen),
+            acme: acme.map(|acme| acme.listen),
+            acme_url: acme.map(|acme| acme.url.clone()),
         }
     }
 
-    pub(crate) async fn bind(&self) -> Result<(PkiListeners, Addresses), Failed> {
-        let crl = bind(self.crl).await?;
+    /// Binds the listeners, and sets the ACME URL in `settings`.
+    pub(crate) async fn bind(
+        &self,
+        settings: &mut Settings,
+    ) -> Result<(PkiListeners, Addresses), Failed> {
+        let (crl, acme) = (bind(self.crl).await?, bind(self.acme).await?);
         let addresses = Addresses {
             crl: crl.as_ref().map(TcpListener::local_addr).transpose()?,
+            acme: acme.as_ref().map(TcpListener::local_addr).transpose()?,
         };
-        Ok((PkiListeners { crl }, addresses))
+        let default_url = addresses.acme.map(|address| format!("http://{address}"));
+        settings.acme_url = self.acme_url.clone().or(default_url).map(Into::into);
+        Ok((PkiListeners { crl, acme }, addresses))
     }
 }
 
 impl Addresses {
     /// Returns the part of the start message that names the listeners.
-    pub(crate) fn note(self) -> String {
+    pub(crate) fn note(self, scheme: &str) -> String {
         let crl = self
             .crl
-            .map(|address| format!("; CRLs at http://{address}/crl/"));
-        crl.unwrap_or_default()
+            .map(|address| format!("; CRLs at http://{address}"));
+        let acme = self
+            .acme
+            .map(|address| format!("; ACME at {scheme}://{address}"));
+        crl.into_iter().chain(acme).collect()
     }
 
     /// Adds the URLs to the JSON that `strongroom dev` prints.
     pub(crate) fn add_to(self, ready: &mut Map<String, Value>) {
-        if let Some(address) = self.crl {
-            ready.insert("crl".to_owned(), format!("http://{address}").into());
+        for (name, address) in [("crl", self.crl), ("acme", self.acme)] {
+            ready.extend(address.map(|it| (name.to_owned(), format!("http://{it}").into())));
         }
     }
 }
@@ -73,4 +106,22 @@ async fn bind(address: Option<SocketAddr>) -> Result<Option<TcpListener>, Failed
         Some(address) => Ok(Some(server::bind(address).await?)),
         None => Ok(None),
     }
+}
+
+/// Parses a URL that has only a scheme, a host and a port.
+fn base_url(text: &str) -> Result<String, &'static str> {
+    let url = input::url(text)?;
+    let is_bare = url.path() == "/" && url.query().is_none();
+    match (url.scheme_str(), url.authority()) {
+        (Some(scheme @ ("http" | "https")), Some(host))
+            if is_bare && !host.as_str().contains('@') =>
+        {
+            Ok(format!("{scheme}://{}", host.as_str().to_ascii_lowercase()))
+        }
+        _ => Err("expected a URL without a path, such as https://acme.example.com:4604"),
+    }
+}
+
+fn base_url_field<'de, D: Deserializer<'de>>(field: D) -> Result<String, D::Error> {
+    base_url(&String::deserialize(field)?).map_err(D::Error::custom)
 }

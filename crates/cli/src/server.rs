@@ -137,7 +137,7 @@ pub(crate) fn start_logging(format: LogFormat, level: Level) {
 /// still starts.
 pub(crate) async fn run(
     listen: Listen,
-    options: Options,
+    mut options: Options,
     ready: impl FnOnce(Addresses, &Server) -> Result<(), Failed>,
 ) -> Result<(), Failed> {
     let listener = bind(listen.address).await?;
@@ -149,7 +149,7 @@ pub(crate) async fn run(
         Some(address) => Some(bind(address).await?),
         None => None,
     };
-    let (pki, pki_addresses) = listen.pki.bind().await?;
+    let (pki, pki_addresses) = listen.pki.bind(&mut options.settings).await?;
     // Bound last, so that a port chosen by the kernel is none that another listener needs.
     let console = match listen.console {
         Some(listen) => (bind_console(listen.address).await?).map(|bound| (bound, listen.console)),

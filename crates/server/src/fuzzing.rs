@@ -20,7 +20,7 @@ use crate::kms::{Kms, Settings};
 use crate::protocol::{self, Reply, Request};
 use crate::server::audit_folder;
 use crate::server::domain::{self, NewSeal};
-use crate::services::{acm_pca, cloudhsm, cloudwatch, s3};
+use crate::services::{acm, acm_pca, cloudhsm, cloudwatch, s3};
 use crate::state::AccountRule;
 use crate::storage::records;
 
@@ -102,6 +102,7 @@ pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(REC
 const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::ALL,
     records::secrets::ALL,
+    acm::records::ALL,
     acm_pca::records::ALL,
     cloudhsm::records::ALL,
     cloudwatch::records::ALL,

@@ -90,12 +90,15 @@ enum Api {
     Aws,
     Vault,
     Crl,
+    Acme,
 }
 
 /// The listeners of certificate authorities. They share the connection limit with the public one.
 pub struct PkiListeners {
     /// Serves CRLs. It never uses TLS, since a client would need a CRL to validate that.
     pub crl: Option<TcpListener>,
+    /// Serves ACME, with the TLS of the public listener.
+    pub acme: Option<TcpListener>,
 }
 
 /// Where requests come in.
@@ -131,6 +134,7 @@ pub fn serve(
 ) -> BoxFuture<'_, ()> {
     protocol::forwarding::register(&server);
     protocol::vault::register(&server);
+    protocol::acme::register(&server);
     Box::pin(accept_until(server, listeners, stop))
 }
 
@@ -168,7 +172,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             console: None,
         })
     };
-    let (for_vault, for_crls) = (only(Api::Vault), only(Api::Crl));
+    let [for_vault, for_crls, for_acme] = [Api::Vault, Api::Crl, Api::Acme].map(only);
     let (console_listener, console) = console.unzip();
     let for_console = Arc::new(Shared {
         server: Arc::clone(&server),
@@ -203,6 +207,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             accepted = accept_for_worker(Some(&listener)) => (accepted, &shared),
             accepted = accept_for_worker(vault.as_ref()) => (accepted, &for_vault),
             accepted = accept_for_worker(pki.crl.as_ref()) => (accepted, &for_crls),
+            accepted = accept_for_worker(pki.acme.as_ref()) => (accepted, &for_acme),
             accepted = accept_for_worker(console_listener.as_ref()) => (accepted, &for_console),
             () = &mut stop => break,
         };
@@ -484,6 +489,8 @@ async fn respond(
         let reply = if api == Api::Vault {
             // Boxed, so that it does not enlarge the future of every API call.
             Box::pin(protocol::vault::answer(&server, &request)).await
+        } else if api == Api::Acme {
+            Box::pin(protocol::acme::answer(&server, &request)).await
         } else if let Some(reply) = controls::answer(&server, &request).await {
             reply
         } else {

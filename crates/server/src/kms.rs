@@ -59,6 +59,8 @@ pub struct Settings {
     pub rotation_functions: Arc<RotationFunctions>,
     /// The webhooks that alarms can notify.
     pub webhooks: Arc<Webhooks>,
+    /// The scheme, host and port at which clients reach the ACME listener, if there is one.
+    pub acme_url: Option<Arc<str>>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
 }
@@ -75,6 +77,7 @@ impl Settings {
             quotas: None,
             rotation_functions: Arc::default(),
             webhooks: Arc::default(),
+            acme_url: None,
             development: None,
         }
     }

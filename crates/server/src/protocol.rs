@@ -1,6 +1,7 @@
 //! From the bytes of a request to who asks for which operation, and from what comes of it to the bytes of a reply. Everything
 //! that is not understood, or could be understood in two ways, is refused here.
 
+pub(crate) mod acme;
 pub(crate) mod buckets;
 mod callers;
 mod compression;

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use crate::operation::{Op, Service};
 use crate::request::Run;
 
+pub(crate) mod acm;
 pub(crate) mod acm_pca;
 pub(crate) mod cloudhsm;
 pub(crate) mod cloudtrail;
@@ -37,6 +38,7 @@ static SERVICES: &[(&Service, &[&[Row]])] = &[
     (&secretsmanager::SERVICE, &[secretsmanager::OPERATIONS]),
     (&tagging::SERVICE, &[tagging::OPERATIONS]),
     (&acm_pca::SERVICE, &[acm_pca::OPERATIONS]),
+    (&acm::SERVICE, &[acm::OPERATIONS]),
     (&strongroom::SERVICE, &[strongroom::OPERATIONS]),
 ];
 

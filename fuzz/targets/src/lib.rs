@@ -20,11 +20,13 @@ mod cbor;
 mod certificate;
 mod commands;
 mod condition;
+mod csr;
 mod digest;
 mod envelope;
 mod form;
 mod frame;
 mod json;
+mod jws;
 mod oidc;
 mod pattern;
 mod policy;
@@ -77,11 +79,13 @@ targets!(
     certificate,
     commands,
     condition,
+    csr,
     digest,
     envelope,
     form,
     frame,
     json,
+    jws,
     oidc,
     pattern,
     policy,

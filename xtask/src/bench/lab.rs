@@ -311,6 +311,7 @@ pub(crate) fn build_measuring() -> Outcome<()> {
         "strongroom-pkcs11-times",
         "strongroom-raw",
         "strongroom-transfer",
+        "strongroom-certificates",
     ])
 }
 

@@ -11,7 +11,7 @@ const WORD_BYTES_MIN: usize = 3;
 /// The length of the longest word, in bytes.
 const WORD_BYTES_MAX: usize = 63;
 /// Places of the table, far more than there are words; a power of two.
-const PLACES: usize = 2048;
+const PLACES: usize = 4096;
 const SEED: u64 = 0;
 
 static WORDS: LazyLock<Words> = LazyLock::new(Words::read);

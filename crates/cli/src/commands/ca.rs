@@ -1,5 +1,6 @@
 //! `strongroom ca`: certificate authorities, through the APIs that the AWS CLI also calls.
 
+mod acme;
 mod create;
 
 use std::io::Write;
@@ -29,6 +30,8 @@ pub(crate) struct Arguments {
 enum Action {
     /// Create a root CA, or a subordinate one, with its key and certificate; prints its ARN
     Create(create::Arguments),
+    /// Let ACME clients obtain certificates from a CA; prints the URL and credentials they need
+    Acme(acme::Arguments),
     /// Print the CAs of a Region, with their status and expiry
     List {
         #[command(flatten)]
@@ -50,6 +53,7 @@ enum Action {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Create(arguments) => create::run(arguments),
+        Action::Acme(arguments) => acme::run(arguments),
         Action::List { api, json } => {
             let mut customer = open(api, None)?;
             let authorities = list(

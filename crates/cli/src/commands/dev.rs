@@ -167,6 +167,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             quotas: None,
             rotation_functions,
             webhooks,
+            acme_url: None,
             development: Some(Arc::new(development)),
         },
         folder,
@@ -323,7 +324,7 @@ fn announce(
             "Strongroom {} for DEVELOPMENT at {}{}{}{}",
             env!("CARGO_PKG_VERSION"),
             endpoint(address),
-            server::vault_note("http", addresses) + &addresses.pki.note(),
+            server::vault_note("http", addresses) + &addresses.pki.note("http"),
             server::xks_proxy_note(addresses),
             server::metrics_told(addresses)
         )?;

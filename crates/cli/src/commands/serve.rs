@@ -74,7 +74,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         gateway: None,
         metrics: config.metrics.as_ref().map(|metrics| metrics.listen),
         vault: config.vault.as_ref().map(|vault| vault.listen),
-        pki: crate::pki_listeners::Listen::configured(config.crl.as_ref()),
+        pki: crate::pki_listeners::Listen::configured(config.crl.as_ref(), config.acme.as_ref()),
         console: (config.console.as_ref()).map(|it| console::Listen::new(it.listen)),
         xks_proxy,
         connections_max: config.connections_max,
@@ -93,7 +93,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
             None => "http",
         };
         warn_of_clear(scheme, addresses.public);
-        if let Some(address) = addresses.vault {
+        for address in addresses.vault.into_iter().chain(addresses.pki.acme) {
             warn_of_clear(scheme, address);
         }
         if let Some(address) = addresses.console {
@@ -136,6 +136,7 @@ fn options(
             quotas: quotas.transpose()?.map(Arc::new),
             rotation_functions: rotation_functions::open(&config.rotation)?,
             webhooks: webhooks::open(&config.webhook)?,
+            acme_url: None,
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,
@@ -210,7 +211,7 @@ fn greet(scheme: &str, addresses: Addresses, next: &str) {
         "Strongroom {} at {scheme}://{}, sealed: {next}{}{}{}{}\n",
         env!("CARGO_PKG_VERSION"),
         addresses.public,
-        server::vault_note(scheme, addresses) + &addresses.pki.note(),
+        server::vault_note(scheme, addresses) + &addresses.pki.note(scheme),
         server::xks_proxy_note(addresses),
         server::metrics_told(addresses),
         console.unwrap_or_default()

@@ -20,7 +20,7 @@ use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
 use crate::services::cloudhsm::crypto_user;
-use crate::services::{acm_pca, cloudwatch, s3, secretsmanager};
+use crate::services::{acm, acm_pca, cloudwatch, s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
@@ -65,6 +65,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         "the certificate authorities",
         acm_pca::timers::tick(kms).await,
     );
+    log_failure("the ACME records", acm::tick(kms).await);
     log_failure(
         "the audit outbox",
         outbox::empty(kms, &kms.audit, &kms.outbox).await,

@@ -66,6 +66,14 @@ fn every_row_needs_the_action_of_its_name() {
             }
             // IAM User Guide, "Grant a user permissions to pass a role": an action that no operation has the name of.
             (ResourceKind::Entity, ["iam:AddRoleToInstanceProfile", "iam:PassRole"]) => {}
+            (
+                ResourceKind::Named(_),
+                [
+                    "acm:CreateAcmeExternalAccountBinding",
+                    "iam:PassRole",
+                    "acm:TagResource",
+                ],
+            ) => {}
             // What is done to what the operation makes needs the action of the operation that does it alone.
             (
                 ResourceKind::Account

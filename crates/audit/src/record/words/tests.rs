@@ -35,6 +35,10 @@ const GOLDEN: &[(usize, &str)] = &[
         840,
         "6d6ccae289d4021d83c06529173486275c6031e046962269ba9e84ef7bc67ae1",
     ),
+    (
+        1047,
+        "db8e3ab9af3305053cc0e81b63ad0d097e8fa2be330c91587308ec98565f2f70",
+    ),
 ];
 
 /// A record that was written says the same for ever.

@@ -32,6 +32,7 @@ const HARMLESS: &[&str] = &[
     "ClientRequestToken",
     "ContinuationToken",
     "ExternalSecretRotationRoleArn",
+    "IdempotencyToken",
     "NextToken",
     "PaginationToken",
     "PrimarySecretARN",

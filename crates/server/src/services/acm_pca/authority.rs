@@ -37,6 +37,11 @@ pub(super) fn new_target() -> Target<'static> {
     }))
 }
 
+/// Returns the ARN of the CA with this name.
+pub(crate) fn arn(name: &ResourceName) -> String {
+    name.arn(SERVICE, RESOURCE_TYPE)
+}
+
 /// Returns the name of a resource in the caller's account and Region.
 pub(crate) fn name_in(call: &Call<'_>, id: String) -> ResourceName {
     ResourceName {
@@ -98,7 +103,8 @@ fn own(call: &Call<'_>, arn: &str) -> Result<Option<Authority>, Failure> {
     }
 }
 
-fn look_up(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure> {
+/// Returns the ARN and the tags that policies see of a CA.
+pub(crate) fn look_up(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure> {
     let found = own(call, arn)?;
     Ok(NamedResource {
         arn: arn.to_owned(),
@@ -110,7 +116,7 @@ fn look_up(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure> {
 impl AuthorityRecord {
     /// Returns its ARN.
     pub(crate) fn arn(&self) -> String {
-        self.name.arn(SERVICE, RESOURCE_TYPE)
+        arn(&self.name)
     }
 
     /// Returns the ARN of one of its certificates.

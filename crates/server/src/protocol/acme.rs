@@ -1,0 +1,139 @@
+//! The ACME listener: HTTP methods and headers, and forwarding to the leader of a cluster.
+
+use http::header::CONTENT_TYPE;
+use http::{Method, StatusCode};
+use minicbor::{Decode, Encode};
+use strongroom_aws::text;
+use strongroom_base::id::uuid;
+use strongroom_pki::acme::{Problem, ProblemType};
+use strongroom_store::StoreError;
+
+use super::forwarding::Forward;
+use super::{Reply, Request, header, log_failure, source};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::nodes::{LinkError, Message};
+use crate::server::Server;
+use crate::services::acm::acme::{self, Error, Response, Route};
+
+/// RFC 8555 §6.2.
+const JOSE_CONTENT_TYPE: &str = "application/jose+json";
+
+/// A request as it arrived, with the base URL of the node that received it.
+#[derive(Encode, Decode)]
+struct Forwarded(#[n(0)] Forward, #[n(1)] String);
+
+impl Message for Forwarded {
+    const KIND: &'static str = "acme";
+    type Reply = Option<Response>;
+}
+
+/// Has `server` answer the requests that other nodes forward.
+pub(crate) fn register(server: &Server) {
+    server.handle(
+        |server, _, Forwarded(forward, base_url): Forwarded| async move {
+            let (kms, request_id) = (server.kms()?, uuid(&*server.env.random));
+            answer_as_leader(&kms, &forward.into_request()?, &base_url, &request_id).await
+        },
+    );
+}
+
+/// Answers a request to the ACME listener.
+pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
+    let request_id = uuid(&*server.env.random);
+    let response = match server.kms() {
+        Some(kms) if !kms.is_current() => unavailable(text::NO_LEASE),
+        Some(kms) => answer_open(&kms, request, &request_id).await,
+        None => unavailable(text::SEALED),
+    };
+    let content_type = response.content_type();
+    let headers = [
+        ("location", response.location),
+        ("replay-nonce", response.nonce),
+    ];
+    Reply {
+        status: StatusCode::from_u16(response.status).unwrap_or(StatusCode::BAD_GATEWAY),
+        content_type,
+        headers: headers
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .collect(),
+        request_id,
+        body: response.body.into_bytes(),
+        is_lost: false,
+    }
+}
+
+async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Response {
+    let base_url = kms.settings.acme_url.as_deref().unwrap_or_default();
+    if let Some(response) = answer_as_leader(kms, request, base_url, request_id).await {
+        return response;
+    }
+    let Some(nodes) = kms.nodes() else {
+        return unavailable(text::NO_LEADER);
+    };
+    match nodes
+        .ask_leader(&Forwarded(Forward::of(request), base_url.to_owned()))
+        .await
+    {
+        Ok(response) => response,
+        Err(LinkError::Lost) => Error::from(Failure::from(StoreError::Uncertain)).into(),
+        Err(LinkError::NotSent(_)) => unavailable(text::NO_LEADER),
+    }
+}
+
+/// Returns `None` if the request had no effect because this node does not lead.
+async fn answer_as_leader(
+    kms: &Kms,
+    request: &Request,
+    base_url: &str,
+    request_id: &str,
+) -> Option<Response> {
+    let _lead = kms.lead()?;
+    let result = dispatch(kms, request, base_url, request_id).await;
+    if let Err(Error::Failure(failure)) = &result {
+        if failure.is_not_leader() {
+            return None;
+        }
+        log_failure(failure, request_id, "ACME");
+    }
+    let mut response = result.unwrap_or_else(Response::from);
+    response.nonce = Some(acme::new_nonce(kms));
+    Some(response)
+}
+
+async fn dispatch(
+    kms: &Kms,
+    request: &Request,
+    base_url: &str,
+    request_id: &str,
+) -> Result<Response, Error> {
+    let path = request.uri.path();
+    let not_found =
+        || Problem::malformed("There is no such ACME endpoint or resource.").with_status(404);
+    let (name, route) = Route::parse(path).ok_or_else(not_found)?;
+    let to_endpoint = acme::Request {
+        kms,
+        endpoint: kms.records.keyed(&name.parts())?.ok_or_else(not_found)?,
+        base_url,
+        request_id,
+        source: source(request).map_err(|_| not_found())?,
+    };
+    let media_type = header(&request.headers, CONTENT_TYPE).and_then(|it| it.split(';').next());
+    let is_jose = media_type.is_some_and(|it| it.trim().eq_ignore_ascii_case(JOSE_CONTENT_TYPE));
+    match (&request.method, route) {
+        (&Method::GET | &Method::HEAD, Route::Directory) => Ok(to_endpoint.directory()),
+        (&Method::HEAD, Route::NewNonce) => Ok(Response::empty(200)),
+        (&Method::GET, Route::NewNonce) => Ok(Response::empty(204)),
+        (&Method::POST, _) if is_jose => to_endpoint.post(route, path, &request.body).await,
+        (&Method::POST, _) => {
+            let detail = format!("The Content-Type must be {JOSE_CONTENT_TYPE}.");
+            Err(Problem::malformed(detail).with_status(415).into())
+        }
+        _ => Err(Problem::malformed("Use POST.").with_status(405).into()),
+    }
+}
+
+fn unavailable(detail: &str) -> Response {
+    Error::from(Problem::new(ProblemType::ServerInternal, detail).with_status(503)).into()
+}

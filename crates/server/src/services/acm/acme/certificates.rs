@@ -1,0 +1,169 @@
+//! Issuing, downloading and revoking the certificates of an endpoint (RFC 8555 §7.4.2, §7.6).
+
+use strongroom_audit::Value;
+use strongroom_aws::acm::PublicKeyAlgorithm;
+use strongroom_aws::acm_pca::CertificateAuthorityStatus::Active;
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::pem;
+use strongroom_base::UnixMillis;
+use strongroom_crypto::signature::Curve;
+use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
+use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
+use strongroom_pki::{CertificateRequest, Csr, KeyType, Serial, Template};
+
+use super::{Account, Error, REVOKE_CERTIFICATE, Request, Response, audited, not_found};
+use crate::call::Call;
+use crate::failure::{Failure, refuse_with};
+use crate::services::acm::records::EndpointRecord;
+use crate::services::acm_pca::authority::{self, Authority};
+use crate::services::acm_pca::issuance::{self, SHORT_LIVED_SECONDS_MAX};
+use crate::services::acm_pca::records::CertificateRecord;
+use crate::services::acm_pca::revocation;
+use crate::storage::repository::Changes;
+
+/// The validity of a certificate, unless its CA permits only less.
+const VALIDITY_SECONDS: i64 = 45 * 24 * 60 * 60;
+
+/// Signs a certificate for `csr`, as [`issuance::issue`] does.
+pub(super) async fn issue(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    account: &Account,
+    csr: &Csr,
+) -> Result<(CertificateRecord, Changes), Error> {
+    let authority = issuer(request)?;
+    let record = &authority.record;
+    record.require_status(request.kms, &[Active])?;
+    let now = request.kms.env.clock.now().seconds();
+    let validity = match record.is_short_lived {
+        true => SHORT_LIVED_SECONDS_MAX,
+        false => VALIDITY_SECONDS,
+    };
+    let expiry = record
+        .expires
+        .map_or(now, |end| UnixMillis::from(end).seconds());
+    let partition = record.name.region.partition();
+    let wanted = CertificateRequest {
+        csr,
+        template: Template::of_arn(partition, &Template::default_arn(partition))
+            .map_err(Failure::from)?,
+        passthrough: None,
+        validity: Period {
+            not_before: now - BACKDATING_SECONDS,
+            not_after: expiry.min(now + validity),
+        },
+        algorithm: record.default_algorithm()?,
+    };
+    let (mut certificate, changes) = issuance::issue(call, &authority, &wanted).await?;
+    certificate.acme_account = Some(account.record.id.clone());
+    Ok((certificate, changes))
+}
+
+/// Returns a certificate with its chain.
+pub(super) fn get(
+    request: &Request<'_>,
+    account: &Account,
+    serial: &str,
+) -> Result<Response, Error> {
+    let authority = issuer(request)?.record;
+    let serial = Serial::parse(serial).ok_or_else(not_found)?;
+    let certificate = request
+        .kms
+        .records
+        .certificate(&authority.name.id, serial)?;
+    let certificate = certificate
+        .filter(|it| is_owner(account, it))
+        .ok_or_else(not_found)?;
+    // The root is omitted unless it is the issuer: certbot rejects a chain of one certificate.
+    let issuers = authority
+        .path
+        .iter()
+        .take(authority.path.len().saturating_sub(1).max(1));
+    let chain =
+        std::iter::once(certificate.der.as_slice()).chain(issuers.map(|der| der.as_slice()));
+    Ok(Response::chain(
+        chain
+            .map(|der| pem::encode(pem::CERTIFICATE, der))
+            .collect(),
+    ))
+}
+
+/// Revokes a certificate for the account that ordered it, or for the holder of its key. Other
+/// accounts may not: unlike a challenge, an approved domain proves no control of a name.
+pub(super) async fn revoke(
+    request: &Request<'_>,
+    key: &Jwk,
+    account: Option<&Account>,
+    payload: &[u8],
+) -> Result<Response, Error> {
+    let (der, reason) = payload::revocation(payload)?;
+    let authority = issuer(request)?.record;
+    let denied = || {
+        Problem::unauthorized(
+            "Only the account that ordered a certificate of this CA, or its key, can revoke it.",
+        )
+    };
+    let (serial, certified_key) = Serial::of_certificate(&der).ok_or_else(denied)?;
+    let certificate = request
+        .kms
+        .records
+        .certificate(&authority.name.id, serial)?;
+    let certificate = certificate.filter(|it| it.der == der && it.acme_account.is_some());
+    let is_entitled = |certificate: &CertificateRecord| match account {
+        Some(account) => is_owner(account, certificate),
+        None => key.spki() == certified_key,
+    };
+    let certificate = certificate.filter(is_entitled).ok_or_else(denied)?;
+    let parameters = vec![
+        (
+            "certificateArn".to_owned(),
+            Value::from(authority.certificate_arn(serial)),
+        ),
+        ("revocationReason".to_owned(), Value::from(reason.as_str())),
+    ];
+    let account = account.map(|account| account.record.id.as_str());
+    let call = request.call(&REVOKE_CERTIFICATE, request.service(), account, parameters)?;
+    let revoked = async {
+        let changes = revocation::revoke(request.kms, &authority, &certificate, reason)?;
+        call.commit(request.kms.env.clock.now(), changes).await?;
+        Ok(Response::empty(200))
+    };
+    let result = revoked.await;
+    audited(&call, result).await
+}
+
+fn is_owner(account: &Account, certificate: &CertificateRecord) -> bool {
+    certificate.acme_account.as_ref() == Some(&account.record.id)
+}
+
+fn issuer(request: &Request<'_>) -> Result<Authority, Failure> {
+    authority::read(request.kms, &request.endpoint.record.authority)?.ok_or_else(|| {
+        refuse_with(
+            CertificateException::InvalidState,
+            "The CA of this endpoint is deleted.",
+        )
+    })
+}
+
+pub(super) fn require_key_algorithm(
+    endpoint: &EndpointRecord,
+    key: KeyType,
+) -> Result<(), Problem> {
+    let Some(allowed) = &endpoint.key_algorithms else {
+        return Ok(());
+    };
+    let name = match key {
+        KeyType::Rsa(2048) => PublicKeyAlgorithm::Rsa2048.as_str(),
+        KeyType::Ec(Curve::P256) => PublicKeyAlgorithm::EcPrime256v1.as_str(),
+        KeyType::Ec(Curve::P384) => PublicKeyAlgorithm::EcSecp384r1.as_str(),
+        KeyType::Rsa(_) | KeyType::Ec(_) | KeyType::Ed25519 => "",
+    };
+    if allowed.iter().any(|allowed| allowed == name) {
+        return Ok(());
+    }
+    let detail = format!(
+        "This endpoint issues only for keys of type {}.",
+        allowed.join(", ")
+    );
+    Err(Problem::new(ProblemType::BadCsr, detail))
+}

@@ -1,0 +1,106 @@
+//! Private CA: issuing compared with OpenBao's PKI engine, and the cost of a CRL with ten times as
+//! many entries. All keys are P-256.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::rc::Rc;
+
+use super::finding::{Finding, Goal};
+use super::lab::{Lab, Subject, Variant, free_address};
+use super::load::{Load, RATE, Run};
+use super::openbao;
+use super::symmetric::of_base;
+use crate::Outcome;
+use crate::run::output;
+use crate::server::member;
+
+const CONNECTIONS: u64 = 16;
+
+/// Measures a CRL with as many entries as `--keys` specifies, and one with a tenth of them.
+pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let csr = lab.folder().join("certificates.csr");
+    let mut openssl = Command::new("openssl");
+    openssl.args([
+        "req",
+        "-new",
+        "-newkey",
+        "ec",
+        "-pkeyopt",
+        "ec_paramgen_curve:P-256",
+    ]);
+    openssl.args(["-noenc", "-subj", "/CN=load.example.com", "-keyout"]);
+    openssl.arg(csr.with_extension("key")).arg("-out").arg(&csr);
+    output(openssl.args(["-addext", "subjectAltName=DNS:load.example.com"]))?;
+    Ok(vec![issuing(lab, &csr)?, crl_growth(lab, &csr)?])
+}
+
+/// Both servers store each certificate and write an audit record. OpenBao's development server
+/// stores in memory, while Strongroom syncs to disk.
+fn issuing(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
+    let ours = Rc::new(lab.start("certificates", &[])?);
+    let prepared = output(&mut tool(lab, &ours, csr, 0))?;
+    let field = |name| member(&prepared, name).ok_or_else(|| format!("no {name} in {prepared}"));
+    let body = format!(
+        r#"{{"CertificateAuthorityArn":"{}","Csr":"{}","SigningAlgorithm":"SHA256WITHECDSA","Validity":{{"Type":"DAYS","Value":1}},"ReturnValues":"CERTIFICATE"}}"#,
+        field("authority")?,
+        field("csr")?
+    );
+    let load = Load::new("IssueCertificate", CONNECTIONS);
+    let pem = fs::read_to_string(csr).map_err(|error| format!("{}: {error}", csr.display()))?;
+    let (peer, signing) = openbao::start_pki(lab, &pem, load.clone())?;
+    let load = (load.with("--service", "acm-pca").with("--body", body))
+        .with("--expect", "BEGIN CERTIFICATE");
+    let variants = [
+        Variant::new("ours", &ours, load),
+        Variant::new("OpenBao", &Rc::new(peer), signing),
+    ];
+    let what = "IssueCertificate: rate / OpenBao's PKI with stored certificates".to_owned();
+    match lab.in_turns(&variants)?.as_slice() {
+        [ours, theirs] => of_base(what, ours, theirs, RATE, Goal::AtLeast(1.0)),
+        _ => Err("nothing was run".to_owned()),
+    }
+}
+
+/// Times the first download after a revocation, which rebuilds the CRL.
+fn crl_growth(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
+    let many = lab.plan().keys;
+    let few = many.div_ceil(10);
+    let small = crl_times(lab, "crl-small", csr, few)?;
+    let large = crl_times(lab, "crl-large", csr, many)?;
+    let what = format!("CRL: time with {many} entries / with {few}");
+    of_base(what, &large, &small, "crl_us", Goal::AtMost(13.0))
+}
+
+fn crl_times(lab: &mut Lab, name: &str, csr: &Path, entries: u64) -> Outcome<Vec<Run>> {
+    let listener = free_address()?;
+    let server = lab.start(name, &["--crl", &listener])?;
+    let prepared = output(&mut tool(lab, &server, csr, entries))?;
+    let authority = member(&prepared, "authority").ok_or("no CA was created")?;
+    let mut runs = Vec::new();
+    for round in 0..lab.plan().rounds {
+        let mut timing = tool(lab, &server, csr, entries);
+        timing.args([
+            "--authority",
+            &authority,
+            "--crl",
+            &format!("http://{listener}"),
+        ]);
+        let run = Run::new(&output(&mut timing)?);
+        lab.keep(name, round, run.line());
+        runs.push(run);
+    }
+    Ok(runs)
+}
+
+fn tool(lab: &Lab, server: &Subject, csr: &Path, revoked: u64) -> Command {
+    let mut command = Command::new(lab.program("strongroom-certificates"));
+    command.args([
+        "--endpoint",
+        &server.endpoint,
+        "--revoked",
+        &revoked.to_string(),
+    ]);
+    command.arg("--csr").arg(csr);
+    command
+}
