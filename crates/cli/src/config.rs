@@ -15,7 +15,10 @@ use crate::config_paths::{place_file, place_folder};
 use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
-use crate::{Failed, cluster, documents, rotation_functions, secret_source, webhooks, xks_proxy};
+use crate::{
+    Failed, cluster, documents, rotation_functions, secret_source, webhooks, xks_endpoints,
+    xks_proxy,
+};
 
 const CONFIG_BYTES_MAX: u64 = 64 * 1024;
 
@@ -72,6 +75,9 @@ pub(crate) struct Config {
     /// The webhooks that alarms can notify.
     #[serde(default)]
     pub(crate) webhook: Vec<webhooks::Webhook>,
+    /// The proxies that external key stores may use.
+    #[serde(default)]
+    pub(crate) xks_endpoint: Vec<xks_endpoints::XksEndpoint>,
     /// The listener for clients of Vault's KV API.
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
@@ -255,6 +261,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     }
     for function in &mut config.rotation {
         function.place(folder)?;
+    }
+    for endpoint in &mut config.xks_endpoint {
+        endpoint.place(folder)?;
     }
     for service in &mut config.service {
         place_file(&config.data, "[[service]] socket", &mut service.socket)?;

@@ -31,6 +31,7 @@ mod table;
 mod terminal;
 mod unseal_secret;
 mod webhooks;
+mod xks_endpoints;
 mod xks_proxy;
 
 use std::io::Write;

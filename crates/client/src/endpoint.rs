@@ -5,6 +5,7 @@ use std::fmt;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +14,9 @@ use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
+use rustls::ClientConfig;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -72,6 +75,34 @@ impl Endpoint {
             port,
             tls,
         })
+    }
+
+    /// Connects to `host` and `port` instead. The URL still names the server for TLS and HTTP.
+    #[must_use]
+    pub fn with_address(self, host: &str, port: u16) -> Self {
+        let host = host.trim_matches(['[', ']']).to_owned();
+        Self { host, port, ..self }
+    }
+
+    /// Presents a client certificate.
+    ///
+    /// # Errors
+    /// If the URL is not https, or `key` does not belong to the first certificate.
+    pub fn with_identity(
+        mut self,
+        certificates: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
+    ) -> io::Result<Self> {
+        let Some((connector, _)) = &mut self.tls else {
+            return Err(invalid("a client certificate needs an https URL"));
+        };
+        let mut config = ClientConfig::clone(connector.config());
+        let identity = CertifiedKey::from_der(certificates, key, config.crypto_provider());
+        let reason = "the private key is of an unsupported type or does not match the certificate";
+        let identity = SingleCertAndKey::from(identity.map_err(|_| invalid(reason))?);
+        config.client_auth_cert_resolver = Arc::new(identity);
+        *connector = TlsConnector::from(Arc::new(config));
+        Ok(self)
     }
 
     /// The URL as it was given.

@@ -141,7 +141,7 @@ impl Keys {
             }
             generated => Ok(generated),
         };
-        if !is_bucket_key {
+        if !is_bucket_key || !admitted.has_key_access {
             return generate().await;
         }
         let caller = &admitted.caller.id;

@@ -101,6 +101,7 @@ pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(REC
 
 const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::ALL,
+    records::key_stores::ALL,
     records::secrets::ALL,
     acm::records::ALL,
     acm_pca::records::ALL,

@@ -34,11 +34,14 @@ use crate::usage::series::Measurements;
 mod hooks;
 mod rotation_functions;
 mod webhooks;
+mod xks_endpoints;
 
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use rotation_functions::{FunctionOptions, RotationFunctions};
 pub(crate) use webhooks::DeliveryError;
 pub use webhooks::{WebhookOptions, Webhooks};
+pub(crate) use xks_endpoints::XksEndpoint;
+pub use xks_endpoints::XksEndpoints;
 
 /// What is fixed while the service runs, but for identity providers, whose keys are read again.
 #[derive(Clone)]
@@ -61,6 +64,8 @@ pub struct Settings {
     pub webhooks: Arc<Webhooks>,
     /// The scheme, host and port at which clients reach the ACME listener, if there is one.
     pub acme_url: Option<Arc<str>>,
+    /// The proxies that external key stores may use.
+    pub xks_endpoints: Arc<XksEndpoints>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
 }
@@ -78,6 +83,7 @@ impl Settings {
             rotation_functions: Arc::default(),
             webhooks: Arc::default(),
             acme_url: None,
+            xks_endpoints: Arc::default(),
             development: None,
         }
     }

@@ -144,6 +144,7 @@ cache_names!(
     Guardrails "guardrails",
     Strictness "strictness",
     KeyPolicies "key_policies",
+    KeyStores "key_stores",
     Keys "keys",
     ManagedPolicies "managed_policies",
     Materials "materials",

@@ -134,6 +134,12 @@ pub enum Table {
     SecretTimers = 82,
     /// Id of a value -> values that no secret refers to any more.
     DiscardedSecretValues = 83,
+    /// Account, Region, id -> custom key store.
+    KeyStores = 90,
+    /// Account, Region, key store, key or external key -> that a KMS key is in the store.
+    KeyStoreKeys = 91,
+    /// Account, Region, key store, key -> an HSM key that is still to be destroyed.
+    DiscardedHsmKeys = 92,
     /// Access key id -> the account of a deleted key whose id does not contain it.
     DeletedAccessKeys = 100,
     /// Account, Region, name -> CloudWatch alarm.

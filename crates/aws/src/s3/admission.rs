@@ -290,8 +290,8 @@ pub struct Admitted {
     pub may_list: bool,
     /// Whether the caller may learn how many tags the object has.
     pub may_count_tags: bool,
-    /// Whether the caller's access to the request's bucket keys was checked. If not, the gateway
-    /// must not use its cached copies.
+    /// Whether the service vouches for the caller's access to the request's bucket keys. If not,
+    /// the gateway must not use its cached copies.
     pub has_key_access: bool,
     /// Whether a trail records the request. The gateway then sends [`ReportOutcome`].
     pub is_audited: bool,

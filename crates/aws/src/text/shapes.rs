@@ -93,13 +93,3 @@ pub fn at_most_one_of(one: &str, other: &str) -> String {
 pub fn required_with(member: &str, with: &str) -> String {
     format!("{member} must be specified with {with}.")
 }
-
-/// OWN, UnsupportedOperationException: a value of the model that this server does not serve.
-pub fn not_supported(member: &str, value: &str) -> String {
-    format!("{member} {value} is not supported.")
-}
-
-/// OWN, UnsupportedOperationException: a member of the model that this server does not serve.
-pub fn not_served(member: &str) -> String {
-    format!("{member} is not supported.")
-}

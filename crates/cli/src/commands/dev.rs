@@ -32,6 +32,7 @@ use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::{
     Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server, webhooks,
+    xks_endpoints,
 };
 
 const KEY_FILE: &str = "dev.key";
@@ -95,6 +96,8 @@ pub(crate) struct Arguments {
     /// A webhook that alarms can notify: its SNS topic ARN and its URL. Repeat for more
     #[arg(long, value_name = "ARN=URL", value_parser = webhooks::Webhook::parse_option)]
     webhook: Vec<webhooks::Webhook>,
+    #[command(flatten)]
+    xks: xks_endpoints::XksArguments,
     /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -144,6 +147,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let xks_proxy = xks_proxy.map(|path| config::read_xks_proxy(path)?.open());
     let (xks_proxy, renewals) = xks_proxy.transpose()?.unzip();
     let webhooks = webhooks::open(&arguments.webhook)?;
+    let xks_endpoints = arguments.xks.open()?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -168,6 +172,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             rotation_functions,
             webhooks,
             acme_url: None,
+            xks_endpoints,
             development: Some(Arc::new(development)),
         },
         folder,

@@ -31,7 +31,7 @@ use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
 use crate::{
     Failed, config, console, operator, output, ownership, rotation_functions, server, webhooks,
-    xks_proxy,
+    xks_endpoints, xks_proxy,
 };
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -137,6 +137,7 @@ fn options(
             rotation_functions: rotation_functions::open(&config.rotation)?,
             webhooks: webhooks::open(&config.webhook)?,
             acme_url: None,
+            xks_endpoints: xks_endpoints::open(&config.xks_endpoint)?,
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,

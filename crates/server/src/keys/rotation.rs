@@ -36,6 +36,7 @@ pub(crate) async fn rotate(
     let mut rotated = match key.record.origin {
         KeyOrigin::AwsKms => with_new_material(state, &keys).await?,
         KeyOrigin::External => with_pending_material(&keys)?,
+        KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
     };
     for record in &mut rotated {
         let current = record.materials.last_mut().ok_or(Unreadable)?;

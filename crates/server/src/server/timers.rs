@@ -20,6 +20,7 @@ use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
 use crate::kms::Kms;
 use crate::services::cloudhsm::crypto_user;
+use crate::services::kms::key_stores;
 use crate::services::{acm, acm_pca, cloudwatch, s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::{KeyRecord, KeyState, TimerKind};
@@ -59,6 +60,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
             kms.records.timers.refresh(&kms.records),
         ),
     }
+    log_failure("the custom key stores", key_stores::tick(kms));
     log_failure("the secrets", secretsmanager::timers::tick(kms).await);
     log_failure("alarm notifications", cloudwatch::timers::dispatch(kms));
     log_failure(
@@ -215,7 +217,9 @@ fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> 
 /// Everything that goes with a key but its grants and aliases: a write for each of its materials and a few
 /// more, so one commit holds it.
 fn removal(kms: &Kms, key: &Key) -> Result<Changes, Failure> {
-    let changes = Changes::default().delete_key(key);
+    let changes = Changes::default()
+        .delete_key(key)
+        .leave_key_store(&key.record);
     let changes = grants::remove_count(&kms.records, &key.name, changes)?;
     let mut changes = last_use::remove(kms, &key.name, changes)?;
     for material in &key.record.materials {

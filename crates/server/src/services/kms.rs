@@ -7,18 +7,18 @@ use super::table;
 use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::json;
 use crate::state::RSA_WAIT_MAX;
-use crate::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX};
-use custom_key_stores::CustomKeyStores;
+use crate::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
 mod agreement;
 mod aliases;
+mod cipher;
 mod cryptography;
-mod custom_key_stores;
 mod data_keys;
 mod deletion;
 mod encryption;
 mod grants;
 mod imports;
+pub(crate) mod key_stores;
 mod keys;
 mod macs;
 mod multi_region;
@@ -57,22 +57,22 @@ pub static SERVICE: Service = Service {
 
 table! {
     "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5;
-    "ConnectCustomKeyStore" json::<CustomKeyStores<wire::ConnectCustomKeyStoreRequest>>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5;
+    "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5;
     "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5;
-    "CreateCustomKeyStore" json::<CustomKeyStores<wire::CreateCustomKeyStoreRequest>>, Account ["kms:CreateCustomKeyStore"], Mutation, 5;
+    "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5;
     "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50;
     "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5;
     "Decapsulate" json::<agreement::Decapsulate>, Key ["kms:Decapsulate"], Cryptographic;
     "Decrypt" json::<encryption::Decrypt>, CiphertextKey ["kms:Decrypt"], Cryptographic;
     "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15;
-    "DeleteCustomKeyStore" json::<CustomKeyStores<wire::DeleteCustomKeyStoreRequest>>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5;
+    "DeleteCustomKeyStore" json::<key_stores::DeleteCustomKeyStore>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5;
     "DeleteImportedKeyMaterial" json::<imports::DeleteImportedKeyMaterial>, OwnKey ["kms:DeleteImportedKeyMaterial"], Mutation, FirstKey, 15;
     "DeriveSharedSecret" json::<agreement::DeriveSharedSecret>, Key ["kms:DeriveSharedSecret"], Cryptographic;
-    "DescribeCustomKeyStores" json::<CustomKeyStores<wire::DescribeCustomKeyStoresRequest>>, Account ["kms:DescribeCustomKeyStores"], Read, 5;
+    "DescribeCustomKeyStores" json::<key_stores::DescribeCustomKeyStores>, Account ["kms:DescribeCustomKeyStores"], Read, 5;
     "DescribeKey" json::<keys::DescribeKey>, Key ["kms:DescribeKey"], Read, 2000;
     "DisableKey" json::<state::DisableKey>, OwnKey ["kms:DisableKey"], Mutation, FirstKey, 5;
     "DisableKeyRotation" json::<rotation::DisableKeyRotation>, OwnKey ["kms:DisableKeyRotation"], Mutation, 5;
-    "DisconnectCustomKeyStore" json::<CustomKeyStores<wire::DisconnectCustomKeyStoreRequest>>, Account ["kms:DisconnectCustomKeyStore"], Mutation, 5;
+    "DisconnectCustomKeyStore" json::<key_stores::DisconnectCustomKeyStore>, Account ["kms:DisconnectCustomKeyStore"], Mutation, 5;
     "EnableKey" json::<state::EnableKey>, OwnKey ["kms:EnableKey"], Mutation, FirstKey, 5;
     "EnableKeyRotation" json::<rotation::EnableKeyRotation>, OwnKey ["kms:EnableKeyRotation"], Mutation, FirstKey, 15;
     "Encapsulate" json::<agreement::Encapsulate>, Key ["kms:Encapsulate"], Cryptographic;
@@ -107,7 +107,7 @@ table! {
     "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10;
     "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5;
     "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5;
-    "UpdateCustomKeyStore" json::<CustomKeyStores<wire::UpdateCustomKeyStoreRequest>>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5;
+    "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5;
     "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5;
     "UpdatePrimaryRegion" json::<multi_region::UpdatePrimaryRegion>, TwoOwnKeys ["kms:UpdatePrimaryRegion"], Mutation, FirstKey, 5;
     "Verify" json::<signing::Verify>, Key ["kms:Verify"], Cryptographic;
@@ -117,20 +117,29 @@ table! {
 /// What users of AWS would notice, by operation. An empty list is the goal.
 const DIFFERENCES: &[(&str, &str)] = &[
     (
+        "ConnectCustomKeyStore",
+        "KMS replaces a supplied kmsuser password once, and never uses that user's last login attempt. The error codes about subnets do not occur.",
+    ),
+    (
+        "CreateCustomKeyStore",
+        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created.",
+    ),
+    (
         "CreateGrant",
         "A grant works at once. An encryption context with two names that differ only in case fits no constraint.",
     ),
-    (
-        "CreateKey",
-        "Origins AWS_CLOUDHSM and EXTERNAL_KEY_STORE answer UnsupportedOperationException. If a policy is malformed, the text says how.",
-    ),
+    ("CreateKey", "If a policy is malformed, the text says how."),
     (
         "Decrypt",
         "Cannot decrypt ciphertext of AWS, whose keys never leave AWS.",
     ),
     (
+        "DisconnectCustomKeyStore",
+        "Takes effect before it returns. Only a store that was CONNECTING passes through DISCONNECTING.",
+    ),
+    (
         "Encrypt",
-        "Symmetric ciphertext has the outer shape of AWS's but is 114 bytes longer than the plaintext.",
+        "Symmetric ciphertext has the outer shape of AWS's but is 114 bytes longer than the plaintext, or up to 238 in a custom key store.",
     ),
     (
         "GetKeyLastUsage",
@@ -158,7 +167,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "ScheduleKeyDeletion",
-        "The key is deleted within a second of its DeletionDate, not within a day.",
+        "The key is deleted within a second of its DeletionDate, not within a day. If its AWS CloudHSM key store is not connected then, the HSM key is destroyed after the next connection.",
     ),
     (
         "UpdatePrimaryRegion",
@@ -181,6 +190,11 @@ const LIMITS: &[Limit] = &[
     Limit(
         "grants on a key",
         Most::Count(&GRANTS_PER_KEY_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "custom key stores of an account in a Region",
+        Most::Count(&KEY_STORES_MAX),
         "LimitExceededException",
     ),
     Limit(

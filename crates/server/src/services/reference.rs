@@ -94,7 +94,7 @@ impl Entry {
     fn of_operation(op: &Op) -> Self {
         Self {
             name: op.name,
-            is_supported: is_served(op),
+            is_supported: true,
             actions: op.actions.to_vec(),
             resource: resource(op.resource),
             audit: class(op.audit),
@@ -136,15 +136,7 @@ impl Entry {
     }
 }
 
-/// Custom key stores are what this server is itself: there is nothing behind them.
-fn is_served(op: &Op) -> bool {
-    !op.name.contains("CustomKeyStore")
-}
-
 fn differences(op: &Op) -> &'static str {
-    if !is_served(op) {
-        return "Answers UnsupportedOperationException: Strongroom keeps all keys itself.";
-    }
     let found = op
         .service
         .differences

@@ -195,9 +195,12 @@ impl Key {
     }
 
     /// The material that a cryptographic operation begins with, where only one can be meant. An Enabled
-    /// key has all of its material.
+    /// key has all of its material. Fails for a key in a custom key store, which no token alone can stand for.
     pub(crate) fn material_in_use(&self) -> Result<(&MaterialId, &[u8]), Failure> {
-        let material = self.current_material().ok_or(Unreadable)?;
+        let material = self
+            .current_material()
+            .filter(|_| self.record.key_store.is_none());
+        let material = material.ok_or(Unreadable)?;
         Ok((&material.id, material.token.as_deref().ok_or(Unreadable)?))
     }
 
@@ -243,7 +246,7 @@ impl Key {
                 .map(wire::PendingWindowInDaysType),
             current_key_material_id: self
                 .current_material()
-                .filter(|_| record.spec == KeySpec::SymmetricDefault)
+                .filter(|_| record.spec == KeySpec::SymmetricDefault && record.key_store.is_none())
                 .map(|material| hex::encode(&material.id).into()),
             ..self.algorithms()
         }
@@ -340,7 +343,10 @@ impl KeyRecord {
     pub fn resting_state(&self) -> KeyState {
         match self.origin {
             KeyOrigin::External if !self.has_all_material() => KeyState::PendingImport,
-            KeyOrigin::External | KeyOrigin::AwsKms => KeyState::Disabled,
+            KeyOrigin::External
+            | KeyOrigin::AwsKms
+            | KeyOrigin::CloudHsm
+            | KeyOrigin::ExternalKeyStore => KeyState::Disabled,
         }
     }
 

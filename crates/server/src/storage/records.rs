@@ -10,6 +10,7 @@ mod grants;
 mod histogram;
 mod identities;
 mod instance_profiles;
+pub(crate) mod key_stores;
 mod mfa_devices;
 mod oidc_providers;
 mod secret_fields;
@@ -181,6 +182,9 @@ pub struct KeyRecord {
     /// How often it was rotated on demand.
     #[cbor(n(17), default)]
     pub on_demand_rotations: u32,
+    /// Of a key in a custom key store.
+    #[n(18)]
+    pub key_store: Option<key_stores::KeyStoreLink>,
     /// The id of the certificate authority that it is reserved for. It is never cleared.
     #[n(19)]
     pub certificate_authority: Option<String>,
@@ -306,6 +310,12 @@ pub enum KeyOrigin {
     /// EXTERNAL: it is imported.
     #[n(2)]
     External,
+    /// AWS_CLOUDHSM: it is in a cluster, and the key has no token.
+    #[n(3)]
+    CloudHsm,
+    /// EXTERNAL_KEY_STORE: the key process made it, and an external key encrypts each ciphertext again.
+    #[n(4)]
+    ExternalKeyStore,
 }
 
 /// Automatic rotation.

@@ -9,6 +9,7 @@ mod credentials;
 mod denials;
 mod grants;
 mod identities;
+mod key_stores;
 mod mfa_devices;
 mod oidc_providers;
 mod policy_uses;
@@ -56,6 +57,7 @@ pub(crate) use grants::Retiring;
 use grants::{Granted, GranteeName};
 use identities::{Entities, TouchedEntity, table};
 pub(crate) use identities::{EntityName, EntityRecord};
+pub(crate) use key_stores::{KeyStore, KeyStoreName};
 pub(crate) use mfa_devices::DeviceName;
 pub(crate) use policy_uses::PolicyUse;
 use revisions::Revisions;
@@ -76,6 +78,8 @@ const CACHED_POLICIES_MAX: usize = 8_192;
 const CACHED_GRANTEES_MAX: usize = 4_096;
 /// The most buckets kept in memory, each with a policy of at most 20 KiB.
 const CACHED_BUCKETS_MAX: usize = 4_096;
+/// The most custom key stores kept in memory, each with its connections.
+const CACHED_KEY_STORES_MAX: usize = 4_096;
 /// Maximum number of accounts whose trails for data events are cached.
 const CACHED_TRAIL_ACCOUNTS_MAX: usize = 4_096;
 
@@ -115,6 +119,7 @@ pub struct Repository {
     counts: Counts,
     grantees: Cache<GranteeName, Granted>,
     buckets: Cache<String, Bucket>,
+    key_stores: Cache<KeyStoreName, KeyStore>,
     secrets: Secrets,
     key_tags: Views<KeyTags>,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
@@ -164,6 +169,8 @@ enum Touched {
     Secret(#[n(0)] SecretName),
     #[n(120)]
     Revision(#[n(0)] String),
+    #[n(90)]
+    KeyStore(#[n(0)] KeyStoreName),
 }
 
 impl Repository {
@@ -185,6 +192,7 @@ impl Repository {
             counts: Counts::default(),
             grantees: Cache::new(CacheName::Grantees, CACHED_GRANTEES_MAX, metrics),
             buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MAX, metrics),
+            key_stores: Cache::new(CacheName::KeyStores, CACHED_KEY_STORES_MAX, metrics),
             secrets: Secrets::new(metrics),
             key_tags: Views::default(),
             data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAIL_ACCOUNTS_MAX, metrics),
@@ -554,6 +562,7 @@ impl Repository {
             Touched::Entity(touched) => self.entities.forget(touched),
             Touched::Grantee(name) => self.grantees.invalidate(name),
             Touched::Bucket(name) => self.buckets.invalidate(name),
+            Touched::KeyStore(name) => self.key_stores.invalidate(name),
             Touched::Secret(name) => self.secrets.forget(name),
             Touched::Revision(group) => self.revisions.increment(group),
             Touched::Trails(account) => self.data_trails.invalidate(account),

@@ -267,6 +267,8 @@ impl KeyOrigin {
         match self {
             Self::AwsKms => wire::OriginType::AwsKms,
             Self::External => wire::OriginType::External,
+            Self::CloudHsm => wire::OriginType::AwsCloudHsm,
+            Self::ExternalKeyStore => wire::OriginType::ExternalKeyStore,
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::threads::extensions::Extensions;
 use requests::Requests;
 use resources::Keys;
 pub use resources::Resources;
-pub(crate) use resources::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX};
+pub(crate) use resources::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
 
 /// What counts where nothing is said.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -106,6 +106,12 @@ pub(crate) fn aliases_per_key(quotas: Option<&Quotas>) -> usize {
 pub(crate) fn grants_per_key(quotas: Option<&Quotas>) -> u32 {
     let quota = quotas.and_then(|quotas| quotas.resources.grants_per_key);
     quota.unwrap_or(GRANTS_PER_KEY_MAX)
+}
+
+/// How many custom key stores an account may have in a Region under `quotas`.
+pub(crate) fn key_stores(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.custom_key_stores);
+    quota.unwrap_or(KEY_STORES_MAX)
 }
 
 #[cfg(test)]

@@ -53,6 +53,10 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     functions.sort();
     let mut topics: Vec<_> = config.webhook.iter().map(|it| &it.topic).collect();
     topics.sort();
+    let endpoints = config.xks_endpoint.iter();
+    let endpoints: BTreeMap<_, _> = endpoints
+        .map(|it| (&it.uri, &it.vpc_endpoint_service))
+        .collect();
     let fixed = [
         ("[audit] strict", json!(config.audit.strict)),
         ("[delivery]", json!(config.delivery.is_some())),
@@ -61,6 +65,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         ("[[rotation]]", json!(functions)),
         ("[[service]]", json!(services)),
         ("[[webhook]]", json!(topics)),
+        ("[[xks_endpoint]]", json!(endpoints)),
     ];
     let providers = config.oidc.iter();
     let providers =

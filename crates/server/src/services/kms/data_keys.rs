@@ -12,10 +12,12 @@ use strongroom_aws::text;
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::key::{MaterialId, Spec};
 
+use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{
     canonical_context, carried_out, check_context, encryption_keys, key_arn, material_id,
-    material_in_use, usable_key, would_have_succeeded,
+    usable_key, would_have_succeeded,
 };
+use super::key_stores;
 use super::recipient::{self, Audience};
 use crate::access::authorize::{Authorized, Keys, Operation, Target, authorize};
 use crate::failure::{Failure, refuse_with};
@@ -50,17 +52,25 @@ impl Operation for GenerateDataKey {
         let input = request.input();
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
-        let command = hsm::GenerateDataKey {
-            token: sealing.token,
-            context: &sealing.context,
-            length: data_key_length(input.key_spec, input.number_of_bytes)?,
-            recipient: audience.key(),
+        let length = data_key_length(input.key_spec, input.number_of_bytes)?;
+        let (context, recipient) = (&sealing.context, audience.key());
+        let (plaintext, ciphertext) = match &sealing.cipher {
+            Cipher::Token(token) => {
+                let command = hsm::GenerateDataKey {
+                    token,
+                    context,
+                    length,
+                    recipient,
+                };
+                let made = carried_out(request.kms().key_process.call(&command)).await?;
+                (made.plaintext, made.ciphertext)
+            }
+            Cipher::Store(key) => key.generate_data_key(context, length, recipient).await?,
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
-        let shown = audience.show(made.plaintext);
+        let shown = audience.show(plaintext);
         Ok(GenerateDataKeyResponse {
-            ciphertext_blob: Some(CiphertextType(made.ciphertext)),
+            ciphertext_blob: Some(CiphertextType(ciphertext)),
             plaintext: shown.plaintext,
             key_id: Some(key_arn(sealing.key)),
             ciphertext_for_recipient: shown.for_recipient,
@@ -69,7 +79,8 @@ impl Operation for GenerateDataKey {
     }
 }
 
-/// KMS API, GenerateDataKeyWithoutPlaintext. The plaintext stays in the key process.
+/// KMS API, GenerateDataKeyWithoutPlaintext. The plaintext stays in the key process, unless the key
+/// is in a custom key store.
 pub(super) struct GenerateDataKeyWithoutPlaintext;
 
 impl Operation for GenerateDataKeyWithoutPlaintext {
@@ -94,15 +105,24 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
     ) -> Result<GenerateDataKeyWithoutPlaintextResponse, Failure> {
         let input = request.input();
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
-        let command = hsm::GenerateDataKeyWithoutPlaintext {
-            token: sealing.token,
-            context: &sealing.context,
-            length: data_key_length(input.key_spec, input.number_of_bytes)?,
+        let length = data_key_length(input.key_spec, input.number_of_bytes)?;
+        let context = &sealing.context;
+        let ciphertext = match &sealing.cipher {
+            Cipher::Token(token) => {
+                let command = hsm::GenerateDataKeyWithoutPlaintext {
+                    token,
+                    context,
+                    length,
+                };
+                carried_out(request.kms().key_process.call(&command))
+                    .await?
+                    .ciphertext
+            }
+            Cipher::Store(key) => key.generate_data_key(context, length, &[]).await?.1,
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateDataKeyWithoutPlaintextResponse {
-            ciphertext_blob: Some(CiphertextType(made.ciphertext)),
+            ciphertext_blob: Some(CiphertextType(ciphertext)),
             key_id: Some(key_arn(sealing.key)),
             key_material_id: Some(material_id(sealing.material)),
         })
@@ -137,7 +157,7 @@ impl Operation for GenerateDataKeyPair {
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPair {
-            token: sealing.token,
+            token: sealing.token()?,
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,
             recipient: audience.key(),
@@ -185,7 +205,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
         let (_turn, request) = in_turn(request, input.key_pair_spec).await?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
         let command = hsm::GenerateDataKeyPairWithoutPlaintext {
-            token: sealing.token,
+            token: sealing.token()?,
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,
         };
@@ -219,7 +239,7 @@ async fn in_turn<'r, O: Operation>(
 struct Sealing<'k> {
     key: &'k Key,
     material: &'k MaterialId,
-    token: &'k [u8],
+    cipher: Cipher<'k>,
     context: Vec<u8>,
 }
 
@@ -228,16 +248,23 @@ impl<'k> Sealing<'k> {
         request: &'k Authorized<'_, O>,
         context: Option<&EncryptionContextType>,
     ) -> Result<Self, Failure> {
+        require_usable(request.kms(), request.key()?)?;
         let key = usable_key(request, KeyUsage::EncryptDecrypt)?;
         // Absent is SYMMETRIC_DEFAULT: key pairs seal no data keys.
         key.require_encryption_algorithm(None)?;
-        let (material, token) = material_in_use(request, key)?;
+        let (material, cipher) = cipher_in_use(request, key)?;
         Ok(Self {
             key,
             material,
-            token,
+            cipher,
             context: canonical_context(context),
         })
+    }
+
+    /// Returns the token for a data key pair, which keys in custom key stores cannot generate.
+    fn token(&self) -> Result<&'k [u8], Failure> {
+        key_stores::require_none(self.key)?;
+        Ok(self.key.material_in_use()?.1)
     }
 }
 

@@ -1,5 +1,5 @@
 //! Encrypt, Decrypt and ReEncrypt with symmetric keys and key pairs. Everything secret happens in the key
-//! process; here are the rules of the API around it.
+//! process or a custom key store; here are the rules of the API around it.
 
 use strongroom_audit::Resource;
 use strongroom_aws::error::{KmsException, Refusal};
@@ -9,21 +9,25 @@ use strongroom_aws::kms::{
     ReEncryptResponse,
 };
 use strongroom_aws::text;
+use strongroom_base::Secret;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_hsm_api::scheme::EncryptionScheme;
 
+use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{
     canonical_context, carried_out, check_context, encryption_keys, key_arn, material_id,
-    material_in_use, note_material, refusal, unopened, would_have_succeeded,
+    note_material, refusal, unopened, would_have_succeeded,
 };
+use super::key_stores::StoreKey;
 use super::recipient::{self, Audience};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::access::resolve::ciphertext_material;
 use crate::failure::{Failure, refuse, refuse_with};
 use crate::key_process::CallError;
-use crate::storage::key::{Key, USABLE};
+use crate::kms::Kms;
+use crate::storage::key::Key;
 use crate::storage::records::{KeySpec, KeyUsage};
 use crate::storage::spec::encryption_scheme;
 use source::Source;
@@ -56,20 +60,14 @@ impl Operation for Encrypt {
         let input = request.input();
         let context = input.encryption_context.as_ref();
         let key = request.key()?;
-        key.require_state(USABLE)?;
+        require_usable(request.kms(), key)?;
         let side = Side::encrypting(&request, key, input.encryption_algorithm, context)?;
-        let plaintext = input.plaintext.0.expose();
-        side.require_room(plaintext)?;
-        let command = hsm::Encrypt {
-            token: side.token,
-            scheme: side.scheme(),
-            context: &side.context,
-            plaintext,
-        };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
+        let ciphertext = side
+            .encrypt(request.kms(), input.plaintext.0.expose())
+            .await?;
         would_have_succeeded(input.dry_run)?;
         Ok(EncryptResponse {
-            ciphertext_blob: Some(CiphertextType(made.ciphertext)),
+            ciphertext_blob: Some(ciphertext),
             key_id: Some(key_arn(key)),
             encryption_algorithm: Some(side.algorithm),
         })
@@ -111,22 +109,17 @@ async fn decrypt(
 ) -> Result<DecryptResponse, Failure> {
     let (input, key) = (request.input(), request.key()?);
     let audience = Audience::of(request.call(), input.recipient.as_ref())?;
-    key.require_state(USABLE)?;
+    require_usable(request.kms(), key)?;
     let algorithm = require_decryption(key, input.encryption_algorithm)?;
     if source.is_ignored() {
         would_have_succeeded(input.dry_run)?;
     }
     let side = Side::decrypting(request, key, algorithm, source)?;
-    let command = hsm::Decrypt {
-        token: side.token,
-        scheme: side.scheme(),
-        context: &side.context,
-        ciphertext: source.ciphertext(),
-        recipient: audience.key(),
-    };
-    let opened = carried_out(request.kms().key_process.call(&command)).await?;
+    let plaintext = side
+        .decrypt(request.kms(), source.ciphertext(), audience.key())
+        .await?;
     would_have_succeeded(input.dry_run)?;
-    let shown = audience.show(opened.plaintext);
+    let shown = audience.show(plaintext);
     Ok(DecryptResponse {
         key_id: Some(key_arn(key)),
         plaintext: shown.plaintext,
@@ -136,7 +129,7 @@ async fn decrypt(
     })
 }
 
-/// KMS API, ReEncrypt. The plaintext stays in the key process.
+/// KMS API, ReEncrypt. The plaintext stays in the key process, unless a key is in a custom key store.
 pub(super) struct ReEncrypt;
 
 impl Operation for ReEncrypt {
@@ -184,8 +177,8 @@ async fn re_encrypt(
 ) -> Result<ReEncryptResponse, Failure> {
     let input = request.input();
     let (key, destination) = (request.key_at(0)?, request.key_at(1)?);
-    key.require_state(USABLE)?;
-    destination.require_state(USABLE)?;
+    require_usable(request.kms(), key)?;
+    require_usable(request.kms(), destination)?;
     let algorithm = require_decryption(key, input.source_encryption_algorithm)?;
     let to = Side::encrypting(
         request,
@@ -217,12 +210,16 @@ async fn moved(
     ciphertext: &[u8],
     to: &Side<'_>,
 ) -> Result<CiphertextType, Failure> {
+    let (Cipher::Token(source), Cipher::Token(destination)) = (&from.cipher, &to.cipher) else {
+        let plaintext = from.decrypt(request.kms(), ciphertext, &[]).await?;
+        return to.encrypt(request.kms(), plaintext.expose()).await;
+    };
     let command = hsm::ReEncrypt {
-        source: from.token,
+        source,
         source_scheme: from.scheme(),
         source_context: &from.context,
         ciphertext,
-        destination: to.token,
+        destination,
         destination_scheme: to.scheme(),
         destination_context: &to.context,
     };
@@ -239,7 +236,7 @@ async fn moved(
 struct Side<'k> {
     key: &'k Key,
     material: &'k MaterialId,
-    token: &'k [u8],
+    cipher: Cipher<'k>,
     algorithm: EncryptionAlgorithmSpec,
     /// In its canonical form; empty with asymmetric algorithms.
     context: Vec<u8>,
@@ -248,7 +245,7 @@ struct Side<'k> {
 impl<'k> Side<'k> {
     /// The side that encrypts, under the current material.
     fn encrypting<O: Operation>(
-        request: &Authorized<'_, O>,
+        request: &'k Authorized<'_, O>,
         key: &'k Key,
         algorithm: Option<EncryptionAlgorithmSpec>,
         context: Option<&EncryptionContextType>,
@@ -256,11 +253,11 @@ impl<'k> Side<'k> {
         key.require_usage(KeyUsage::EncryptDecrypt, request.call().op.name)?;
         let algorithm = key.require_encryption_algorithm(algorithm)?;
         let context = context_for(algorithm, context)?;
-        let (material, token) = material_in_use(request, key)?;
+        let (material, cipher) = cipher_in_use(request, key)?;
         Ok(Self {
             key,
             material,
-            token,
+            cipher,
             algorithm,
             context,
         })
@@ -268,23 +265,64 @@ impl<'k> Side<'k> {
 
     /// The side that decrypts `source`, under the material it names if it names any.
     fn decrypting<O: Operation>(
-        request: &Authorized<'_, O>,
+        request: &'k Authorized<'_, O>,
         key: &'k Key,
         algorithm: EncryptionAlgorithmSpec,
         source: &Source<'_>,
     ) -> Result<Self, Failure> {
         let context = context_for(algorithm, source.context)?;
-        let (material, token) = match algorithm {
+        let (material, cipher) = match algorithm {
             SYMMETRIC => named_material(request, key, source.ciphertext())?,
-            _ => material_in_use(request, key)?,
+            _ => cipher_in_use(request, key)?,
         };
         Ok(Self {
             key,
             material,
-            token,
+            cipher,
             algorithm,
             context,
         })
+    }
+
+    async fn encrypt(&self, kms: &Kms, plaintext: &[u8]) -> Result<CiphertextType, Failure> {
+        self.require_room(plaintext)?;
+        let token = match &self.cipher {
+            Cipher::Token(token) => token,
+            Cipher::Store(key) => {
+                return key
+                    .encrypt(&self.context, plaintext)
+                    .await
+                    .map(CiphertextType);
+            }
+        };
+        let command = hsm::Encrypt {
+            token,
+            scheme: self.scheme(),
+            context: &self.context,
+            plaintext,
+        };
+        let made = carried_out(kms.key_process.call(&command)).await?;
+        Ok(CiphertextType(made.ciphertext))
+    }
+
+    async fn decrypt(
+        &self,
+        kms: &Kms,
+        ciphertext: &[u8],
+        recipient: &[u8],
+    ) -> Result<Secret<Vec<u8>>, Failure> {
+        let token = match &self.cipher {
+            Cipher::Token(token) => token,
+            Cipher::Store(key) => return key.decrypt(&self.context, ciphertext, recipient).await,
+        };
+        let command = hsm::Decrypt {
+            token,
+            scheme: self.scheme(),
+            context: &self.context,
+            ciphertext,
+            recipient,
+        };
+        Ok(carried_out(kms.key_process.call(&command)).await?.plaintext)
     }
 
     fn scheme(&self) -> EncryptionScheme {
@@ -359,19 +397,22 @@ fn require_decryption(
 /// The material of `key` that a ciphertext names. Errors: InvalidCiphertextException when the blob is
 /// none of ours, IncorrectKeyException when it names another key's material.
 fn named_material<'k, O: Operation>(
-    request: &Authorized<'_, O>,
+    request: &'k Authorized<'_, O>,
     key: &'k Key,
     ciphertext: &[u8],
-) -> Result<(&'k MaterialId, &'k [u8]), Failure> {
+) -> Result<(&'k MaterialId, Cipher<'k>), Failure> {
     let id = ciphertext_material(ciphertext)?;
     let is_symmetric = key.record.spec == KeySpec::SymmetricDefault;
     let material = key.material(id).filter(|_| is_symmetric);
     let material = material.ok_or_else(incorrect_key)?;
+    if let Some(in_store) = StoreKey::of(request.call(), key)? {
+        return Ok((&material.id, Cipher::Store(in_store)));
+    }
     note_material(request, key, id);
     // Material that is not in use yet has encrypted nothing; a ciphertext that names it is forged.
     let token = material.token.as_deref().filter(|_| !material.is_pending());
     let token = token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?;
-    Ok((&material.id, token))
+    Ok((&material.id, Cipher::Token(token)))
 }
 
 fn incorrect_key() -> Failure {

@@ -341,14 +341,16 @@ fn material_to_delete(
     Ok(Some(found.ok_or_else(unknown)?.id))
 }
 
-/// Refuses keys whose material the key process made.
+/// Refuses keys whose material is not imported.
 fn require_imported(key: &Key) -> Result<(), Failure> {
     match key.record.origin {
         KeyOrigin::External => Ok(()),
-        KeyOrigin::AwsKms => Err(refuse_with(
-            KmsException::UnsupportedOperation,
-            text::origin_not_valid(&key.arn, "AWS_KMS"),
-        )),
+        origin @ (KeyOrigin::AwsKms | KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore) => {
+            Err(refuse_with(
+                KmsException::UnsupportedOperation,
+                text::origin_not_valid(&key.arn, origin.wire().as_str()),
+            ))
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use strongroom_aws::text;
 use strongroom_base::id::KeyId;
 use strongroom_store::{Cursor, Expect, Table};
 
+use super::key_stores::{self, NewKey};
 use super::{policies, tags};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::recorded;
@@ -63,7 +64,8 @@ impl Operation for CreateKey {
 
     fn check(input: &CreateKeyRequest) -> Result<(), Refusal> {
         let (spec, _) = spec_and_usage(input)?;
-        require_origin(input, spec)?;
+        require_importable(input, spec)?;
+        key_stores::check_create_key(input, spec)?;
         tags::check(input.tags.as_ref())
     }
 
@@ -117,8 +119,11 @@ impl Operation for CreateKey {
             .kms()
             .take_room_for_key(record.account, &record.region)
             .await?;
-        let is_made = record.origin == KeyOrigin::AwsKms
-            && chosen.is_none_or(|chosen| chosen.materials.is_empty());
+        let in_store = Box::pin(NewKey::prepare(request.call(), input, &mut record)).await?;
+        let is_made = matches!(
+            record.origin,
+            KeyOrigin::AwsKms | KeyOrigin::ExternalKeyStore
+        ) && chosen.is_none_or(|chosen| chosen.materials.is_empty());
         // Before the token: who waits for all that are being made must not wait for those that are not begun.
         let turn = match is_made {
             true => material::turn(request.kms(), record.spec).await?,
@@ -135,12 +140,24 @@ impl Operation for CreateKey {
         let key = Key::new(record, 1);
         request.call().note_key(&key);
         let answer = CreateKeyResponse {
-            key_metadata: Some(key.metadata()),
+            key_metadata: Some(key_stores::key_metadata(request.kms(), &key)?),
         };
         request.call().note_response(recorded::output(&answer));
-        request.commit(creation(&key.record, document)).await?;
-        Ok(answer)
+        let changes = creation(&key.record, document);
+        let Some(in_store) = in_store else {
+            return request.commit(changes).await.map(|()| answer);
+        };
+        let committed = request.commit(in_store.join(changes, &key.record)).await;
+        if committed.as_ref().is_err_and(is_certain) {
+            Box::pin(in_store.abandon(request.kms(), &key.record)).await;
+        }
+        committed.map(|()| answer)
     }
+}
+
+/// Returns whether a failed commit is known to have had no effect.
+fn is_certain(failure: &Failure) -> bool {
+    matches!(failure, Failure::Conflict | Failure::Refused(_)) || failure.is_not_leader()
 }
 
 /// The record of the key that a request describes, still without material.
@@ -160,7 +177,9 @@ fn blank_record(request: &Authorized<'_, CreateKey>) -> Result<KeyRecord, Refusa
     let random = &*request.env().random;
     let (origin, state) = match input.origin {
         Some(OriginType::External) => (KeyOrigin::External, KeyState::PendingImport),
-        _ => (KeyOrigin::AwsKms, KeyState::Enabled),
+        Some(OriginType::AwsCloudHsm) => (KeyOrigin::CloudHsm, KeyState::Enabled),
+        Some(OriginType::ExternalKeyStore) => (KeyOrigin::ExternalKeyStore, KeyState::Enabled),
+        None | Some(OriginType::AwsKms) => (KeyOrigin::AwsKms, KeyState::Enabled),
     };
     Ok(KeyRecord {
         account: request.caller().account,
@@ -191,6 +210,7 @@ fn blank_record(request: &Authorized<'_, CreateKey>) -> Result<KeyRecord, Refusa
         pending_window_days: None,
         on_demand_rotations: 0,
         certificate_authority: None,
+        key_store: None,
         region,
     })
 }
@@ -220,27 +240,13 @@ fn spec_and_usage(input: &CreateKeyRequest) -> Result<(KeySpec, KeyUsage), Refus
     Ok((spec, usage))
 }
 
-/// Refuses material from where there is none for this spec, or none on this server.
-fn require_origin(input: &CreateKeyRequest, spec: KeySpec) -> Result<(), Refusal> {
-    let unsupported = |text: String| Err(Refusal::new(KmsException::UnsupportedOperation, text));
-    match input.origin {
-        None | Some(OriginType::AwsKms) => {}
-        Some(OriginType::External) if spec.can_be_imported() => {}
-        Some(OriginType::External) => {
-            let text = text::key_spec_without_origin(spec.wire().as_str(), "EXTERNAL");
-            return Err(Refusal::new(KmsException::Validation, text));
-        }
-        Some(other @ (OriginType::AwsCloudHsm | OriginType::ExternalKeyStore)) => {
-            return unsupported(text::not_supported("Origin", other.as_str()));
-        }
+/// Refuses origin EXTERNAL for a spec whose material cannot be imported.
+fn require_importable(input: &CreateKeyRequest, spec: KeySpec) -> Result<(), Refusal> {
+    if input.origin == Some(OriginType::External) && !spec.can_be_imported() {
+        let text = text::key_spec_without_origin(spec.wire().as_str(), "EXTERNAL");
+        return Err(Refusal::new(KmsException::Validation, text));
     }
-    if input.xks_key_id.is_some() {
-        return unsupported(text::not_served("XksKeyId"));
-    }
-    match &input.custom_key_store_id {
-        Some(_) => Err(Refusal::bare(KmsException::CustomKeyStoreNotFound)),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 /// KMS API, DescribeKey.
@@ -256,7 +262,7 @@ impl Operation for DescribeKey {
 
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeKeyResponse, Failure> {
         Ok(DescribeKeyResponse {
-            key_metadata: Some(request.key()?.metadata()),
+            key_metadata: Some(key_stores::key_metadata(request.kms(), request.key()?)?),
         })
     }
 }

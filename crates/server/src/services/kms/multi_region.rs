@@ -16,7 +16,7 @@ use super::{policies, tags};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::server_events::encoded;
 use crate::audit::{recorded, server_events};
-use crate::failure::{Failure, refuse_with};
+use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::keys::life_cycle::creation;
 use crate::keys::multi_region::{self, related};
 use crate::keys::regions;
@@ -118,6 +118,7 @@ fn blank_replica(
             KeyOrigin::AwsKms => KeyState::Enabled,
             // KMS developer guide, importing into multi-Region keys: material is not replicated.
             KeyOrigin::External => KeyState::PendingImport,
+            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
         },
         deletion: None,
         tags: tags::records(input.tags.as_ref()),
@@ -132,6 +133,7 @@ fn blank_replica(
         pending_window_days: None,
         on_demand_rotations: mirrored.on_demand_rotations,
         certificate_authority: None,
+        key_store: None,
         region,
     })
 }
@@ -194,6 +196,7 @@ async fn materials(
         replicated.push(match record.origin {
             KeyOrigin::AwsKms => multi_region::replicate(request.kms(), material, record).await?,
             KeyOrigin::External => still_to_import(material),
+            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
         });
     }
     Ok(replicated)

@@ -6,6 +6,7 @@ use strongroom_aws::text;
 use strongroom_hsm_api::command as hsm;
 
 use super::cryptography::carried_out;
+use super::key_stores;
 use super::recipient::{self, Audience};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::Failure;
@@ -24,11 +25,7 @@ impl Operation for GenerateRandom {
                 text::NUMBER_OF_BYTES_REQUIRED,
             ));
         }
-        recipient::check(input.recipient.as_ref())?;
-        match &input.custom_key_store_id {
-            Some(_) => Err(Refusal::bare(KmsException::CustomKeyStoreNotFound)),
-            None => Ok(()),
-        }
+        recipient::check(input.recipient.as_ref())
     }
 
     fn targets(_: &GenerateRandomRequest) -> Vec<Target<'_>> {
@@ -45,12 +42,17 @@ impl Operation for GenerateRandom {
         let length = input
             .number_of_bytes
             .map_or(0, |NumberOfBytesType(length)| length);
-        let command = hsm::GenerateRandom {
-            length: u16::try_from(length).unwrap_or(0),
-            recipient: audience.key(),
+        let (length, recipient) = (u16::try_from(length).unwrap_or(0), audience.key());
+        let random = match &input.custom_key_store_id {
+            Some(id) => key_stores::generate_random(request.call(), id, length, recipient).await?,
+            None => {
+                let command = hsm::GenerateRandom { length, recipient };
+                carried_out(request.kms().key_process.call(&command))
+                    .await?
+                    .plaintext
+            }
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
-        let shown = audience.show(made.plaintext);
+        let shown = audience.show(random);
         Ok(GenerateRandomResponse {
             plaintext: shown.plaintext,
             ciphertext_for_recipient: shown.for_recipient,

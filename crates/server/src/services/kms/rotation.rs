@@ -15,6 +15,7 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text;
 use strongroom_base::{UnixMillis, hex};
 
+use super::key_stores;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse, refuse_with};
 use crate::keys::multi_region::{change_each, related};
@@ -132,7 +133,9 @@ fn require_symmetric(key: &Key) -> Result<(), Failure> {
 fn require_configurable(key: &Key, operation: &str) -> Result<(), Failure> {
     let unsupported = |text| Err(refuse_with(KmsException::UnsupportedOperation, text));
     match key.record.origin {
-        KeyOrigin::External => unsupported(text::origin_not_valid(&key.arn, "EXTERNAL")),
+        origin @ (KeyOrigin::External | KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore) => {
+            unsupported(text::origin_not_valid(&key.arn, origin.wire().as_str()))
+        }
         KeyOrigin::AwsKms if key.is_replica() => {
             unsupported(text::replica_not_valid(&key.arn, operation))
         }
@@ -182,6 +185,7 @@ impl Operation for RotateKeyOnDemand {
 
     async fn run(request: Authorized<'_, Self>) -> Result<RotateKeyOnDemandResponse, Failure> {
         let (kms, key) = (request.kms(), request.key()?);
+        key_stores::require_none(key)?;
         key.require_state(USABLE)?;
         require_symmetric(key)?;
         require_rotatable_now(key, kms.domain_time())?;
@@ -278,7 +282,7 @@ fn entry(key: &Key, material: &MaterialRecord) -> RotationsListEntry {
         ..RotationsListEntry::default()
     };
     match key.record.origin {
-        KeyOrigin::AwsKms => shown,
+        KeyOrigin::AwsKms | KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => shown,
         KeyOrigin::External => with_import(shown, material),
     }
 }

@@ -5,6 +5,7 @@ use strongroom_aws::json::Json;
 use strongroom_aws::shape::{self, Shape};
 use tokio::time::Instant;
 
+use super::cipher::require_usable;
 use super::cryptography::usable_key;
 use super::data_keys::GenerateDataKey;
 use super::encryption::{Decrypt, Encrypt, ReEncrypt};
@@ -16,11 +17,29 @@ use crate::failure::Failure;
 use crate::request::{hide, record, settled};
 use crate::storage::records::KeyUsage;
 
+/// Whether a service may use its cached copy of a data key instead of calling KMS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::services) enum Caching {
+    Allowed,
+    /// The key is in a custom key store, whose owner can revoke it without telling KMS.
+    Forbidden,
+}
+
+impl Caching {
+    /// Combines the results for two keys of one request.
+    pub(in crate::services) fn and(self, other: Self) -> Self {
+        match self {
+            Self::Allowed => other,
+            Self::Forbidden => self,
+        }
+    }
+}
+
 /// Whether `call`, of GenerateDataKey, would succeed. Errors: those of the operation.
 pub(in crate::services) async fn require_data_keys(
     call: &Call<'_>,
     input: &Json<'_>,
-) -> Result<(), Failure> {
+) -> Result<Caching, Failure> {
     require::<GenerateDataKey>(call, input).await
 }
 
@@ -28,7 +47,7 @@ pub(in crate::services) async fn require_data_keys(
 pub(in crate::services) async fn require_decryption(
     call: &Call<'_>,
     input: &Json<'_>,
-) -> Result<(), Failure> {
+) -> Result<Caching, Failure> {
     require::<Decrypt>(call, input).await
 }
 
@@ -37,7 +56,7 @@ pub(in crate::services) async fn require_encryption(
     call: &Call<'_>,
     input: &Json<'_>,
 ) -> Result<(), Failure> {
-    require::<Encrypt>(call, input).await
+    require::<Encrypt>(call, input).await.map(drop)
 }
 
 /// Checks that `call`, of ReEncrypt, is allowed. Errors: those of the operation.
@@ -45,27 +64,32 @@ pub(in crate::services) async fn require_re_encryption(
     call: &Call<'_>,
     input: &Json<'_>,
 ) -> Result<(), Failure> {
-    require::<ReEncrypt>(call, input).await
+    require::<ReEncrypt>(call, input).await.map(drop)
 }
 
-async fn require<O: Operation>(call: &Call<'_>, json: &Json<'_>) -> Result<(), Failure> {
+async fn require<O: Operation>(call: &Call<'_>, json: &Json<'_>) -> Result<Caching, Failure> {
     let arrived = Instant::now();
     let input: O::Input = shape::decode_json(json).map_err(|error| error.json())?;
     O::check(&input)?;
     managed_keys::ensure(call, &O::targets(&input)).await?;
-    let Err(failure) = settled(&call.kms.records, || decide::<O>(call, &input)).await else {
-        return Ok(());
+    let failure = match settled(&call.kms.records, || decide::<O>(call, &input)).await {
+        Ok(caching) => return Ok(caching),
+        Err(failure) => failure,
     };
     call.note_parameters(recorded::input(call.op.service, O::Input::MODEL, json));
-    let refused = record(call, Err(failure)).await.map(drop);
+    let refused = record(call, Err(failure)).await.map(|_| Caching::Forbidden);
     hide(call, arrived).await;
     refused
 }
 
-fn decide<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<(), Failure> {
+fn decide<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<Caching, Failure> {
     call.begin_attempt();
     let request = authorize::<O>(call, input, &O::targets(input))?;
+    require_usable(call.kms, request.key()?)?;
     let key = usable_key(&request, KeyUsage::EncryptDecrypt)?;
     key.require_encryption_algorithm(None)?;
-    key.material_in_use().map(drop)
+    match key.record.key_store {
+        Some(_) => Ok(Caching::Forbidden),
+        None => key.material_in_use().map(|_| Caching::Allowed),
+    }
 }

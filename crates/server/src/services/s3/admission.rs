@@ -19,6 +19,7 @@ use super::{decision, events, keys, object_encryption};
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::request::settled;
+use crate::services::kms::uses::Caching;
 use crate::storage::buckets::Bucket;
 use crate::storage::records::VersioningRecord;
 use crate::threads::aside::aside;
@@ -159,11 +160,9 @@ async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
     if parsed.route.operation.starts_object() && parsed.input.acl == Acl::Other {
         return Err(Code::AccessControlListNotSupported.into());
     }
-    let encryption = choose_encryption(request).await?;
-    let has_key_access = decrypts(parsed);
-    if has_key_access {
-        check_keys(request).await?;
-    }
+    let (encryption, caching) = choose_encryption(request).await?;
+    let has_key_access =
+        decrypts(parsed) && caching.and(check_keys(request).await?) == Caching::Allowed;
     let signer = request.auth.caller.as_ref();
     Ok(Admitted {
         caller: GatewayCaller {
@@ -218,9 +217,12 @@ fn forward_session(request: &ObjectRequest<'_>) -> Option<String> {
 }
 
 /// Chooses the encryption of a new object, and checks the caller's access to a bucket key.
-async fn choose_encryption(request: &ObjectRequest<'_>) -> Result<Option<Encryption>, Error> {
+async fn choose_encryption(
+    request: &ObjectRequest<'_>,
+) -> Result<(Option<Encryption>, Caching), Error> {
+    let mut caching = Caching::Allowed;
     if !request.parsed.route.operation.starts_object() {
-        return Ok(None);
+        return Ok((None, caching));
     }
     let encryption = object_encryption::choose(request)?;
     if let Encryption::Kms {
@@ -229,7 +231,7 @@ async fn choose_encryption(request: &ObjectRequest<'_>) -> Result<Option<Encrypt
         is_bucket_key: true,
     } = &encryption
     {
-        keys::require_data_keys(request, key).await?;
+        caching = keys::require_data_keys(request, key).await?;
         // That check resolved the alias itself, and must have seen the same key.
         if key_arn
             .as_ref()
@@ -238,7 +240,7 @@ async fn choose_encryption(request: &ObjectRequest<'_>) -> Result<Option<Encrypt
             return Err(Error::alias_changed());
         }
     }
-    Ok(Some(encryption))
+    Ok((Some(encryption), caching))
 }
 
 /// Returns whether the operation is certain to need the key of an existing object or upload. If
@@ -258,13 +260,16 @@ fn decrypts(parsed: &Request) -> bool {
 }
 
 /// Checks the KMS permissions for which the gateway may not call KMS itself.
-async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
+async fn check_keys(request: &ObjectRequest<'_>) -> Result<Caching, Error> {
+    let mut caching = Caching::Allowed;
     if let Some(found) = &request.admission.object {
         let bucket = request.source_bucket.as_deref().unwrap_or(request.bucket);
-        check_bucket_key(request, bucket, found).await?;
+        caching = check_bucket_key(request, bucket, found).await?;
     }
     match &request.admission.details {
-        Details::Upload { state, .. } => check_bucket_key(request, request.bucket, state).await,
+        Details::Upload { state, .. } => {
+            Ok(caching.and(check_bucket_key(request, request.bucket, state).await?))
+        }
         Details::KeyChange { from, to } if request.admission.object.is_some() => {
             let arn = ArnParts::parse(&to.id).ok();
             let arn = arn.filter(|arn| arn.resource.starts_with("key/"));
@@ -275,9 +280,10 @@ async fn check_keys(request: &ObjectRequest<'_>) -> Result<(), Error> {
                 let message = "The KMS key must belong to the account that owns the bucket.";
                 return Err(Error::new(Code::InvalidRequest, message));
             }
-            keys::require_key_change(request, from.as_ref(), to).await
+            keys::require_key_change(request, from.as_ref(), to).await?;
+            Ok(caching)
         }
-        _ => Ok(()),
+        _ => Ok(caching),
     }
 }
 
@@ -285,9 +291,9 @@ async fn check_bucket_key(
     request: &ObjectRequest<'_>,
     bucket: &Bucket,
     found: &ObjectState,
-) -> Result<(), Error> {
+) -> Result<Caching, Error> {
     let Some(key) = &found.bucket_key else {
-        return Ok(());
+        return Ok(Caching::Allowed);
     };
     object_encryption::require_sigv4(request.auth)?;
     keys::require_decryption(request, &bucket.record.region, key).await

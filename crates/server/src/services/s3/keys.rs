@@ -14,6 +14,7 @@ use crate::call::{Call, Source, Via};
 use crate::failure::Failure;
 use crate::operation::Input;
 use crate::services::find;
+use crate::services::kms::uses::Caching;
 use crate::services::kms::{SERVICE as KMS, uses};
 
 /// Stands for the plaintext or ciphertext, which no policy depends on.
@@ -24,7 +25,7 @@ pub(super) async fn require_decryption(
     request: &ObjectRequest<'_>,
     region: &Region,
     key: &KmsKey,
-) -> Result<(), Error> {
+) -> Result<Caching, Error> {
     let call = call(request, "Decrypt", region)?;
     let decided =
         uses::require_decryption(&call, &input(key, ("CiphertextBlob", PLACEHOLDER))).await;
@@ -35,7 +36,7 @@ pub(super) async fn require_decryption(
 pub(super) async fn require_data_keys(
     request: &ObjectRequest<'_>,
     key: &KmsKey,
-) -> Result<(), Error> {
+) -> Result<Caching, Error> {
     let call = call(request, "GenerateDataKey", &request.bucket.record.region)?;
     let decided = uses::require_data_keys(&call, &input(key, ("KeySpec", "AES_256"))).await;
     decided.map_err(|failure| kms_error(&failure))

@@ -36,6 +36,7 @@ fn key() -> KeyRecord {
         pending_window_days: None,
         on_demand_rotations: 0,
         certificate_authority: None,
+        key_store: None,
     }
 }
 

@@ -206,6 +206,7 @@ impl Repository {
             counts,
             grantees,
             buckets,
+            key_stores,
             secrets,
             key_tags,
             data_trails,
@@ -221,6 +222,7 @@ impl Repository {
         counts.clear();
         grantees.clear();
         buckets.clear();
+        key_stores.clear();
         secrets.clear();
         key_tags.clear();
         data_trails.clear();

@@ -21,6 +21,9 @@ use crate::threads::sharded::Sharded;
 /// AWS's quotas of every key, and the most there can be.
 pub(crate) const ALIASES_PER_KEY_MAX: usize = 50;
 pub(crate) const GRANTS_PER_KEY_MAX: u32 = 50_000;
+/// The most custom key stores of one account in one Region, and AWS's quota.
+pub(crate) const KEY_STORES_MAX: usize = 100;
+const AWS_KEY_STORES: usize = 10;
 /// AWS's number of keys of one account in one Region.
 const AWS_KEYS: u32 = 100_000;
 /// Counts are kept of so many accounts and Regions in each shard; beyond, they are made again.
@@ -38,6 +41,9 @@ pub struct Resources {
     pub aliases_per_key: Option<usize>,
     /// Grants on one key, at most 50,000.
     pub grants_per_key: Option<u32>,
+    /// Custom key stores of one account in one Region, at most 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub custom_key_stores: Option<usize>,
 }
 
 impl Resources {
@@ -53,11 +59,17 @@ impl Resources {
         if self.grants_per_key > Some(GRANTS_PER_KEY_MAX) {
             return too_many("grants_per_key", &GRANTS_PER_KEY_MAX);
         }
-        let keys = match defaults {
-            Defaults::None => self.keys,
-            Defaults::Aws => self.keys.or(Some(AWS_KEYS)),
-        };
-        Ok(Self { keys, ..self })
+        if self.custom_key_stores > Some(KEY_STORES_MAX) {
+            return too_many("custom_key_stores", &KEY_STORES_MAX);
+        }
+        Ok(match defaults {
+            Defaults::None => self,
+            Defaults::Aws => Self {
+                keys: self.keys.or(Some(AWS_KEYS)),
+                custom_key_stores: self.custom_key_stores.or(Some(AWS_KEY_STORES)),
+                ..self
+            },
+        })
     }
 }
 

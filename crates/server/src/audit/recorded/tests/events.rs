@@ -571,7 +571,6 @@ async fn imports_are_told(trail: &Trail) {
 
 async fn key_stores_are_told(trail: &Trail) {
     let (store, secret) = ("cks-1234567890abcdef0", "plaintext canary");
-    let unsupported = |asked: Value| json!({"requestParameters": asked, "errorCode": "UnsupportedOperationException"});
     for (operation, input, asked) in [
         (
             "CreateCustomKeyStore",
@@ -607,7 +606,16 @@ async fn key_stores_are_told(trail: &Trail) {
         ),
         ("DescribeCustomKeyStores", json!({}), Value::Null),
     ] {
-        trail.check(operation, input, unsupported(asked), &[]).await;
+        let wanted = match operation {
+            "DescribeCustomKeyStores" => json!({"requestParameters": asked}),
+            "CreateCustomKeyStore" => {
+                json!({"requestParameters": asked, "errorCode": "ValidationException"})
+            }
+            _ => {
+                json!({"requestParameters": asked, "errorCode": "CustomKeyStoreNotFoundException"})
+            }
+        };
+        trail.check(operation, input, wanted, &[]).await;
     }
 }
 

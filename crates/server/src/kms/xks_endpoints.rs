@@ -1,0 +1,146 @@
+//! The XKS proxies that the configuration lists, and the connections to them. No other address is
+//! ever called, and redirects are not followed.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body_util::Full;
+use strongroom_client::{Connection, Endpoint, Unreachable};
+use strongroom_workers::PerWorker;
+use strongroom_xks::BODY_BYTES_MAX;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use crate::threads::sharded::locked;
+
+/// The maximum number of endpoints.
+const ENDPOINTS_MAX: usize = 256;
+/// The most requests in flight to one endpoint. Further ones wait within their timeout.
+const REQUESTS_MAX: usize = 256;
+/// The most idle connections of one worker to one endpoint.
+const IDLE_MAX: usize = 64;
+/// Below the idle timeouts of common load balancers, which may drop a connection silently.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(50);
+
+/// The configured endpoints, by host name in lower case.
+#[derive(Default)]
+pub struct XksEndpoints(BTreeMap<String, XksEndpoint>);
+
+/// An endpoint that can be called.
+pub(crate) struct XksEndpoint {
+    endpoint: Endpoint,
+    /// The name by which stores with VPC_ENDPOINT_SERVICE connectivity refer to it.
+    pub vpc_service: Option<String>,
+    requests: Semaphore,
+    idle: PerWorker<Mutex<Vec<(Instant, Connection)>>>,
+}
+
+impl XksEndpoints {
+    /// Adds an endpoint whose URL is `https://HOST`.
+    ///
+    /// # Errors
+    /// A message that names the invalid setting.
+    pub fn add(&mut self, endpoint: Endpoint, vpc_service: Option<String>) -> Result<(), String> {
+        let (uri, host) = (endpoint.uri(), endpoint.authority().to_ascii_lowercase());
+        let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+        if uri.scheme_str() != Some("https") || uri.path() != "/" || !host.bytes().all(is_letter) {
+            return Err(
+                "uri must be https://HOST, without a path; a port belongs in address".into(),
+            );
+        }
+        if self.0.contains_key(&host) {
+            return Err("the endpoint is configured twice".into());
+        }
+        if vpc_service
+            .as_deref()
+            .is_some_and(|name| self.has_vpc_service(name))
+        {
+            return Err("another endpoint has the same vpc_endpoint_service".into());
+        }
+        if self.0.len() == ENDPOINTS_MAX {
+            return Err(format!(
+                "at most {ENDPOINTS_MAX} endpoints can be configured"
+            ));
+        }
+        let endpoint = XksEndpoint {
+            endpoint,
+            vpc_service,
+            requests: Semaphore::new(REQUESTS_MAX),
+            idle: PerWorker::new(Mutex::default),
+        };
+        self.0.insert(host, endpoint);
+        Ok(())
+    }
+
+    /// Returns the endpoint with this XksProxyUriEndpoint.
+    pub(crate) fn find(&self, uri: &str) -> Option<&XksEndpoint> {
+        self.0
+            .get(&uri.strip_prefix("https://")?.to_ascii_lowercase())
+    }
+
+    pub(crate) fn has_vpc_service(&self, name: &str) -> bool {
+        let mut all = self.0.values();
+        all.any(|endpoint| endpoint.vpc_service.as_deref() == Some(name))
+    }
+}
+
+impl XksEndpoint {
+    /// Returns the value of the Host header.
+    pub(crate) fn host(&self) -> &str {
+        self.endpoint.authority()
+    }
+
+    /// Opens a connection for the next request of this worker.
+    pub(crate) async fn connect(&self) -> Result<(), Unreachable> {
+        let _permit = self.requests.acquire().await;
+        self.release(self.endpoint.connect().await?);
+        Ok(())
+    }
+
+    /// Sends a request that is safe to send twice. Dropping the future closes its connection.
+    pub(crate) async fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Bytes>, Unreachable> {
+        let _permit = self.requests.acquire().await;
+        if let Some(connection) = self.take_idle() {
+            match self.send_on(connection, request.clone()).await {
+                Ok(response) => return Ok(response),
+                // The proxy may have closed this connection, and then the older ones too.
+                Err(_) => self.close_idle(),
+            }
+        }
+        self.send_on(self.endpoint.connect().await?, request).await
+    }
+
+    /// Closes the idle connections of this worker.
+    pub(crate) fn close_idle(&self) {
+        locked(self.idle.here()).clear();
+    }
+
+    async fn send_on(
+        &self,
+        mut connection: Connection,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Bytes>, Unreachable> {
+        let response = connection.send(request, BODY_BYTES_MAX).await?;
+        self.release(connection);
+        Ok(response)
+    }
+
+    fn take_idle(&self) -> Option<Connection> {
+        let mut idle = locked(self.idle.here());
+        idle.retain(|(since, _)| since.elapsed() < IDLE_TIME_MAX);
+        idle.pop().map(|(_, connection)| connection)
+    }
+
+    fn release(&self, connection: Connection) {
+        let mut idle = locked(self.idle.here());
+        if connection.is_open() && idle.len() < IDLE_MAX {
+            idle.push((Instant::now(), connection));
+        }
+    }
+}

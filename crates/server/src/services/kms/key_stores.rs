@@ -1,0 +1,24 @@
+//! Custom key stores: KMS keys whose material is in a CloudHSM cluster of this server, or that also
+//! need an external key behind an XKS proxy.
+//!
+//! Nothing that a store has decrypted is cached, so its owner can revoke access at any time.
+
+mod cipher;
+mod cluster;
+mod connection;
+mod description;
+mod formats;
+mod keys;
+mod lifecycle;
+mod monitor;
+mod proxy;
+mod rules;
+mod settings;
+
+pub(super) use cipher::{StoreKey, generate_random};
+pub(super) use connection::{ConnectCustomKeyStore, DisconnectCustomKeyStore};
+pub(super) use description::{DescribeCustomKeyStores, key_metadata};
+pub(super) use keys::{NewKey, check_create_key};
+pub(super) use lifecycle::{CreateCustomKeyStore, DeleteCustomKeyStore, UpdateCustomKeyStore};
+pub(crate) use monitor::tick;
+pub(super) use rules::{require_available, require_none};
