@@ -5,6 +5,7 @@ mod audit;
 mod certificates;
 mod clusters;
 mod finding;
+mod key_stores;
 mod keys;
 mod lab;
 mod lists;
@@ -85,6 +86,7 @@ const ROWS: &[Row] = &[
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
     Row::asked("nodes", nodes::measure),
+    Row::asked("key-stores", key_stores::measure),
     Row::asked("xks-proxy", xks_proxy::measure),
     Row::asked("lists", lists::measure),
     Row::asked("floor", symmetric::floor),

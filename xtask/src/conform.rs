@@ -36,6 +36,7 @@ const SUITES: &[(&str, Client)] = &[
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
     ("cloudhsm-cli", Client::Python("cloudhsm_cli")),
+    ("key-stores", Client::Python("key_stores")),
     ("xks", Client::Python("xks")),
     ("encryption-sdk", Client::Python("encryption_sdk")),
     ("policy", Client::Twin),

@@ -118,6 +118,19 @@ impl Subject {
 }
 
 impl Other {
+    /// Starts `command`, and returns the first line that it prints.
+    pub(crate) fn start_and_read_line(command: &mut Command) -> Outcome<(Self, String)> {
+        let child = command.stdout(Stdio::piped()).spawn();
+        let child = child.map_err(|error| format!("{}: {error}", command.get_program().display()));
+        let mut other = Self(child?);
+        let line = other.0.stdout.take().map(first_line).unwrap_or_default();
+        Ok((other, line))
+    }
+
+    pub(crate) fn is_running(&mut self) -> bool {
+        matches!(self.0.try_wait(), Ok(None))
+    }
+
     /// Starts `command`; what it prints goes to `log`.
     pub(crate) fn start(command: &mut Command, log: &Path) -> Outcome<Self> {
         let fault = |error| format!("{}: {error}", log.display());
