@@ -56,6 +56,7 @@ pub(super) fn blank_record(authority: &AuthorityRecord, spec: KeySpec) -> KeyRec
         multi_region: None,
         pending_window_days: None,
         on_demand_rotations: 0,
+        key_store: None,
         certificate_authority: Some(authority.name.id.clone()),
     }
 }
