@@ -18,17 +18,12 @@ from aws_cli import NEWER, Folder, aws, fails, succeeded
 MESSAGE = b"a message"
 EUROPE = ["--region", "eu-west-1"]
 CALLER = "arn:aws:iam::000000000000:root"
-STORE = ["--custom-key-store-id", "cks-1234567890abcdef0"]
 
 SCENARIOS = []
-# What the server answers to no one with success.
-REFUSED = {
-    "connect-custom-key-store": STORE,
-    "create-custom-key-store": ["--custom-key-store-name", "store"],
-    "delete-custom-key-store": STORE,
-    "describe-custom-key-stores": [],
-    "disconnect-custom-key-store": STORE,
-    "update-custom-key-store": [*STORE, "--new-custom-key-store-name", "shop"],
+# They need a cluster or a proxy, and run in key_stores/test_store_guide.py.
+OF_KEY_STORES = {
+    "connect-custom-key-store", "create-custom-key-store", "delete-custom-key-store",
+    "describe-custom-key-stores", "disconnect-custom-key-store", "update-custom-key-store",
 }
 
 
@@ -254,11 +249,6 @@ def test_scenario(run, commands, tmp_path):
     assert commands <= found
 
 
-@pytest.mark.parametrize("command", REFUSED)
-def test_custom_key_stores_are_refused(command):
-    fails("UnsupportedOperationException", "kms", command, *REFUSED[command])
-
-
 PACKAGE = Path(botocore.__file__).parent
 # The CLI brings a botocore of its own; to import it would replace the other.
 PACKAGE_OF_CLI = PACKAGE.with_name("awscli") / "botocore"
@@ -272,7 +262,7 @@ def commands_of(package):
 
 
 def test_every_operation_has_a_scenario():
-    run = set(REFUSED).union(*(scenario.values[1] for scenario in SCENARIOS))
+    run = OF_KEY_STORES.union(*(scenario.values[1] for scenario in SCENARIOS))
     assert run == commands_of(PACKAGE)
     assert len(run) == 56
 

@@ -136,7 +136,9 @@ def test_names_paths_pages_and_the_quota(server: KeyStoreServer) -> None:
         ({"KeyStorePassword": "password"}, "ValidationException", "KeyStorePassword"),
     ],
 )
-def test_wrong_settings_create_nothing(server: KeyStoreServer, changes: dict[str, object], code: str, text: str) -> None:
+def test_wrong_settings_create_nothing(
+    server: KeyStoreServer, changes: dict[str, object], code: str, text: str
+) -> None:
     kms = server.connect("kms", "200000000003")
     refused(kms.create_custom_key_store, code, saying(text), **proxy_settings(**changes))
     assert kms.describe_custom_key_stores()["CustomKeyStores"] == []
@@ -147,7 +149,11 @@ def test_wrong_settings_create_nothing(server: KeyStoreServer, changes: dict[str
     [
         (health("UNAVAILABLE"), UNREACHABLE, "XKS_PROXY_NOT_REACHABLE"),
         (Response(200, {}), INVALID_RESPONSE, "XKS_PROXY_INVALID_RESPONSE"),
-        (error(401, "AuthenticationFailed"), "XksProxyIncorrectAuthenticationCredentialException", "INVALID_CREDENTIALS"),
+        (
+            error(401, "AuthenticationFailed"),
+            "XksProxyIncorrectAuthenticationCredentialException",
+            "INVALID_CREDENTIALS",
+        ),
         (error(403, "AccessDenied"), "XksProxyInvalidConfigurationException", "XKS_PROXY_ACCESS_DENIED"),
         (error(404, "InvalidUriPath"), "XksProxyInvalidConfigurationException", "XKS_PROXY_INVALID_CONFIGURATION"),
         (None, UNREACHABLE, "XKS_PROXY_TIMED_OUT"),

@@ -192,3 +192,11 @@ def test_keys_survive_a_restart_and_a_rotation_of_the_domain(server: KeyStoreSer
     assert [store.state() for store in stores.values()] == ["CONNECTED"] * 2
     for call in calls:
         call()
+
+
+def test_a_reset_of_the_development_server_removes_the_stores(server: KeyStoreServer, stores: dict[str, Store]) -> None:
+    server.control("POST", "reset", {})
+    for store in stores.values():
+        refused(store.describe, "CustomKeyStoreNotFoundException")
+    for store in (server.cluster_store()[1], server.external_store()):
+        kms_reads(store.kms, store.create_key())[0]()

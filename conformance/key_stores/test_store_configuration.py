@@ -52,7 +52,9 @@ def in_vpc(**changes: object) -> dict[str, object]:
 def test_vpc_endpoint_services(site: Site) -> None:
     kms = site.open(site.public + MUTUAL_TLS + site.private)
     create, public = kms.create_custom_key_store, f"https://{HOST}"
-    refused(create, "XksProxyVpcEndpointServiceNotFoundException", **in_vpc(XksProxyVpcEndpointServiceName=SERVICE + "4"))
+    refused(
+        create, "XksProxyVpcEndpointServiceNotFoundException", **in_vpc(XksProxyVpcEndpointServiceName=SERVICE + "4")
+    )
     refused(create, "XksProxyVpcEndpointServiceInvalidConfigurationException", **in_vpc(XksProxyUriEndpoint=public))
     store = Store(kms, **in_vpc(XksProxyVpcEndpointServiceOwner="111122223333"))
     assert site.proxy.requests == []

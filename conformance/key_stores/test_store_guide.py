@@ -31,7 +31,7 @@ def test_the_guide(server: KeyStoreServer) -> None:
         return str(found["CustomKeyStoreId"])
 
     run("user create")
-    run("--cloud-hsm-cluster-id \"$CLUSTER\" \\")
+    run("--trust-anchor-certificate")
     store = connected("my-hsm")
     assert "CONNECTED" in run("describe-custom-key-stores", STORE=store)
     decrypt, _ = kms_reads(kms, json.loads(run("--origin AWS_CLOUDHSM", STORE=store))["KeyMetadata"]["Arn"])

@@ -1,8 +1,6 @@
-"""AWS managed keys, custom key stores that there are none of, and the last use of keys."""
+"""AWS managed keys, and the last use of keys."""
 
 import json
-
-import pytest
 
 import clients
 from clients import refused
@@ -73,16 +71,3 @@ def test_the_last_use_of_a_key(kms, key):
     assert (used["Operation"], used["KmsRequestId"]) == ("Encrypt", request)
     assert {"Timestamp", "CloudTrailEventId"} <= used.keys()
     refused(kms.get_key_last_usage, "NotFoundException", KeyId="alias/aws/s3")
-
-
-@pytest.mark.parametrize("operation, arguments", [
-    ("connect_custom_key_store", {"CustomKeyStoreId": "cks-1"}),
-    ("create_custom_key_store", {"CustomKeyStoreName": "store"}),
-    ("delete_custom_key_store", {"CustomKeyStoreId": "cks-1"}),
-    ("describe_custom_key_stores", {}),
-    ("disconnect_custom_key_store", {"CustomKeyStoreId": "cks-1"}),
-    ("update_custom_key_store", {"CustomKeyStoreId": "cks-1"}),
-])
-def test_there_are_no_custom_key_stores(kms, operation, arguments):
-    text = "Custom key stores are not supported."
-    refused(getattr(kms, operation), "UnsupportedOperationException", text, **arguments)

@@ -31,7 +31,8 @@ def patient(client: Client) -> Client:
         message = response[1].get("Error", {}).get("Message", "") if response else ""
         return 0.05 if TIMED_OUT in message and attempts < TIMEOUT_RETRIES_MAX else None
 
-    client.meta.events.register_first(f"needs-retry.{client.meta.service_model.service_id.hyphenize()}", delay)
+    event = f"needs-retry.{client.meta.service_model.service_id.hyphenize()}"
+    client.meta.events.register_first(event, delay, unique_id="patient")
     return client
 
 

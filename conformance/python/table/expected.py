@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from .kinds import Kind
 from .states import ABSENT, MESSAGE
 
-CUSTOM_KEY_STORE = re.compile("(Connect|Create|Delete|Describe|Disconnect|Update)CustomKeyStores?")
+CUSTOM_KEY_STORE = re.compile("(Connect|Delete|Disconnect|Update)CustomKeyStore")
 
 
 @dataclass(frozen=True)
@@ -370,8 +370,10 @@ def check_success(case, key, reply):
 
 
 def without_key(operation):
-    """The answers to operations that name no key."""
-    return [unsupported()] if CUSTOM_KEY_STORE.fullmatch(operation) else [SUCCESS]
+    """The answers to operations that name no key, in an account without clusters and custom key stores."""
+    if operation == "CreateCustomKeyStore":
+        return [Answer("CloudHsmClusterNotFoundException")]
+    return [Answer("CustomKeyStoreNotFoundException")] if CUSTOM_KEY_STORE.fullmatch(operation) else [SUCCESS]
 
 
 def dry_run():

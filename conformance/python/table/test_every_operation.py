@@ -1,4 +1,4 @@
-"""boto3 has each operation of the model answered with success, save those on custom key stores."""
+"""boto3 has each operation of the model answered with success, save those that need a custom key store."""
 
 import pytest
 from botocore import xform_name

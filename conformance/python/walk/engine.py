@@ -28,7 +28,7 @@ Observer = Callable[[Any, Json, Json], object]
 
 GENERATED = re.compile(
     r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32,}|\d{12}|\bA[A-Z0-9]{19,}"
-    r"|\b(backup|cluster|eni|hsm|sg|vpc)-\w+|[a-z]{2}-north-9"
+    r"|\b(backup|cks|cluster|eni|hsm|sg|vpc)-\w+|[a-z]{2}-north-9"
 )
 # The only way to vary an enumeration that has a single value.
 UNKNOWN = "UNKNOWN"

@@ -7,13 +7,16 @@ from functools import cache, cached_property
 
 import importing
 from enclave import Enclave
+from fake_proxy import CREDENTIAL
+from key_stores import patient, proxy_settings
 
-from .engine import Account, Case, Changes, Fails, Json, Service, Value, error_of, reading
+from .engine import Account, Case, Changes, Fails, Json, Server, Service, Value, error_of, reading
 
 MISSING = "11111111-1111-4111-8111-111111111111"
 LOGS, SQS = "logs.amazonaws.com", "sqs.amazonaws.com"
 SOURCE = {"SourceArn": "arn:aws:logs:us-east-1:111122223333:log-group:a"}
 TAGS = [{"TagKey": key, "TagValue": "1"} for key in "ab"]
+STORE = proxy_settings(CustomKeyStoreName="first", XksProxyUriPath="/kms/xks/v1")
 
 
 def key_policy(action: str, principal: object = "*") -> str:
@@ -26,6 +29,10 @@ enclave = cache(Enclave)
 
 class Keys(Account):
     service = "kms"
+
+    def __init__(self, server: Server) -> None:
+        super().__init__(server)
+        patient(self.client.client)
 
     def create(self, **request: Value) -> str:
         return str(self.client.create_key(**request)["KeyMetadata"]["Arn"])
@@ -128,6 +135,16 @@ class Keys(Account):
     def grant_token(self) -> Value:
         return self.grants[0]["GrantToken"]
 
+    @cached_property
+    def store(self) -> Value:
+        return self.client.create_custom_key_store(**STORE)["CustomKeyStoreId"]
+
+    def other_store(self) -> None:
+        self.client.create_custom_key_store(**proxy_settings())
+
+    def connection(self) -> None:
+        self.client.connect_custom_key_store(CustomKeyStoreId=self.store)
+
     def aliases(self) -> None:
         for name in ("alias/a", "alias/b"):
             self.client.create_alias(AliasName=name, TargetKeyId=self.key)
@@ -188,6 +205,7 @@ SERVICE = Service(
         **WRAPPING,
         "AliasName": "alias/a",
         "Constraints": {"EncryptionContextSubset": {"a": "1"}},
+        "CustomKeyStoreId": "$store",
         "Description": "first",
         "DestinationKeyId": "$key",
         "EncapsulationAlgorithm": "ML_KEM",
@@ -213,15 +231,20 @@ SERVICE = Service(
         "TagKeys": ["a"],
         "Tags": TAGS,
         "TargetKeyId": "$key",
+        "XksProxyAuthenticationCredential": CREDENTIAL,
     },
     variants={
+        "AccessKeyId": Fails("B" * 20),
         "AliasName": Fails("alias/missing"),
         "AttestationDocument": Fails(b"forged"),
         "BypassPolicyLockoutSafetyCheck": Fails(
             False, BypassPolicyLockoutSafetyCheck=True, Policy=key_policy("kms:Get*")
         ),
         "CiphertextBlob": Fails(b"forged"),
+        "CloudHsmClusterId": Fails("cluster-234567abcde"),
         "CustomKeyStoreId": Fails("cks-1234567890abcdef0"),
+        "CustomKeyStoreName": "second",
+        "CustomKeyStoreType": Fails("AWS_CLOUDHSM"),
         "CustomerMasterKeySpec": Changes("HMAC_384", CustomerMasterKeySpec="HMAC_256", KeyUsage="GENERATE_VERIFY_MAC"),
         "Description": "second",
         "DestinationEncryptionAlgorithm": Fails("RSAES_OAEP_SHA_1"),
@@ -278,6 +301,10 @@ SERVICE = Service(
         "SourceEncryptionAlgorithm": Fails("RSAES_OAEP_SHA_1"),
         "SourceEncryptionContext": Fails({"a": "2"}),
         "SourceKeyId": Fails("$other_key"),
+        "KeyStorePassword": Fails("password"),
+        "NewCustomKeyStoreName": "second",
+        "RawSecretAccessKey": Fails("b" * 43),
+        "TrustAnchorCertificate": Fails("certificate"),
         "TagKey": "c",
         "TagKeys": ["b"],
         "TagValue": "2",
@@ -286,10 +313,16 @@ SERVICE = Service(
         "WrappingAlgorithm": "RSAES_OAEP_SHA_1",
         "WrappingKeySpec": "RSA_3072",
         "XksKeyId": Fails("external"),
+        "XksProxyConnectivity": Fails("VPC_ENDPOINT_SERVICE"),
+        "XksProxyUriEndpoint": Fails("https://unlisted.example.com"),
+        "XksProxyUriPath": "/second/kms/xks/v1",
+        "XksProxyVpcEndpointServiceName": Fails("com.amazonaws.vpce.us-east-1.vpce-svc-1"),
+        "XksProxyVpcEndpointServiceOwner": Fails("111122223333"),
     },
     cases={
         "CancelKeyDeletion": Case("deletion"),
         "CreateAlias": Case(observe=reading("ListAliases", KeyId="$key"), vary={"AliasName": "alias/b"}),
+        "CreateCustomKeyStore": Case(observe=reading("DescribeCustomKeyStores"), **STORE),
         "CreateGrant": Case(observe=reading("ListGrants", KeyId="$key"), GranteePrincipal="$root"),
         "CreateKey": Case(observe=new_key),
         "Decapsulate": Case(KeyId="$kem_key"),
@@ -299,6 +332,8 @@ SERVICE = Service(
         "DeleteAlias": Case("aliases"),
         "DeleteImportedKeyMaterial": Case(KeyId="$imported_key"),
         "DeriveSharedSecret": Case(KeyId="$agreement_key"),
+        "DescribeCustomKeyStores": Case("store other_store", vary={"CustomKeyStoreName": "first"}),
+        "DisconnectCustomKeyStore": Case("connection"),
         "EnableKeyRotation": Case(observe=reading("GetKeyRotationStatus", KeyId="$key")),
         "Encapsulate": Case(KeyId="$kem_key"),
         "Encrypt": Case(observe=decryption),
@@ -330,6 +365,7 @@ SERVICE = Service(
         "TagResource": TAGGING,
         "UntagResource": TAGGING,
         "UpdateAlias": Case("aliases"),
+        "UpdateCustomKeyStore": Case(observe=reading("DescribeCustomKeyStores")),
         "UpdateKeyDescription": Case(observe=reading("DescribeKey", KeyId="$key")),
         "UpdatePrimaryRegion": Case("replica", KeyId="$primary"),
         "Verify": Case(KeyId="$signing_key", vary={"Message": Fails(b"b")}),

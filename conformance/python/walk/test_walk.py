@@ -8,6 +8,8 @@ from pathlib import Path
 import dev_server
 import pytest
 from botocore.model import Shape
+from fake_proxy import FakeProxy, self_signed
+from key_stores import HOST
 from pages import free_ports
 
 from . import cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, sts, tagging
@@ -40,7 +42,9 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     # Nothing listens at this port.
     options += ["--rotation", f"{secretsmanager.FUNCTION}=http://127.0.0.1:{free_ports(1)[0]}"]
     folder = tmp_path_factory.mktemp("walk")
-    with dev_server.running(folder, *options) as endpoint:
+    (certificate, key), [port] = self_signed(folder, "proxy", HOST), free_ports(1)
+    options += ["--xks-endpoint", f"https://{HOST}=127.0.0.1:{port}", "--xks-ca", str(certificate)]
+    with FakeProxy(certificate, key, port), dev_server.running(folder, *options) as endpoint:
         yield Server(endpoint, folder / "data")
 
 
