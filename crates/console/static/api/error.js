@@ -1,0 +1,52 @@
+// A failed call, and the classification of its cause.
+
+import { kindOf } from "./operations.js";
+
+export class ApiError extends Error {
+  /** @param {ErrorDetails} details */
+  constructor(details) {
+    super(details.message);
+    this.details = details;
+  }
+}
+
+/**
+ * Returns whether `error` is an API error whose code matches `pattern`.
+ * @param {unknown} error
+ * @param {RegExp} pattern
+ */
+export function hasCode(error, pattern) {
+  return error instanceof ApiError && pattern.test(error.details.code);
+}
+
+/** @param {unknown} error */
+export const isDenied = (error) => hasCode(error, /^AccessDenied/);
+
+/** @param {unknown} error */
+export const isNotFound = (error) => hasCode(error, /NotFound|^NoSuch/);
+
+/** @param {unknown} error */
+export const isSealed = (error) =>
+  error instanceof ApiError && error.details.status === 503 && error.message.includes("sealed");
+
+/**
+ * Returns whether a change that failed with `error` might have taken effect.
+ * @param {unknown} error
+ */
+export function isOutcomeUnknown(error) {
+  if (!(error instanceof ApiError) || kindOf(error.details.operation) !== "change" || isSealed(error)) return false;
+  return hasCode(error, /^(NetworkError|DuplicateRequest)/) || (error.details.status ?? 0) >= 500;
+}
+
+/**
+ * Resolves to undefined if the resource does not exist. Other errors propagate.
+ * @template T
+ * @param {Promise<T>} response
+ * @param {RegExp} absent Matches the error code for the missing resource.
+ */
+export function optional(response, absent) {
+  return response.catch((error) => {
+    if (hasCode(error, absent)) return undefined;
+    throw error;
+  });
+}

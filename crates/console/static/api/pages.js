@@ -1,0 +1,111 @@
+// Paginated lists as generators of pages.
+
+import { route } from "../app/router.js";
+import { call } from "./client.js";
+
+/** The response and request members that continue a list, if they are not NextToken. @type {Record<string, string[]>} */
+const PAGE_TOKENS = {
+  iam: ["Marker", "Marker"],
+  kms: ["NextMarker", "Marker"],
+  s3: ["ContinuationToken", "ContinuationToken"],
+  strongroom: ["NextMarker", "Marker"],
+  tag: ["PaginationToken", "PaginationToken"],
+};
+
+/**
+ * Yields the items of each page of a list. It requests a page only when the consumer asks for it.
+ * @template {Operation} O
+ * @template T
+ * @param {O} operation
+ * @param {object} input
+ * @param {(response: Responses[O]) => T[] | undefined} items
+ * @returns {AsyncGenerator<T[], T[]>} The last page is the return value, so the consumer learns of the end at once.
+ */
+export async function* pages(operation, input, items, region = route().region) {
+  const [from, to] = PAGE_TOKENS[operation.split(":")[0]] ?? ["NextToken", "NextToken"];
+  let token;
+  for (;;) {
+    /** @type {any} */
+    const response = await call(operation, { ...input, [to]: token }, region);
+    token = response[from];
+    if (!token) return items(response) ?? [];
+    yield items(response) ?? [];
+  }
+}
+
+/**
+ * Returns all items of a list, or stops at the first page that reaches `countMax`.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} source
+ */
+export async function collect(source, countMax = Infinity) {
+  /** @type {T[]} */
+  const items = [];
+  for (;;) {
+    const { done, value } = await source.next();
+    items.push(...value);
+    if (done || items.length >= countMax) return items;
+  }
+}
+
+/**
+ * Transforms each page of a list.
+ * @template T, U
+ * @param {AsyncGenerator<T[], T[]>} source
+ * @param {(items: T[]) => U[] | Promise<U[]>} transform
+ * @returns {AsyncGenerator<U[], U[]>}
+ */
+export async function* mapPages(source, transform) {
+  for (;;) {
+    const { done, value } = await source.next();
+    if (done) return transform(value);
+    yield transform(value);
+  }
+}
+
+/**
+ * Returns a function that iterates a list any number of times, and requests each page once.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} source
+ * @returns {() => AsyncGenerator<T[], T[]>}
+ */
+export function cachePages(source) {
+  /** @type {Promise<IteratorResult<T[], T[]>>[]} */
+  const cache = [];
+  return async function* () {
+    for (let index = 0; ; index++) {
+      const { done, value } = await (cache[index] ??= source.next());
+      if (done) return value;
+      yield value;
+    }
+  };
+}
+
+/**
+ * Yields the pages of `first`, then those of `second`.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} first
+ * @param {AsyncGenerator<T[], T[]>} second
+ * @returns {AsyncGenerator<T[], T[]>}
+ */
+export async function* concatPages(first, second) {
+  yield yield* first;
+  return yield* second;
+}
+
+/**
+ * Splits pages, so that a later transformation handles at most `size` items at a time.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} source
+ * @param {number} size
+ * @returns {AsyncGenerator<T[], T[]>}
+ */
+export async function* splitPages(source, size) {
+  for (;;) {
+    const { done, value } = await source.next();
+    let start = 0;
+    for (; start + size < value.length; start += size) yield value.slice(start, start + size);
+    if (done) return value.slice(start);
+    yield value.slice(start);
+  }
+}

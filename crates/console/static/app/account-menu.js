@@ -1,0 +1,42 @@
+// The signed-in identity, Switch role and Sign out.
+
+import { request, session } from "../api/worker.js";
+import { button, menu, menuItem, submitButton } from "../ui/buttons.js";
+import { disclosure, mono, note, properties } from "../ui/content.js";
+import { openDialog } from "../ui/dialog.js";
+import { h } from "../ui/dom.js";
+import { field } from "../ui/fields.js";
+import { form } from "../ui/form.js";
+import { icon } from "../ui/icons.js";
+import { mfaFields, roleArnInput } from "./credential-fields.js";
+import { route } from "./router.js";
+
+export function accountMenu() {
+  const { name, account, arn, sourceName } = session();
+  return menu(
+    [icon("user"), h("span", { class: "visually-hidden" }, "Account: "), h("span", { class: "identity" }, name)],
+    properties(["Account ID", mono(account)], ["Signed in as", mono(arn)]),
+    h("hr"),
+    menuItem("Switch role", () => switchRole()),
+    sourceName && menuItem(`Switch back to ${sourceName}`, () => request({ type: "leaveRole" })),
+    menuItem("Sign out", () => request({ type: "signOut" })),
+  );
+}
+
+/** Opens the Switch role dialog. */
+export function switchRole(roleArn = "") {
+  const role = roleArnInput(roleArn);
+  const mfa = mfaFields();
+  openDialog("Switch role", (close) =>
+    form({
+      content: [
+        note("All open tabs use the role until you switch back."),
+        field("Role ARN", role),
+        mfa.code,
+        disclosure("More options", mfa.device),
+      ],
+      actions: [button("Cancel", close, "plain"), submitButton("Switch role")],
+      submit: () => request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }),
+    }),
+  );
+}

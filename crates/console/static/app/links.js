@@ -1,0 +1,59 @@
+// Finds the page of a resource.
+
+import { parseArn } from "../api/arn.js";
+import { session } from "../api/worker.js";
+import { link } from "../ui/buttons.js";
+import { h } from "../ui/dom.js";
+import { href, route } from "./router.js";
+
+export const KEY_ID = /^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|mrk-[\da-f]{32})$/;
+
+/** The section for each type of resource, and a pattern that captures its identifier. @type {[string, RegExp][]} */
+const PAGES = [
+  ["keys", /^kms:(?:key\/|(?=alias\/))(.+)/],
+  ["users", /^iam:user\/(?:.*\/)?(.+)/],
+  ["roles", /^iam:role\/(?:.*\/)?(.+)/],
+  ["roles", /^sts:assumed-role\/([^/]+)/],
+  ["buckets", /^s3:([^/]+)/],
+  ["clusters", /^cloudhsm:cluster\/(.+)/],
+  ["authorities", /^acm-pca:certificate-authority\/([^/]+)$/],
+  ["alarms", /^cloudwatch:alarm:(.+)/],
+  ["dashboards", /^cloudwatch:dashboard\/(.+)/],
+];
+
+/**
+ * Returns the address of a resource's page, if it has one. Of other accounts, only keys and secrets have pages.
+ * @param {string} text An ARN.
+ */
+export function resourceHref(text) {
+  const arn = parseArn(text);
+  if (!arn) return undefined;
+  const region = arn.region || route().region;
+  const isForeign = arn.account !== "" && arn.account !== session().account;
+  if (arn.service === "secretsmanager") return href(["secrets", text], {}, region);
+  if (isForeign) return arn.service === "kms" ? href(["keys", text], {}, region) : undefined;
+  for (const [section, pattern] of PAGES) {
+    const id = pattern.exec(`${arn.service}:${arn.resource}`)?.[1];
+    if (id) return href([section, id], {}, region);
+  }
+  return undefined;
+}
+
+/**
+ * Shows an ARN by its last field, linked to its page if it has one. Other text is shown unchanged.
+ * @param {string} text
+ */
+export function resourceLink(text) {
+  const arn = parseArn(text);
+  const label = h("span", { title: text }, arn && ["", session().account].includes(arn.account) ? arn.resource : text);
+  const address = resourceHref(text);
+  return address ? link(label, address) : label;
+}
+
+/**
+ * Links to a key that is named by its ID, ARN or alias.
+ * @param {string} reference
+ */
+export function keyLink(reference, region = route().region) {
+  return parseArn(reference) ? resourceLink(reference) : link(reference, href(["keys", reference], {}, region));
+}

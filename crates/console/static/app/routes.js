@@ -1,0 +1,94 @@
+// The navigation, and the view for each address. A view's module is loaded when it is first opened.
+
+/**
+ * @typedef {object} Section
+ * @property {string} name The first path segment.
+ * @property {string} label
+ * @property {import("../ui/icons.js").IconName} icon
+ */
+
+/** @type {[group: string, sections: Section[]][]} */
+export const NAVIGATION = [
+  [
+    "Key management",
+    [
+      { name: "keys", label: "Customer managed keys", icon: "key" },
+      { name: "managed-keys", label: "AWS managed keys", icon: "layers" },
+      { name: "key-stores", label: "Custom key stores", icon: "server" },
+      { name: "clusters", label: "HSM clusters", icon: "chip" },
+    ],
+  ],
+  [
+    "Resources",
+    [
+      { name: "secrets", label: "Secrets", icon: "lock" },
+      { name: "buckets", label: "Buckets", icon: "bucket" },
+      { name: "authorities", label: "Certificate authorities", icon: "certificate" },
+    ],
+  ],
+  [
+    "Access",
+    [
+      { name: "users", label: "Users", icon: "user" },
+      { name: "roles", label: "Roles", icon: "role" },
+      { name: "explain", label: "Explain access", icon: "shield" },
+    ],
+  ],
+  [
+    "Monitoring",
+    [
+      { name: "audit", label: "Event history", icon: "audit" },
+      { name: "usage", label: "Usage", icon: "chart" },
+      { name: "dashboards", label: "Dashboards", icon: "dashboard" },
+      { name: "alarms", label: "Alarms", icon: "alarm" },
+    ],
+  ],
+];
+
+/**
+ * Views by path. `*` stands for the second segment, which identifies a resource and is passed to the view. Pages that
+ * create a resource use `?create`, because any path segment could be a resource's name.
+ * @type {Record<string, (id: string) => Promise<Child>>}
+ */
+const VIEWS = {
+  keys: async () => (await import("../views/keys/list.js")).customerKeys(),
+  "keys?create": async () => (await import("../views/keys/wizard.js")).createKeyWizard(),
+  "keys/*": async (id) => (await import("../views/keys/detail.js")).keyPage(id),
+  "keys/*/policy": async (id) => (await import("../views/keys/edit-policy.js")).editPolicyPage(id),
+  "keys/*/import": async (id) => (await import("../views/keys/import.js")).importPage(id),
+  "keys/*/delete": async (id) => (await import("../views/keys/deletion.js")).deletionPage(id),
+  "managed-keys": async () => (await import("../views/keys/list.js")).managedKeys(),
+  "key-stores": async () => (await import("../views/key-stores.js")).keyStoreList(),
+  clusters: async () => (await import("../views/clusters.js")).clusterList(),
+  "clusters/*": async (id) => (await import("../views/clusters.js")).clusterPage(id),
+  secrets: async () => (await import("../views/secrets/list.js")).secretList(),
+  "secrets/*": async (id) => (await import("../views/secrets/detail.js")).secretPage(id),
+  buckets: async () => (await import("../views/buckets.js")).bucketList(),
+  "buckets/*": async (id) => (await import("../views/buckets.js")).bucketPage(id),
+  authorities: async () => (await import("../views/authorities.js")).authorityList(),
+  "authorities/*": async (id) => (await import("../views/authorities.js")).authorityPage(id),
+  users: async () => (await import("../views/iam/users.js")).userList(),
+  "users/*": async (id) => (await import("../views/iam/users.js")).userPage(id),
+  roles: async () => (await import("../views/iam/roles.js")).roleList(),
+  "roles/*": async (id) => (await import("../views/iam/roles.js")).rolePage(id),
+  explain: async () => (await import("../views/access/explain.js")).explainPage(),
+  audit: async () => (await import("../views/audit/history.js")).historyPage(),
+  "audit/*": async (id) => (await import("../views/audit/event.js")).eventPage(id),
+  usage: async () => (await import("../views/monitoring/usage.js")).usagePage(),
+  dashboards: async () => (await import("../views/monitoring/dashboards.js")).dashboardList(),
+  "dashboards/*": async (id) => (await import("../views/monitoring/dashboard.js")).dashboardPage(id),
+  alarms: async () => (await import("../views/monitoring/alarms.js")).alarmList(),
+  "alarms?create": async () => (await import("../views/monitoring/edit-alarm.js")).createAlarmPage(),
+  "alarms/*": async (id) => (await import("../views/monitoring/alarm.js")).alarmPage(id),
+  "alarms/*/edit": async (id) => (await import("../views/monitoring/edit-alarm.js")).editAlarmPage(id),
+};
+
+/**
+ * Returns the section and the view of an address. Either is undefined if the address is unknown.
+ * @param {{ path: string[], query: URLSearchParams }} route
+ */
+export function resolve({ path: [name = "keys", id, ...rest], query }) {
+  const pattern = id ? [name, "*", ...rest].join("/") : name + (query.has("create") ? "?create" : "");
+  const section = NAVIGATION.flatMap(([, sections]) => sections).find((candidate) => candidate.name === name);
+  return { section, id, view: Object.hasOwn(VIEWS, pattern) ? () => VIEWS[pattern](id) : undefined };
+}

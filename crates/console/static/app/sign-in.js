@@ -1,0 +1,128 @@
+// The sign-in page. Credentials pass to the worker and leave the page with the form.
+
+import { request } from "../api/worker.js";
+import { submitButton } from "../ui/buttons.js";
+import { disclosure, note, notice } from "../ui/content.js";
+import { fill, h } from "../ui/dom.js";
+import { editor, field, input, optionalLabel } from "../ui/fields.js";
+import { form } from "../ui/form.js";
+import { mfaFields, roleArnInput } from "./credential-fields.js";
+import { route } from "./router.js";
+
+const ENDINGS = { expired: "Your session has expired", revoked: "Your credentials are no longer valid" };
+
+/**
+ * @param {Config} config
+ * @param {SessionState["ended"]} ended
+ */
+export function signInPage({ development }, ended) {
+  document.title = "Sign in · Strongroom";
+  const methods = [accessKeyForm(), tokenForm()];
+  const labels = ["Use an OpenID Connect token", "Use an access key"];
+  const method = h("div", {}, methods[0]);
+  const toggle = h("button", { type: "button", class: "link-button" }, labels[0]);
+  toggle.addEventListener("click", () => {
+    const next = method.contains(methods[0]) ? 1 : 0;
+    fill(method, methods[next]);
+    fill(toggle, labels[next]);
+    method.querySelector("input")?.focus();
+  });
+  return frame(
+    h("h1", {}, "Sign in"),
+    ended &&
+      h(
+        "div",
+        { role: "alert" },
+        notice("warning", ENDINGS[ended], "Sign in again to continue. Your unsaved input is kept."),
+      ),
+    development && developmentForm(development),
+    method,
+    toggle,
+  );
+}
+
+/** @param {Error} error Why the console cannot start. */
+export function unavailablePage(error) {
+  return frame(h("h1", {}, "The console cannot start"), notice("danger", undefined, error.message));
+}
+
+/** @param {Child[]} content */
+function frame(...content) {
+  const brand = h("p", { class: "brand" }, h("img", { src: "/icon.svg", alt: "" }), "Strongroom");
+  return h(
+    "main",
+    { class: "sign-in" },
+    brand,
+    h("div", { class: "sign-in-card" }, content),
+    h("p", {}, "Your browser signs each request. Your secret is never sent or stored."),
+  );
+}
+
+/** @param {NonNullable<Config["development"]>} credentials */
+function developmentForm(credentials) {
+  const element = form({
+    content: note("This is a development server. It has a root user with a well-known access key."),
+    actions: submitButton("Continue as development root"),
+    submit: () =>
+      request({ type: "signIn", ...credentials, sessionToken: "", mfaCode: "", mfaDevice: "", region: route().region }),
+  });
+  return [element, h("p", { class: "divider" }, "or")];
+}
+
+function accessKeyForm() {
+  const id = input({
+    name: "username",
+    autocomplete: "username",
+    required: true,
+    pattern: "\\s*[\\w\\-.]+\\s*",
+    "data-invalid": "Enter an access key ID, which consists of letters and digits.",
+  });
+  const secret = input({ name: "password", type: "password", autocomplete: "current-password", required: true });
+  const token = input({
+    type: "password",
+    pattern: "\\s*[!-~]+\\s*",
+    "data-invalid": "A session token has no spaces or accented letters.",
+  });
+  const mfa = mfaFields();
+  return form({
+    content: [
+      field("Access key ID", id),
+      field("Secret access key", secret, "IAM passwords do not work here."),
+      mfa.code,
+      disclosure(
+        "More options",
+        mfa.device,
+        field(optionalLabel("Session token"), token, "For temporary credentials."),
+      ),
+    ],
+    actions: submitButton("Sign in"),
+    submit: () =>
+      request({
+        type: "signIn",
+        accessKeyId: id.value.trim(),
+        secretAccessKey: secret.value.trim(),
+        sessionToken: token.value.trim(),
+        region: route().region,
+        ...mfa.value(),
+      }),
+  });
+}
+
+function tokenForm() {
+  const role = roleArnInput();
+  const token = editor("", 5);
+  return form({
+    content: [
+      field("Role ARN", role),
+      field("ID token", token, "A token from an identity provider that the role trusts."),
+    ],
+    actions: submitButton("Sign in"),
+    submit: () =>
+      request({
+        type: "signInWithToken",
+        roleArn: role.value.trim(),
+        token: token.value.trim(),
+        region: route().region,
+      }),
+  });
+}

@@ -1,0 +1,45 @@
+// Starts the console, and switches between the sign-in page and the views as the session changes.
+
+import { connect } from "./api/worker.js";
+import { setDefaultRegion } from "./app/router.js";
+import { createShell } from "./app/shell.js";
+import { signInPage, unavailablePage } from "./app/sign-in.js";
+
+/** @type {(ReturnType<typeof createShell> & { arn: string }) | undefined} */
+let shell;
+
+async function start() {
+  if (!window.isSecureContext) {
+    throw new Error("Browsers sign requests only on secure pages. Open the console over HTTPS, or at 127.0.0.1.");
+  }
+  if (!("SharedWorker" in window))
+    throw new Error("This browser has no shared workers. Use a current desktop browser.");
+  /** @type {Config} */
+  const config = await (await fetch("/config.json")).json();
+  setDefaultRegion(config.region);
+  window.addEventListener("hashchange", () => shell?.render());
+  await connect((state) => show(config, state));
+}
+
+/**
+ * An expired session only suspends the view, so that the same identity finds its input again after signing in.
+ * @param {Config} config
+ * @param {SessionState} state
+ */
+function show(config, { session, ended }) {
+  if (!session) {
+    if (ended) shell?.suspend();
+    else shell = undefined;
+    document.body.replaceChildren(signInPage(config, ended));
+    document.querySelector("input")?.focus();
+  } else if (shell?.arn === session.arn) {
+    if (!shell.element.isConnected) document.body.replaceChildren(shell.element);
+    shell.resume();
+  } else {
+    shell = { ...createShell(config), arn: session.arn };
+    document.body.replaceChildren(shell.element);
+    shell.render();
+  }
+}
+
+start().catch((error) => document.body.replaceChildren(unavailablePage(error)));

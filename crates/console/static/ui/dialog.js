@@ -1,0 +1,87 @@
+// Modal dialogs, and the dialog that confirms a change.
+
+import { cliCommand } from "../api/cli.js";
+import { call } from "../api/client.js";
+import { reload, route } from "../app/router.js";
+import { button, iconButton, submitButton } from "./buttons.js";
+import { codeBlock, disclosure } from "./content.js";
+import { fill, h, uniqueId } from "./dom.js";
+import { flash } from "./flash.js";
+import { form } from "./form.js";
+
+/**
+ * Opens a dialog in place of any other. It is removed when it closes, and when the view changes.
+ * @param {string} title
+ * @param {(close: () => void) => Child} content
+ */
+export function openDialog(title, content) {
+  const id = uniqueId();
+  const isSubmitting = () => dialog.querySelector("form[aria-busy]") !== null;
+  const close = () => isSubmitting() || dialog.close();
+  const dialog = h("dialog", { "aria-labelledby": id, onclose: () => dialog.remove() });
+  dialog.addEventListener("cancel", (event) => isSubmitting() && event.preventDefault());
+  fill(
+    dialog,
+    h("h2", { id }, title),
+    h("div", { class: "dialog-body" }, content(close)),
+    iconButton("close", "Close", close),
+  );
+  document.querySelectorAll("dialog").forEach((other) => other.close());
+  document.querySelector("main")?.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+/**
+ * Shows the AWS CLI commands for changes, and updates them as the user edits `container`.
+ * @param {() => Change[]} changes
+ */
+export function commandPreview(changes) {
+  const target = h("div");
+  const element = disclosure("AWS CLI command", target);
+  function update() {
+    try {
+      const commands = changes().map((change) => cliCommand(change, route().region));
+      fill(target, commands.length > 0 ? codeBlock("AWS CLI command", commands.join("\n")) : "Nothing has changed.");
+    } catch {
+      fill(target, "The command appears when the form is complete.");
+    }
+  }
+  element.addEventListener("toggle", () => {
+    // Adding the same listener again has no effect.
+    element.closest("form")?.addEventListener("input", update);
+    update();
+  });
+  return element;
+}
+
+/**
+ * @typedef {object} ChangeDialog
+ * @property {string} title
+ * @property {Child} content
+ * @property {string} confirm The label of the submit button.
+ * @property {"primary" | "danger"} [variant]
+ * @property {() => Change[]} changes Sent in order. Of several, all but the last must be safe to repeat.
+ * @property {() => Promise<unknown>} [check] Runs first, and throws to prevent the changes.
+ * @property {string} success
+ * @property {() => void} [then] Replaces the default, which reloads the view.
+ */
+
+/** @param {ChangeDialog} options */
+export function confirmChange({ title, content, confirm, variant, changes, check, success, then = reload }) {
+  const { region } = route();
+  const dialog = openDialog(title, (close) =>
+    form({
+      content: [content, commandPreview(changes)],
+      actions: [button("Cancel", close, "plain"), submitButton(confirm, variant)],
+      async submit() {
+        const requests = changes();
+        await check?.();
+        for (const { operation, input } of requests) await call(operation, input, region);
+        dialog.close();
+        then();
+        flash(success);
+      },
+    }),
+  );
+}

@@ -1,0 +1,128 @@
+// Presents an error with its cause and remedy.
+
+import { call } from "../api/client.js";
+import { ApiError, hasCode, isDenied, isNotFound, isOutcomeUnknown, isSealed } from "../api/error.js";
+import { button } from "./buttons.js";
+import { codeBlock, muted, notice } from "./content.js";
+import { fill, h } from "./dom.js";
+import { count, indentJson } from "./format.js";
+
+/** Titles and remedies by error code. @type {[RegExp, string, string?][]} */
+const CAUSES = [
+  [
+    /^(SignatureDoesNotMatch|InvalidSignature)/,
+    "The secret access key is wrong",
+    "Check the secret access key for this access key ID.",
+  ],
+  [
+    /^(InvalidClientTokenId|UnrecognizedClient|InvalidAccessKeyId)/,
+    "The credentials are not valid for this call",
+    "The access key is unknown or inactive. Temporary credentials without MFA cannot call IAM.",
+  ],
+  [/^ExpiredToken/, "The session or token has expired", "Try again with valid credentials."],
+  [/^NetworkError/, "The server is unreachable", "Check your connection and that the server is running."],
+  [/^Throttling/, "Too many requests", "Wait a moment and try again."],
+  [/^MalformedPolicy/, "The policy is not valid"],
+  [/^MfaDeviceRequired/, "An MFA device is required"],
+  [/^AlreadyExists/, "The name is already in use"],
+  [/^(Validation|Invalid)/, "The input is not valid"],
+  [/InvalidState|^Disabled/, "The resource's state does not allow this"],
+  [/^LimitExceeded/, "A quota is exceeded"],
+];
+
+/** Input that the console rejects before it sends a request. */
+export class InputError extends Error {
+  /**
+   * @param {string} title
+   * @param {string} message
+   */
+  constructor(title, message) {
+    super(message);
+    this.title = title;
+  }
+}
+
+/**
+ * @param {unknown} error
+ * @param {Child} [actions]
+ */
+export function problem(error, actions) {
+  const [title, remedy] = describe(error);
+  const details = error instanceof ApiError ? error.details : undefined;
+  const source = details?.status && [
+    details.code,
+    details.operation,
+    details.requestId && `request ${details.requestId}`,
+  ];
+  const reason = h("div", { class: "reason" });
+  const encoded = details?.encodedMessage;
+  const buttons = [actions, encoded && button("Show reason", () => decode(encoded, reason))].filter(Boolean);
+  const element = notice(
+    isDenied(error) || isOutcomeUnknown(error) ? "warning" : "danger",
+    title,
+    remedy,
+    error instanceof Error ? error.message : String(error),
+    source && h("small", {}, source.filter(Boolean).join(" · ")),
+    buttons.length > 0 && [h("div", { class: "actions" }, buttons), reason],
+  );
+  element.role = "alert";
+  return element;
+}
+
+/**
+ * Stands in for a single value that could not be read.
+ * @param {unknown} error
+ */
+export function unknown(error) {
+  const operation = error instanceof ApiError ? error.details.operation : undefined;
+  const cause = isDenied(error) ? `${operation} is denied` : describe(error)[0];
+  return h("span", { class: "unknown", title: cause }, muted("Unknown"), h("small", {}, ` (${cause})`));
+}
+
+/**
+ * @param {unknown} error
+ * @returns {[title: string, remedy?: string]}
+ */
+function describe(error) {
+  if (error instanceof InputError) return [error.title];
+  if (!(error instanceof ApiError)) return ["Something went wrong"];
+  if (isSealed(error)) return ["The server is sealed"];
+  if (isOutcomeUnknown(error))
+    return ["The outcome is unknown", "The change might have been made. The console has not sent it again."];
+  if (isSkewed(error)) return ["Your computer's clock is wrong", describeSkew(error.details.skewSeconds)];
+  if (isDenied(error) && error.message.includes("MultiFactorAuthentication"))
+    return ["The MFA code was not accepted", "Each code works once. Wait for the next one."];
+  if (isDenied(error)) return ["Access denied"];
+  if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
+  const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
+  return [title ?? "The request failed", remedy];
+}
+
+/** @param {ApiError} error */
+function isSkewed(error) {
+  return hasCode(error, /^RequestTimeTooSkewed/) || /^Signature (expired|not yet current)/.test(error.message);
+}
+
+/** @param {number | undefined} seconds */
+function describeSkew(seconds) {
+  const offset = seconds
+    ? `${count(Math.round(Math.abs(seconds) / 60), "minute")} ${seconds > 0 ? "ahead of" : "behind"}`
+    : "different from";
+  return `It is ${offset} the server's clock. Correct the clock that is wrong, and try again.`;
+}
+
+/**
+ * @param {string} EncodedMessage
+ * @param {HTMLElement} target
+ */
+async function decode(EncodedMessage, target) {
+  try {
+    const { DecodedMessage } = await call("sts:DecodeAuthorizationMessage", { EncodedMessage });
+    fill(target, codeBlock("reason for the denial", indentJson(DecodedMessage)));
+  } catch (error) {
+    fill(
+      target,
+      isDenied(error) ? "To see the reason, you need the permission sts:DecodeAuthorizationMessage." : unknown(error),
+    );
+  }
+}

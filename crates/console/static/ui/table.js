@@ -1,0 +1,184 @@
+// Tables. A paged table requests only as much of a list as it shows, and renders cells only for visible rows.
+
+import { button, iconButton } from "./buttons.js";
+import { orDash } from "./content.js";
+import { fill, h } from "./dom.js";
+import { number } from "./format.js";
+import { skeleton } from "./loading.js";
+import { problem } from "./problem.js";
+
+/**
+ * @template T
+ * @typedef {[header: string, cell: (row: T) => Child, className?: string]} Column
+ */
+
+/**
+ * @template T
+ * @typedef {object} PagedOptions
+ * @property {string} label
+ * @property {Column<T>[]} columns
+ * @property {() => AsyncGenerator<T[], T[]>} source
+ * @property {() => Child} empty
+ * @property {Child} [toolbar]
+ * @property {() => void} [retry] Replaces `refresh` after an error, for a source that caches its pages.
+ * @property {number} [pageSize]
+ * @property {number} [requestsMax] Requests after which a sparse search pauses until the user continues it.
+ */
+
+export const PAGE_SIZE = 20;
+
+/**
+ * A table of rows that are already known.
+ * @template T
+ * @param {string} label
+ * @param {Column<T>[]} columns
+ * @param {T[]} rows
+ * @param {Child} [empty]
+ */
+export function table(label, columns, rows, empty) {
+  if (rows.length === 0) return empty;
+  return frame(
+    label,
+    columns,
+    h(
+      "tbody",
+      {},
+      rows.map((row) => tableRow(columns, row)),
+    ),
+  );
+}
+
+/**
+ * @template T
+ * @param {PagedOptions<T>} options
+ * @returns {{ element: HTMLElement, refresh: () => void }}
+ */
+export function pagedTable({
+  label,
+  columns,
+  source,
+  empty,
+  toolbar,
+  retry,
+  pageSize = PAGE_SIZE,
+  requestsMax = Infinity,
+}) {
+  const body = h("tbody");
+  const grid = frame(label, columns, body);
+  const message = h("div", { class: "table-message" });
+  const range = h("span", { role: "status" });
+  const previous = iconButton(
+    "previous",
+    "Previous page",
+    () => previous.ariaDisabled !== "true" && show(start - pageSize),
+  );
+  const next = iconButton("next", "Next page", () => next.ariaDisabled !== "true" && show(start + pageSize));
+  const footer = h("div", { class: "table-footer" }, range, previous, next);
+  const element = h(
+    "div",
+    { class: "paged-table" },
+    toolbar && h("div", { class: "toolbar" }, toolbar),
+    grid,
+    message,
+    footer,
+  );
+  let list = cursor(source());
+  let start = 0;
+  let generation = 0;
+
+  /** @param {Child} content Shown below the rows. */
+  function draw(content) {
+    const visible = list.rows.slice(start, start + pageSize);
+    body.append(...visible.slice(body.rows.length).map((row) => tableRow(columns, row)));
+    const total = `${number(list.rows.length)}${list.isDone ? "" : "+"}`;
+    fill(range, `${number(start + 1)}–${number(start + visible.length)} of ${total}`);
+    previous.ariaDisabled = String(start === 0);
+    next.ariaDisabled = String(list.rows.length <= start + pageSize);
+    grid.hidden = footer.hidden = visible.length === 0;
+    fill(message, content);
+  }
+
+  /** Reads until one row beyond the page is known, so that Next never leads to an empty page. */
+  async function load() {
+    const mine = ++generation;
+    const isWanted = () => !list.isDone && list.rows.length <= start + pageSize;
+    element.ariaBusy = "true";
+    for (let requests = 0; isWanted() && requests < requestsMax; requests++) {
+      draw(body.rows.length < pageSize && skeleton());
+      await list.advance();
+      if (mine !== generation) return;
+      if (!element.isConnected && requests > 0) break;
+    }
+    element.ariaBusy = null;
+    if (list.error) draw(problem(list.error, button("Retry", retry ?? refresh)));
+    else if (isWanted())
+      draw(h("div", { class: "more" }, "The search has not reached the end yet.", button("Continue search", load)));
+    else draw(list.rows.length === 0 && empty());
+  }
+
+  /** @param {number} first */
+  function show(first) {
+    start = first;
+    fill(body);
+    load();
+  }
+
+  function refresh() {
+    list = cursor(source());
+    show(0);
+  }
+
+  load();
+  return { element, refresh };
+}
+
+/**
+ * The rows that a list has yielded so far.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} source
+ */
+function cursor(source) {
+  const list = {
+    rows: /** @type {T[]} */ ([]),
+    isDone: false,
+    error: /** @type {unknown} */ (undefined),
+    async advance() {
+      try {
+        const { done, value } = await source.next();
+        // A generator that has already ended returns undefined.
+        list.rows.push(...(value ?? []));
+        list.isDone = Boolean(done);
+      } catch (error) {
+        Object.assign(list, { error, isDone: true });
+      }
+    },
+  };
+  return list;
+}
+
+/**
+ * @template T
+ * @param {string} label
+ * @param {Column<T>[]} columns
+ * @param {HTMLElement} body
+ */
+function frame(label, columns, body) {
+  const headers = columns.map(([header, , className]) => h("th", { scope: "col", class: className }, header));
+  return h(
+    "div",
+    { class: "table", tabindex: 0, role: "group", "aria-label": label },
+    h("table", { "aria-label": label }, h("thead", {}, h("tr", {}, headers)), body),
+  );
+}
+
+/**
+ * @template T
+ * @param {Column<T>[]} columns
+ * @param {T} row
+ */
+function tableRow(columns, row) {
+  const cells = columns.map(([header, cell, className]) =>
+    h("td", { "data-label": header, class: className }, h("div", {}, orDash(cell(row)))),
+  );
+  return h("tr", {}, cells);
+}

@@ -1,0 +1,87 @@
+// Explains any call. Denied events in the event history link here.
+
+import { rootArn } from "../../api/arn.js";
+import { href, parameter, route } from "../../app/router.js";
+import { submitButton } from "../../ui/buttons.js";
+import { card, emptyState, page, panel } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { field, input, optionalLabel } from "../../ui/fields.js";
+import { form } from "../../ui/form.js";
+import { slot } from "../../ui/loading.js";
+import { contextEditor, explanation, toContext } from "./explanation.js";
+
+const CONTEXT_PREFIX = "context.";
+
+/**
+ * Returns the address of an explanation.
+ * @param {{ principal: string, action: string, resource?: string, context: [string, string][] }} question
+ */
+export function explainHref({ context, ...question }, region = route().region) {
+  const pairs = new URLSearchParams(context.map(([key, value]) => [CONTEXT_PREFIX + key, value]));
+  return href(["explain"], question, region) + (pairs.size > 0 ? `&${pairs}` : "");
+}
+
+export function explainPage() {
+  const principal = input({
+    value: parameter("principal"),
+    required: true,
+    placeholder: rootArn().replace("root", "user/name"),
+  });
+  const action = input({ value: parameter("action"), required: true, placeholder: "kms:Decrypt" });
+  const resource = input({ value: parameter("resource"), placeholder: "alias/name" });
+  const given = [...route().query].filter(([name]) => name.startsWith(CONTEXT_PREFIX));
+  const context = contextEditor(given.map(([name, value]) => [name.slice(CONTEXT_PREFIX.length), value]));
+  const result = slot();
+  result.element.ariaLive = "polite";
+
+  function explain() {
+    const question = {
+      principal: principal.value.trim(),
+      action: action.value.trim(),
+      resource: resource.value.trim() || undefined,
+      context: context.value(),
+    };
+    history.replaceState(null, "", explainHref(question));
+    return result.show(() =>
+      explanation({
+        Principal: question.principal,
+        Action: question.action,
+        Resource: question.resource,
+        Context: toContext(question.context),
+      }),
+    );
+  }
+
+  if (principal.value && action.value) explain();
+  else
+    result.show(() =>
+      emptyState(
+        "No call to explain yet",
+        "Enter a principal and an action, or follow the link of a denied call in the event history.",
+      ),
+    );
+  const content = [
+    field("Principal", principal, "The ARN of a user, role or role session in this account, or a service name."),
+    field("Action", action),
+    field(optionalLabel("Resource"), resource, "A key ID or alias, or the ARN of a key, secret, user or role."),
+    h("fieldset", {}, h("legend", {}, optionalLabel("Request context")), context.element),
+  ];
+  return page(
+    {
+      title: "Explain access",
+      description: "Ask the authorizer whether a call is allowed, and why. Nothing is called or changed.",
+    },
+    h(
+      "div",
+      { class: "split" },
+      card(form({ content, actions: submitButton("Explain"), submit: explain })),
+      panel(
+        {
+          title: "Decision",
+          description: "Based on the current policies, which can differ from those at the time of an event.",
+        },
+        result.element,
+      ),
+    ),
+  );
+}

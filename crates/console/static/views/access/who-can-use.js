@@ -1,0 +1,218 @@
+// "Who can use this key": the authorizer's decision for every principal of the account.
+
+import { parseArn } from "../../api/arn.js";
+import { collect, mapPages, pages } from "../../api/pages.js";
+import { session } from "../../api/worker.js";
+import { resourceHref } from "../../app/links.js";
+import { href, parameter } from "../../app/router.js";
+import { button, link, linkButton, submitButton } from "../../ui/buttons.js";
+import { chips, emptyState, note, notice, panel } from "../../ui/content.js";
+import { openDialog } from "../../ui/dialog.js";
+import { fill, h } from "../../ui/dom.js";
+import { searchableTable, selectFilter } from "../../ui/filters.js";
+import { form } from "../../ui/form.js";
+import { humanize } from "../../ui/format.js";
+import { loaded } from "../../ui/loading.js";
+import { table } from "../../ui/table.js";
+import { granteeOf } from "../keys/grants.js";
+import { cryptographicOperations, grantPages, readPolicy } from "../keys/key.js";
+import { contextEditor, decisionBadge, explanation, toContext } from "./explanation.js";
+import { allowedPrincipals } from "./statements.js";
+
+const COLUMNS_MAX = 4;
+const ADMINISTRATION = ["PutKeyPolicy", "CreateGrant", "DisableKey", "ScheduleKeyDeletion"];
+
+/** @param {Key} key */
+export function whoCanUse(key) {
+  const results = h("div");
+  const contextSummary = h("div", { hidden: true });
+  /** @type {[string, string][]} */
+  let context = [];
+  const groups = actionGroups(key);
+  const actions = selectFilter(
+    "Actions",
+    "actions",
+    Object.keys(groups).map((name) => [name, humanize(name)]),
+    () => draw(actions),
+  );
+  const show = selectFilter(
+    "Show",
+    "show",
+    [
+      ["allowed", "Principals with access"],
+      ["all", "All principals"],
+    ],
+    () => draw(show),
+  );
+  const edit = button("Request context", () =>
+    editContext(context, (pairs) => {
+      context = pairs;
+      contextSummary.hidden = pairs.length === 0;
+      fill(contextSummary, chips(pairs.map((pair) => pair.join(" = "))));
+      draw(edit);
+    }),
+  );
+
+  /** @param {HTMLElement} [origin] The control that keeps the focus. */
+  function draw(origin) {
+    fill(results, accessTable(key.Arn, groups[actions.value], toContext(context), [actions, show, edit]));
+    origin?.focus();
+  }
+
+  draw();
+  const description =
+    "Decided by the authorizer, with IAM policies, grants, boundaries and guardrails. Choose a result to see why.";
+  return [
+    key.KeyState !== "Enabled" &&
+      notice(
+        "info",
+        undefined,
+        "These are permissions. In its current state, the key rejects cryptographic operations from everyone.",
+      ),
+    panel(
+      {
+        title: "Principals in this account",
+        description,
+        actions: linkButton("Explain another call", href(["explain"], { resource: key.Arn })),
+      },
+      contextSummary,
+      results,
+    ),
+    panel(
+      {
+        title: "Other accounts and services",
+        description: "Named in the key policy or a grant. Their own policies and the conditions also apply.",
+      },
+      loaded(() => outsiders(key)),
+    ),
+  ];
+}
+
+/**
+ * Returns the key's actions in groups that fit in a table.
+ * @param {Key} key
+ * @returns {Record<string, string[]>}
+ */
+function actionGroups(key) {
+  const all = cryptographicOperations(key);
+  if (all.length <= COLUMNS_MAX) return { CRYPTOGRAPHIC_OPERATIONS: all, ADMINISTRATION };
+  const common = ["Encrypt", "Decrypt", "GenerateDataKey"];
+  const others = all.filter((name) => !common.includes(name));
+  return {
+    CRYPTOGRAPHIC_OPERATIONS: common,
+    REENCRYPTION: others.filter((name) => name.startsWith("ReEncrypt")),
+    OTHER_DATA_KEYS: others.filter((name) => !name.startsWith("ReEncrypt")),
+    ADMINISTRATION,
+  };
+}
+
+/**
+ * @param {string} Resource
+ * @param {string[]} operations
+ * @param {ReturnType<typeof toContext>} Context
+ * @param {Child} toolbar
+ */
+function accessTable(Resource, operations, Context, toolbar) {
+  const Actions = operations.map((name) => `kms:${name}`);
+  // A principal whose result depends on the request context might have access, so it is listed too.
+  /** @param {PrincipalAccess} principal */
+  const isListed = ({ Results }) =>
+    parameter("show") === "all" || Results.some((result) => result.Allowed || result.MissingContextKeys?.length);
+  /** @type {import("../../ui/table.js").Column<PrincipalAccess>[]} */
+  const decisions = Actions.map((Action, index) => [
+    operations[index],
+    (principal) =>
+      decisionButton(principal, principal.Results[index], () =>
+        explanation({ Principal: principal.Arn, Action, Resource, Context }),
+      ),
+  ]);
+  return searchableTable({
+    label: "Who can use this key",
+    searchLabel: "Search principals",
+    columns: [
+      ["Principal", principalName],
+      ["Type", (principal) => (principal.Type === "Root" ? "Account" : principal.Type), "nowrap"],
+      ...decisions,
+    ],
+    source: () =>
+      mapPages(
+        pages("strongroom:ListAccess", { Resource, Actions, Context, Limit: 100 }, (page) => page.Principals),
+        (page) => page.filter(isListed),
+      ),
+    text: (principal) => principal.Arn,
+    empty: () => emptyState("No principal has access", "No user or role in this account is allowed these actions."),
+    toolbar,
+  }).element;
+}
+
+/** @param {PrincipalAccess} principal */
+function principalName({ Arn, Name, Type }) {
+  const address = resourceHref(Arn);
+  return Type === "Root" || !address ? "Root user" : link(Name, address);
+}
+
+/**
+ * @param {PrincipalAccess} principal
+ * @param {Decision} result
+ * @param {() => Promise<Child>} explain
+ */
+function decisionButton({ Name }, result, explain) {
+  const open = () =>
+    openDialog(`${result.Action} by ${Name}`, () => h("div", { class: "explanation" }, loaded(explain)));
+  const subject = h("span", { class: "visually-hidden" }, `${result.Action} by ${Name}: `);
+  return [
+    h("button", { type: "button", class: "decision", onclick: open }, subject, decisionBadge(result)),
+    Boolean(result.MissingContextKeys?.length) && h("small", {}, "Depends on context"),
+  ];
+}
+
+/**
+ * @param {[string, string][]} current
+ * @param {(pairs: [string, string][]) => void} apply
+ */
+function editContext(current, apply) {
+  const editor = contextEditor(current);
+  const dialog = openDialog("Request context", (close) =>
+    form({
+      content: [
+        note(
+          "Set the condition keys that a real request would have, such as kms:EncryptionContext:app or aws:SourceIp.",
+        ),
+        editor.element,
+      ],
+      actions: [button("Cancel", close, "plain"), submitButton("Apply")],
+      submit() {
+        dialog.close();
+        apply(editor.value());
+      },
+    }),
+  );
+}
+
+/** @param {Key} key */
+async function outsiders(key) {
+  const [policy, grants] = await Promise.all([readPolicy(key.Arn), collect(grantPages(key.Arn))]);
+  const named = allowedPrincipals(policy).map(({ principal, statement }) => ({
+    principal,
+    source: `Key policy${statement.Sid ? `: ${statement.Sid}` : ""}${statement.Condition ? " (with conditions)" : ""}`,
+    actions: statement.Action ? [statement.Action].flat() : [`All except ${[statement.NotAction].flat().join(", ")}`],
+  }));
+  const granted = grants.map((grant) => ({
+    principal: granteeOf(grant),
+    source: `Grant ${grant.Name || grant.GrantId}`,
+    actions: grant.Operations,
+  }));
+  const rows = [...named, ...granted].filter(
+    ({ principal }) => (parseArn(principal)?.account ?? principal) !== session().account,
+  );
+  return table(
+    "Other accounts and services",
+    [
+      ["Principal", (row) => (row.principal === "*" ? "Everyone (*)" : row.principal)],
+      ["Allowed by", (row) => row.source],
+      ["Actions", (row) => chips(row.actions)],
+    ],
+    rows,
+    note("The key policy and grants name no principal outside this account."),
+  );
+}

@@ -1,0 +1,188 @@
+// Reads and presents audit events.
+
+import { parseArn } from "../../api/arn.js";
+import { sleep } from "../../api/client.js";
+import { kindOf } from "../../api/operations.js";
+import { collect, pages } from "../../api/pages.js";
+import { resourceLink } from "../../app/links.js";
+import { href } from "../../app/router.js";
+import { link } from "../../ui/buttons.js";
+import { lines, status } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { timestamp } from "../../ui/format.js";
+import { pagedTable } from "../../ui/table.js";
+import { explainHref } from "../access/explain.js";
+
+/** @typedef {AuditEvent & { record: AuditRecord }} ParsedEvent */
+/** @typedef {{ attribute?: string, value?: string, start?: number, end?: number }} Lookup */
+
+/** LookupEvents allows two calls per second. */
+const LOOKUP_WINDOW_MILLISECONDS = 1100;
+const REQUESTS_MAX = 12;
+const EVENT_MARGIN_SECONDS = 60;
+/** @type {Record<string, string>} */
+const ACTION_PREFIXES = { monitoring: "cloudwatch", tagging: "tag" };
+
+/** When the last two lookups started, or will start. */
+const lookupTimes = [-Infinity, -Infinity];
+
+/** @type {import("../../ui/table.js").Column<ParsedEvent>[]} */
+export const EVENT_COLUMNS = [
+  [
+    "Event name",
+    (event) => [
+      link(event.EventName, href(["audit", event.EventId], { time: String(event.EventTime) })),
+      h("small", {}, event.EventSource),
+    ],
+    "nowrap",
+  ],
+  ["Event time", (event) => timestamp(event.EventTime)],
+  ["Principal", callerOf],
+  ["Resource", (event) => lines(resourcesOf(event).map(resourceLink))],
+  ["Result", result, "nowrap"],
+];
+
+/**
+ * Yields the events that match a lookup and `isWanted`, newest first.
+ * @param {Lookup} lookup
+ * @param {(event: ParsedEvent) => boolean} isWanted
+ * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
+ */
+export async function* eventPages({ attribute, value, start, end }, isWanted) {
+  const LookupAttributes = value ? [{ AttributeKey: attribute, AttributeValue: value }] : undefined;
+  const source = pages(
+    "cloudtrail:LookupEvents",
+    { LookupAttributes, StartTime: start, EndTime: end },
+    (page) => page.Events,
+  );
+  for (;;) {
+    await waitForQuota();
+    const page = await source.next();
+    const events = page.value
+      .map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) }))
+      .filter(isWanted);
+    if (page.done) return events;
+    yield events;
+  }
+}
+
+/**
+ * @param {string} id
+ * @param {number} [time] The event's approximate time, which saves a scan of the whole history.
+ */
+export async function findEvent(id, time) {
+  const around = time ? { start: time - EVENT_MARGIN_SECONDS, end: time + EVENT_MARGIN_SECONDS } : {};
+  return (
+    await collect(
+      eventPages({ attribute: "EventId", value: id, ...around }, () => true),
+      1,
+    )
+  ).at(0);
+}
+
+/** @param {Omit<import("../../ui/table.js").PagedOptions<ParsedEvent>, "label">} options */
+export function eventTable(options) {
+  return pagedTable({ label: "Events", requestsMax: REQUESTS_MAX, ...options });
+}
+
+/** @param {ParsedEvent} event */
+export const isDeniedEvent = ({ record }) => /^AccessDenied/.test(record.errorCode ?? "");
+
+/**
+ * Returns whether a browser made this call to fill a page. Denied calls and reads of secret values never count.
+ * @param {ParsedEvent} event
+ */
+export function isConsoleRead(event) {
+  const operation = operationOf(event);
+  const isPageRead = kindOf(operation) === "read" && !/GetSecretValue|GetParametersForImport/.test(operation);
+  return isPageRead && !isDeniedEvent(event) && Boolean(event.record.userAgent?.startsWith("Mozilla/"));
+}
+
+/** @param {ParsedEvent} event */
+export function callerOf({ record: { userIdentity: caller } }) {
+  const name = caller.arn ? resourceLink(caller.arn) : (caller.accountId ?? caller.invokedBy);
+  return [name, caller.invokedBy && name !== caller.invokedBy && h("small", {}, `through ${caller.invokedBy}`)];
+}
+
+/** @param {ParsedEvent} event */
+export function resourcesOf(event) {
+  const names = [
+    ...new Set([...(event.Resources ?? []).map((resource) => resource.ResourceName), deniedCall(event).resource ?? ""]),
+  ];
+  const arns = names.filter(parseArn);
+  return arns.length > 0 ? arns : names.filter(Boolean);
+}
+
+/** Returns the address of a denied event's explanation, with the condition keys that the event records. @param {ParsedEvent} event */
+export function eventExplanationHref(event) {
+  const {
+    userIdentity: caller,
+    sourceIPAddress: address = "",
+    tlsDetails,
+    requestParameters,
+    resources,
+    awsRegion,
+  } = event.record;
+  const { action = operationOf(event), resource = resources?.[0]?.ARN } = deniedCall(event);
+  const principal = caller.arn ?? caller.invokedBy;
+  // The authorizer cannot explain calls on buckets.
+  if (!isDeniedEvent(event) || !principal || resource?.includes(":s3:::")) return undefined;
+  const context = Object.entries({
+    "aws:SourceIp": /^[\d.]+$|:/.test(address) ? address : undefined,
+    "aws:SecureTransport": caller.invokedBy ? undefined : String(Boolean(tlsDetails)),
+    "aws:MultiFactorAuthPresent": caller.sessionContext?.attributes?.mfaAuthenticated,
+    "kms:ViaService": caller.arn && caller.invokedBy?.replace(".", `.${awsRegion}.`),
+  }).concat(
+    Object.entries(requestParameters?.encryptionContext ?? {}).map(([key, value]) => [
+      `kms:EncryptionContext:${key}`,
+      value,
+    ]),
+  );
+  return explainHref(
+    {
+      principal,
+      action,
+      resource,
+      context: context.flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])),
+    },
+    awsRegion,
+  );
+}
+
+/** @param {ParsedEvent} event */
+export function outcome(event) {
+  if (!event.record.errorCode) return status("success", "Success");
+  return isDeniedEvent(event) ? status("danger", "Denied") : status("warning", "Failed");
+}
+
+/** @param {ParsedEvent} event */
+function result(event) {
+  const address = eventExplanationHref(event);
+  if (address)
+    return [
+      outcome(event),
+      " ",
+      h("a", { href: address, "aria-label": `Explain why ${event.EventName} was denied` }, "Explain"),
+    ];
+  return [outcome(event), event.record.errorCode && h("small", {}, event.record.errorCode)];
+}
+
+/** @param {ParsedEvent} event */
+function operationOf({ EventSource, EventName }) {
+  const [service] = EventSource.split(".");
+  return `${ACTION_PREFIXES[service] ?? service}:${EventName}`;
+}
+
+/** The message names the missing permission, which can differ from the operation. @param {ParsedEvent} event */
+function deniedCall({ record }) {
+  const [, action, resource] =
+    /perform: ([\w-]+:\w+)(?: on resource: "?(arn:[^\s"]+))?/.exec(record.errorMessage ?? "") ?? [];
+  return { action: /** @type {string | undefined} */ (action), resource: /** @type {string | undefined} */ (resource) };
+}
+
+function waitForQuota() {
+  const now = performance.now();
+  const start = Math.max(now, (lookupTimes.shift() ?? 0) + LOOKUP_WINDOW_MILLISECONDS);
+  lookupTimes.push(start);
+  return sleep(start - now);
+}

@@ -1,0 +1,121 @@
+// Private certificate authorities and their expiry.
+
+import { localArn } from "../api/arn.js";
+import { call } from "../api/client.js";
+import { pages } from "../api/pages.js";
+import { href } from "../app/router.js";
+import { button, download, link } from "../ui/buttons.js";
+import {
+  card,
+  codeBlock,
+  copyable,
+  emptyState,
+  mono,
+  page,
+  panel,
+  properties,
+  stateBadge,
+  status,
+} from "../ui/content.js";
+import { h } from "../ui/dom.js";
+import { searchableTable } from "../ui/filters.js";
+import { DAY_SECONDS, date, dateTime, humanize, nowSeconds, relativeTime } from "../ui/format.js";
+import { loaded } from "../ui/loading.js";
+
+const EXPIRY_WARNING_SECONDS = 90 * DAY_SECONDS;
+
+export function authorityList() {
+  const list = searchableTable({
+    label: "Certificate authorities",
+    searchLabel: "Search certificate authorities",
+    columns: [
+      ["Subject", (ca) => [link(nameOf(ca), href(["authorities", idOf(ca)])), h("small", { class: "mono" }, idOf(ca))]],
+      ["Type", (ca) => humanize(ca.Type), "nowrap"],
+      ["Status", (ca) => stateBadge(ca.Status)],
+      ["Key algorithm", (ca) => ca.CertificateAuthorityConfiguration.KeyAlgorithm, "nowrap"],
+      ["Expiration date", (ca) => date(ca.NotAfter)],
+      ["Expires", expiry],
+    ],
+    source: () => pages("acm-pca:ListCertificateAuthorities", {}, (response) => response.CertificateAuthorities),
+    text: (ca) => `${nameOf(ca)}\n${ca.Arn}`,
+    empty: () =>
+      emptyState("No certificate authorities", [
+        "Create one with ",
+        h("code", {}, "aws acm-pca create-certificate-authority"),
+        ".",
+      ]),
+  });
+  return page(
+    {
+      title: "Certificate authorities",
+      description: "Private CAs in this Region. A CA cannot issue certificates that outlive its own.",
+    },
+    card(list.element),
+  );
+}
+
+/** @param {string} id */
+export async function authorityPage(id) {
+  const input = { CertificateAuthorityArn: localArn("acm-pca", `certificate-authority/${id}`) };
+  const { CertificateAuthority: ca } = await call("acm-pca:DescribeCertificateAuthority", input);
+  const { KeyAlgorithm, SigningAlgorithm, Subject } = ca.CertificateAuthorityConfiguration;
+  const { CrlConfiguration: crl, OcspConfiguration: ocsp } = ca.RevocationConfiguration ?? {};
+  /** @type {[string, Child][]} */
+  const subject = Object.entries(Subject).map(([name, value]) => [
+    humanize(name),
+    typeof value === "string" ? value : JSON.stringify(value),
+  ]);
+  async function certificate() {
+    const { Certificate } = await call("acm-pca:GetCertificateAuthorityCertificate", input);
+    return [
+      codeBlock("CA certificate", Certificate),
+      h(
+        "div",
+        { class: "actions" },
+        button("Download certificate", () => download("Certificate.pem", Certificate)),
+      ),
+    ];
+  }
+  return page(
+    { title: nameOf(ca), parents: [["Certificate authorities", href(["authorities"])]], badge: stateBadge(ca.Status) },
+    panel(
+      { title: "General" },
+      properties(
+        ["ARN", copyable("ARN", ca.Arn)],
+        ["Valid from", dateTime(ca.NotBefore)],
+        ["Expiration date", ca.NotAfter && [dateTime(ca.NotAfter), h("div", {}, expiry(ca))]],
+        ["Type", humanize(ca.Type)],
+        ["Mode", humanize(ca.UsageMode)],
+        ["Key algorithm", KeyAlgorithm],
+        ["Signing algorithm", SigningAlgorithm],
+        ["Certificate revocation list", stateBadge(crl?.Enabled ? "Enabled" : "Disabled")],
+        ["OCSP", stateBadge(ocsp?.Enabled ? "Enabled" : "Disabled")],
+        ["Serial number", ca.Serial && mono(ca.Serial)],
+      ),
+    ),
+    panel({ title: "Subject" }, properties(...subject)),
+    panel(
+      { title: "CA certificate" },
+      ca.NotAfter
+        ? loaded(certificate)
+        : emptyState("No certificate", "The CA becomes active when you import its certificate."),
+    ),
+  );
+}
+
+/** @param {CertificateAuthority} ca */
+const idOf = (ca) => ca.Arn.split("/")[1];
+
+/** @param {CertificateAuthority} ca */
+function nameOf(ca) {
+  const { CommonName, Organization } = ca.CertificateAuthorityConfiguration.Subject;
+  return String(CommonName ?? Organization ?? idOf(ca));
+}
+
+/** @param {CertificateAuthority} ca */
+function expiry({ NotAfter }) {
+  if (NotAfter === undefined) return undefined;
+  const remaining = NotAfter - nowSeconds();
+  if (remaining > EXPIRY_WARNING_SECONDS) return relativeTime(NotAfter);
+  return status(remaining > 0 ? "warning" : "danger", relativeTime(NotAfter));
+}

@@ -1,0 +1,73 @@
+// IAM roles and their policies.
+
+import { call } from "../../api/client.js";
+import { pages } from "../../api/pages.js";
+import { switchRole } from "../../app/account-menu.js";
+import { resourceLink } from "../../app/links.js";
+import { href } from "../../app/router.js";
+import { button, link, linkButton } from "../../ui/buttons.js";
+import { card, chips, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { searchableTable } from "../../ui/filters.js";
+import { date, dateTime, duration } from "../../ui/format.js";
+import { tabs } from "../../ui/tabs.js";
+import { allowedPrincipals } from "../access/statements.js";
+import { tagsPanel } from "../tags.js";
+import { policiesOf, policiesPanel, policyDocument } from "./policies.js";
+
+export function roleList() {
+  const list = searchableTable({
+    label: "Roles",
+    searchLabel: "Search roles",
+    columns: [
+      ["Role name", (role) => [link(role.RoleName, href(["roles", role.RoleName])), h("small", {}, role.Description)]],
+      ["Path", (role) => role.Path],
+      ["Trusted entities", trustedEntities],
+      ["Created", (role) => date(role.CreateDate)],
+    ],
+    source: () => pages("iam:ListRoles", { MaxItems: 1000 }, (response) => response.Roles),
+    text: (role) => role.Path + role.RoleName,
+    empty: () => emptyState("No roles", ["Create one with ", h("code", {}, "aws iam create-role"), "."]),
+  });
+  return page(
+    { title: "Roles", description: "IAM roles of this account. Use the AWS CLI to change them." },
+    card(list.element),
+  );
+}
+
+/** @param {string} RoleName */
+export async function rolePage(RoleName) {
+  const { Role: role } = await call("iam:GetRole", { RoleName });
+  const actions = [
+    linkButton("Explain access", href(["explain"], { principal: role.Arn })),
+    button("Switch to this role", () => switchRole(role.Arn)),
+  ];
+  return page(
+    { title: role.RoleName, parents: [["Roles", href(["roles"])]], description: role.Description, actions },
+    panel(
+      { title: "Summary" },
+      properties(
+        ["ARN", copyable("ARN", role.Arn)],
+        ["Created", dateTime(role.CreateDate)],
+        ["Maximum session duration", role.MaxSessionDuration && duration(Number(role.MaxSessionDuration))],
+      ),
+    ),
+    tabs(
+      ["permissions", "Permissions", () => policiesPanel(role, () => policiesOf("Role", RoleName))],
+      [
+        "trust",
+        "Trust relationships",
+        () => panel({ title: "Trust policy" }, policyDocument("trust policy", role.AssumeRolePolicyDocument)),
+      ],
+      ["tags", "Tags", () => tagsPanel(role.Tags)],
+    ),
+  );
+}
+
+/** @param {Role} role */
+function trustedEntities(role) {
+  const principals = allowedPrincipals(decodeURIComponent(role.AssumeRolePolicyDocument)).map(
+    ({ principal }) => principal,
+  );
+  return chips([...new Set(principals)].map(resourceLink));
+}

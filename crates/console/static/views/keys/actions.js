@@ -1,0 +1,86 @@
+// Changes to a key's state and description.
+
+import { href, navigate } from "../../app/router.js";
+import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
+import { note, properties } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { field, input, optionalLabel } from "../../ui/fields.js";
+import { lazy } from "../../ui/loading.js";
+import { isPendingDeletion, lastUsed } from "./key.js";
+
+/** @typedef {import("./key.js").NamedKey} NamedKey */
+
+/** @param {NamedKey} named */
+export function keyActions(named) {
+  const { key } = named;
+  if (isPendingDeletion(key)) return button("Cancel key deletion", () => cancelDeletion(named), "primary");
+  return [
+    key.KeyState === "Disabled" && button("Enable", () => enable(named), "primary"),
+    key.KeyState === "PendingImport" &&
+      linkButton("Import key material", href(["keys", key.KeyId, "import"]), "primary"),
+    menu(
+      "Key actions",
+      menuItem("Edit description", () => editDescription(key)),
+      key.KeyState === "Enabled" && menuItem("Disable", () => disable(named)),
+      link("Schedule key deletion", href(["keys", key.KeyId, "delete"])),
+    ),
+  ];
+}
+
+/** @param {NamedKey} named */
+export function disable({ key, name }) {
+  confirmChange({
+    title: "Disable key",
+    content: [
+      properties(["Key", name], ["Last used", lazy(lastUsed(key.Arn))]),
+      note(
+        "All cryptographic operations with this key will fail until you enable it again. Data keys that applications already hold continue to work.",
+      ),
+    ],
+    confirm: "Disable key",
+    variant: "danger",
+    changes: () => [{ operation: "kms:DisableKey", input: { KeyId: key.Arn } }],
+    success: `Disabled key ${name}.`,
+    then: () => navigate(href(["keys", key.KeyId])),
+  });
+}
+
+/** @param {NamedKey} named */
+function enable({ key, name }) {
+  confirmChange({
+    title: "Enable key",
+    content: note(`Everyone whom the policies and grants of ${name} allow can use it again.`),
+    confirm: "Enable key",
+    changes: () => [{ operation: "kms:EnableKey", input: { KeyId: key.Arn } }],
+    success: `Enabled key ${name}.`,
+  });
+}
+
+/** @param {NamedKey} named */
+function cancelDeletion({ key, name }) {
+  confirmChange({
+    title: "Cancel key deletion",
+    content: note(`${name} will not be deleted. It remains disabled until you enable it.`),
+    confirm: "Cancel deletion",
+    changes: () => [{ operation: "kms:CancelKeyDeletion", input: { KeyId: key.Arn } }],
+    success: `Canceled the deletion of key ${name}.`,
+  });
+}
+
+/** @param {Key} key */
+function editDescription(key) {
+  const description = input({ value: key.Description });
+  confirmChange({
+    title: "Edit description",
+    content: field(
+      optionalLabel("Description"),
+      description,
+      "Descriptions appear in the audit log. Do not include secrets.",
+    ),
+    confirm: "Save",
+    changes: () => [
+      { operation: "kms:UpdateKeyDescription", input: { KeyId: key.Arn, Description: description.value } },
+    ],
+    success: "Updated the description.",
+  });
+}

@@ -1,0 +1,64 @@
+// The calls made with a key, as a chart and as events.
+
+import { href } from "../../app/router.js";
+import { linkButton } from "../../ui/buttons.js";
+import { chart } from "../../ui/chart.js";
+import { emptyState, panel } from "../../ui/content.js";
+import { slot } from "../../ui/loading.js";
+import { EVENT_COLUMNS, eventPages, eventTable, isConsoleRead } from "../audit/events.js";
+import { fetchSeries, listMetrics, metric, metricQuery, rangeFilter, sumByLabel } from "../monitoring/metrics.js";
+import { cryptographicOperations, isAsymmetric } from "./key.js";
+
+/** @param {Key} key */
+export function activityTab(key) {
+  const calls = slot();
+  const draw = () => calls.show(async () => callsChart(await keyCalls(key, range.value()), range.value()));
+  const range = rangeFilter(draw);
+  draw();
+  const events = eventTable({
+    columns: EVENT_COLUMNS.filter(([header]) => header !== "Resource"),
+    source: () => eventPages({ attribute: "ResourceName", value: key.Arn }, (event) => !isConsoleRead(event)),
+    empty: () => emptyState("No events", "The event history covers the last 90 days."),
+    pageSize: 10,
+  });
+  const history = linkButton("View in event history", href(["audit"], { attribute: "ResourceName", value: key.Arn }));
+  return [
+    panel({ title: "Successful cryptographic operations", actions: range.element }, calls.element),
+    panel({ title: "Recent events", actions: history }, events.element),
+  ];
+}
+
+/**
+ * @param {import("../../ui/chart.js").Series[]} series
+ * @param {import("../../ui/chart.js").TimeRange} range
+ */
+export function callsChart(series, range) {
+  return chart({ title: "Successful cryptographic operations", series, range, style: "bars" });
+}
+
+/**
+ * Returns the successful calls with a key, by operation. ListMetrics omits metrics that have been idle for two weeks,
+ * so only ReEncrypt, whose dimensions include the other key, depends on it.
+ * @param {Key} key
+ * @param {import("../../ui/chart.js").TimeRange} range
+ */
+export async function keyCalls(key, range) {
+  const operations = cryptographicOperations(key);
+  const direct = [
+    ...operations.filter((name) => !name.startsWith("ReEncrypt")),
+    ...(isAsymmetric(key) ? ["GetPublicKey"] : []),
+  ];
+  const queries = direct.map((Operation) =>
+    metricQuery(Operation, metric("AWS/KMS", "SuccessfulRequest", { KeyArn: key.Arn, Operation }), "Sum", range),
+  );
+  for (const [dimension, label] of operations.includes("ReEncryptFrom")
+    ? [
+        ["SourceKeyArn", "ReEncryptFrom"],
+        ["DestinationKeyArn", "ReEncryptTo"],
+      ]
+    : []) {
+    const found = await listMetrics(metric("AWS/KMS", "SuccessfulRequest", { [dimension]: key.Arn }));
+    queries.push(...found.map((each) => metricQuery(label, each, "Sum", range)));
+  }
+  return sumByLabel(await fetchSeries(queries, range));
+}

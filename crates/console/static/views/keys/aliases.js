@@ -1,0 +1,72 @@
+// The aliases of a key.
+
+import { button, rowButton } from "../../ui/buttons.js";
+import { copyable, emptyState, note, panel } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { field, input } from "../../ui/fields.js";
+import { date } from "../../ui/format.js";
+import { table } from "../../ui/table.js";
+import { isEditable, listAliases, shortAlias } from "./key.js";
+
+/** A field for the name of a new alias. The prefix "alias/" is optional. */
+export function aliasField(initial = "") {
+  const invalid = "Enter up to 250 letters, digits, hyphens, underscores and slashes. The prefix aws/ is reserved.";
+  const control = input({
+    value: initial,
+    required: true,
+    pattern: "(?!(alias/)?aws/)(alias/)?[\\w\\/\\-]{1,250}",
+    "data-invalid": invalid,
+  });
+  return {
+    control,
+    element: field("Alias", control, "A name for the key, unique in this account and Region."),
+    value: () => `alias/${shortAlias(control.value)}`,
+  };
+}
+
+/** @param {Key} key */
+export async function aliasesTab(key) {
+  /** @type {import("../../ui/table.js").Column<Alias>[]} */
+  const columns = [
+    ["Alias name", (alias) => shortAlias(alias.AliasName)],
+    ["Alias ARN", (alias) => copyable(`ARN of ${alias.AliasName}`, alias.AliasArn)],
+    ["Created", (alias) => date(alias.CreationDate)],
+  ];
+  if (key.KeyManager === "CUSTOMER")
+    columns.push(["Actions", (alias) => rowButton("Delete", alias.AliasName, () => deleteAlias(alias)), "shrink"]);
+  return panel(
+    { title: "Aliases", actions: isEditable(key) && button("Create alias", () => createAlias(key)) },
+    table(
+      "Aliases",
+      columns,
+      await listAliases(key.Arn),
+      emptyState("No aliases", "An alias lets applications refer to this key by a name."),
+    ),
+  );
+}
+
+/** @param {Key} key */
+function createAlias(key) {
+  const alias = aliasField();
+  confirmChange({
+    title: "Create alias",
+    content: alias.element,
+    confirm: "Create alias",
+    changes: () => [{ operation: "kms:CreateAlias", input: { AliasName: alias.value(), TargetKeyId: key.KeyId } }],
+    success: "Created the alias.",
+  });
+}
+
+/** @param {Alias} alias */
+function deleteAlias({ AliasName }) {
+  confirmChange({
+    title: "Delete alias",
+    content: note(
+      `Calls that use ${AliasName} will fail, and policies that test it can change who has access. The key is not deleted.`,
+    ),
+    confirm: "Delete alias",
+    variant: "danger",
+    changes: () => [{ operation: "kms:DeleteAlias", input: { AliasName } }],
+    success: `Deleted ${AliasName}.`,
+  });
+}

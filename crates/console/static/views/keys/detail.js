@@ -1,0 +1,147 @@
+// The page of one key.
+
+import { isDenied } from "../../api/error.js";
+import { KEY_ID, resourceHref } from "../../app/links.js";
+import { href } from "../../app/router.js";
+import { link } from "../../ui/buttons.js";
+import { chips, copyable, lines, mono, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
+import { dateTime, relativeTime } from "../../ui/format.js";
+import { lazy } from "../../ui/loading.js";
+import { problem } from "../../ui/problem.js";
+import { tabs } from "../../ui/tabs.js";
+import { whoCanUse } from "../access/who-can-use.js";
+import { keyActions } from "./actions.js";
+import { activityTab } from "./activity.js";
+import { aliasesTab } from "./aliases.js";
+import { grantsTab } from "./grants.js";
+import { ORIGIN_LABELS, USAGE_LABELS, lastUsed, loadKey } from "./key.js";
+import { policyTab } from "./policy-tab.js";
+import { rotationTab } from "./rotation.js";
+import { tagsTab } from "./tags.js";
+
+/** @param {string} reference A key ID, ARN or alias. */
+export async function keyPage(reference) {
+  try {
+    return describedKeyPage(await loadKey(reference));
+  } catch (error) {
+    if (!isDenied(error) || !KEY_ID.test(reference)) throw error;
+    return undescribedKeyPage(reference, error);
+  }
+}
+
+/** @param {import("./key.js").NamedKey} named */
+function describedKeyPage(named) {
+  const { key, name } = named;
+  const isManaged = key.KeyManager === "AWS";
+  return page(
+    {
+      title: name,
+      parents: [isManaged ? ["AWS managed keys", href(["managed-keys"])] : ["Customer managed keys", href(["keys"])]],
+      badge: stateBadge(key.KeyState),
+      description: key.Description,
+      actions: !isManaged && keyActions(named),
+    },
+    stateNotice(key),
+    generalConfiguration(key),
+    tabs(
+      ["policy", "Key policy", () => policyTab(key.Arn, key)],
+      ["access", "Who can use this key", () => whoCanUse(key)],
+      ["grants", "Grants", () => grantsTab(key.Arn, key)],
+      ["activity", "Activity", () => activityTab(key)],
+      ["rotation", "Key material and rotations", () => rotationTab(key)],
+      ["aliases", "Aliases", () => aliasesTab(key)],
+      !isManaged && ["tags", "Tags", () => tagsTab(key.Arn, key)],
+    ),
+  );
+}
+
+/**
+ * Shows the parts that do not depend on DescribeKey, which the caller may still be allowed to read.
+ * @param {string} id
+ * @param {unknown} error
+ */
+function undescribedKeyPage(id, error) {
+  return page(
+    { title: id, parents: [["Customer managed keys", href(["keys"])]] },
+    problem(error),
+    tabs(
+      ["policy", "Key policy", () => policyTab(id)],
+      ["grants", "Grants", () => grantsTab(id)],
+      ["tags", "Tags", () => tagsTab(id)],
+    ),
+  );
+}
+
+/** @param {Key} key */
+function stateNotice({ KeyId, KeyState, DeletionDate }) {
+  switch (KeyState) {
+    case "PendingDeletion":
+      return notice(
+        "danger",
+        ["This key will be deleted ", relativeTime(DeletionDate)],
+        [
+          "You can cancel the deletion until ",
+          dateTime(DeletionDate),
+          ". After that, data encrypted under the key is unrecoverable.",
+        ],
+      );
+    case "PendingReplicaDeletion":
+      return notice(
+        "danger",
+        "This key will be deleted after its replicas",
+        "The waiting period starts when the last replica is deleted.",
+      );
+    case "PendingImport":
+      return notice("warning", "This key has no key material", [
+        "It cannot be used until you ",
+        link("import key material", href(["keys", KeyId, "import"])),
+        ".",
+      ]);
+    case "Unavailable":
+      return notice(
+        "danger",
+        "The key store is disconnected",
+        "The key cannot be used until its custom key store is connected.",
+      );
+    default:
+      return undefined;
+  }
+}
+
+/** @param {Key} key */
+function generalConfiguration(key) {
+  const algorithms =
+    key.EncryptionAlgorithms ??
+    key.SigningAlgorithms ??
+    key.MacAlgorithms ??
+    key.KeyAgreementAlgorithms ??
+    key.EncapsulationAlgorithms ??
+    [];
+  return panel(
+    { title: "General configuration" },
+    properties(
+      ["ARN", copyable("ARN", key.Arn)],
+      ["Creation date", dateTime(key.CreationDate)],
+      ["Last used", lazy(lastUsed(key.Arn))],
+      ["Key spec", key.KeySpec],
+      ["Key usage", USAGE_LABELS[key.KeyUsage] ?? key.KeyUsage],
+      ["Origin", ORIGIN_LABELS[key.Origin] ?? key.Origin],
+      ["Regionality", regionality(key)],
+      key.ValidTo && ["Key material expires", dateTime(key.ValidTo)],
+      key.CustomKeyStoreId && [
+        "Custom key store",
+        link(key.CustomKeyStoreId, href(["key-stores"], { search: key.CustomKeyStoreId })),
+      ],
+      key.XksKeyConfiguration && ["External key ID", mono(key.XksKeyConfiguration.Id)],
+      algorithms[0] !== key.KeySpec && ["Algorithms", chips(algorithms)],
+    ),
+  );
+}
+
+/** @param {Key} key */
+function regionality({ Arn, MultiRegionConfiguration: configuration }) {
+  if (!configuration) return "Single Region";
+  const related = [configuration.PrimaryKey, ...configuration.ReplicaKeys].filter((other) => other.Arn !== Arn);
+  const links = related.map((other) => link(other.Region, resourceHref(other.Arn) ?? ""));
+  return lines([`Multi-Region ${configuration.MultiRegionKeyType.toLowerCase()}`, chips(links)]);
+}

@@ -1,0 +1,112 @@
+// Edits a key policy as a form or as JSON, and shows the difference from the stored policy before it is saved.
+
+import { href, navigate } from "../../app/router.js";
+import { linkButton, submitButton } from "../../ui/buttons.js";
+import { notice, page, panel } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { diff } from "../../ui/diff.js";
+import { fill, h } from "../../ui/dom.js";
+import { editor, field, showError, validate } from "../../ui/fields.js";
+import { form, parseJsonInput } from "../../ui/form.js";
+import { indentJson } from "../../ui/format.js";
+import { InputError } from "../../ui/problem.js";
+import { keyParents, loadKey, readPolicy } from "./key.js";
+import { buildPolicy, parsePolicy } from "./policy.js";
+import { permissionFields } from "./principals.js";
+
+/** @param {string} reference */
+export async function editPolicyPage(reference) {
+  const named = await loadKey(reference);
+  const { key } = named;
+  const header = { title: "Edit key policy", parents: keyParents(named) };
+  if (key.KeyManager === "AWS")
+    return page(header, notice("info", "The policy of an AWS managed key cannot be changed"));
+  const opened = await readPolicy(key.Arn);
+  const policy = policyEditor(key, indentJson(opened));
+  const editing = form({
+    content: policy.element,
+    actions: [linkButton("Cancel", href(["keys", key.KeyId]), "plain"), submitButton("Review changes")],
+    submit: () => review(key, opened, policy.value()),
+  });
+  return page({ ...header, actions: policy.toggle }, h("div", { class: "narrow" }, editing));
+}
+
+/**
+ * @param {Key} key
+ * @param {string} initial
+ */
+function policyEditor(key, initial) {
+  const element = h("div", { class: "stack" });
+  const toggle = h("button", { type: "button", class: "button" });
+  let value = () => initial;
+
+  /** @param {string} text */
+  function showJson(text) {
+    const control = editor(text, 28);
+    fill(element, panel({ title: "Policy view" }, field("Key policy", control)));
+    fill(toggle, "Switch to default view");
+    value = () => control.value;
+    toggle.onclick = () =>
+      showForm(control.value) ||
+      showError(control, "The default view cannot express this policy. Continue to edit it as JSON.");
+  }
+
+  /** Returns false if the form cannot express the policy. @param {string} text */
+  function showForm(text) {
+    const permissions = tryParse(key, text);
+    if (!permissions) return false;
+    const fields = permissionFields(permissions);
+    fill(
+      element,
+      panel({ title: "Key administrators" }, fields.administrators),
+      panel({ title: "Key users" }, fields.users),
+    );
+    fill(toggle, "Switch to policy view");
+    value = () => buildPolicy(key, fields.value(), permissions.id);
+    toggle.onclick = () => validate(element) && showJson(value());
+    return true;
+  }
+
+  if (!showForm(initial)) showJson(initial);
+  return { element, toggle, value: () => value() };
+}
+
+/**
+ * @param {Key} key
+ * @param {string} text Any text that the user typed.
+ */
+function tryParse(key, text) {
+  try {
+    return parsePolicy(key, text);
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * @param {Key} key
+ * @param {string} opened The policy when the editor was opened.
+ * @param {string} Policy
+ */
+async function review(key, opened, Policy) {
+  parseJsonInput("policy", Policy);
+  const stored = await readPolicy(key.Arn);
+  if (indentJson(stored) === indentJson(Policy))
+    throw new InputError("There are no changes", "The key already has this policy.");
+  confirmChange({
+    title: "Review changes to the key policy",
+    content: [
+      stored !== opened &&
+        notice("warning", "Someone else has changed this policy", "Saving replaces their changes, as shown below."),
+      diff(indentJson(stored), indentJson(Policy)),
+    ],
+    confirm: "Save changes",
+    async check() {
+      if ((await readPolicy(key.Arn)) !== stored)
+        throw new InputError("The policy has just been changed", "Cancel, and review your changes again.");
+    },
+    changes: () => [{ operation: "kms:PutKeyPolicy", input: { KeyId: key.Arn, PolicyName: "default", Policy } }],
+    success: "Saved the key policy.",
+    then: () => navigate(href(["keys", key.KeyId])),
+  });
+}

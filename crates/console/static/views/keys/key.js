@@ -1,0 +1,111 @@
+// What the views of a key share: its lookup, its name, and the operations of each key usage.
+
+import { call } from "../../api/client.js";
+import { collect, pages } from "../../api/pages.js";
+import { href } from "../../app/router.js";
+import { muted } from "../../ui/content.js";
+import { relativeTime } from "../../ui/format.js";
+
+/** @typedef {{ key: Key, name: string }} NamedKey The name is the first alias, or else the key ID. */
+
+/** @type {Record<string, string>} */
+export const USAGE_LABELS = {
+  ENCRYPT_DECRYPT: "Encrypt and decrypt",
+  SIGN_VERIFY: "Sign and verify",
+  GENERATE_VERIFY_MAC: "Generate and verify MAC",
+  KEY_AGREEMENT: "Key agreement",
+  ENCAPSULATE_DECAPSULATE: "Encapsulate and decapsulate",
+};
+
+/** @type {Record<string, string>} */
+export const ORIGIN_LABELS = {
+  AWS_KMS: "KMS",
+  EXTERNAL: "External (import key material)",
+  AWS_CLOUDHSM: "CloudHSM key store",
+  EXTERNAL_KEY_STORE: "External key store",
+};
+
+/** @type {Record<string, string[]>} */
+const USAGE_OPERATIONS = {
+  ENCRYPT_DECRYPT: ["Encrypt", "Decrypt", "ReEncryptFrom", "ReEncryptTo"],
+  SIGN_VERIFY: ["Sign", "Verify"],
+  GENERATE_VERIFY_MAC: ["GenerateMac", "VerifyMac"],
+  KEY_AGREEMENT: ["DeriveSharedSecret"],
+  ENCAPSULATE_DECAPSULATE: ["Encapsulate", "Decapsulate"],
+};
+const DATA_KEY_OPERATIONS = [
+  "GenerateDataKey",
+  "GenerateDataKeyWithoutPlaintext",
+  "GenerateDataKeyPair",
+  "GenerateDataKeyPairWithoutPlaintext",
+];
+
+/** @param {Pick<Key, "KeySpec">} key */
+export const isSymmetric = ({ KeySpec }) => KeySpec === "SYMMETRIC_DEFAULT";
+
+/** @param {Pick<Key, "KeySpec">} key */
+export const isAsymmetric = ({ KeySpec }) => !/^(SYMMETRIC|HMAC)_/.test(KeySpec);
+
+/** @param {Key} key */
+export const isPendingDeletion = ({ KeyState }) => /^Pending.*Deletion$/.test(KeyState);
+
+/** @param {Key} key */
+export const isEditable = (key) => key.KeyManager === "CUSTOMER" && !isPendingDeletion(key);
+
+/** @param {Key} key */
+export const rotatesAutomatically = (key) => isSymmetric(key) && key.Origin === "AWS_KMS";
+
+/** @param {string} name */
+export const shortAlias = (name) => name.replace(/^alias\//, "");
+
+/**
+ * Returns the cryptographic operations that a key supports, as grants and policies name them.
+ * @param {Pick<Key, "KeySpec" | "KeyUsage">} key
+ */
+export function cryptographicOperations(key) {
+  return [...(USAGE_OPERATIONS[key.KeyUsage] ?? []), ...(isSymmetric(key) ? DATA_KEY_OPERATIONS : [])];
+}
+
+/** @param {string} KeyId */
+export function listAliases(KeyId) {
+  return collect(pages("kms:ListAliases", { KeyId, Limit: 100 }, (page) => page.Aliases));
+}
+
+/** @param {string} KeyId */
+export function grantPages(KeyId) {
+  return pages("kms:ListGrants", { KeyId, Limit: 100 }, (page) => page.Grants);
+}
+
+/** @param {string} KeyId */
+export async function readPolicy(KeyId) {
+  return (await call("kms:GetKeyPolicy", { KeyId, PolicyName: "default" })).Policy;
+}
+
+/** @param {string} KeyId */
+export async function lastUsed(KeyId) {
+  const { KeyLastUsage } = await call("kms:GetKeyLastUsage", { KeyId });
+  return relativeTime(KeyLastUsage?.Timestamp) ?? muted("None recorded");
+}
+
+/**
+ * @param {string} reference A key ID, ARN or alias.
+ * @returns {Promise<NamedKey>}
+ */
+export async function loadKey(reference) {
+  const { KeyMetadata: key } = await call("kms:DescribeKey", { KeyId: reference });
+  // Without permission to list aliases, the key is shown by its ID.
+  const aliases = await listAliases(key.Arn).catch(() => []);
+  return { key, name: shortAlias(aliases[0]?.AliasName ?? key.KeyId) };
+}
+
+/**
+ * Returns the breadcrumbs of a page below a key's page.
+ * @param {NamedKey} named
+ * @returns {[string, string][]}
+ */
+export function keyParents({ key, name }) {
+  return [
+    ["Customer managed keys", href(["keys"])],
+    [name, href(["keys", key.KeyId])],
+  ];
+}

@@ -1,0 +1,203 @@
+// Creates a key in five steps. Nothing changes before the last, and the lockout safety check is never bypassed.
+
+import { call } from "../../api/client.js";
+import { hasCode } from "../../api/error.js";
+import { href, navigate, route } from "../../app/router.js";
+import { button, linkButton, submitButton } from "../../ui/buttons.js";
+import { card, chips, copyable, notice, page, properties } from "../../ui/content.js";
+import { commandPreview } from "../../ui/dialog.js";
+import { fill, h } from "../../ui/dom.js";
+import { editor, field, input, optionalLabel, showError } from "../../ui/fields.js";
+import { flash } from "../../ui/flash.js";
+import { form, parseJsonInput } from "../../ui/form.js";
+import { InputError, problem } from "../../ui/problem.js";
+import { wizard } from "../../ui/wizard.js";
+import { aliasField } from "./aliases.js";
+import { configureStep } from "./configure.js";
+import { ORIGIN_LABELS, USAGE_LABELS, shortAlias } from "./key.js";
+import { buildPolicy } from "./policy.js";
+import { permissionFields } from "./principals.js";
+import { tagEditor } from "./tags.js";
+
+const ADMINISTRATORS_STEP = 2;
+
+export function createKeyWizard() {
+  const { region } = route();
+  const kind = configureStep();
+  const labels = labelsStep();
+  const permissions = permissionFields({ administrators: [], canDelete: true, users: [] });
+  const policy = policyReview(() => buildPolicy(kind.value(), permissions.value()));
+  const summary = h("div", { class: "stack" });
+  const command = h("div");
+  const request = () => ({ ...kind.value(), ...labels.value(), Policy: policy.value() });
+
+  function enterReview() {
+    policy.update();
+    fill(summary, reviewSummary(labels.alias(), request()));
+    fill(
+      command,
+      commandPreview(() => [
+        { operation: "kms:CreateKey", input: request() },
+        { operation: "kms:CreateAlias", input: { AliasName: labels.alias(), TargetKeyId: "KEY_ID" } },
+      ]),
+    );
+  }
+
+  async function finish() {
+    parseJsonInput("policy", policy.value());
+    const { KeyMetadata: key } = await call("kms:CreateKey", request(), region).catch((error) => {
+      if (!hasCode(error, /^MalformedPolicy/) || !error.message.includes("update the key policy")) throw error;
+      steps.goTo(ADMINISTRATORS_STEP);
+      throw new InputError("This policy would lock you out", `${error.message} Add yourself as a key administrator.`);
+    });
+    await nameKey(key, labels.alias(), region).catch((error) =>
+      fill(body, aliasRetry(key, labels.alias(), region, error)),
+    );
+  }
+
+  const steps = wizard(
+    [
+      { title: "Configure key", content: kind.element },
+      { title: "Add labels", content: labels.element, canLeave: labels.check },
+      { title: "Define key administrative permissions", content: permissions.administrators },
+      { title: "Define key usage permissions", content: permissions.users },
+      { title: "Review", content: [summary, policy.element, command], onEnter: enterReview },
+    ],
+    href(["keys"]),
+    finish,
+  );
+  const body = h("div", {}, steps.element);
+  return page({ title: "Create key", parents: [["Customer managed keys", href(["keys"])]] }, body);
+}
+
+function labelsStep() {
+  const alias = aliasField();
+  const description = input();
+  const tags = tagEditor();
+
+  /** If the caller may not describe the alias's key, CreateAlias reports the conflict instead. */
+  async function isAliasFree() {
+    const name = alias.value();
+    const isTaken = await call("kms:DescribeKey", { KeyId: name }).then(
+      () => true,
+      () => false,
+    );
+    if (isTaken && name === alias.value())
+      showError(alias.control, `The alias ${shortAlias(name)} is already in use. Choose another name.`);
+    return !isTaken;
+  }
+
+  async function check() {
+    tags.value();
+    const isFree = await isAliasFree();
+    if (!isFree) alias.control.focus();
+    return isFree;
+  }
+
+  alias.control.addEventListener("change", () => alias.control.checkValidity() && isAliasFree());
+  return {
+    element: [
+      alias.element,
+      field(optionalLabel("Description"), description),
+      h("fieldset", {}, h("legend", {}, optionalLabel("Tags")), tags.element),
+    ],
+    alias: alias.value,
+    value: () => ({
+      Description: description.value || undefined,
+      Tags: tags.value().length > 0 ? tags.value() : undefined,
+    }),
+    check,
+  };
+}
+
+/**
+ * The editable policy. It follows the earlier steps until the user edits it.
+ * @param {() => string} generate
+ */
+function policyReview(generate) {
+  const control = editor("");
+  const warning = h(
+    "div",
+    { hidden: true },
+    notice(
+      "warning",
+      "Your edits to the policy are kept",
+      "The policy does not include your later changes in the previous steps.",
+      h("div", { class: "actions" }, button("Discard edits", reset)),
+    ),
+  );
+  let generated = "";
+
+  function reset() {
+    control.value = generated = generate();
+    warning.hidden = true;
+  }
+
+  function update() {
+    if (control.value === generated) reset();
+    else warning.hidden = generate() === generated;
+  }
+
+  const hint =
+    "You can edit the policy. Its first statement lets the account's IAM policies allow other principals too.";
+  return { element: [warning, field("Key policy", control, hint)], update, value: () => control.value };
+}
+
+/**
+ * @param {string} alias
+ * @param {import("./policy.js").KeyKind & { Description?: string, Tags?: { TagKey: string, TagValue: string }[] }} key
+ */
+function reviewSummary(alias, key) {
+  return properties(
+    ["Alias", shortAlias(alias)],
+    ["Description", key.Description],
+    ["Tags", chips((key.Tags ?? []).map((tag) => `${tag.TagKey} = ${tag.TagValue}`))],
+    ["Key spec", key.KeySpec],
+    ["Key usage", USAGE_LABELS[key.KeyUsage]],
+    ["Origin", ORIGIN_LABELS[key.Origin]],
+    ["Regionality", key.MultiRegion ? "Multi-Region" : "Single Region"],
+  );
+}
+
+/**
+ * Creates the alias of a new key, and opens the key's page.
+ * @param {Key} key
+ * @param {string} AliasName
+ * @param {string} region
+ */
+async function nameKey({ KeyId }, AliasName, region) {
+  await call("kms:CreateAlias", { AliasName, TargetKeyId: KeyId }, region);
+  navigate(href(["keys", KeyId], {}, region));
+  flash(`Created key ${shortAlias(AliasName)}.`);
+}
+
+/**
+ * Replaces the wizard once the key exists, so that only the alias can be tried again.
+ * @param {Key} key
+ * @param {string} name
+ * @param {string} region
+ * @param {unknown} error
+ */
+function aliasRetry(key, name, region, error) {
+  const alias = aliasField(shortAlias(name));
+  const failure = problem(error);
+  const retry = form({
+    content: card(alias.element),
+    actions: [
+      linkButton("Continue without an alias", href(["keys", key.KeyId]), "plain"),
+      submitButton("Create alias"),
+    ],
+    submit() {
+      failure.remove();
+      return nameKey(key, alias.value(), region);
+    },
+  });
+  queueMicrotask(() => alias.control.focus());
+  return h(
+    "div",
+    { class: "stack narrow" },
+    notice("success", "The key was created, but it has no alias yet", copyable("key ID", key.KeyId)),
+    failure,
+    retry,
+  );
+}

@@ -1,0 +1,146 @@
+// The page of one alarm.
+
+import { pages } from "../../api/pages.js";
+import { href, navigate } from "../../app/router.js";
+import { linkButton, menu, menuItem } from "../../ui/buttons.js";
+import { chart } from "../../ui/chart.js";
+import { chips, copyable, emptyState, lines, mono, note, page, panel, properties } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { dateTime, duration, humanize, timestamp } from "../../ui/format.js";
+import { slot } from "../../ui/loading.js";
+import { pagedTable } from "../../ui/table.js";
+import { MISSING_DATA, actionsStatus, alarmBadge, describeCondition, loadAlarm, periodOf } from "./alarms.js";
+import { fetchSeries, rangeFilter, timeRange } from "./metrics.js";
+
+/** @param {string} name */
+export async function alarmPage(name) {
+  const alarm = await loadAlarm(name);
+  const graph = slot();
+  const draw = () => graph.show(() => alarmChart(alarm, range.seconds()));
+  const range = rangeFilter(draw, Math.max(3 * 3600, 2 * periodOf(alarm) * alarm.EvaluationPeriods));
+  draw();
+  const actions = [
+    !alarm.Metrics && linkButton("Edit", href(["alarms", name, "edit"])),
+    menu(
+      "Actions",
+      menuItem(alarm.ActionsEnabled ? "Disable alarm actions" : "Enable alarm actions", () => toggleActions(alarm)),
+      menuItem("Delete", () => deleteAlarm(name)),
+    ),
+  ];
+  return page(
+    {
+      title: name,
+      parents: [["Alarms", href(["alarms"])]],
+      badge: alarmBadge(alarm),
+      description: alarm.AlarmDescription,
+      actions,
+    },
+    panel({ title: describeCondition(alarm), description: alarm.StateReason, actions: range.element }, graph.element),
+    details(alarm),
+    history(name),
+  );
+}
+
+/**
+ * Draws an alarm's metric in the alarm's own period, so that each point is comparable with the threshold.
+ * @param {Alarm} alarm
+ * @param {number} seconds
+ * @param {string} [region]
+ */
+export async function alarmChart(alarm, seconds, region) {
+  const { Namespace = "", MetricName = "", Dimensions, Unit } = alarm;
+  const range = timeRange(seconds, periodOf(alarm));
+  const Stat = alarm.Statistic ?? alarm.ExtendedStatistic ?? "";
+  const queries = alarm.Metrics ?? [
+    {
+      Label: MetricName,
+      MetricStat: { Metric: { Namespace, MetricName, Dimensions }, Period: range.period, Stat, Unit },
+    },
+  ];
+  const style = ["Sum", "SampleCount"].includes(Stat) ? "bars" : "lines";
+  return chart({
+    title: describeCondition(alarm),
+    series: await fetchSeries(queries, range, region),
+    range,
+    style,
+    threshold: alarm.Threshold,
+  });
+}
+
+/** @param {Alarm} alarm */
+function details(alarm) {
+  /** @type {(label: string, topics?: string[]) => [string, Child] | false} */
+  const topics = (label, list = []) => list.length > 0 && [label, lines(list.map(mono))];
+  return panel(
+    { title: "Details" },
+    properties(
+      ["ARN", copyable("ARN", alarm.AlarmArn)],
+      ["Last state update", dateTime(alarm.StateUpdatedTimestamp)],
+      ["Actions", actionsStatus(alarm)],
+      alarm.Namespace && ["Namespace", alarm.Namespace],
+      ["Period", duration(periodOf(alarm))],
+      [
+        "Datapoints to alarm",
+        `${alarm.DatapointsToAlarm ?? alarm.EvaluationPeriods} out of ${alarm.EvaluationPeriods}`,
+      ],
+      ["Missing data", MISSING_DATA[alarm.TreatMissingData ?? "missing"]],
+      Boolean(alarm.Dimensions?.length) && [
+        "Dimensions",
+        chips((alarm.Dimensions ?? []).map(({ Name, Value }) => `${Name} = ${Value}`)),
+      ],
+      topics("When in alarm, notify", alarm.AlarmActions),
+      topics("When OK, notify", alarm.OKActions),
+      topics("When data is insufficient, notify", alarm.InsufficientDataActions),
+    ),
+  );
+}
+
+/** @param {string} AlarmName */
+function history(AlarmName) {
+  const list = pagedTable({
+    label: "History",
+    columns: [
+      ["Date", (item) => timestamp(item.Timestamp)],
+      ["Type", (item) => humanize(item.HistoryItemType), "nowrap"],
+      ["Description", (item) => item.HistorySummary],
+    ],
+    source: () =>
+      pages(
+        "cloudwatch:DescribeAlarmHistory",
+        { AlarmName, ScanBy: "TimestampDescending" },
+        (response) => response.AlarmHistoryItems,
+      ),
+    empty: () => emptyState("No history"),
+    pageSize: 10,
+  });
+  return panel({ title: "History" }, list.element);
+}
+
+/** @param {Alarm} alarm */
+function toggleActions({ AlarmName, ActionsEnabled }) {
+  const verb = ActionsEnabled ? "Disable" : "Enable";
+  confirmChange({
+    title: `${verb} alarm actions`,
+    content: note(
+      ActionsEnabled
+        ? "The alarm keeps changing its state, but notifies no one."
+        : "The alarm notifies its topics from its next change of state.",
+    ),
+    confirm: `${verb} actions`,
+    changes: () => [{ operation: `cloudwatch:${verb}AlarmActions`, input: { AlarmNames: [AlarmName] } }],
+    success: `${verb}d the actions of ${AlarmName}.`,
+  });
+}
+
+/** @param {string} name */
+function deleteAlarm(name) {
+  confirmChange({
+    title: "Delete alarm",
+    content: note(`Delete ${name}? This cannot be undone.`),
+    confirm: "Delete alarm",
+    variant: "danger",
+    changes: () => [{ operation: "cloudwatch:DeleteAlarms", input: { AlarmNames: [name] } }],
+    success: `Deleted alarm ${name}.`,
+    then: () => navigate(href(["alarms"])),
+  });
+}

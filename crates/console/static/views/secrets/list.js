@@ -1,0 +1,57 @@
+// The list of secrets. It never reads a value.
+
+import { pages } from "../../api/pages.js";
+import { keyLink } from "../../app/links.js";
+import { href } from "../../app/router.js";
+import { link } from "../../ui/buttons.js";
+import { card, emptyState, page, stateBadge } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { searchableTable } from "../../ui/filters.js";
+import { date, utcDate } from "../../ui/format.js";
+
+export function secretPages() {
+  return pages(
+    "secretsmanager:ListSecrets",
+    { MaxResults: 100, IncludePlannedDeletion: true, SortBy: "name", SortOrder: "asc" },
+    (response) => response.SecretList,
+  );
+}
+
+/** @param {Secret} secret */
+export const secretKey = (secret) => keyLink(secret.KmsKeyId || "alias/aws/secretsmanager");
+
+/** @param {Secret} secret */
+export const rotationBadge = (secret) => stateBadge(secret.RotationEnabled ? "Enabled" : "Disabled");
+
+export function secretList() {
+  const list = searchableTable({
+    label: "Secrets",
+    searchLabel: "Search secrets",
+    columns: [
+      [
+        "Secret name",
+        (secret) => [
+          link(secret.Name, href(["secrets", secret.Name])),
+          " ",
+          secret.DeletedDate && stateBadge("PendingDeletion"),
+          h("small", {}, secret.Description),
+        ],
+      ],
+      ["Encryption key", secretKey],
+      ["Rotation", rotationBadge],
+      ["Last changed", (secret) => date(secret.LastChangedDate)],
+      ["Last retrieved (UTC)", (secret) => utcDate(secret.LastAccessedDate)],
+    ],
+    source: secretPages,
+    text: (secret) =>
+      [secret.Name, secret.Description, ...(secret.Tags ?? []).map((tag) => `${tag.Key}=${tag.Value}`)].join("\n"),
+    empty: () => emptyState("No secrets", ["Store one with ", h("code", {}, "aws secretsmanager create-secret"), "."]),
+  });
+  return page(
+    {
+      title: "Secrets",
+      description: "Passwords, tokens and other values that Secrets Manager encrypts under your keys.",
+    },
+    card(list.element),
+  );
+}

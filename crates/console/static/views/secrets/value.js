@@ -1,0 +1,71 @@
+// A secret's value. It is requested only when the user asks, and leaves the page after 30 seconds.
+
+import { call } from "../../api/client.js";
+import { button } from "../../ui/buttons.js";
+import { codeBlock, note, panel } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
+import { icon } from "../../ui/icons.js";
+import { problem } from "../../ui/problem.js";
+
+const REVEAL_SECONDS = 30;
+
+/** @param {string} SecretId */
+export function valuePanel(SecretId) {
+  const content = h("div", { class: "stack" });
+  const feedback = h("div", { role: "status", class: "stack" });
+  const toggle = button("", () => (timer ? hide() : withValue(reveal)));
+  const copy = button("Copy", () =>
+    withValue(async (text) => {
+      await navigator.clipboard.writeText(text);
+      fill(feedback, note("Copied the value to the clipboard."));
+    }),
+  );
+  let timer = 0;
+  let isReading = false;
+
+  /** @param {(text: string, isBinary: boolean) => unknown} use */
+  async function withValue(use) {
+    if (isReading) return;
+    isReading = true;
+    fill(feedback);
+    try {
+      const { SecretString, SecretBinary = "" } = await call("secretsmanager:GetSecretValue", { SecretId });
+      await use(SecretString ?? SecretBinary, SecretString === undefined);
+    } catch (error) {
+      fill(feedback, problem(error));
+    }
+    isReading = false;
+  }
+
+  /** @type {(text: string, isBinary: boolean) => void} */
+  function reveal(text, isBinary) {
+    fill(
+      content,
+      codeBlock("secret value", text),
+      note(
+        isBinary && "This value is binary, shown in Base64. ",
+        `It is hidden again after ${REVEAL_SECONDS} seconds.`,
+      ),
+    );
+    fill(toggle, "Hide");
+    timer = setTimeout(hide, REVEAL_SECONDS * 1000);
+  }
+
+  function hide() {
+    clearTimeout(timer);
+    timer = 0;
+    fill(content, h("p", { class: "concealed" }, icon("lock"), "The value is hidden."));
+    fill(toggle, "Reveal");
+  }
+
+  hide();
+  return panel(
+    {
+      title: "Secret value",
+      description: "Each time you reveal or copy the value, the audit log records it.",
+      actions: [copy, toggle],
+    },
+    content,
+    feedback,
+  );
+}

@@ -1,0 +1,354 @@
+// The members of API responses that the console reads. JSON APIs return times as seconds since the epoch, and XML APIs
+// as ISO 8601 strings.
+
+interface Tag {
+  Key: string;
+  Value: string;
+}
+
+interface Key {
+  MultiRegion?: boolean;
+  KeyId: string;
+  Arn: string;
+  CreationDate: number;
+  Description: string;
+  KeyManager: "AWS" | "CUSTOMER";
+  KeySpec: string;
+  KeyState: string;
+  KeyUsage: string;
+  Origin: string;
+  DeletionDate?: number;
+  ValidTo?: number;
+  CurrentKeyMaterialId?: string;
+  CustomKeyStoreId?: string;
+  XksKeyConfiguration?: { Id: string };
+  EncryptionAlgorithms?: string[];
+  SigningAlgorithms?: string[];
+  MacAlgorithms?: string[];
+  KeyAgreementAlgorithms?: string[];
+  EncapsulationAlgorithms?: string[];
+  MultiRegionConfiguration?: {
+    MultiRegionKeyType: "PRIMARY" | "REPLICA";
+    PrimaryKey: { Arn: string; Region: string };
+    ReplicaKeys: { Arn: string; Region: string }[];
+  };
+}
+
+interface Alias {
+  AliasName: string;
+  AliasArn: string;
+  TargetKeyId?: string;
+  CreationDate?: number;
+}
+
+interface Grant {
+  GrantId: string;
+  Name?: string;
+  CreationDate: number;
+  GranteePrincipal?: string;
+  GranteeServicePrincipal?: string;
+  Operations: string[];
+  Constraints?: {
+    EncryptionContextSubset?: Record<string, string>;
+    EncryptionContextEquals?: Record<string, string>;
+    SourceArn?: string;
+  };
+}
+
+interface KeyMaterial {
+  KeyMaterialId?: string;
+  KeyMaterialDescription?: string;
+  KeyMaterialState?: string;
+  ImportState?: string;
+  ValidTo?: number;
+  RotationDate?: number;
+  RotationType?: string;
+}
+
+interface RotationStatus {
+  KeyRotationEnabled: boolean;
+  RotationPeriodInDays?: number;
+  NextRotationDate?: number;
+}
+
+interface LastUsage {
+  KeyLastUsage?: { Operation?: string; Timestamp?: number; CloudTrailEventId?: string };
+  TrackingStartDate?: number;
+}
+
+interface KeyStore {
+  CustomKeyStoreId: string;
+  CustomKeyStoreName: string;
+  CustomKeyStoreType?: string;
+  CloudHsmClusterId?: string;
+  ConnectionState: string;
+  ConnectionErrorCode?: string;
+  CreationDate: number;
+  XksProxyConfiguration?: { UriEndpoint?: string; UriPath?: string };
+}
+
+interface AuditEvent {
+  EventId: string;
+  EventName: string;
+  EventSource: string;
+  EventTime: number;
+  Username?: string;
+  Resources?: { ResourceType?: string; ResourceName: string }[];
+  CloudTrailEvent: string;
+}
+
+/** The content of AuditEvent.CloudTrailEvent. */
+interface AuditRecord {
+  awsRegion: string;
+  readOnly?: boolean;
+  requestID?: string;
+  sourceIPAddress?: string;
+  userAgent?: string;
+  errorCode?: string;
+  errorMessage?: string;
+  tlsDetails?: object;
+  requestParameters?: { encryptionContext?: Record<string, string> } | null;
+  resources?: { ARN?: string }[];
+  userIdentity: {
+    arn?: string;
+    accountId?: string;
+    accessKeyId?: string;
+    invokedBy?: string;
+    sessionContext?: { attributes?: { mfaAuthenticated?: string } };
+  };
+}
+
+interface Decision {
+  Action: string;
+  Allowed: boolean;
+  Decision: "allowed" | "explicit-deny" | "implicit-deny";
+  Reason: string;
+  GrantId?: string;
+  MissingContextKeys?: string[];
+}
+
+interface Explanation extends Decision {
+  Principal: string;
+  Resource: string;
+  Statements: { PolicyType: string; Policy: string; Number: number; Sid?: string; Text: string }[];
+  Policies: { PolicyType: string; Policy: string }[];
+  Notes?: string[];
+}
+
+interface PrincipalAccess {
+  Arn: string;
+  Name: string;
+  Type: "Root" | "User" | "Role";
+  Results: Decision[];
+}
+
+interface Metric {
+  Namespace: string;
+  MetricName: string;
+  Dimensions?: { Name: string; Value: string }[];
+}
+
+interface MetricQuery {
+  Id: string;
+  Label?: string;
+  Expression?: string;
+  MetricStat?: { Metric: Metric; Period: number; Stat: string; Unit?: string };
+  ReturnData?: boolean;
+}
+
+interface Alarm extends Partial<Metric> {
+  AlarmName: string;
+  AlarmArn: string;
+  AlarmDescription?: string;
+  ActionsEnabled: boolean;
+  AlarmActions?: string[];
+  OKActions?: string[];
+  InsufficientDataActions?: string[];
+  StateValue: string;
+  StateReason?: string;
+  StateUpdatedTimestamp: number;
+  Statistic?: string;
+  ExtendedStatistic?: string;
+  Period?: number;
+  Unit?: string;
+  EvaluationPeriods: number;
+  DatapointsToAlarm?: number;
+  Threshold: number;
+  ComparisonOperator: string;
+  TreatMissingData?: string;
+  EvaluateLowSampleCountPercentile?: string;
+  Metrics?: MetricQuery[];
+}
+
+interface Secret {
+  ARN: string;
+  Name: string;
+  Description?: string;
+  KmsKeyId?: string;
+  RotationEnabled?: boolean;
+  RotationLambdaARN?: string;
+  RotationRules?: { AutomaticallyAfterDays?: number; ScheduleExpression?: string };
+  CreatedDate?: number;
+  LastAccessedDate?: number;
+  LastChangedDate?: number;
+  LastRotatedDate?: number;
+  NextRotationDate?: number;
+  DeletedDate?: number;
+  Tags?: Tag[];
+}
+
+interface Bucket {
+  Name: string;
+  CreationDate: string;
+  BucketRegion?: string;
+}
+
+interface Identity {
+  Arn: string;
+  Path: string;
+  CreateDate: string;
+  PermissionsBoundary?: { PermissionsBoundaryArn: string };
+  Tags?: Tag[];
+}
+
+interface User extends Identity {
+  UserName: string;
+}
+
+interface Role extends Identity {
+  RoleName: string;
+  Description?: string;
+  MaxSessionDuration?: string;
+  AssumeRolePolicyDocument: string;
+}
+
+interface Cluster {
+  ClusterId: string;
+  State: string;
+  StateMessage?: string;
+  HsmType: string;
+  Mode?: string;
+  CreateTimestamp: number;
+  BackupRetentionPolicy?: { Value: string };
+  Hsms: { HsmId: string; AvailabilityZone: string; State: string; StateMessage?: string }[];
+  TagList?: Tag[];
+}
+
+interface CertificateAuthority {
+  Arn: string;
+  Type: string;
+  Status: string;
+  Serial?: string;
+  UsageMode?: string;
+  CreatedAt: number;
+  NotBefore?: number;
+  NotAfter?: number;
+  CertificateAuthorityConfiguration: {
+    KeyAlgorithm: string;
+    SigningAlgorithm: string;
+    Subject: Record<string, string | object[] | undefined>;
+  };
+  RevocationConfiguration?: { CrlConfiguration?: { Enabled: boolean }; OcspConfiguration?: { Enabled: boolean } };
+}
+
+type AttachedPolicies = { AttachedPolicies: { PolicyName: string; PolicyArn: string }[] };
+
+/** The response of each operation that the worker signs. */
+interface Responses {
+  "acm-pca:DescribeCertificateAuthority": { CertificateAuthority: CertificateAuthority };
+  "acm-pca:GetCertificateAuthorityCertificate": { Certificate: string; CertificateChain?: string };
+  "acm-pca:ListCertificateAuthorities": { CertificateAuthorities: CertificateAuthority[] };
+  "cloudhsm:DescribeBackups": {
+    Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
+  };
+  "cloudhsm:DescribeClusters": { Clusters: Cluster[] };
+  "cloudtrail:LookupEvents": { Events: AuditEvent[] };
+  "cloudwatch:DeleteAlarms": object;
+  "cloudwatch:DeleteDashboards": object;
+  "cloudwatch:DescribeAlarmHistory": {
+    AlarmHistoryItems: { Timestamp: number; HistoryItemType: string; HistorySummary: string }[];
+  };
+  "cloudwatch:DescribeAlarms": { MetricAlarms?: Alarm[] };
+  "cloudwatch:DisableAlarmActions": object;
+  "cloudwatch:EnableAlarmActions": object;
+  "cloudwatch:GetDashboard": { DashboardBody: string };
+  "cloudwatch:GetMetricData": {
+    MetricDataResults: { Id: string; Label?: string; Timestamps: number[]; Values: number[] }[];
+  };
+  "cloudwatch:ListDashboards": { DashboardEntries: { DashboardName: string; LastModified: number }[] };
+  "cloudwatch:ListMetrics": { Metrics: Metric[] };
+  "cloudwatch:PutDashboard": { DashboardValidationMessages?: { DataPath?: string; Message: string }[] };
+  "cloudwatch:PutMetricAlarm": object;
+  "iam:GetGroupPolicy": { PolicyDocument: string };
+  "iam:GetLoginProfile": object;
+  "iam:GetPolicy": { Policy: { DefaultVersionId: string } };
+  "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
+  "iam:GetRole": { Role: Role };
+  "iam:GetRolePolicy": { PolicyDocument: string };
+  "iam:GetUser": { User: User };
+  "iam:GetUserPolicy": { PolicyDocument: string };
+  "iam:ListAccessKeys": { AccessKeyMetadata: { AccessKeyId: string; Status: string; CreateDate: string }[] };
+  "iam:ListAttachedGroupPolicies": AttachedPolicies;
+  "iam:ListAttachedRolePolicies": AttachedPolicies;
+  "iam:ListAttachedUserPolicies": AttachedPolicies;
+  "iam:ListGroupPolicies": { PolicyNames: string[] };
+  "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
+  "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
+  "iam:ListRolePolicies": { PolicyNames: string[] };
+  "iam:ListRoles": { Roles: Role[] };
+  "iam:ListUserPolicies": { PolicyNames: string[] };
+  "iam:ListUsers": { Users: User[] };
+  "kms:CancelKeyDeletion": object;
+  "kms:CreateAlias": object;
+  "kms:CreateGrant": { GrantId: string };
+  "kms:CreateKey": { KeyMetadata: Key };
+  "kms:DeleteAlias": object;
+  "kms:DeleteImportedKeyMaterial": object;
+  "kms:DescribeCustomKeyStores": { CustomKeyStores: KeyStore[] };
+  "kms:DescribeKey": { KeyMetadata: Key };
+  "kms:DisableKey": object;
+  "kms:DisableKeyRotation": object;
+  "kms:EnableKey": object;
+  "kms:EnableKeyRotation": object;
+  "kms:GetKeyLastUsage": LastUsage;
+  "kms:GetKeyPolicy": { Policy: string };
+  "kms:GetKeyRotationStatus": RotationStatus;
+  "kms:GetParametersForImport": { ImportToken: string; PublicKey: string; ParametersValidTo: number };
+  "kms:ImportKeyMaterial": object;
+  "kms:ListAliases": { Aliases: Alias[] };
+  "kms:ListGrants": { Grants: Grant[] };
+  "kms:ListKeyRotations": { Rotations: KeyMaterial[] };
+  "kms:ListKeys": { Keys: { KeyId: string }[]; Truncated?: boolean };
+  "kms:ListResourceTags": { Tags: { TagKey: string; TagValue: string }[] };
+  "kms:PutKeyPolicy": object;
+  "kms:RevokeGrant": object;
+  "kms:RotateKeyOnDemand": object;
+  "kms:ScheduleKeyDeletion": { DeletionDate?: number };
+  "kms:TagResource": object;
+  "kms:UntagResource": object;
+  "kms:UpdateKeyDescription": object;
+  "s3:GetBucketEncryption": {
+    Rule?: {
+      ApplyServerSideEncryptionByDefault?: { SSEAlgorithm: string; KMSMasterKeyID?: string };
+      BucketKeyEnabled?: string;
+    };
+  };
+  "s3:GetBucketPolicy": { Policy: string };
+  "s3:GetBucketPolicyStatus": { IsPublic?: string };
+  "s3:GetBucketVersioning": { Status?: string };
+  "s3:GetPublicAccessBlock": Record<string, string>;
+  "s3:ListBuckets": { Buckets: Bucket[] };
+  "secretsmanager:DescribeSecret": Secret;
+  "secretsmanager:GetResourcePolicy": { ResourcePolicy?: string };
+  "secretsmanager:GetSecretValue": { SecretString?: string; SecretBinary?: string };
+  "secretsmanager:ListSecretVersionIds": {
+    Versions: { VersionId: string; VersionStages?: string[]; CreatedDate: number; LastAccessedDate?: number }[];
+  };
+  "secretsmanager:ListSecrets": { SecretList: Secret[] };
+  "strongroom:ExplainAccess": Explanation;
+  "strongroom:ListAccess": { Principals: PrincipalAccess[] };
+  "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
+  "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };
+}
+
+type Operation = keyof Responses;

@@ -1,0 +1,50 @@
+// Messages between a tab and the shared worker. No message from the worker contains credentials.
+
+interface Session {
+  account: string;
+  arn: string;
+  partition: string;
+  /** The user name, the role name, or "Root user". */
+  name: string;
+  /** When the worker discards the credentials, in milliseconds since the epoch. */
+  expires: number;
+  /** After Switch role, the name of the identity that signed in. */
+  sourceName?: string;
+}
+
+interface SessionState {
+  session?: Session;
+  /** Why the last session ended, unless the user signed out. */
+  ended?: "expired" | "revoked";
+}
+
+interface Mfa {
+  mfaCode: string;
+  mfaDevice: string;
+}
+
+type WorkerRequest =
+  | { type: "state" | "signOut" | "leaveRole" }
+  | { type: "call"; operation: Operation; input: object; region: string }
+  | ({ type: "signIn"; accessKeyId: string; secretAccessKey: string; sessionToken: string; region: string } & Mfa)
+  | { type: "signInWithToken"; roleArn: string; token: string; region: string }
+  | ({ type: "switchRole"; roleArn: string; region: string } & Mfa);
+
+interface ErrorDetails {
+  code: string;
+  message: string;
+  /** The HTTP status, absent if there was no response. */
+  status?: number;
+  operation?: string;
+  requestId?: string;
+  /** The input of sts:DecodeAuthorizationMessage. */
+  encodedMessage?: string;
+  /** The browser's clock minus the server's. */
+  skewSeconds?: number;
+}
+
+interface WorkerReply {
+  id: number;
+  result?: unknown;
+  error?: ErrorDetails;
+}
