@@ -16,6 +16,7 @@ export default [
       "no-shadow": "error",
       "no-var": "error",
       "prefer-const": "error",
+      curly: ["error", "multi-line"],
       "max-depth": ["error", 3],
       "max-lines-per-function": ["error", { max: 70, skipComments: true }],
       "no-restricted-properties": ["error", ...MARKUP_SINKS.map((property) => ({ property }))],

@@ -12,8 +12,9 @@ async function start() {
   if (!window.isSecureContext) {
     throw new Error("Browsers sign requests only on secure pages. Open the console over HTTPS, or at 127.0.0.1.");
   }
-  if (!("SharedWorker" in window))
+  if (!("SharedWorker" in window)) {
     throw new Error("This browser has no shared workers. Use a current desktop browser.");
+  }
   /** @type {Config} */
   const config = await (await fetch("/config.json")).json();
   setDefaultRegion(config.region);

@@ -21,8 +21,9 @@ export function mfaFields() {
     device: field(optionalLabel("MFA device ARN"), device, "Needed if you have several devices, or may not list them."),
     /** @returns {Mfa} */
     value() {
-      if (device.value && !code.value)
+      if (device.value && !code.value) {
         throw new InputError("The MFA code is missing", "Enter a code, or clear the MFA device.");
+      }
       return { mfaCode: code.value, mfaDevice: device.value.trim() };
     },
   };

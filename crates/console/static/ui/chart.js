@@ -21,8 +21,9 @@ import { table } from "./table.js";
 /** @param {Chart} options */
 export function chart(options) {
   const series = options.series.filter(({ points }) => points.size > 0);
-  if (series.length === 0)
+  if (series.length === 0) {
     return h("div", { class: "chart" }, emptyState("No data", "There are no data points in this time range."));
+  }
   const times = [...new Set(series.flatMap(({ points }) => [...points.keys()]))].sort((a, b) => b - a);
   const canvas = h("div", { class: "canvas", role: "img", "aria-label": `Chart: ${options.title}` });
   const tooltip = h("div", { class: "tooltip", hidden: true });

@@ -18,7 +18,8 @@ export function openDialog(title, content) {
   const id = uniqueId();
   const isSubmitting = () => dialog.querySelector("form[aria-busy]") !== null;
   const close = () => isSubmitting() || dialog.close();
-  const dialog = h("dialog", { "aria-labelledby": id, onclose: () => dialog.remove() });
+  const dialog = h("dialog", { "aria-labelledby": id });
+  dialog.addEventListener("close", () => dialog.remove());
   dialog.addEventListener("cancel", (event) => isSubmitting() && event.preventDefault());
   fill(
     dialog,

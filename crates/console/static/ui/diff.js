@@ -46,9 +46,9 @@ function compare(before, after) {
     if (before[i] === after[j]) {
       lines.push([" ", before[i++]]);
       j++;
-    } else if (j === after.length || (i < before.length && at(i + 1, j) >= at(i, j + 1)))
+    } else if (j === after.length || (i < before.length && at(i + 1, j) >= at(i, j + 1))) {
       lines.push(["-", before[i++]]);
-    else lines.push(["+", after[j++]]);
+    } else lines.push(["+", after[j++]]);
   }
   return lines;
 }

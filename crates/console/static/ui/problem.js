@@ -87,11 +87,13 @@ function describe(error) {
   if (error instanceof InputError) return [error.title];
   if (!(error instanceof ApiError)) return ["Something went wrong"];
   if (isSealed(error)) return ["The server is sealed"];
-  if (isOutcomeUnknown(error))
+  if (isOutcomeUnknown(error)) {
     return ["The outcome is unknown", "The change might have been made. The console has not sent it again."];
+  }
   if (isSkewed(error)) return ["Your computer's clock is wrong", describeSkew(error.details.skewSeconds)];
-  if (isDenied(error) && error.message.includes("MultiFactorAuthentication"))
+  if (isDenied(error) && error.message.includes("MultiFactorAuthentication")) {
     return ["The MFA code was not accepted", "Each code works once. Wait for the next one."];
+  }
   if (isDenied(error)) return ["Access denied"];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];

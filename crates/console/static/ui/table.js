@@ -53,34 +53,19 @@ export function table(label, columns, rows, empty) {
  * @param {PagedOptions<T>} options
  * @returns {{ element: HTMLElement, refresh: () => void }}
  */
-export function pagedTable({
-  label,
-  columns,
-  source,
-  empty,
-  toolbar,
-  retry,
-  pageSize = PAGE_SIZE,
-  requestsMax = Infinity,
-}) {
+export function pagedTable(options) {
+  const { label, columns, source, empty, toolbar, retry, pageSize = PAGE_SIZE, requestsMax = Infinity } = options;
   const body = h("tbody");
   const grid = frame(label, columns, body);
   const message = h("div", { class: "table-message" });
-  const range = h("span", { role: "status" });
-  const previous = iconButton(
-    "previous",
-    "Previous page",
-    () => previous.ariaDisabled !== "true" && show(start - pageSize),
-  );
-  const next = iconButton("next", "Next page", () => next.ariaDisabled !== "true" && show(start + pageSize));
-  const footer = h("div", { class: "table-footer" }, range, previous, next);
+  const footer = pagination(pageSize, show);
   const element = h(
     "div",
     { class: "paged-table" },
     toolbar && h("div", { class: "toolbar" }, toolbar),
     grid,
     message,
-    footer,
+    footer.element,
   );
   let list = cursor(source());
   let start = 0;
@@ -90,11 +75,8 @@ export function pagedTable({
   function draw(content) {
     const visible = list.rows.slice(start, start + pageSize);
     body.append(...visible.slice(body.rows.length).map((row) => tableRow(columns, row)));
-    const total = `${number(list.rows.length)}${list.isDone ? "" : "+"}`;
-    fill(range, `${number(start + 1)}–${number(start + visible.length)} of ${total}`);
-    previous.ariaDisabled = String(start === 0);
-    next.ariaDisabled = String(list.rows.length <= start + pageSize);
-    grid.hidden = footer.hidden = visible.length === 0;
+    footer.update(start, list.rows.length, list.isDone);
+    grid.hidden = footer.element.hidden = visible.length === 0;
     fill(message, content);
   }
 
@@ -111,9 +93,9 @@ export function pagedTable({
     }
     element.ariaBusy = null;
     if (list.error) draw(problem(list.error, button("Retry", retry ?? refresh)));
-    else if (isWanted())
+    else if (isWanted()) {
       draw(h("div", { class: "more" }, "The search has not reached the end yet.", button("Continue search", load)));
-    else draw(list.rows.length === 0 && empty());
+    } else draw(list.rows.length === 0 && empty());
   }
 
   /** @param {number} first */
@@ -130,6 +112,26 @@ export function pagedTable({
 
   load();
   return { element, refresh };
+}
+
+/**
+ * @param {number} pageSize
+ * @param {(first: number) => void} onPage Receives the index of the first row to show.
+ */
+function pagination(pageSize, onPage) {
+  let start = 0;
+  const range = h("span", { role: "status" });
+  const previous = iconButton("previous", "Previous page", () => start > 0 && onPage(start - pageSize));
+  const next = iconButton("next", "Next page", () => next.ariaDisabled !== "true" && onPage(start + pageSize));
+  /** @type {(first: number, known: number, isDone: boolean) => void} */
+  function update(first, known, isDone) {
+    start = first;
+    const last = Math.min(first + pageSize, known);
+    fill(range, `${number(first + 1)}–${number(last)} of ${number(known)}${isDone ? "" : "+"}`);
+    previous.ariaDisabled = String(first === 0);
+    next.ariaDisabled = String(last === known);
+  }
+  return { element: h("div", { class: "table-footer" }, range, previous, next), update };
 }
 
 /**

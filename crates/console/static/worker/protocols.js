@@ -22,8 +22,9 @@ const BUCKET_SUBRESOURCES = {
 const S3 = {
   encode(action, { Bucket, ContinuationToken }) {
     const request = { method: /** @type {const} */ ("GET"), headers: {}, body: "" };
-    if (action !== "ListBuckets")
+    if (action !== "ListBuckets") {
       return { ...request, path: `/${uriEncode(Bucket)}`, query: `${BUCKET_SUBRESOURCES[action]}=` };
+    }
     // ListBuckets returns each bucket's Region only if the request has a parameter.
     const token = ContinuationToken ? `continuation-token=${uriEncode(ContinuationToken)}&` : "";
     return { ...request, path: "/", query: `${token}max-buckets=1000` };

@@ -72,7 +72,10 @@ export async function call({ operation, input, region }) {
     return await send((session.role ?? session.source).credentials, region, operation, input);
   } catch (error) {
     if (session === active && hasCode(error, /^ExpiredToken/)) end("expired");
-    if (session === active && hasCode(error, /^(UnrecognizedClient|InvalidAccessKeyId)/)) end("revoked");
+    // Like IAM, the access explanations reject valid temporary credentials that lack MFA.
+    const isRevoked =
+      hasCode(error, /^(UnrecognizedClient|InvalidAccessKeyId)/) && !operation.startsWith("strongroom:");
+    if (session === active && isRevoked) end("revoked");
     throw error;
   }
 }

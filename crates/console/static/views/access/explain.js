@@ -53,17 +53,18 @@ export function explainPage() {
   }
 
   if (principal.value && action.value) explain();
-  else
+  else {
     result.show(() =>
       emptyState(
         "No call to explain yet",
         "Enter a principal and an action, or follow the link of a denied call in the event history.",
       ),
     );
+  }
   const content = [
     field("Principal", principal, "The ARN of a user, role or role session in this account, or a service name."),
     field("Action", action),
-    field(optionalLabel("Resource"), resource, "A key ID or alias, or the ARN of a key, secret, user or role."),
+    field(optionalLabel("Resource"), resource, "A key ID or alias, or the ARN of any resource in this account."),
     h("fieldset", {}, h("legend", {}, optionalLabel("Request context")), context.element),
   ];
   return page(

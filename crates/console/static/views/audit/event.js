@@ -12,11 +12,12 @@ export async function eventPage(id) {
   /** @type {[string, string][]} */
   const parents = [["Event history", href(["audit"])]];
   const event = await findEvent(id, Number(parameter("time")));
-  if (!event)
+  if (!event) {
     return page(
       { title: id, parents },
       card(emptyState("Event not found", "The event history covers 90 days of one account and Region.")),
     );
+  }
   const { record } = event;
   const explanation = eventExplanationHref(event);
   return page(

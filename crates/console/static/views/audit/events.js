@@ -125,8 +125,7 @@ export function eventExplanationHref(event) {
   } = event.record;
   const { action = operationOf(event), resource = resources?.[0]?.ARN } = deniedCall(event);
   const principal = caller.arn ?? caller.invokedBy;
-  // The authorizer cannot explain calls on buckets.
-  if (!isDeniedEvent(event) || !principal || resource?.includes(":s3:::")) return undefined;
+  if (!isDeniedEvent(event) || !principal) return undefined;
   const context = Object.entries({
     "aws:SourceIp": /^[\d.]+$|:/.test(address) ? address : undefined,
     "aws:SecureTransport": caller.invokedBy ? undefined : String(Boolean(tlsDetails)),
@@ -158,12 +157,13 @@ export function outcome(event) {
 /** @param {ParsedEvent} event */
 function result(event) {
   const address = eventExplanationHref(event);
-  if (address)
+  if (address) {
     return [
       outcome(event),
       " ",
       h("a", { href: address, "aria-label": `Explain why ${event.EventName} was denied` }, "Explain"),
     ];
+  }
   return [outcome(event), event.record.errorCode && h("small", {}, event.record.errorCode)];
 }
 

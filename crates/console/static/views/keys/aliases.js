@@ -32,8 +32,9 @@ export async function aliasesTab(key) {
     ["Alias ARN", (alias) => copyable(`ARN of ${alias.AliasName}`, alias.AliasArn)],
     ["Created", (alias) => date(alias.CreationDate)],
   ];
-  if (key.KeyManager === "CUSTOMER")
+  if (key.KeyManager === "CUSTOMER") {
     columns.push(["Actions", (alias) => rowButton("Delete", alias.AliasName, () => deleteAlias(alias)), "shrink"]);
+  }
   return panel(
     { title: "Aliases", actions: isEditable(key) && button("Create alias", () => createAlias(key)) },
     table(

@@ -34,18 +34,24 @@ const ORIGINS = {
   EXTERNAL_KEY_STORE: "The key material stays in an external key manager.",
 };
 
+/** @type {[string, string, string][]} */
+const TYPES = [
+  ["symmetric", "Symmetric", "One secret key for encryption or for MACs."],
+  ["asymmetric", "Asymmetric", "A public and private key pair."],
+];
+
+/** @type {[string, string, string][]} */
+const REGIONALITIES = [
+  ["single", "Single-Region key", "The key can never be replicated."],
+  ["multi", "Multi-Region key", "The key can be replicated to other Regions."],
+];
+
 export function configureStep() {
-  const type = tiles("Key type", [
-    ["symmetric", "Symmetric", "One secret key for encryption or for MACs."],
-    ["asymmetric", "Asymmetric", "A public and private key pair."],
-  ]);
+  const type = tiles("Key type", TYPES);
   const usage = tiles("Key usage", usageChoices("symmetric"));
   const spec = select([]);
   const origin = tiles("Key material origin", originChoices("SYMMETRIC_DEFAULT", []));
-  const regionality = tiles("Regionality", [
-    ["single", "Single-Region key", "The key can never be replicated."],
-    ["multi", "Multi-Region key", "The key can be replicated to other Regions."],
-  ]);
+  const regionality = tiles("Regionality", REGIONALITIES);
   const store = select([]);
   const externalId = input({ required: true });
   const fields = {
@@ -67,11 +73,12 @@ export function configureStep() {
     if (changed !== spec) setOptions(spec, plainOptions(specs));
     if (!isSource(origin)) origin.setChoices(originChoices(spec.value, stores));
     const usable = stores.filter((candidate) => storeType(candidate) === origin.value());
-    if (changed !== store)
+    if (changed !== store) {
       setOptions(
         store,
         usable.map((candidate) => [candidate.CustomKeyStoreId, candidate.CustomKeyStoreName]),
       );
+    }
     fields.spec.hidden = specs.length === 1;
     fields.store.hidden = usable.length === 0;
     fields.externalId.hidden = origin.value() !== "EXTERNAL_KEY_STORE";
@@ -91,13 +98,10 @@ export function configureStep() {
   );
   element.addEventListener("change", ({ target }) => update(target));
   update();
-  // Without permission to list key stores, the wizard offers the other origins.
-  collect(pages("kms:DescribeCustomKeyStores", {}, (page) => page.CustomKeyStores))
-    .catch(() => [])
-    .then((found) => {
-      stores = found.filter((candidate) => candidate.ConnectionState === "CONNECTED");
-      if (stores.length > 0) update();
-    });
+  connectedStores().then((found) => {
+    stores = found;
+    if (stores.length > 0) update();
+  });
 
   const value = () => ({
     KeySpec: spec.value,
@@ -108,6 +112,14 @@ export function configureStep() {
     XksKeyId: fields.externalId.hidden ? undefined : externalId.value,
   });
   return { element, value };
+}
+
+/** Without permission to list key stores, the wizard offers only the other origins. */
+async function connectedStores() {
+  const stores = await collect(pages("kms:DescribeCustomKeyStores", {}, (page) => page.CustomKeyStores)).catch(
+    () => [],
+  );
+  return stores.filter((store) => store.ConnectionState === "CONNECTED");
 }
 
 /** @param {KeyStore} store */

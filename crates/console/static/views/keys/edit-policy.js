@@ -19,8 +19,9 @@ export async function editPolicyPage(reference) {
   const named = await loadKey(reference);
   const { key } = named;
   const header = { title: "Edit key policy", parents: keyParents(named) };
-  if (key.KeyManager === "AWS")
+  if (key.KeyManager === "AWS") {
     return page(header, notice("info", "The policy of an AWS managed key cannot be changed"));
+  }
   const opened = await readPolicy(key.Arn);
   const policy = policyEditor(key, indentJson(opened));
   const editing = form({
@@ -91,8 +92,9 @@ function tryParse(key, text) {
 async function review(key, opened, Policy) {
   parseJsonInput("policy", Policy);
   const stored = await readPolicy(key.Arn);
-  if (indentJson(stored) === indentJson(Policy))
+  if (indentJson(stored) === indentJson(Policy)) {
     throw new InputError("There are no changes", "The key already has this policy.");
+  }
   confirmChange({
     title: "Review changes to the key policy",
     content: [
@@ -102,8 +104,9 @@ async function review(key, opened, Policy) {
     ],
     confirm: "Save changes",
     async check() {
-      if ((await readPolicy(key.Arn)) !== stored)
+      if ((await readPolicy(key.Arn)) !== stored) {
         throw new InputError("The policy has just been changed", "Cancel, and review your changes again.");
+      }
     },
     changes: () => [{ operation: "kms:PutKeyPolicy", input: { KeyId: key.Arn, PolicyName: "default", Policy } }],
     success: "Saved the key policy.",

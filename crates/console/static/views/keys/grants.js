@@ -32,12 +32,13 @@ export function grantsTab(KeyId, key) {
     ["Constraints", constraints],
     ["Created", (grant) => date(grant.CreationDate)],
   ];
-  if (isCustomerKey)
+  if (isCustomerKey) {
     columns.push([
       "Actions",
       (grant) => rowButton("Revoke", grant.Name || grant.GrantId, () => revoke(KeyId, grant)),
       "shrink",
     ]);
+  }
   const list = searchableTable({
     label: "Grants",
     searchLabel: "Search grants",

@@ -23,11 +23,12 @@ const WRAPPED_BYTES_MIN = 256;
 export async function importPage(reference) {
   const named = await loadKey(reference);
   const header = { title: "Import key material", parents: keyParents(named) };
-  if (named.key.Origin !== "EXTERNAL")
+  if (named.key.Origin !== "EXTERNAL") {
     return page(
       header,
       notice("info", "This key does not accept imported key material", "Create a key with the origin External."),
     );
+  }
   /** @type {{ token?: string }} */
   const downloaded = {};
   return page(
@@ -116,17 +117,19 @@ function uploadForm(key, downloaded) {
   };
   async function submit() {
     const ImportToken = token.files?.[0] ? await toBase64(token.files[0]) : downloaded.token;
-    if (!ImportToken)
+    if (!ImportToken) {
       throw new InputError(
         "The import token is missing",
         "Choose the token that you downloaded with the wrapping key.",
       );
+    }
     const wrapped = material.files?.[0];
-    if (!wrapped || wrapped.size < WRAPPED_BYTES_MIN)
+    if (!wrapped || wrapped.size < WRAPPED_BYTES_MIN) {
       throw new InputError(
         "This file is not wrapped key material",
         "It is too short, so it was not sent. Wrap the key material first.",
       );
+    }
     await call("kms:ImportKeyMaterial", { ...settings(), ImportToken, EncryptedKeyMaterial: await toBase64(wrapped) });
     navigate(href(["keys", key.KeyId], { tab: "rotation" }));
     flash("Imported the key material.");
@@ -170,7 +173,8 @@ function fromBase64(text) {
 
 /** @param {File} file */
 async function toBase64(file) {
-  if (file.size > FILE_BYTES_MAX)
+  if (file.size > FILE_BYTES_MAX) {
     throw new InputError("The file is too large", `${file.name} has more than ${FILE_BYTES_MAX} bytes.`);
+  }
   return btoa(String.fromCharCode(...new Uint8Array(await file.arrayBuffer())));
 }

@@ -20,11 +20,12 @@ const OLD_DATA = "Existing data stays readable and is not re-encrypted. The key 
 /** @param {Key} key */
 export function rotationTab(key) {
   const obstacle = rotationObstacle(key);
-  if (obstacle)
+  if (obstacle) {
     return [
       notice("info", "This key cannot be rotated", obstacle),
       key.Origin === "EXTERNAL" && singleMaterialPanel(key),
     ];
+  }
   const input = { KeyId: key.Arn, IncludeKeyMaterial: "ALL_KEY_MATERIAL" };
   const materials = collect(pages("kms:ListKeyRotations", input, (page) => page.Rotations));
   return [columns(automaticPanel(key), onDemandPanel(key, materials)), materialsPanel(key, materials)];
@@ -47,8 +48,9 @@ function readOnlyReason(key) {
 /** @param {Key} key */
 function automaticPanel(key) {
   const title = "Automatic key rotation";
-  if (!rotatesAutomatically(key))
+  if (!rotatesAutomatically(key)) {
     return panel({ title }, note("Keys with imported key material rotate only on demand."));
+  }
   const actions = h("div");
   const content = loaded(async () => {
     const status = await call("kms:GetKeyRotationStatus", { KeyId: key.Arn });

@@ -28,8 +28,9 @@ export function tagEditor(initial) {
   const editor = pairEditor(["Tag key", "Tag value"], "Add tag", initial);
   function value() {
     const pairs = editor.value();
-    if (new Map(pairs).size < pairs.length)
+    if (new Map(pairs).size < pairs.length) {
       throw new InputError("A tag key is repeated", "Each tag needs a key of its own.");
+    }
     return pairs.map(([TagKey, TagValue]) => ({ TagKey, TagValue }));
   }
   return { element: editor.element, value };

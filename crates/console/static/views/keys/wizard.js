@@ -82,8 +82,9 @@ function labelsStep() {
       () => true,
       () => false,
     );
-    if (isTaken && name === alias.value())
+    if (isTaken && name === alias.value()) {
       showError(alias.control, `The alias ${shortAlias(name)} is already in use. Choose another name.`);
+    }
     return !isTaken;
   }
 

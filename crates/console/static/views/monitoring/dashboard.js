@@ -90,11 +90,12 @@ function save({ name, source }, body, dialog) {
     changes: () => [{ operation: "cloudwatch:PutDashboard", input: { DashboardName: name, DashboardBody: body() } }],
     async check() {
       await dialog.check?.();
-      if ((await readSource(name)) !== source)
+      if ((await readSource(name)) !== source) {
         throw new InputError(
           "Someone else has changed this dashboard",
           "Open the dashboard again, and repeat your change.",
         );
+      }
     },
     success: "Saved the dashboard.",
   });
@@ -157,13 +158,14 @@ function addWidget(dashboard) {
   /** @returns {Widget} */
   function widget() {
     if (type.value === "text") return { type: "text", width: 24, height: 2, properties: { markdown: text.value } };
-    if (type.value === "alarm")
+    if (type.value === "alarm") {
       return {
         type: "alarm",
         width: 12,
         height: 3,
         properties: { title: title.value, alarms: [localArn("cloudwatch", `alarm:${alarm.value}`)] },
       };
+    }
     const { Namespace, MetricName, Dimensions = [], Stat: stat, Period: period } = metric.value();
     const metrics = [[Namespace, MetricName, ...Dimensions.flatMap(({ Name, Value }) => [Name, Value])]];
     const view = type.value === "stacked" ? { view: "timeSeries", stacked: true } : { view: type.value };

@@ -54,8 +54,9 @@ function createDashboard() {
     async check() {
       // PutDashboard would replace a dashboard of the same name.
       const existing = await optional(call("cloudwatch:GetDashboard", { DashboardName: name.value }), /NotFound/);
-      if (existing)
+      if (existing) {
         throw new InputError("The name is already in use", `There is already a dashboard named ${name.value}.`);
+      }
     },
     changes: () => [
       { operation: "cloudwatch:PutDashboard", input: { DashboardName: name.value, DashboardBody: body() } },

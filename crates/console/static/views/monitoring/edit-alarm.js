@@ -63,8 +63,9 @@ export function createAlarmPage() {
   const notification = notificationFields({});
   async function check() {
     // PutMetricAlarm would replace an alarm of the same name.
-    if (await findAlarm(name.value))
+    if (await findAlarm(name.value)) {
       throw new InputError("The name is already in use", `There is already an alarm named ${name.value}.`);
+    }
   }
   const content = [
     panel({ title: "Alarm" }, field("Alarm name", name), template.element),
@@ -93,8 +94,9 @@ export async function editAlarmPage(AlarmName) {
       [AlarmName, href(["alarms", AlarmName])],
     ],
   };
-  if (alarm.Metrics)
+  if (alarm.Metrics) {
     return page(header, notice("info", "This alarm uses metric math", "Edit it with aws cloudwatch put-metric-alarm."));
+  }
   const [condition, notification] = [conditionFields(alarm), notificationFields(alarm)];
   // PutMetricAlarm replaces the whole alarm, so the settings that the form lacks are sent unchanged.
   const { ActionsEnabled, OKActions, InsufficientDataActions, Unit, EvaluateLowSampleCountPercentile } = alarm;

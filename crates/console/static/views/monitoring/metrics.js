@@ -130,8 +130,9 @@ export function sumByLabel(series) {
   return [...Map.groupBy(series, ({ label }) => label)].map(([label, group]) => {
     /** @type {Series["points"]} */
     const points = new Map();
-    for (const [time, value] of group.flatMap((each) => [...each.points]))
+    for (const [time, value] of group.flatMap((each) => [...each.points])) {
       points.set(time, (points.get(time) ?? 0) + value);
+    }
     return { label, points };
   });
 }
