@@ -223,6 +223,16 @@ def test_history_and_audit_events_outlive_the_alarm(owner: Account) -> None:
     assert oldest["DeleteAlarms"]["eventSource"] == "monitoring.amazonaws.com"
     details = oldest["AlarmStateChange"]["serviceEventDetails"]
     assert (details["alarmName"], details["stateValue"]) == ("m", "ALARM")
+    [resource] = oldest["AlarmStateChange"]["resources"]
+    assert resource["type"] == "AWS::CloudWatch::Alarm" and resource["ARN"].endswith(":alarm:m")
+
+
+def test_the_audit_event_of_a_large_dashboard_names_it(owner: Account) -> None:
+    owner.cloudwatch.put_dashboard(DashboardName="d", DashboardBody='{"widgets": []}'.ljust(200_000))
+    owner.advance()
+    named = {"AttributeKey": "ResourceName", "AttributeValue": f"arn:aws:cloudwatch::{owner.id}:dashboard/d"}
+    [event] = owner.client("cloudtrail").lookup_events(LookupAttributes=[named])["Events"]
+    assert event["EventName"] == "PutDashboard"
 
 
 def test_permissions_apply_to_each_alarm(owner: Account) -> None:

@@ -49,3 +49,12 @@ def test_three_alarms(tmp_path: pathlib.Path) -> None:
         eventually(lambda: [webhook.states(name) for name in NAMES] == [["ALARM"] * 2, ["ALARM"], ["ALARM"]])
         printed = shell.run(respond, AWS_ENDPOINT_URL=endpoint).splitlines()
         assert [line.split()[0] for line in printed] == [*NAMES, doomed]
+
+
+def test_the_examples_of_the_guide(tmp_path: pathlib.Path) -> None:
+    latency, custom, dashboard = blocks("docs/operations/alarms.md")
+    encrypt = 'aws kms encrypt --plaintext QUJD --key-id "$(aws kms create-key --query KeyMetadata.Arn --output text)"'
+    printed = Shell(tmp_path).run(
+        encrypt, latency, custom, dashboard, "aws cloudwatch list-metrics --namespace Backups"
+    )
+    assert '"p99"' in printed and '"Duration"' in printed and '"DashboardValidationMessages": []' in printed

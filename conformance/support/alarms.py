@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import ssl
 import threading
 import time
 import urllib.request
@@ -72,8 +73,11 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def webhook() -> Iterator[Webhook]:
+def webhook(tls: ssl.SSLContext | None = None) -> Iterator[Webhook]:
     with Webhook() as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+            server.url = server.url.replace("http", "https")
         threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
         try:
             yield server

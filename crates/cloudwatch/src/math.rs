@@ -105,6 +105,9 @@ impl Program {
 
     /// Returns `query` and all queries that it depends on, in the order of evaluation.
     pub fn dependencies(&self, query: usize) -> Vec<usize> {
+        if self.references.get(query).is_some_and(BTreeSet::is_empty) {
+            return vec![query];
+        }
         let mut needed = BTreeSet::from([query]);
         for index in self.order.iter().rev() {
             if needed.contains(index) {

@@ -262,6 +262,8 @@ pub(super) fn resource_type(arn: &str) -> Option<&'static str> {
         ("iam", "role") => Some("AWS::IAM::Role"),
         ("iam", "user") => Some("AWS::IAM::User"),
         ("cloudtrail", "trail") => Some("AWS::CloudTrail::Trail"),
+        ("cloudwatch", "dashboard") => Some("AWS::CloudWatch::Dashboard"),
+        ("cloudwatch", _) => Some("AWS::CloudWatch::Alarm"),
         ("s3", _) => Some("AWS::S3::Bucket"),
         ("secretsmanager", _) => Some("AWS::SecretsManager::Secret"),
         _ => None,

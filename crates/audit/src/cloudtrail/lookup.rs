@@ -20,6 +20,8 @@ const NAMING: &[(&str, &str, &str)] = &[
     ("kms", "keyId", KEY),
     ("kms", "sourceKeyId", KEY),
     ("kms", "targetKeyId", KEY),
+    ("monitoring", "alarmName", "AWS::CloudWatch::Alarm"),
+    ("monitoring", "dashboardName", "AWS::CloudWatch::Dashboard"),
     ("s3", "bucketName", "AWS::S3::Bucket"),
     ("secretsmanager", "name", "AWS::SecretsManager::Secret"),
     ("secretsmanager", "secretId", "AWS::SecretsManager::Secret"),

@@ -110,7 +110,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "PutMetricData",
-        "A metric keeps its first unit. Refuses entities, high resolution and fractional counts. The call is a management event.",
+        "A metric keeps its first unit. Refuses entities, high resolution and fractional counts. The call is a management event, recorded after the data is stored.",
     ),
 ];
 

@@ -69,9 +69,10 @@ impl Operation for PutDashboard {
         aside().await;
         let warnings = validate(request.input().dashboard_body.as_str())?;
         let (_guard, request) = resources::lock(request).await?;
-        request
-            .commit(put(request.call(), request.input())?)
-            .await?;
+        let (call, input) = (request.call(), request.input());
+        // The audit record omits parameters above 100 KiB, and must still name the dashboard.
+        call.note_resource(dashboard_arn(call, input.dashboard_name.as_str()));
+        request.commit(put(call, input)?).await?;
         Ok(PutDashboardOutput {
             dashboard_validation_messages: Some(warnings),
         })

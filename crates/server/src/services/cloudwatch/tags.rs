@@ -162,7 +162,9 @@ fn change(
     edit: impl FnOnce(&mut Vec<TagRecord>) -> Result<(), Refusal>,
 ) -> Result<Changes, Failure> {
     let (records, changes) = (&call.kms.records, Changes::default());
-    match resource(call, arn)? {
+    let resource = resource(call, arn)?;
+    call.note_resource(arn.as_str().to_owned());
+    match resource {
         Resource::Alarm(name) => {
             let key = resources::alarm_key(call, name);
             let mut alarm = records.alarm(&key)?.ok_or_else(|| not_found(arn))?;

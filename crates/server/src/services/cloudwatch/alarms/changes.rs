@@ -72,8 +72,10 @@ impl Operation for PutMetricAlarm {
         let definition = validate(request.call(), request.input())?;
         let (_guard, request) = resources::lock(request).await?;
         let (call, input) = (request.call(), request.input());
+        let key = alarm_key(call, input.alarm_name.as_str());
+        call.note_resource(key.arn());
         request.commit(put(call, input, definition)?).await?;
-        evaluation::request(call.kms, alarm_key(call, input.alarm_name.as_str()));
+        evaluation::request(call.kms, key);
         Ok(NoOutput)
     }
 }
@@ -109,6 +111,7 @@ impl Operation for SetAlarmState {
             let text = format!("The alarm {name} does not exist.");
             return Err(refuse_with(QueryException::ResourceNotFound, text));
         };
+        call.note_resource(stored.record.key.arn());
         let mut state = StateRecord {
             value: AlarmState::of(input.state_value),
             reason: input.state_reason.as_str().to_owned(),

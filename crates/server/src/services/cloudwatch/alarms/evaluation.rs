@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-use strongroom_audit::{Record, Value};
+use strongroom_audit::{Record, Resource, Value};
 use strongroom_aws::cloudwatch::MetricStat;
 use strongroom_base::UnixMillis;
 use strongroom_store::StoreError;
@@ -189,6 +189,7 @@ fn audit_event(kms: &Kms, alarm: &AlarmRecord, state: &StateRecord) -> Record {
     ]);
     Record {
         details: Some(details),
+        resources: vec![Resource::new(alarm.key.arn())],
         ..server_events::event(
             &kms.env,
             "monitoring",
