@@ -20,6 +20,8 @@ CALLS = {
     "cloudhsmv2": "describe_clusters",
     "s3": "list_buckets",
     "secretsmanager": "list_secrets",
+    "acm-pca": "list_certificate_authorities",
+    "acm": "list_acme_endpoints",
     "resourcegroupstaggingapi": "get_tag_keys",
 }
 

@@ -9,7 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import botocore.session
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
 from botocore.config import Config
+from botocore.credentials import Credentials
+from botocore.httpsession import URLLib3Session
 
 Client = Any
 _SESSION = botocore.session.get_session()
@@ -42,3 +46,10 @@ def client(endpoint: str, service: str, caller: str | dict[str, str], region: st
         aws_session_token=credentials.get("SessionToken"),
         config=Config(parameter_validation=False, inject_host_prefix=False, retries={"total_max_attempts": 1}),
     )
+
+
+def advance(endpoint: str, days: int) -> None:
+    """Moves the clock of deletion, expiry and rotation forward."""
+    request = AWSRequest("POST", f"{endpoint}/_strongroom/clock", data=json.dumps({"advance": f"{days}d"}))
+    SigV4Auth(Credentials("test", "test"), "kms", "us-east-1").add_auth(request)
+    assert URLLib3Session().send(request.prepare()).status_code == 200

@@ -10,7 +10,7 @@ use std::fs;
 use std::io::{Read, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -81,6 +81,8 @@ fn run(arguments: &Arguments) -> Outcome<Value> {
         client.revoke_new(&authority, arguments.revoked)?;
         return Ok(json!({ "authority": authority, "csr": client.csr }));
     };
+    // The server signs at most one CRL a second, and that wait is not to be measured.
+    std::thread::sleep(Duration::from_secs(1));
     client.revoke_new(authority, 1)?;
     let start = Instant::now();
     let bytes = fetch_crl(listener, authority)?;

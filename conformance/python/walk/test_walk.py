@@ -12,7 +12,7 @@ from fake_proxy import FakeProxy, self_signed
 from key_stores import HOST
 from pages import free_ports
 
-from . import cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, sts, tagging
+from . import certificates, cloudhsm, cloudtrail, cloudwatch, iam, kms, secretsmanager, sts, tagging
 from .engine import Server, Walk, error_of
 
 ROOT = Path(__file__).parents[3]
@@ -25,6 +25,8 @@ SERVICES = {
     "CloudHSM": cloudhsm.SERVICE,
     "Secrets Manager": secretsmanager.SERVICE,
     "Resource Groups Tagging": tagging.SERVICE,
+    "Private CA": certificates.PRIVATE_CA,
+    "Certificate Manager": certificates.CERTIFICATE_MANAGER,
 }
 
 
@@ -39,6 +41,7 @@ def served(title: str) -> list[str]:
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     support = ROOT / "conformance/support"
     options = ["--oidc", str(support / "oidc.toml"), "--attestation-roots", str(support / "attestation-root.pem")]
+    options += ["--acme", "127.0.0.1:0"]
     # Nothing listens at this port.
     options += ["--rotation", f"{secretsmanager.FUNCTION}=http://127.0.0.1:{free_ports(1)[0]}"]
     folder = tmp_path_factory.mktemp("walk")

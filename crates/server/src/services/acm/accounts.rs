@@ -9,7 +9,6 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
 use strongroom_pki::acme::Jwk;
 
-use super::acme;
 use super::records::{AccountStatus, AcmeAccountRecord};
 use super::resources::{self, BINDING, child_arn};
 use crate::access::authorize::{Authorized, Operation, Target};
@@ -26,7 +25,7 @@ macro_rules! describe {
         let binding = child_arn(&record.endpoint, BINDING, &record.binding);
         let contacts = record.contacts.iter().map(|url| url.as_str().into());
         $shape {
-            account_url: acme::url($kms, &record.endpoint, &path).map(Into::into),
+            account_url: resources::public_url($kms, &record.endpoint, &path).map(Into::into),
             public_key_thumbprint: Jwk::parse(&record.key)
                 .ok()
                 .map(|it| it.thumbprint().into()),

@@ -53,12 +53,6 @@ pub(crate) struct Request<'r> {
     pub source: Source,
 }
 
-/// Returns the URL of `resource` of an endpoint, unless this server has no ACME listener.
-pub(super) fn url(kms: &Kms, endpoint: &ResourceName, resource: &str) -> Option<String> {
-    let base_url = kms.settings.acme_url.as_deref()?;
-    Some(route::url(base_url, endpoint, resource))
-}
-
 /// Returns a new nonce.
 pub(crate) fn new_nonce(kms: &Kms) -> String {
     with_nonces(kms, Nonces::issue)
@@ -173,7 +167,7 @@ impl Request<'_> {
     }
 
     fn url(&self, resource: &str) -> String {
-        route::url(self.base_url, self.name(), resource)
+        resources::url(self.base_url, self.name(), resource)
     }
 
     fn account_url(&self, id: &str) -> String {

@@ -16,7 +16,7 @@ use strongroom_store::Cursor;
 
 use super::records::EndpointRecord;
 use super::resources::{self, Resource, endpoint_arn};
-use super::{ISSUANCE_LOCK, acme, invalid, tags};
+use super::{ISSUANCE_LOCK, invalid, tags};
 use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
@@ -43,7 +43,7 @@ macro_rules! describe {
         let record: &EndpointRecord = $record;
         $shape {
             acme_endpoint_arn: Some(endpoint_arn(&record.name).into()),
-            endpoint_url: acme::url($kms, &record.name, "directory").map(Into::into),
+            endpoint_url: resources::public_url($kms, &record.name, "directory").map(Into::into),
             status: Some(AcmeEndpointStatus::Active),
             authorization_behavior: Some(AcmeAuthorizationBehavior::PreApproved),
             contact: Some(match record.requires_contact {

@@ -144,6 +144,22 @@ pub(super) fn child_arn(endpoint: &ResourceName, kind: &str, id: &str) -> String
     format!("{}/{kind}/{id}", endpoint_arn(endpoint))
 }
 
+/// Returns the URL of `resource` of an endpoint on the ACME listener at `base_url`.
+pub(super) fn url(base_url: &str, endpoint: &ResourceName, resource: &str) -> String {
+    let ResourceName {
+        account,
+        region,
+        id,
+    } = endpoint;
+    format!("{base_url}/acme/{region}/{account}/{id}/{resource}")
+}
+
+/// As [`url`], for this server's ACME listener, if it has one.
+pub(super) fn public_url(kms: &Kms, endpoint: &ResourceName, resource: &str) -> Option<String> {
+    let base_url = kms.settings.acme_url.as_deref()?;
+    Some(url(base_url, endpoint, resource))
+}
+
 /// Returns the hash of a request that has an idempotency token.
 pub(super) fn request_hash(token: Option<&Text>, input: &impl Shape) -> Option<[u8; 32]> {
     token.map(|_| sha256(&[&shape::encode(input)]))

@@ -41,6 +41,16 @@ pub(crate) struct Crl {
     inputs: (u64, u64),
 }
 
+/// The handling of an outdated CRL that was signed in the current second. Clients such as NSS replace
+/// a CRL only with one whose thisUpdate is later.
+#[derive(Clone, Copy)]
+pub(super) enum SameSecond {
+    /// Wait for the next second, and replace it.
+    Wait,
+    /// Return it unchanged.
+    Keep,
+}
+
 /// The latest CRL of each CA, by id. A slot is locked during a build.
 #[derive(Default)]
 struct Crls(Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Crl>>>>>);
@@ -97,14 +107,18 @@ pub(crate) async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
         return Ok(None);
     };
     match authority::read(kms, &name)? {
-        Some(authority) => current(kms, &authority).await,
+        Some(authority) => current(kms, &authority, SameSecond::Wait).await,
         None => Ok(None),
     }
 }
 
 /// Returns the CRL of `authority`, if it publishes one. While its key is unusable, the last CRL is
 /// returned until that expires.
-pub(super) async fn current(kms: &Kms, authority: &Authority) -> Result<Option<Crl>, Failure> {
+pub(super) async fn current(
+    kms: &Kms,
+    authority: &Authority,
+    same_second: SameSecond,
+) -> Result<Option<Crl>, Failure> {
     let (crls, record) = (kms.extensions.get::<Crls>(), &authority.record);
     let is_published = !record.path.is_empty() && record.restorable_until.is_none();
     let Some(settings) = record.crl.as_ref().filter(|_| is_published) else {
@@ -118,6 +132,16 @@ pub(super) async fn current(kms: &Kms, authority: &Authority) -> Result<Option<C
     let now = kms.env.clock.now().seconds();
     if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
         return Ok(latest.clone());
+    }
+    if latest
+        .as_ref()
+        .is_some_and(|crl| crl.period.not_before == now)
+    {
+        let rest = UnixMillis((now + 1) * 1000).since(kms.env.clock.now());
+        match same_second {
+            SameSecond::Wait => tokio::time::sleep(rest).await,
+            SameSecond::Keep => return Ok(latest.clone()),
+        }
     }
     let previous_number = latest.as_ref().map_or(0, |crl| crl.number);
     match build(kms, authority, settings, previous_number).await {

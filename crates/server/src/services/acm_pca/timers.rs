@@ -81,7 +81,7 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
     let mut expiries = Expiries::default();
     for authority in scan::all(read).await? {
         let record = &authority.record;
-        let crl = match crls::current(kms, &authority).await {
+        let crl = match crls::current(kms, &authority, crls::SameSecond::Keep).await {
             Ok(crl) => crl.map(|crl| crl.period.not_after),
             Err(_) => Some(0),
         };

@@ -50,12 +50,3 @@ impl<'p> Route<'p> {
         Some((endpoint, route))
     }
 }
-
-pub(super) fn url(base_url: &str, endpoint: &ResourceName, resource: &str) -> String {
-    let ResourceName {
-        account,
-        region,
-        id,
-    } = endpoint;
-    format!("{base_url}/acme/{region}/{account}/{id}/{resource}")
-}

@@ -1,0 +1,64 @@
+"""Each test has its own account on one development server."""
+
+import itertools
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+import pytest
+from authorities import Authority, Json, policy
+from dev_server import Client, client, running
+from pages import free_ports
+
+_accounts = itertools.count(800_000_000_001)
+
+
+@dataclass
+class Server:
+    endpoint: str
+    crls: str
+
+
+@pytest.fixture(scope="session")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    [port] = free_ports(1)
+    with running(tmp_path_factory.mktemp("ca"), "--crl", f"127.0.0.1:{port}", "--acme", "127.0.0.1:0") as endpoint:
+        yield Server(endpoint, f"http://127.0.0.1:{port}")
+
+
+@pytest.fixture
+def crls(server: Server) -> str:
+    return server.crls
+
+
+@pytest.fixture
+def account() -> str:
+    return str(next(_accounts))
+
+
+@pytest.fixture
+def connect(server: Server, account: str) -> Callable[[str], Client]:
+    return lambda service: client(server.endpoint, service, account)
+
+
+@pytest.fixture
+def connect_user(server: Server, connect: Callable[[str], Client]) -> Callable[..., Client]:
+    """Returns a client of a service for a new user with the given policy statements."""
+    iam, numbers = connect("iam"), itertools.count()
+
+    def create(service: str, *statements: Json) -> Client:
+        name = f"user{next(numbers)}"
+        iam.create_user(UserName=name)
+        iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=policy(*statements))
+        return client(server.endpoint, service, iam.create_access_key(UserName=name)["AccessKey"])
+
+    return create
+
+
+@pytest.fixture
+def pca(connect: Callable[[str], Client]) -> Client:
+    return connect("acm-pca")
+
+
+@pytest.fixture
+def root(pca: Client) -> Authority:
+    return Authority.root(pca)

@@ -1,0 +1,257 @@
+"""The ACME protocol and its permissions, with requests that stock clients never send."""
+
+import ipaddress
+from collections.abc import Callable
+
+import pytest
+from acme_client import Account, Key, Response, encode, fetch, jwk, sign
+from authorities import Authority, Endpoint, Json, csr, key_usage, new_key, obtain, policy, refused
+from cluster import until
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.serialization import Encoding
+from dev_server import Client
+from linting import lint_certificate
+
+Connect = Callable[..., Client]
+WEB = "web.example.com"
+
+
+@pytest.fixture
+def endpoint(connect: Connect, root: Authority) -> Endpoint:
+    return Endpoint(connect("acm"), connect("iam"), root)
+
+
+def request(*extensions: x509.ExtensionType, names: tuple[str, ...] = (WEB,), subject: str = "") -> bytes:
+    return csr(*extensions, names=names, subject=subject, encoding=Encoding.DER)
+
+
+def revoke(account: Account, certificate: x509.Certificate, reason: int = 1) -> Response:
+    payload = {"certificate": encode(certificate.public_bytes(Encoding.DER)), "reason": reason}
+    return account.post(account.directory["revokeCert"], payload)
+
+
+def test_every_kind_of_account_key(endpoint: Endpoint, root: Authority) -> None:
+    keys: list[Key] = [ec.generate_private_key(it) for it in (ec.SECP256R1(), ec.SECP384R1(), ec.SECP521R1())]
+    for key in [*keys, rsa.generate_private_key(65537, 2048), ed25519.Ed25519PrivateKey.generate()]:
+        url = endpoint.account(key).url
+        again = Account(endpoint.url, key)
+        assert (again.register(*endpoint.credentials).status, again.url) == (200, url)
+    leaf, issuer = obtain(again)
+    assert issuer == root.certificate()
+    lint_certificate(leaf, issuer)
+    weak = Account(endpoint.url, rsa.generate_private_key(65537, 1024))
+    assert weak.register(*endpoint.credentials).problem == "badPublicKey"
+
+
+def test_registration_needs_a_valid_binding(endpoint: Endpoint, connect: Connect, root: Authority) -> None:
+    earlier, account = endpoint.account(), Account(endpoint.url)
+    url, (key_id, mac_key) = account.directory["newAccount"], endpoint.credentials
+    assert account.post(url, {}).problem == "externalAccountRequired"
+    assert account.post(url, {"onlyReturnExisting": True}).problem == "accountDoesNotExist"
+    foreign = Endpoint(endpoint.acm, connect("iam"), root).credentials
+    for credentials in [(key_id, foreign[1]), foreign]:
+        assert account.register(*credentials).problem == "unauthorized"
+    stolen = Account(endpoint.url).binding(key_id, mac_key)
+    assert account.post(url, {"externalAccountBinding": stolen}).problem == "unauthorized"
+    assert account.register(key_id, mac_key, contact=["tel:1"]).problem == "unsupportedContact"
+    endpoint.acm.update_acme_endpoint(AcmeEndpointArn=endpoint.arn, Contact="REQUIRED")
+    assert account.register(key_id, mac_key).problem == "invalidContact"
+    endpoint.acm.revoke_acme_external_account_binding(AcmeExternalAccountBindingArn=endpoint.binding)
+    assert account.register(key_id, mac_key).problem == "unauthorized"
+    assert len(endpoint.acm.list_acme_accounts(AcmeEndpointArn=endpoint.arn)["AcmeAccounts"]) == 1
+    obtain(earlier)
+    endpoint.acm.revoke_acme_account(AcmeEndpointArn=endpoint.arn, AccountUrl=earlier.url)
+    assert earlier.order(WEB).problem == "unauthorized"
+
+
+def test_a_nonce_is_accepted_once(endpoint: Endpoint) -> None:
+    account = endpoint.account()
+    url, payload = account.directory["newOrder"], {"identifiers": [{"type": "dns", "value": WEB}]}
+    message = account.signed(url, payload)
+    assert fetch(url, "POST", message).status == 201
+    replayed = fetch(url, "POST", message)
+    assert replayed.problem == "badNonce"
+    assert account.post(url, payload, {"nonce": replayed.headers["Replay-Nonce"]}).status == 201
+    assert account.post(url, payload, {"nonce": encode(bytes(40))}).problem == "badNonce"
+
+
+def test_bad_messages_are_refused(endpoint: Endpoint) -> None:
+    account, other = endpoint.account(), endpoint.account()
+    url = str(account.url)
+    cases: list[tuple[Json, str]] = [
+        ({"url": account.directory["newOrder"]}, "unauthorized"),
+        ({"alg": "none"}, "badSignatureAlgorithm"),
+        ({"alg": "HS256"}, "badSignatureAlgorithm"),
+        ({"alg": "ES384"}, "malformed"),
+        ({"kid": other.url}, "malformed"),
+        ({"kid": f"{url}0"}, "accountDoesNotExist"),
+        ({"jwk": jwk(account.key)}, "malformed"),
+        ({"crit": ["b64"]}, "malformed"),
+    ]
+    for header, problem in cases:
+        assert account.post(url, None, header).problem == problem, header
+    changed = account.signed(url, None) | {"payload": encode({"status": "deactivated"})}
+    assert fetch(url, "POST", changed).problem == "malformed"
+    assert fetch(url, "POST", account.signed(url, None), "application/json").status == 415
+    assert [fetch(url).status, fetch(endpoint.url + "x").status] == [405, 404]
+    assert account.post(url).json["status"] == "valid"
+
+
+def test_accounts_reach_only_their_own_resources(endpoint: Endpoint, root: Authority, crls: str) -> None:
+    owner, other = endpoint.account(), endpoint.account()
+    order = owner.order(WEB)
+    assert other.finalize(order, request()).status == 404
+    done = owner.finalize(order, request())
+    for url in (owner.url, order.headers["Location"], done.json["certificate"], *order.json["authorizations"]):
+        assert (other.post(str(url)).status, owner.post(str(url)).status) == (404, 200)
+    assert owner.finalize(order, request()).problem == "orderNotReady"
+    key = new_key()
+    first, second = obtain(owner)[0], obtain(owner, key)[0]
+    for account, certificate in [(other, first), (Account(endpoint.url, key), first), (owner, root.issue())]:
+        assert revoke(account, certificate).problem == "unauthorized"
+    assert revoke(owner, first, 6).problem == "badRevocationReason"
+    assert revoke(owner, first).status == revoke(Account(endpoint.url, key), second).status == 200
+    assert revoke(owner, first).problem == "alreadyRevoked"
+    assert root.revoked(crls) == {first.serial_number, second.serial_number}
+
+
+def test_the_csr_must_match_the_order(endpoint: Endpoint) -> None:
+    account = endpoint.account()
+    order = account.order("WEB.example.com", WEB)
+    address = x509.SubjectAlternativeName([x509.DNSName(WEB), x509.IPAddress(ipaddress.ip_address("192.0.2.1"))])
+    for bad in [
+        request(names=(WEB, "www.example.com")),
+        request(names=("www.example.com",)),
+        request(subject="CN=bank.example"),
+        request(address, names=()),
+        request(x509.BasicConstraints(True, None)),
+        request().replace(b"web", b"Web"),
+        csr(key=rsa.generate_private_key(65537, 1024), encoding=Encoding.DER),
+    ]:
+        assert account.finalize(order, bad).problem == "badCSR"
+    done = account.finalize(order, request(key_usage("key_agreement"), subject=f"CN={WEB},O=Bank"))
+    leaf = x509.load_pem_x509_certificate(account.post(done.json["certificate"]).body)
+    assert leaf.subject.rfc4514_string() == f"CN={WEB}"
+    assert leaf.extensions.get_extension_for_class(x509.KeyUsage).value == key_usage("digital_signature")
+    only_rsa = {"PublicCertificateAuthority": {"AllowedKeyAlgorithms": ["RSA_2048"]}}
+    endpoint.acm.update_acme_endpoint(AcmeEndpointArn=endpoint.arn, CertificateAuthority=only_rsa)
+    assert account.finalize(account.order(WEB), request()).problem == "badCSR"
+
+
+def test_only_approved_names_are_ordered(endpoint: Endpoint) -> None:
+    account = endpoint.account()
+    for name in ["example.org", "badexample.com", "example.com.evil.org", "*.com", "a.*.example.com", "example.com."]:
+        assert account.order(WEB, name).problem == "rejectedIdentifier", name
+    for scopes, expected in [
+        ("ExactDomain", [""]),
+        ("Subdomains", ["a.", "a.b."]),
+        ("Wildcards", ["*."]),
+        ("Subdomains Wildcards", ["a.", "a.b.", "*.", "*.b."]),
+    ]:
+        domain = scopes.replace(" ", "-").lower() + ".test"
+        endpoint.approve(domain, {"ExactDomain": "DISABLED"} | dict.fromkeys(scopes.split(), "ENABLED"))
+        assert [it for it in ["", "a.", "a.b.", "*.", "*.b."] if account.order(it + domain).status == 201] == expected
+    url = account.directory["newOrder"]
+    assert account.post(url, {"identifiers": [{"type": "ip", "value": "::1"}]}).problem == "unsupportedIdentifier"
+    order = account.order(WEB)
+    endpoint.acm.delete_acme_domain_validation(AcmeDomainValidationArn=endpoint.domain)
+    assert account.finalize(order, request()).problem == "rejectedIdentifier"
+    endpoint.acm.delete_acme_endpoint(AcmeEndpointArn=endpoint.arn)
+    assert fetch(endpoint.url).status == 404
+
+
+def test_the_role_decides_at_finalization_too(endpoint: Endpoint, connect: Connect) -> None:
+    def allow(*names: str) -> None:
+        condition = {"ForAllValues:StringLike": {"acm:DomainNames": names}}
+        document = policy({"Action": "acm:RequestCertificate", "Resource": "*", "Condition": condition})
+        iam.put_role_policy(RoleName=endpoint.role, PolicyName="names", PolicyDocument=document)
+
+    iam, account = connect("iam"), endpoint.account()
+    order, trust = account.order(WEB), iam.get_role(RoleName=endpoint.role)["Role"]["AssumeRolePolicyDocument"]
+    allow("www.example.com")
+    assert account.order("www.example.com").status == 201
+    assert account.order("www.example.com", WEB).problem == account.finalize(order, request()).problem == "unauthorized"
+    allow(WEB)
+    other = policy({"Principal": {"Service": "ec2.amazonaws.com"}, "Action": "sts:AssumeRole"})
+    iam.update_assume_role_policy(RoleName=endpoint.role, PolicyDocument=other)
+    assert account.finalize(order, request()).problem == "unauthorized"
+    with refused("Validation", "trust policy"):
+        endpoint.acm.create_acme_external_account_binding(AcmeEndpointArn=endpoint.arn, RoleArn=endpoint.role_arn)
+    iam.delete_role_policy(RoleName=endpoint.role, PolicyName="names")
+    iam.delete_role(RoleName=endpoint.role)
+    iam.create_role(RoleName=endpoint.role, AssumeRolePolicyDocument=policy(*trust["Statement"]))
+    allow(WEB)
+    assert account.finalize(order, request()).problem == "unauthorized"
+
+
+def test_a_disabled_key_stops_issuing(endpoint: Endpoint, root: Authority, connect: Connect) -> None:
+    kms, account = connect("kms"), endpoint.account()
+    order = account.order(WEB)
+    kms.disable_key(KeyId=root.id)
+    assert account.finalize(order, request()).status == 503
+    kms.enable_key(KeyId=root.id)
+    assert account.finalize(order, request()).json["status"] == "valid"
+    trail, named = connect("cloudtrail"), [{"AttributeKey": "EventName", "AttributeValue": "RequestCertificate"}]
+
+    def lookup() -> list[Json]:
+        try:
+            return list(trail.lookup_events(LookupAttributes=named)["Events"])
+        except trail.exceptions.from_code("ThrottlingException"):
+            return []
+
+    events = until(lookup, lambda found: len(found) == 2)
+    assert all(WEB in it["CloudTrailEvent"] and endpoint.role in it["CloudTrailEvent"] for it in events)
+    assert sum(f"{root.arn}/certificate/" in it["CloudTrailEvent"] for it in events) == 1
+
+
+def test_key_change_and_deactivation(endpoint: Endpoint) -> None:
+    def change_to(key: Key, old: Key) -> Response:
+        url = account.directory["keyChange"]
+        return account.post(url, sign(key, {"jwk": jwk(key), "url": url}, {"account": account.url, "oldKey": jwk(old)}))
+
+    account, other, key = endpoint.account(), endpoint.account(), new_key()
+    assert change_to(key, other.key).problem == "malformed"
+    assert change_to(other.key, account.key).status == 409
+    assert change_to(key, account.key).status == 200
+    assert account.order(WEB).problem == "malformed"
+    account.key = key
+    order = account.order(WEB)
+    assert account.post(order.json["authorizations"][0], {"status": "deactivated"}).json["status"] == "deactivated"
+    assert account.finalize(order, request()).problem == "orderNotReady"
+    assert account.post(str(account.url), {"contact": ["mailto:a@example.com"]}).json["contact"]
+    assert account.post(str(account.url), {"status": "deactivated"}).json["status"] == "deactivated"
+    assert account.order(WEB).problem == "unauthorized"
+    found = endpoint.acm.describe_acme_account(AcmeEndpointArn=endpoint.arn, AccountUrl=account.url)["AcmeAccount"]
+    assert (found["Status"], found["Contacts"]) == ("DEACTIVATED", ["mailto:a@example.com"])
+
+
+def test_delegating_needs_the_right_to_issue(endpoint: Endpoint, root: Authority, connect_user: Connect) -> None:
+    acm = connect_user("acm", {"Action": "acm:*", "Resource": "*"})
+    options: Json = {"PrevalidationOptions": {"DnsPrevalidation": {}}}
+    with refused("AccessDenied", "acm-pca:IssueCertificate"):
+        acm.create_acme_endpoint(**Endpoint.request(root.arn))
+    with refused("AccessDenied", "acm-pca:IssueCertificate"):
+        acm.create_acme_domain_validation(AcmeEndpointArn=endpoint.arn, DomainName="bank.example", **options)
+    with refused("AccessDenied", "acm-pca:IssueCertificate"):
+        acm.update_acme_domain_validation(AcmeDomainValidationArn=endpoint.domain, **options)
+    with refused("AccessDenied", "iam:PassRole"):
+        acm.create_acme_external_account_binding(AcmeEndpointArn=endpoint.arn, RoleArn=endpoint.role_arn)
+    with refused("Validation", "reserved"):
+        acm.tag_resource(ResourceArn=endpoint.arn, Tags=Endpoint.request(root.arn)["Tags"])
+    with refused("Validation", "There is no CA"):
+        endpoint.acm.create_acme_endpoint(**Endpoint.request(root.arn.replace("800", "900", 1)))
+
+
+def test_a_repeated_token_creates_nothing(endpoint: Endpoint, root: Authority) -> None:
+    acm, named = endpoint.acm, {"AcmeEndpointArn": endpoint.arn}
+    domain = named | {"DomainName": "example.org", "PrevalidationOptions": {"DnsPrevalidation": {}}}
+    for create, members in [
+        (acm.create_acme_endpoint, Endpoint.request(root.arn)),
+        (acm.create_acme_domain_validation, domain),
+        (acm.create_acme_external_account_binding, named | {"RoleArn": endpoint.role_arn}),
+    ]:
+        first, second = (create(IdempotencyToken="once", **members) | {"ResponseMetadata": None} for _ in range(2))
+        assert first == second
+    with refused("Conflict", "already has"):
+        acm.create_acme_domain_validation(**domain)

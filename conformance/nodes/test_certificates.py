@@ -1,0 +1,57 @@
+"""CAs and ACME work through every node, and after the leader is lost."""
+
+from collections.abc import Iterator
+
+import pytest
+from acme_client import Account, fetch
+from authorities import Authority, Endpoint, obtain, refused
+from etcd import Etcd
+from nodes import Node, Nodes
+from pages import free_ports
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Nodes]:
+    folder = tmp_path_factory.mktemp("n")
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd) as nodes:
+        for name in "abc":
+            node, (crl, acme) = nodes.add(name), (f"127.0.0.1:{port}" for port in free_ports(2))
+            node.settings |= {"crl": {"listen": crl}, "acme": {"listen": acme, "url": f"http://{acme}"}}
+            node.configure()
+            nodes.admit(node)
+        yield nodes
+
+
+def crls(node: Node) -> str:
+    return f"http://{node.settings['crl']['listen']}"
+
+
+def test_a_revocation_is_in_every_crl_when_the_call_returns(nodes: Nodes) -> None:
+    root, revoked = Authority.root(nodes.followers()[0].connect("acm-pca")), set()
+    for writer in nodes:
+        root.client = writer.connect("acm-pca")
+        root.revoke(leaf := root.issue())
+        revoked.add(leaf.serial_number)
+        assert [root.revoked(crls(reader)) for reader in nodes] == [revoked] * 3
+        with refused("AccessDenied"):
+            writer.connect("kms").sign(KeyId=root.id, Message=b"a", SigningAlgorithm="ECDSA_SHA_256")
+    nodes.all[0].connect("kms").disable_key(KeyId=root.id)
+    with refused("InvalidState"):
+        root.issue()
+
+
+def test_acme_through_a_follower_survives_the_leader(nodes: Nodes) -> None:
+    leader, (follower, other) = nodes.leader(), nodes.followers()
+    root = Authority.root(follower.connect("acm-pca"))
+    endpoint = Endpoint(follower.connect("acm"), follower.connect("iam"), root)
+    account: Account = endpoint.account()
+    root.revoke(first := obtain(account)[0])
+    message = account.signed(str(account.url), None)
+    assert fetch(str(account.url), "POST", message).status == 200
+    leader.kill()
+    nodes.leader()
+    follower.wait_until_ready()
+    other.wait_until_ready()
+    assert fetch(str(account.url), "POST", message).problem == "badNonce"
+    root.revoke(second := obtain(account)[0])
+    assert root.revoked(crls(other)) == {first.serial_number, second.serial_number}
