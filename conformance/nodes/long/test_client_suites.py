@@ -21,6 +21,7 @@ UNREAD_BODY = "expects a response before the body is read, but the proxy reads i
 OMITTED = {
     "python/table": "is a slow suite of its own",
     "python/vectors": "is a slow suite of its own",
+    "python/test_alarm_actions.py": OWN_SERVER,
     "python/test_api_cors.py": OWN_SERVER,
     "python/test_faults.py": OWN_SERVER,
     "python/test_raised_quotas.py": OWN_SERVER,
