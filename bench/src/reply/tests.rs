@@ -16,6 +16,16 @@ fn a_reply_ends_with_its_body() {
 }
 
 #[test]
+fn a_chunked_reply_ends_with_its_empty_chunk() {
+    let bytes =
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na\r\n12\r\n0\r\n\r\n3\r\n0\r\n\r\n";
+    for length in 0..bytes.len() {
+        assert_eq!(read(&bytes[..length]), Ok(None), "{length}");
+    }
+    assert_eq!(read(bytes).unwrap().unwrap().length, bytes.len());
+}
+
+#[test]
 fn servers_that_close_are_understood() {
     for (head, stays_open) in [
         ("HTTP/1.0 200 OK", false),
@@ -36,7 +46,8 @@ fn rubbish_is_refused() {
         "HTTP/1.1 abc OK\r\n\r\n",
         "HTTP/1.1 200 OK\r\ncontent-length: -1\r\n\r\n",
         "HTTP/1.1 200 OK\r\ncontent-length: 99999999999\r\n\r\n",
-        "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n",
+        "HTTP/1.1 200 OK\r\ntransfer-encoding: gzip\r\n\r\n",
+        "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nx\r\n",
     ] {
         assert!(read(bytes.as_bytes()).is_err(), "{bytes}");
     }
