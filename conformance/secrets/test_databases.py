@@ -228,6 +228,13 @@ def test_an_anonymous_mariadb_account_proves_no_name(site: Site, mariadb: Databa
             session.cursor().execute("DROP USER ''@'127.0.0.1'")
 
 
+def test_an_expired_mariadb_password_rotates(site: Site, mariadb: Database) -> None:
+    username = token()
+    arn = site.enroll(mariadb, username)
+    mariadb.administer(f"ALTER USER {mariadb.quote(username)} PASSWORD EXPIRE")
+    assert mariadb.query(site.rotate(mariadb, SINGLE, arn), ORDERS) == [(1,)]
+
+
 def test_the_certificate_is_verified(site: Site, database: Database) -> None:
     assert "certificate" in site.failure(database, SINGLE, site.enroll(database, host="localhost", ssl=True))
 

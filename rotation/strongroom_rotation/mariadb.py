@@ -21,6 +21,7 @@ ER_PARSE_ERROR = 1064
 # A password validation plugin, or an authentication plugin with another hash format, needs the password itself.
 ER_OPTION_PREVENTS_STATEMENT = 1290
 ER_PASSWD_LENGTH = 1372
+ER_MUST_CHANGE_PASSWORD = 1820
 
 
 class TlsConnection(pymysql.Connection):
@@ -46,7 +47,7 @@ def check_login(login: Login) -> None:
 
 
 def set_own_password(login: Login, password: str) -> None:
-    with session(login) as cursor:
+    with session(login, may_be_expired=True) as cursor:
         execute_with_password(cursor, "SET PASSWORD =", password)
 
 
@@ -74,7 +75,7 @@ def execute_with_password(cursor: Cursor, statement: str, password: str) -> None
 
 
 @contextlib.contextmanager
-def session(login: Login) -> Iterator[Cursor]:
+def session(login: Login, may_be_expired: bool = False) -> Iterator[Cursor]:
     try:
         connection = connect(login)
     except pymysql.MySQLError as error:
@@ -83,14 +84,23 @@ def session(login: Login) -> Iterator[Cursor]:
         with connection, connection.cursor() as cursor:
             # Fixes the syntax of statements and of SHOW GRANTS, whatever the server's defaults are.
             cursor.execute("SET SESSION sql_mode = 'NO_AUTO_CREATE_USER', sql_quote_show_create = 1")
-            # An anonymous account accepts any name, so its password would pass for that of the named user.
-            cursor.execute("SELECT CURRENT_USER()")
-            if cursor.fetchone()[0].rpartition("@")[0] != login.username:
-                raise LoginError("MariaDB accepted the login as another user: drop its anonymous accounts")
+            try:
+                require_user(cursor, login.username)
+            except pymysql.MySQLError as error:
+                # Such a session can only set its password. The next step, testSecret, checks the user.
+                if not (may_be_expired and error.args[0] == ER_MUST_CHANGE_PASSWORD):
+                    raise
             yield cursor
     except pymysql.MySQLError as error:
         reason = "a syntax error" if error.args[0] == ER_PARSE_ERROR else error
         raise RotationError(f"MariaDB returned {reason}") from None
+
+
+def require_user(cursor: Cursor, username: str) -> None:
+    """An anonymous account accepts any name, so its password would pass for that of the named user."""
+    cursor.execute("SELECT CURRENT_USER()")
+    if cursor.fetchone()[0].rpartition("@")[0] != username:
+        raise LoginError("MariaDB accepted the login as another user: drop its anonymous accounts")
 
 
 def connect(login: Login) -> pymysql.Connection:
