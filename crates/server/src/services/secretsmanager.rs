@@ -110,6 +110,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "With ForceDeleteWithoutRecovery, the name is free as soon as the call returns.",
     ),
     (
+        "ListSecrets",
+        "The filters `description` and `all` split text into words only at punctuation and spaces, and every word of a value must match.",
+    ),
+    (
         "PutSecretValue",
         "A secret with the tag `strongroom:keep-versions` keeps its deprecated versions.",
     ),

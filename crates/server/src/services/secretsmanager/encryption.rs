@@ -228,8 +228,7 @@ impl Keyring<'_> {
         self.require_decryption_of(key_id, &version_id).await
     }
 
-    /// Refuses a caller who lacks the permission to decrypt `value`. A disabled or deleted key
-    /// alone is no reason to refuse.
+    /// Refuses a caller who may decrypt `value` with none of its usable keys, if it has any.
     pub(super) async fn require_reader(self, value: &SecretValueRecord) -> Result<(), Failure> {
         let mut result = Ok(());
         for key in &value.keys {

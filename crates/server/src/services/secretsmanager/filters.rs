@@ -49,18 +49,10 @@ impl Filter {
     /// Returns whether `entry` passes.
     pub(super) fn passes(&self, entry: &Entry) -> bool {
         match self.key {
-            Key::Description => self.decide(|value| has_word_prefix(&entry.description, value)),
+            Key::Description => self.decide_by_words(&entry.description),
             Key::All => {
                 let terms: Vec<&str> = entry.terms().map(|(_, term)| term).collect();
-                let text = terms.join(" ").to_lowercase();
-                let known: BTreeSet<&str> = words(&text).collect();
-                let is_known = |word| {
-                    known
-                        .range(word..)
-                        .next()
-                        .is_some_and(|it| it.starts_with(word))
-                };
-                self.decide(|value| words(value).all(is_known))
+                self.decide_by_words(&terms.join(" ").to_lowercase())
             }
             key => self.decide(|value| {
                 let mut terms = entry.terms();
@@ -88,6 +80,20 @@ impl Filter {
         (found.len() <= limit).then(|| found.into_iter().cloned().collect())
     }
 
+    /// A value matches if each of its words begins a word of `text`. Punctuation alone never does.
+    fn decide_by_words(&self, text: &str) -> bool {
+        let known: BTreeSet<&str> = words(text).collect();
+        let is_known = |word| {
+            known
+                .range(word..)
+                .next()
+                .is_some_and(|it| it.starts_with(word))
+        };
+        self.decide(|value| {
+            value.is_empty() || (words(value).next().is_some() && words(value).all(is_known))
+        })
+    }
+
     fn decide<'f>(&'f self, matches: impl Fn(&'f str) -> bool) -> bool {
         (self.wanted.is_empty() || self.wanted.iter().any(|value| matches(value)))
             && !self.excluded.iter().any(|value| matches(value))
@@ -104,16 +110,4 @@ fn field(key: Key) -> Option<Field> {
         // No service owns a secret here.
         Key::OwningService | Key::All => None,
     }
-}
-
-/// Returns whether `prefix` occurs in `text` other than in the middle of a word.
-fn has_word_prefix(text: &str, prefix: &str) -> bool {
-    let mut is_inside = false;
-    text.char_indices().any(|(index, character)| {
-        let was_inside = std::mem::replace(&mut is_inside, character.is_alphanumeric());
-        !was_inside
-            && text
-                .get(index..)
-                .is_some_and(|rest| rest.starts_with(prefix))
-    })
 }

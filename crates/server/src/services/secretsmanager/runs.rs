@@ -20,6 +20,8 @@ use crate::storage::secrets::{CURRENT, PENDING, Secret};
 
 /// The pauses before the attempts after the first.
 const RETRY_SECONDS: [u64; 5] = [2, 10, 30, 120, 600];
+/// The pause before a failed rotation starts again in the same window.
+const WINDOW_RETRY: Duration = Duration::from_secs(30 * 60);
 /// The time that a function gets to stop after its timeout.
 const DEADLINE_MARGIN: Duration = Duration::from_secs(1);
 
@@ -146,7 +148,7 @@ pub(super) fn close_step(
                 (run.step, run.failures) = (Step::Create, run.failures + 1);
                 *seconds
             }
-            None => return end(kms, draft, "RotationFailed", Some(reason)),
+            None => return fail(kms, draft, reason),
         },
     };
     run.is_open = false;
@@ -237,6 +239,19 @@ fn succeed(kms: &Kms, draft: &mut Draft, run: &RunRecord) -> Result<(), Failure>
     }
     schedule::plan(&mut draft.record, kms.domain_time());
     end(kms, draft, "RotationSucceeded", None)
+}
+
+/// Ends a run whose attempts have all failed, and schedules another while its window is open.
+fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
+    let retry = kms.domain_time().plus(WINDOW_RETRY).into();
+    let rotation = draft.record.rotation.as_mut();
+    if let Some(window) = rotation.and_then(|rotation| rotation.window.as_mut())
+        && window.start <= kms.domain_time().into()
+        && retry <= window.end
+    {
+        window.start = retry;
+    }
+    end(kms, draft, "RotationFailed", Some(reason))
 }
 
 /// A window that is still ahead stays, so a failed manual rotation does not postpone the schedule.

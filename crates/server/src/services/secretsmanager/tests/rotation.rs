@@ -221,6 +221,32 @@ async fn a_failing_function_is_retried_and_the_current_version_stays() {
 }
 
 #[tokio::test]
+async fn a_failed_rotation_starts_again_while_its_window_is_open() {
+    let (bench, function) =
+        rotating(json!({"RotationRules": {"AutomaticallyAfterDays": 30}})).await;
+    function.perform(&bench, &STEPS, "two").await;
+    idle(&bench).await;
+    let window_end = describe(&bench).await["NextRotationDate"].as_f64().unwrap();
+    let now = describe(&bench).await["LastRotatedDate"].as_f64().unwrap();
+    bench
+        .clock
+        .run(Duration::from_secs_f64(window_end - now) - DAY / 2);
+    for _ in 0..6 {
+        let invocation = function.expect(&bench, "createSecret").await;
+        invocation.respond("500 Error", "null").await;
+        idle(&bench).await;
+        bench.clock.run(Duration::from_secs(600));
+    }
+    assert_eq!(count_events(&bench, "RotationFailed"), 1);
+    timers::tick(&bench.kms).await.unwrap();
+    assert_eq!(invocations::count(&bench.kms), 0);
+    bench.clock.run(Duration::from_secs(1200));
+    function.perform(&bench, &STEPS, "three").await;
+    idle(&bench).await;
+    assert_eq!(read(&bench, "AWSCURRENT").await.unwrap(), "three");
+}
+
+#[tokio::test]
 async fn a_function_that_does_nothing_does_not_succeed() {
     let (bench, function) = rotating(json!({})).await;
     function
