@@ -1,6 +1,7 @@
 """`[[xks_endpoint]]` on a production server: VPC endpoint services, mutual TLS, and a restored backup."""
 
 import pathlib
+import re
 import ssl
 import subprocess
 from collections.abc import Iterator
@@ -80,9 +81,14 @@ def test_a_restored_server_needs_the_endpoint_and_its_certificate(site: Site) ->
     store.connect()
     decrypt, _ = kms_reads(store.kms, store.create_key())
     site.operate("backup", "backup")
+    [taken, *_] = re.findall(r"\d{4}-\d\d-\d\dT[\d:]+Z", site.run(site.program, "backup", "verify", "backup"))
     site.stop()
     (site.folder / "data").rename(site.folder / "lost")
     site.operate("restore", "backup")
+    site.start()
+    site.give(*site.shares, status=1)
+    site.run(site.program, "anchor", "accept", "--config", "server.toml", "--backup", taken)
+    site.stop()
 
     for tables, code in [
         ("", "XKS_PROXY_NOT_REACHABLE"),

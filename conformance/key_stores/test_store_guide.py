@@ -39,8 +39,9 @@ def test_the_guide(server: KeyStoreServer) -> None:
     connected("my-hsm")
     decrypt()
 
-    (server.folder / "credential.json").write_text(json.dumps(CREDENTIAL))
-    run("--custom-key-store-type EXTERNAL_KEY_STORE")
+    settings = json.loads(block(PAGE, "my-xks", "json")) | {"XksProxyAuthenticationCredential": CREDENTIAL}
+    (server.folder / "store.json").write_text(json.dumps(settings))
+    run("store.json")
     store = connected("my-xks")
     key = json.loads(run("--origin EXTERNAL_KEY_STORE", STORE=store))["KeyMetadata"]["Arn"]
     kms_reads(kms, key)[0]()

@@ -313,7 +313,7 @@ SERVICE = Service(
         "WrappingAlgorithm": "RSAES_OAEP_SHA_1",
         "WrappingKeySpec": "RSA_3072",
         "XksKeyId": Fails("external"),
-        "XksProxyConnectivity": Fails("VPC_ENDPOINT_SERVICE"),
+        "XksProxyConnectivity": Fails("UNKNOWN"),
         "XksProxyUriEndpoint": Fails("https://unlisted.example.com"),
         "XksProxyUriPath": "/second/kms/xks/v1",
         "XksProxyVpcEndpointServiceName": Fails("com.amazonaws.vpce.us-east-1.vpce-svc-1"),
