@@ -51,7 +51,6 @@ pub struct Page {
 /// A row of a service's table.
 struct Entry {
     name: &'static str,
-    is_supported: bool,
     actions: Vec<&'static str>,
     resource: &'static str,
     audit: &'static str,
@@ -64,7 +63,7 @@ pub fn pages() -> Vec<Page> {
     let mut pages = Vec::new();
     for service in services() {
         let entries = entries(service);
-        let supported = entries.iter().filter(|entry| entry.is_supported).count();
+        let supported = entries.len();
         let path = format!("api/{}.md", service.action_prefix);
         index += &format!("| [{}]({path}) | {supported} |\n", service.title);
         let rows: String = entries.iter().map(Entry::row).collect();
@@ -94,7 +93,6 @@ impl Entry {
     fn of_operation(op: &Op) -> Self {
         Self {
             name: op.name,
-            is_supported: true,
             actions: op.actions.to_vec(),
             resource: resource(op.resource),
             audit: class(op.audit),
@@ -106,7 +104,6 @@ impl Entry {
         let is_listing = route.level == Level::Bucket && route.is_read_only();
         Self {
             name: route.operation.name(),
-            is_supported: true,
             actions: std::iter::once(route.action)
                 .chain(route.version_action)
                 .collect(),
@@ -120,13 +117,8 @@ impl Entry {
     }
 
     fn row(&self) -> String {
-        let state = if self.is_supported {
-            "served"
-        } else {
-            "refused"
-        };
         format!(
-            "| {} | {state} | {} | {} | {} | {} |\n",
+            "| {} | served | {} | {} | {} | {} |\n",
             self.name,
             self.actions.join(", "),
             self.resource,

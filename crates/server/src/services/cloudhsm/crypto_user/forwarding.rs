@@ -24,6 +24,9 @@ const SESSIONS_MAX: usize = 1024;
 const SESSION_IDLE_TIME: Duration = Duration::from_secs(30);
 /// The time that the other node gets for logging in, beyond the timeout of the command.
 const LOGIN_TIME: Duration = Duration::from_secs(3);
+/// How often a repeatable command is offered to the nodes while one of them is slow. A first login
+/// is a change, so after the leader's death it waits for the takeover.
+const ROUNDS_MAX: usize = 3;
 
 /// Asks a node to execute a command on its HSMs.
 #[derive(Encode, Decode)]
@@ -107,11 +110,15 @@ impl Forwarder {
         {
             return Ok(body);
         }
-        for node in hosts(kms, nodes, session)? {
-            if Some(node) != current
-                && let Some(body) = self.try_node(nodes, node, session, &message).await?
-            {
-                return Ok(body);
+        for _ in 0..ROUNDS_MAX {
+            let start = Instant::now();
+            for node in hosts(kms, nodes, session)? {
+                if let Some(body) = self.try_node(nodes, node, session, &message).await? {
+                    return Ok(body);
+                }
+            }
+            if start.elapsed() < LOGIN_TIME {
+                break;
             }
         }
         Err(UserError::Unavailable)
