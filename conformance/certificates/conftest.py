@@ -26,6 +26,11 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 
 @pytest.fixture
+def api(server: Server) -> str:
+    return server.endpoint
+
+
+@pytest.fixture
 def crls(server: Server) -> str:
     return server.crls
 

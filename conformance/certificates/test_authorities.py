@@ -12,7 +12,6 @@ from botocore.awsrequest import AWSPreparedRequest
 from botocore.config import Config
 from botocore.session import get_session
 from cluster import until
-from conftest import Server
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -25,7 +24,7 @@ SIGNING = {"Message": b"anything", "SigningAlgorithm": "ECDSA_SHA_256"}
 
 
 @pytest.mark.parametrize(("protocol", "media"), [("json", "x-amz-json-1.1"), ("smithy-rpc-v2-cbor", "cbor")])
-def test_both_protocols(server: Server, account: str, protocol: str, media: str) -> None:
+def test_both_protocols(api: str, account: str, protocol: str, media: str) -> None:
     def check(request: AWSPreparedRequest, **_: object) -> None:
         assert request.headers["Content-Type"] == f"application/{media}".encode()
 
@@ -35,7 +34,7 @@ def test_both_protocols(server: Server, account: str, protocol: str, media: str)
     )
     keys = {"aws_access_key_id": account, "aws_secret_access_key": "test"}
     config = Config(retries={"total_max_attempts": 1})
-    pca = session.create_client("acm-pca", "us-east-1", endpoint_url=server.endpoint, config=config, **keys)
+    pca = session.create_client("acm-pca", "us-east-1", endpoint_url=api, config=config, **keys)
     pca.meta.events.register("before-send", check)
     root = Authority.root(pca)
     assert root.describe()["NotAfter"] == root.certificate().not_valid_after_utc
@@ -107,7 +106,7 @@ def test_an_existing_key_is_adopted(pca: Client, connect: Connect, connect_user:
             root.call(operation, Tags=naming(key))
 
 
-def test_policies_see_the_template_and_the_tags(root: Authority, connect_user: Connect, server: Server) -> None:
+def test_policies_see_the_template_and_the_tags(root: Authority, connect_user: Connect, api: str) -> None:
     root.call("tag_certificate_authority", Tags=[{"Key": "team", "Value": "web"}])
     wanted = {"acm-pca:TemplateArn": template("EndEntityCertificate"), "aws:ResourceTag/team": "web"}
     issuing = {"Action": "acm-pca:IssueCertificate", "Resource": root.arn, "Condition": {"StringEquals": wanted}}
@@ -121,7 +120,7 @@ def test_policies_see_the_template_and_the_tags(root: Authority, connect_user: C
     with refused("AccessDenied"):
         user.issue()
     with refused("ResourceNotFound"):
-        Authority(client(server.endpoint, "acm-pca", "999999999999"), root.arn).issue()
+        Authority(client(api, "acm-pca", "999999999999"), root.arn).issue()
 
 
 def test_states(pca: Client, crls: str) -> None:
