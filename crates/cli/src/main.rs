@@ -61,7 +61,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Start everything for development: one command, nothing to configure, no protection of the root key
-    Dev(commands::dev::Arguments),
+    Dev(Box<commands::dev::Arguments>),
     /// Make a data folder: a domain with its seal, and a first account
     Init(commands::init::Arguments),
     /// Serve a data folder that `init` made
