@@ -451,3 +451,28 @@ def test_core_dumps_contain_no_memory(machine: Machine) -> None:
     machine.intercept("cryptsetup", 'cat /proc/{self,$PPID}/coredump_filter >> filters\nexec $real "$@"')
     machine.run("strongroom-volume check volume")
     assert set((machine.folder / "filters").read_text().split()) == {"00000000"}
+
+
+def test_a_recovery_key_that_cannot_be_printed_leaves_no_keyslot(machine: Machine) -> None:
+    machine.encrypted("volume")
+    assert "removed again" in machine.fails("add-recovery-key volume > /dev/full")
+    assert len(machine.metadata("volume")["keyslots"]) == 1
+    assert machine.plaintext("volume") == CONTENT
+
+
+@pytest.mark.parametrize("kind", ["qcow2", "vmdk", "vpc", "vhdx", "vdi"])
+def test_a_container_format_is_not_taken_for_a_disk(machine: Machine, kind: str) -> None:
+    machine.run(f"qemu-img convert -O {kind} plain image", "truncate --size %512 image")
+    machine.blank("volume", 64 * MIB)
+    assert "qemu-img convert" in machine.fails('encrypt image volume --key "$KEY"')
+
+
+def test_an_image_that_qemu_has_open_is_refused(machine: Machine) -> None:
+    machine.encrypted("used")
+    machine.blank("target", 2 * HEADER + MIB)
+    before, command = machine.digest("used"), ["qemu-io", "-f", "raw", f"{machine.folder}/used"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as qemu:
+        assert qemu.stdout and qemu.stdout.read(8) == b"qemu-io>"
+        for arguments in ('create used --erase --key "$KEY"', 'copy used target --key "$KEY"', "open used name"):
+            assert "virtual machine" in machine.fails(arguments)
+    assert machine.digest("used") == before

@@ -20,6 +20,7 @@ import secrets
 import shutil
 import signal
 import stat
+import struct
 import subprocess
 import sys
 import tempfile
@@ -45,6 +46,10 @@ SECTOR_BYTES = 512
 HEADER_BYTES = 16 << 20
 CHUNK_BYTES = 4 << 20
 ZEROS = bytes(CHUNK_BYTES)
+# The beginnings of qcow2, QED, VMDK, VHD, VHDX and VDI files.
+CONTAINER_MAGICS = (b"QFI\xfb", b"QED\0", b"KDMV", b"# Disk DescriptorFile", b"conectix", b"vhdxfile", b"<<< ")
+# struct flock: type, whence, start, length, process.
+FLOCK = struct.Struct("hhqqi4x")
 
 KMS_TIMEOUT_SECONDS = 10
 RETRY_SECONDS_MAX = 30
@@ -135,6 +140,8 @@ def encrypt(source: Path, device: Path, key: str, erase: bool) -> None:
     with opened_source(source, device) as plain, header_file() as header:
         if os.pread(plain.descriptor, 6, 0) == b"LUKS\xba\xbe":
             raise VolumeError(f"{source} is already a LUKS volume; use `copy`")
+        if os.pread(plain.descriptor, 128, 0).startswith(CONTAINER_MAGICS):
+            raise VolumeError(f"{source} is a disk image container; convert it with `qemu-img convert -O raw` first")
         with opened_target(device, HEADER_BYTES + plain.size, erase=erase) as target:
             token, passphrase = generate_data_key(key)
             # `cryptsetup reencrypt --encrypt` would need the plaintext on the target first. qemu-img encrypts as it
@@ -182,6 +189,7 @@ def open_volume(device: Path, name: str, key: str | None, wait: bool) -> None:
     if device.is_file():
         with locked(device, os.O_RDONLY, fcntl.LOCK_EX) as image:
             refuse_loop_devices(image)
+            refuse_range_locks(image)
             # To open a volume during re-encryption, cryptsetup needs its own locks.
             if not is_reencrypting(read_metadata(image)):
                 cryptsetup(*command, "--disable-locks", "--", device, name)
@@ -223,9 +231,15 @@ def add_recovery_key(device: Path) -> None:
     with locked(device, os.O_RDWR, fcntl.LOCK_EX) as target:
         _, passphrase = read_passphrase(target)
         options = (*FAST_PBKDF, "--key-file", passphrase)
-        cryptsetup("luksAddKey", *options, *header_of(target), Secret(recovery_key.encode()))
-    # Without a line break, the saved output works both as a key file and when typed.
-    print(recovery_key, end="\n" if sys.stdout.isatty() else "", flush=True)
+        secret = Secret(recovery_key.encode())
+        cryptsetup("luksAddKey", *options, *header_of(target), secret)
+        try:
+            # Without a line break, the saved output works both as a key file and when typed.
+            with open(1, "wb", closefd=False) as output:
+                output.write(secret.value + (b"\n" if output.isatty() else b""))
+        except OSError as error:
+            cryptsetup("luksRemoveKey", *header_of(target), secret)
+            raise VolumeError(f"cannot print the recovery key, so it was removed again: {error}") from None
 
 
 # KMS
@@ -508,6 +522,7 @@ def try_lock(descriptor: int, lock: int) -> bool:
 def claimed(device: Device) -> Iterator[None]:
     """Fails if the device is in use, and keeps a block device from being mounted or mapped meanwhile."""
     refuse_loop_devices(device)
+    refuse_range_locks(device)
     try:
         # open(2): without O_CREAT, O_EXCL claims a block device. Linux ignores it for regular files.
         claim = os.open(f"/dev/fd/{device.descriptor}", os.O_RDONLY | os.O_EXCL)
@@ -519,6 +534,14 @@ def claimed(device: Device) -> Iterator[None]:
         yield
     finally:
         os.close(claim)
+
+
+def refuse_range_locks(device: Device) -> None:
+    """Fails if another program has locked a byte range, as QEMU does for its disks. flock does not see such locks."""
+    whole_file = FLOCK.pack(fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
+    kind, *_ = FLOCK.unpack(fcntl.fcntl(device.descriptor, fcntl.F_OFD_GETLK, whole_file))
+    if kind != fcntl.F_UNLCK:
+        raise VolumeError(f"{device.path} is in use by another program; stop its virtual machine first")
 
 
 def refuse_loop_devices(device: Device) -> None:
