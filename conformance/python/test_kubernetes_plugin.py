@@ -4,6 +4,7 @@ import base64
 import contextlib
 import hashlib
 import os
+import re
 import stat
 import subprocess
 from collections.abc import Callable, Iterator
@@ -16,8 +17,8 @@ import pytest
 from clients import fresh_account
 from deployment import eventually
 from grpc import StatusCode
-from kubernetes_plugin import Plugin, follow_guide, running
-from pages import free_ports
+from kubernetes_plugin import GUIDE, Plugin, follow_guide, running
+from pages import Shell, block, free_ports
 
 SEED = bytes(range(32))
 ARN = "arn:aws:kms:us-east-1:000000000000:key/1234abcd-12ab-34cd-56ef-1234567890ab"
@@ -163,13 +164,45 @@ def test_kms_may_start_later_and_restart(folder: Path) -> None:
             assert plugin.decrypt(stored) == SEED
 
 
-def test_transient_errors_are_retried(folder: Path) -> None:
-    (folder / "faults.toml").write_text(
-        '[[fault]]\noperations = ["Decrypt"]\nnext = 2\nerror = "KMSInternalException"\n'
-    )
-    with dev_server.running(folder, "--faults", folder / "faults.toml") as endpoint:  # noqa: SIM117
-        with Cluster(endpoint, folder).plugin() as plugin:
-            assert plugin.call("Status").healthz == "ok"
+@pytest.mark.parametrize("error", ["KMSInternalException", "ThrottlingException"])
+def test_transient_errors_are_retried(folder: Path, error: str) -> None:
+    (folder / "faults.toml").write_text(f'[[fault]]\noperations = ["Decrypt"]\nnext = 2\nerror = "{error}"\n')
+    with (
+        dev_server.running(folder, "--faults", folder / "faults.toml") as endpoint,
+        Cluster(endpoint, folder).plugin() as plugin,
+    ):
+        assert plugin.call("Status").healthz == "ok"
+
+
+def test_the_log_names_the_endpoint_and_missing_protections(cluster: Cluster, endpoint: str) -> None:
+    log = cluster.folder / "plugin.log"
+    with cluster.plugin() as plugin:
+        is_locked = not re.search(r"VmLck:\s+0 kB", Path(f"/proc/{plugin.process.pid}/status").read_text())
+    assert is_locked != ("cannot lock memory" in log.read_text())
+    assert endpoint in log.read_text() and "unencrypted" not in log.read_text()
+    # Linux connects this address to the same server, but it is not a loopback address.
+    with cluster.plugin(AWS_ENDPOINT_URL=endpoint.replace("127.0.0.1", "0.0.0.0")):
+        assert "unencrypted" in log.read_text()
+
+
+def test_a_group_gets_the_socket_only_in_a_folder_that_it_can_enter(cluster: Cluster) -> None:
+    (cluster.folder / "run").mkdir(0o700)
+    with pytest.raises(AssertionError, match="the group cannot enter"), cluster.plugin(OPTIONS="--socket-group"):
+        pass
+    (cluster.folder / "run").chmod(0o2750)
+    with cluster.plugin(OPTIONS="--socket-group") as plugin:
+        assert (plugin.call("Status").healthz, (cluster.folder / "run/kms.sock").stat().st_mode & 0o777) == (
+            "ok",
+            0o660,
+        )
+
+
+def test_the_guide_writes_no_configuration_without_an_endpoint(endpoint: str, folder: Path) -> None:
+    variables = {"AWS_ENDPOINT_URL": "", "AWS_ENDPOINT_URL_KMS": endpoint, "AWS_ENDPOINT_URL_IAM": endpoint}
+    variables |= {"AWS_SECRET_ACCESS_KEY": "test", "AWS_DEFAULT_REGION": "us-east-1"}
+    with pytest.raises(AssertionError, match="export the endpoint"):
+        Shell(folder).run(block(GUIDE, "create-key"), **variables)
+    assert not (folder / "kubernetes.env").exists()
 
 
 def test_concurrent_calls_get_their_own_answers(cluster: Cluster) -> None:

@@ -229,6 +229,9 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("PATH", path);
             let kubernetes = tools::install_kube_apiserver()?;
             command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
+            let list = root().join("bench/peers/moto.txt");
+            let moto = environment(&target()?.join("moto"), &list, &["python3"])?;
+            command.env("MOTO_SERVER", moto.join("moto_server"));
             Ok(command)
         }
         Client::Python("nodes/long") => {

@@ -5,10 +5,12 @@ mod advice;
 mod data_keys;
 mod settings;
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use http::Uri;
 use serde_json::{Value, json};
 use strongroom_base::Env;
 use strongroom_base::id::Region;
@@ -54,8 +56,8 @@ impl Api {
         })
     }
 
-    /// Returns a function that creates clients for a key in `region`, for callers with their own
-    /// runtime. Nothing is sent yet.
+    /// Returns a function that creates clients for a key in `region`, for a service with its own
+    /// runtime and log. Nothing is sent yet.
     pub(crate) fn clients(
         &self,
         region: &Region,
@@ -70,6 +72,7 @@ impl Api {
             return Err(format!("the key is in {region}; remove --region").into());
         }
         let endpoint = endpoint(&settings, region)?;
+        log_endpoint(endpoint.uri());
         let Settings {
             region,
             credentials,
@@ -184,6 +187,22 @@ fn connect(settings: &Settings, region: &Region) -> Result<KmsClient, Failed> {
     let endpoint = endpoint(settings, region)?;
     let (credentials, clock) = (Arc::clone(&settings.credentials), Env::system().clock);
     Ok(KmsClient::new(endpoint, region.clone(), credentials, clock))
+}
+
+fn log_endpoint(uri: &Uri) {
+    let endpoint = without_login(&uri.to_string());
+    tracing::info!(endpoint, "calling KMS");
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let is_loopback = host.eq_ignore_ascii_case("localhost")
+        || host
+            .parse()
+            .is_ok_and(|it: IpAddr| it.to_canonical().is_loopback());
+    if uri.scheme_str() == Some("http") && !is_loopback {
+        tracing::warn!(
+            endpoint,
+            "plaintexts cross the network unencrypted; use https"
+        );
+    }
 }
 
 fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, Failed> {

@@ -3,11 +3,13 @@
 
 use std::fs::DirBuilder;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
 
+use rustix::mm::{MlockAllFlags, mlockall};
+use rustix::process::{Resource, Rlimit, setrlimit};
 use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_kubernetes::{Keys, NewClient, Plugin};
 use strongroom_policy::Arn;
@@ -19,6 +21,8 @@ use crate::customer::Api;
 use crate::envelope::{Pair, context, pair};
 use crate::input::identifier;
 use crate::{Failed, output, server};
+
+const GROUP_MAY_ENTER: u32 = 0o010;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -84,9 +88,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         previous: previous.iter().map(|key| key.text.clone()).collect(),
         context: context(&arguments.context)?,
     };
-    let new_client = Box::new(arguments.api.clients(&key.region)?);
     server::start_logging(arguments.log_format, Level::INFO);
+    let new_client = Box::new(arguments.api.clients(&key.region)?);
+    if let Err(error) = lock_memory() {
+        tracing::warn!(%error, "cannot lock memory, so seeds may reach swap; set RLIMIT_MEMLOCK to unlimited");
+    }
     server::block_on(serve(arguments, keys, new_client))
+}
+
+/// Needs an unlimited RLIMIT_MEMLOCK: under any other, allocations would fail at the limit.
+fn lock_memory() -> rustix::io::Result<()> {
+    let unlimited = Rlimit {
+        current: None,
+        maximum: None,
+    };
+    setrlimit(Resource::Memlock, unlimited)?;
+    mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT)
 }
 
 async fn serve(arguments: &Arguments, keys: Keys, new_client: NewClient) -> Result<(), Failed> {
@@ -123,6 +140,12 @@ fn listen(path: &Path, reach: Reach) -> io::Result<UnixListener> {
         && error.kind() != ErrorKind::AlreadyExists
     {
         return Err(error);
+    }
+    if let (Some(folder), Reach::Group) = (path.parent(), reach)
+        && folder.metadata()?.mode() & GROUP_MAY_ENTER == 0
+    {
+        let text = "the group cannot enter its folder, which must have mode 2750";
+        return Err(io::Error::new(ErrorKind::PermissionDenied, text));
     }
     service_sockets::listen(path, reach)
 }
