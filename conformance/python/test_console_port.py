@@ -118,6 +118,8 @@ def test_a_resent_change_runs_once(console: str) -> None:
     assert status(with_token(account, "iam", "first").create_user, UserName="a") == duplicate
     assert len(kms.list_keys()["Keys"]) == 1
     with_token(account, "kms", "second").create_key()
+    assert status(with_token(account, "kms", "").create_key) == (400, "ValidationError")
+    assert status(with_token(account, "iam", "").create_user, UserName="a") == (400, "ValidationError")
     with_token(fresh_account(), "kms", "first").create_key()
 
 

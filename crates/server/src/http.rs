@@ -466,9 +466,11 @@ async fn respond(
 ) -> Result<Response<Full<Bytes>>, Lost> {
     let api = shared.api;
     if api == Api::Crl {
+        let answer = |server: Arc<Server>, request: Request| async move {
+            protocol::crl::answer(&server, &request).await
+        };
         // Boxed, so that it does not enlarge the future of every API call.
-        let response = Box::pin(read_crl(&shared, request, peer)).await;
-        return Ok(response.unwrap_or_else(|fault| refusal(&shared.server, fault)));
+        return Ok(Box::pin(respond_with(&shared, (request, peer), answer)).await);
     }
     if api == Api::Aws
         && !matches!(peer.channel, Channel::Service(_))
@@ -518,8 +520,10 @@ async fn respond_to_console(
         Route::Static(response) => response,
         Route::Api => respond(shared, request, peer).await?,
         Route::Bucket => {
-            let response = read_bucket(&shared, request, peer).await;
-            response.unwrap_or_else(|fault| refusal(&shared.server, fault))
+            let answer = |server: Arc<Server>, request| async move {
+                protocol::buckets::answer(&server, request).await
+            };
+            respond_with(&shared, (request, peer), answer).await
         }
     };
     if is_head {
@@ -529,33 +533,27 @@ async fn respond_to_console(
     Ok(response)
 }
 
-async fn read_bucket(
+/// Receives a request and has `answer` write the whole response, even if the client goes away.
+async fn respond_with<B, F>(
     shared: &Shared,
-    request: http::Request<Incoming>,
-    peer: Peer,
-) -> Result<Response<Full<Bytes>>, Fault> {
-    let (request, room) = receive(shared, request, peer).await?;
-    let server = Arc::clone(&shared.server);
+    (request, peer): (http::Request<Incoming>, Peer),
+    answer: impl FnOnce(Arc<Server>, Request) -> F,
+) -> Response<Full<Bytes>>
+where
+    B: Into<Bytes>,
+    F: Future<Output = Response<B>> + Send + 'static,
+{
+    let (request, room) = match receive(shared, request, peer).await {
+        Ok(received) => received,
+        Err(fault) => return refusal(&shared.server, fault),
+    };
+    let answering = answer(Arc::clone(&shared.server), request);
     let answered = Unbroken::new(async move {
-        let response = protocol::buckets::answer(&server, request).await;
+        let response = answering.await;
         drop(room);
-        response.map(Full::from)
+        response.map(|body| Full::new(body.into()))
     });
-    answered.await.map_err(|Panicked| Fault::Bug)
-}
-
-async fn read_crl(
-    shared: &Shared,
-    request: http::Request<Incoming>,
-    peer: Peer,
-) -> Result<Response<Full<Bytes>>, Fault> {
-    let (request, _room) = receive(shared, request, peer).await?;
-    let server = Arc::clone(&shared.server);
-    let answered = Unbroken::new(async move {
-        let response = protocol::crl::answer(&server, &request).await;
-        response.map(Full::from)
-    });
-    answered.await.map_err(|Panicked| Fault::Bug)
+    (answered.await).unwrap_or_else(|Panicked| refusal(&shared.server, Fault::Bug))
 }
 
 /// RFC 9110 §9.3.2: a response to HEAD has no content. hyper enforces this only for HTTP/1.

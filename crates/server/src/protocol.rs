@@ -426,10 +426,7 @@ async fn answer_open(
     };
     let source = source(request)?;
     let call = Call::new(kms, op, caller, region, request_id, source, input);
-    let run: request::Run = match request_tokens::is_repeated(&call, &request.headers) {
-        true => request_tokens::reject,
-        false => *run,
-    };
+    let run = request_tokens::check(&call, &request.headers).unwrap_or(*run);
     let answered = request::answer(&call, run).await;
     drop(lead);
     if request::is_left_to_leader(&call, &answered) {

@@ -8,13 +8,13 @@ use std::future::ready;
 use std::sync::{Mutex, PoisonError};
 
 use http::HeaderMap;
-use strongroom_aws::error::KmsException;
+use strongroom_aws::error::{KmsException, QueryException};
 use strongroom_crypto::digest::sha256;
 
 use crate::call::Call;
 use crate::failure::refuse_with;
 use crate::operation::AuditClass;
-use crate::request::Running;
+use crate::request::{Run, Running};
 
 const HEADER: &str = "x-strongroom-request-token";
 /// A resent request follows the original within milliseconds.
@@ -43,22 +43,31 @@ impl Recent {
     }
 }
 
-/// Remembers the token of a change, and returns whether its caller has sent it before.
-pub(super) fn is_repeated(call: &Call<'_>, headers: &HeaderMap) -> bool {
+/// Remembers the token of a change. Returns the rejection to run in place of the operation, if the
+/// token is empty or its caller has sent it before.
+pub(super) fn check(call: &Call<'_>, headers: &HeaderMap) -> Option<Run> {
     if call.op.audit != AuditClass::Mutation {
-        return false;
+        return None;
     }
-    let Some(token) = headers.get(HEADER) else {
-        return false;
-    };
+    let token = headers.get(HEADER)?;
+    if token.is_empty() {
+        return Some(reject_empty);
+    }
     let digest = sha256(&[call.caller.arn.as_bytes(), b"\n", token.as_bytes()]);
     let recent = call.kms.extensions.get::<Mutex<Recent>>();
     let mut recent = recent.lock().unwrap_or_else(PoisonError::into_inner);
-    !recent.insert(digest)
+    match recent.insert(digest) {
+        true => None,
+        false => Some(reject_repeated),
+    }
 }
 
-/// Runs in place of a repeated operation.
-pub(super) fn reject<'r>(_: &'r Call<'r>) -> Running<'r> {
+fn reject_empty<'r>(_: &'r Call<'r>) -> Running<'r> {
+    let text = format!("The header {HEADER} is empty. Send a unique value, or omit it.");
+    Box::pin(ready(Err(refuse_with(QueryException::Validation, text))))
+}
+
+fn reject_repeated<'r>(_: &'r Call<'r>) -> Running<'r> {
     let text = "An earlier request had the same request token. Check its result before you retry.";
     Box::pin(ready(Err(refuse_with(
         KmsException::DuplicateRequest,
