@@ -133,7 +133,11 @@ class RandomAccount:
         self.kms.put_key_policy(KeyId=key, Policy=document(statements), BypassPolicyLockoutSafetyCheck=True)
 
     def _set_guardrail(self, folder: Path) -> None:
-        allowed = {"Effect": "Allow", "Action": ["strongroom:*", *self.rng.sample(PATTERNS, 3)], "Resource": "*"}
+        allowed = {
+            "Effect": "Allow",
+            "Action": ["strongroom:*", "iam:*", *self.rng.sample(PATTERNS, 3)],
+            "Resource": "*",
+        }
         (folder / "guardrail.json").write_text(document([allowed, *self._statements()]))
         command = [os.environ["STRONGROOM"], "account", "guardrail", "set", "--data", "data", "--account", self.id]
         subprocess.run([*command, "guardrail.json"], cwd=folder, check=True, capture_output=True)
@@ -167,6 +171,11 @@ def check_case(account: RandomAccount, rng: random.Random) -> str:
     listed = account.api.list_access(Actions=[action], **question)["Principals"]
     [[result]] = [entry["Results"] for entry in listed if entry["Arn"] == principal]
     assert (result["Allowed"], result["Reason"]) == (denial is None, answer["Reason"]), answer
+
+    # Without the context, nobody whose call succeeds may appear to have no access.
+    if denial is None and entries:
+        blind = account.api.explain(Principal=principal, Action=action, Resource=name)
+        assert blind["Allowed"] or blind["MissingContextKeys"], blind
 
     if answer["Allowed"]:
         return "grant" if "GrantId" in answer else "policy"

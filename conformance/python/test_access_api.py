@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import dev_server
@@ -19,8 +20,13 @@ Statement = dict[str, Any]
 
 
 @pytest.fixture(scope="module")
-def endpoint(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with dev_server.running(tmp_path_factory.mktemp("access")) as endpoint:
+def server_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("access")
+
+
+@pytest.fixture(scope="module")
+def endpoint(server_folder: Path) -> Iterator[str]:
+    with dev_server.running(server_folder) as endpoint:
         yield endpoint
 
 
@@ -44,7 +50,18 @@ class Account:
         return str(arn)
 
     def api_with(self, *statements: Statement) -> AccessApi:
-        return AccessApi(self.endpoint, create_user(self.iam, *statements))
+        """Returns the client of a user that also has the IAM actions of both operations."""
+        iam = [allow(f"iam:{name}") for name in ("SimulatePrincipalPolicy", "ListUsers", "ListRoles")]
+        return AccessApi(self.endpoint, create_user(self.iam, *iam, *statements))
+
+    def role(self, name: str) -> str:
+        trust = document({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": self.root}})
+        return str(self.iam.create_role(RoleName=name, Path="/jobs/", AssumeRolePolicyDocument=trust)["Role"]["Arn"])
+
+    def results(self, action: str, **request: object) -> dict[str, dict[str, Any]]:
+        """Returns the result of ListAccess on the key for each principal's name."""
+        principals = self.api.list_access(Resource=self.key, Actions=[action], **request)["Principals"]
+        return {principal["Name"]: principal["Results"][0] for principal in principals}
 
 
 @pytest.fixture
@@ -104,6 +121,131 @@ def test_a_grant_is_named(own: Account) -> None:
     assert own.api.explain(Principal=dave, Action="kms:Encrypt", Resource=own.key)["GrantId"] == grant
     _, listed = own.api.list_access(Resource=own.key, Actions=["kms:Encrypt", "kms:Decrypt"])["Principals"]
     assert [(it["Allowed"], it.get("GrantId")) for it in listed["Results"]] == [(True, grant), (False, None)]
+
+
+@pytest.mark.parametrize("constraint", ["EncryptionContextEquals", "EncryptionContextSubset"])
+def test_a_constrained_grant_is_reported_without_its_context(own: Account, constraint: str) -> None:
+    dave, _ = own.user("dave"), own.user("erin")
+    request = {"GranteePrincipal": dave, "Operations": ["Decrypt"], "Constraints": {constraint: {"Cluster": "blue"}}}
+    grant = own.kms.create_grant(KeyId=own.key, **request)["GrantId"]
+    results = own.results("kms:Decrypt")
+    for result in (results["dave"], own.api.explain(Principal=dave, Action="kms:Decrypt", Resource=own.key)):
+        assert (result["Allowed"], result["RelatedGrantIds"]) == (False, [grant])
+        assert result["MissingContextKeys"] == ["kms:encryptioncontext:cluster"]
+        assert grant in result["Notes"][0]
+    for result in (results["erin"], own.results("kms:Encrypt")["dave"]):
+        assert (result["RelatedGrantIds"], result["MissingContextKeys"]) == ([], [])
+    context = [{"Key": "kms:encryptioncontext:cluster", "Values": ["blue"]}]
+    assert own.results("kms:Decrypt", Context=context)["dave"]["GrantId"] == grant
+
+
+def test_a_grant_to_a_session_is_reported_for_its_role(own: Account) -> None:
+    for name in ("job", "other"):
+        own.role(name)
+    session = f"arn:aws:sts::{own.id}:assumed-role/job/nightly"
+    grant = own.kms.create_grant(KeyId=own.key, GranteePrincipal=session, Operations=["Decrypt"])["GrantId"]
+    results = own.results("kms:Decrypt")
+    assert (results["job"]["RelatedGrantIds"], results["other"]["RelatedGrantIds"]) == ([grant], [])
+    assert "session 'nightly'" in results["job"]["Notes"][-1]
+    assert own.api.explain(Principal=session, Action="kms:Decrypt", Resource=own.key)["GrantId"] == grant
+
+
+def test_only_keys_that_could_change_the_result_are_missing(own: Account) -> None:
+    app: Statement = {"Condition": {"StringNotEquals": {"kms:EncryptionContext:app": "a"}}}
+    own.user("guarded", allow("kms:*"), allow("kms:Decrypt", Effect="Deny", **app))
+    own.user("only-denied", allow("kms:*", Effect="Deny", **app))
+    own.user("always-denied", allow("kms:*", **app), allow("kms:*", Effect="Deny"))
+    own.user("elsewhere", allow("kms:*", f"{own.key}0", **app))
+    own.user("untagged", allow("kms:*", Condition={"StringEquals": {"aws:PrincipalTag/team": "web"}}))
+    own.user("office", allow("kms:Decrypt", Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}))
+    for action, expected in [
+        ("kms:Encrypt", {}),
+        ("kms:Decrypt", {"guarded": ["kms:encryptioncontext:app"], "office": ["aws:sourceip"]}),
+    ]:
+        assert {
+            name: keys for name, it in own.results(action).items() if (keys := it["MissingContextKeys"])
+        } == expected
+
+
+def test_notes_name_what_the_answer_does_not_cover(own: Account) -> None:
+    dave = own.user("dave", allow("*", Condition={"StringEquals": {"aws:ResourceTag/team": "web"}}))
+    secret = own.client("secretsmanager").create_secret(Name="db", KmsKeyId=own.key)["ARN"]
+    own.client("s3").create_bucket(Bucket=f"notes-{own.id}")
+    for principal, action, resource, text in [
+        (own.root, "secretsmanager:GetSecretValue", secret, own.key),
+        ("cloudtrail.amazonaws.com", "s3:PutObject", f"arn:aws:s3:::notes-{own.id}/a", "SSE-KMS"),
+        (dave, "cloudwatch:SetAlarmState", f"arn:aws:cloudwatch:us-east-1:{own.id}:alarm:a", "not looked up"),
+    ]:
+        [note] = own.api.explain(Principal=principal, Action=action, Resource=resource)["Notes"]
+        assert text in note
+    assert "check the spelling" in own.results("kms:Decrpyt")["root"]["Notes"][0]
+
+
+def test_a_deny_on_a_primary_secret_is_explained_for_its_replica(own: Account) -> None:
+    secrets, action = own.client("secretsmanager"), "secretsmanager:GetSecretValue"
+    primary = secrets.create_secret(Name="db", SecretString="a", AddReplicaRegions=[{"Region": "eu-west-1"}])["ARN"]
+    secrets.put_resource_policy(
+        SecretId=primary, ResourcePolicy=document(allow(action, primary, Effect="Deny", Principal="*"))
+    )
+    replica, remote = (
+        primary.replace("us-east-1", "eu-west-1"),
+        dev_server.client(own.endpoint, "secretsmanager", own.id, "eu-west-1"),
+    )
+    eventually(lambda: "ResourcePolicy" in remote.get_resource_policy(SecretId=replica))
+    refused(remote.get_secret_value, "AccessDeniedException", SecretId=replica)
+    answer = AccessApi(own.endpoint, own.id, "eu-west-1").explain(Principal=own.root, Action=action, Resource=replica)
+    assert answer["Decision"] == "explicit-deny"
+
+
+def test_principals_that_cannot_read_iam_learn_nothing(own: Account) -> None:
+    power_user = create_user(own.iam)
+    own.iam.attach_user_policy(UserName=power_user["UserName"], PolicyArn="arn:aws:iam::aws:policy/PowerUserAccess")
+    denied = create_user(own.iam, allow("*"), allow("iam:*", Effect="Deny"))
+    dave = own.user("dave")
+    for api in (AccessApi(own.endpoint, power_user), AccessApi(own.endpoint, denied)):
+        refused(api.list_access, "AccessDeniedException", Resource=own.key, Actions=["kms:Decrypt"])
+        for principal in (dave, f"{dave}-absent", own.root):
+            refused(api.explain, "AccessDeniedException", Principal=principal, Action="kms:Decrypt", Resource=own.key)
+    for action in ("iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"):
+        api = own.api_with(allow("*"), allow(action, Effect="Deny"))
+        refused(
+            api.list_access,
+            "AccessDeniedException",
+            re.compile(f".*{action}.*"),
+            Resource="*",
+            Actions=["kms:ListKeys"],
+        )
+
+
+def test_no_name_of_a_principal_bypasses_a_deny(own: Account) -> None:
+    role = own.role("job")
+    api = own.api_with(allow("*"), *(allow("iam:Simulate*", it, Effect="Deny") for it in (role, own.root)))
+    assert api.explain(Principal=own.user("dave"), Action="kms:ListKeys")
+    for principal in (role, f"arn:aws:sts::{own.id}:assumed-role/job/a", own.root, own.id):
+        refused(api.explain, "AccessDeniedException", Principal=principal, Action="kms:ListKeys")
+
+
+def test_statements_are_quoted_only_to_readers_of_their_policy(own: Account, server_folder: Path) -> None:
+    (server_folder / "guardrail.json").write_text(document(allow("*", Sid="All")))
+    command = [os.environ["STRONGROOM"], "account", "guardrail", "set", "--data", "data", "--account", own.id]
+    subprocess.run([*command, "guardrail.json"], cwd=server_folder, check=True, capture_output=True)
+    question = {"Principal": own.user("dave", allow("kms:*", Sid="Own")), "Action": "kms:Decrypt", "Resource": own.key}
+    for action, quoted in [
+        ("kms:DescribeKey", {"identity"}),
+        ("kms:GetKeyPolicy", {"identity", "resource"}),
+        ("sts:DecodeAuthorizationMessage", {"identity", "guardrail"}),
+    ]:
+        statements = own.api_with(allow("strongroom:*"), allow(action)).explain(**question)["Statements"]
+        assert len(statements) == 3
+        assert {it["PolicyType"] for it in statements if "Text" in it or "Sid" in it} == quoted
+
+
+def test_a_denial_does_not_reveal_whether_the_resource_exists(own: Account) -> None:
+    own.client("secretsmanager").create_secret(Name="db")
+    api, prefix = own.api_with(), f"arn:aws:secretsmanager:us-east-1:{own.id}:secret:"
+    for name in (f"{prefix}db", f"{prefix}absent", "alias/logs", "alias/absent"):
+        echoed = re.compile(f".* on resource: {re.escape(name)} because .*")
+        refused(api.explain, "AccessDeniedException", echoed, Principal=own.root, Action="kms:Decrypt", Resource=name)
 
 
 def test_policies_of_buckets_and_secrets_count(own: Account) -> None:
@@ -188,6 +330,8 @@ def test_invalid_questions_name_their_cause(own: Account) -> None:
         ({"Resource": own.key.replace("us-east-1", "eu-west-1")}, "Validation", "Sign the request for that Region"),
         ({"Context": [address, {**address, "Key": "AWS:sourceip"}]}, "Validation", "listed twice"),
         ({"Context": [{"Key": "kms:EncryptionContext:a", "Values": ["1", "2"]}]}, "Validation", "only one value"),
+        ({"Context": [{**address, "Values": ["banana"]}]}, "Validation", "must be an IP address"),
+        ({"Action": "kms:De\0crypt"}, "Validation", "not an action"),
         ({"Context": [{"Key": "SourceIp", "Values": ["1"]}]}, "Validation", "not a condition key"),
         ({"Context": [address, {"Key": "aws:TagKeys", "Values": ["a"] * 256}]}, "Validation", "more than 256"),
     ]

@@ -53,6 +53,7 @@ structure! {
         reason: Text = "Reason", required;
         missing_policy_type: Text = "MissingPolicyType";
         grant_id: Text = "GrantId";
+        related_grant_ids: TextList = "RelatedGrantIds", required;
         statements: StatementList = "Statements", required;
         message: Text = "Message";
         policies: PolicyList = "Policies", required;
@@ -68,7 +69,7 @@ structure! {
         policy: Text = "Policy", required;
         number: StatementNumber = "Number", required;
         sid: Text = "Sid";
-        text: Text = "Text", required;
+        text: Text = "Text";
     }
 }
 
@@ -118,7 +119,9 @@ structure! {
         decision: Text = "Decision", required;
         reason: Text = "Reason", required;
         grant_id: Text = "GrantId";
+        related_grant_ids: TextList = "RelatedGrantIds", required;
         missing_context_keys: TextList = "MissingContextKeys", required;
+        notes: TextList = "Notes", required;
     }
 }
 

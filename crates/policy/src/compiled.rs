@@ -138,6 +138,18 @@ impl CompiledPolicy {
         Ok(best)
     }
 
+    /// Returns the index, effect and word of each statement that matches but for its conditions.
+    pub(crate) fn applicable(&self, question: &Question<'_>) -> Vec<(usize, Effect, Word)> {
+        let statements = self.statements.iter().enumerate();
+        let applicable = statements.filter_map(|(index, statement)| {
+            let word = statement.names(question)?;
+            let applies = statement.has_action(question.action)
+                && statement.has_resource(question).unwrap_or(true);
+            applies.then_some((index, statement.effect, word))
+        });
+        applicable.collect()
+    }
+
     fn of(&self, effect: Effect) -> impl Iterator<Item = (usize, &CompiledStatement)> {
         let statements = self.statements.iter().enumerate();
         statements.filter(move |(_, statement)| statement.effect == effect)

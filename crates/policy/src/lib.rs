@@ -3,6 +3,7 @@
 
 mod acceptance;
 mod answers;
+mod applicable;
 pub mod arn;
 mod aws_service;
 pub mod bucket;
@@ -26,6 +27,7 @@ mod template;
 mod value;
 
 pub use acceptance::{Unaccepted, is_iam_resource, require_accepted};
+pub use applicable::{Applicable, applicable};
 pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;
 pub use case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};

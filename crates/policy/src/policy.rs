@@ -121,8 +121,13 @@ impl Policy {
 
     /// The condition keys and variables that the policy asks for, as written.
     pub fn condition_keys(&self) -> BTreeSet<String> {
+        self.condition_keys_of(&self.statements)
+    }
+
+    /// As [`Policy::condition_keys`], for some of this policy's statements.
+    pub fn condition_keys_of(&self, statements: &[Statement]) -> BTreeSet<String> {
         let mut keys = BTreeSet::new();
-        for statement in &self.statements {
+        for statement in statements {
             let resources = statement.resources.iter().flat_map(Listed::values);
             for resource in resources {
                 let last = resource.splitn(6, ':').nth(5).unwrap_or_default();

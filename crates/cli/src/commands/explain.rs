@@ -94,7 +94,7 @@ fn told(explanation: &Explanation) -> Result<String, std::fmt::Error> {
     if !explanation.keys_without_value.is_empty() {
         writeln!(
             out,
-            "\nThey ask for condition keys that have no value here:"
+            "\nThe result can depend on these condition keys, which --context sets:"
         )?;
     }
     for key in &explanation.keys_without_value {

@@ -102,7 +102,7 @@ fn a_decision_is_explained_as_text_and_json() {
         "resource: statement 2 \"bucket\" of key policy of arn:aws:kms:",
         "\n  {\n    \"Action\" : \"kms:Encrypt\",\n",
         "\"kms:EncryptionContext:bucket\" : \"logs\"",
-        "They ask for condition keys that have no value here:\n  kms:encryptioncontext:bucket\n",
+        "The result can depend on these condition keys, which --context sets:\n  kms:encryptioncontext:bucket\n",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
     }
@@ -123,6 +123,6 @@ fn a_decision_is_explained_as_text_and_json() {
     .failed();
     assert_eq!(
         refused,
-        "strongroom: 'Encrypt' is no action: SERVICE:NAME, without wildcards\n"
+        "strongroom: 'Encrypt' is not an action; expected SERVICE:NAME without wildcards\n"
     );
 }

@@ -21,7 +21,7 @@ use crate::storage::records::{GrantId, GrantRecord, GrantReference};
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::locks::LockClass;
 
-pub(crate) use speaking::{retiring, speaking_for};
+pub(crate) use speaking::{names, operation, retiring, speaking_for};
 
 /// Locks the grants of a key, by key name: each change replaces their count.
 pub(crate) const GRANTS_LOCK: LockClass = LockClass("kms:grants");

@@ -2,14 +2,13 @@
 //! answers quote policies, so only operators and callers with a permission of their own get them.
 
 mod asked;
+mod dependence;
 mod question;
 mod weighed;
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::Refusal;
-use strongroom_policy::{
-    Context, Decision, Denial, Outcome, Policy, PolicyType, Values, Word, folded,
-};
+use strongroom_policy::{Decision, Denial, Outcome, PolicyType, Word};
 
 use crate::access::authorize::Requester;
 use crate::access::grants;
@@ -18,8 +17,10 @@ use crate::identity::Identity;
 use crate::kms::Kms;
 use crate::storage::records::GrantId;
 use asked::Posed;
+use dependence::{Dependence, SessionGrants};
 use weighed::Weighed;
 
+pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of};
 pub(super) use question::CONTEXT_VALUES_MAX;
 pub use question::ExplainQuestion;
 
@@ -70,13 +71,16 @@ pub struct Explanation {
     /// The ID of the grant that allows it, if no policy does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant: Option<String>,
+    /// The IDs of grants for the principal and the action that need a different request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub related_grants: Vec<String>,
     /// The statements that made the decision.
     pub statements: Vec<MatchedStatement>,
     /// The message of the AccessDeniedException that the client gets.
     pub message: Option<String>,
     /// Every policy that had a say.
     pub policies: Vec<PolicyWeighed>,
-    /// Condition keys of those policies that the question gives no value.
+    /// Condition keys that could change the decision, and that the question does not set.
     pub keys_without_value: Vec<String>,
     /// What else a reader should know.
     pub notes: Vec<String>,
@@ -108,37 +112,57 @@ pub struct PolicyWeighed {
 
 /// Answers `question` as things are now. Nothing is changed, and no key is made.
 pub(crate) fn explain(kms: &Kms, question: &ExplainQuestion) -> Result<Explanation, Unexplained> {
-    let posed = Posed::new(kms, question)?;
-    let requester = posed.requester(kms)?;
-    let weighed = Weighed::of(&requester, &posed.resource)?;
-    let thing = posed.resource.thing();
-    let fill = posed.fill();
-    let (decision, grant) = requester.explain(&posed.action, &thing, &fill)?;
-    let context = requester.context(&posed.action, &thing, &fill);
-    let keys = weighed.condition_keys();
-    let is_absent = |key: &&String| matches!(context.values(key), Ok(Values::Absent));
-    let mut explanation = Explanation {
-        allowed: decision.is_allowed(),
-        decision: name_of(&decision).to_owned(),
-        principal: requester.caller.arn.clone(),
-        action: posed.action.clone(),
-        resource: posed.resource.arn().to_owned(),
-        reason: reason(&decision, grant.as_ref(), &requester),
-        missing: missing(&decision).map(str::to_owned),
-        grant: (grant.as_ref().filter(|_| decision.is_allowed())).map(grants::id_text),
-        statements: weighed.statements(&decision)?,
-        message: posed.message(&requester, &decision),
-        policies: weighed.listed(),
-        keys_without_value: keys.iter().filter(is_absent).cloned().collect(),
-        notes: posed.notes(&keys),
-    };
-    if !posed.is_in_reach() {
-        explanation.out_of_reach(&posed, &requester);
+    let answer = Explainer::default().explain(kms, question);
+    answer.map(|(explanation, _)| explanation)
+}
+
+/// Answers the questions of one request, and shares work between them.
+#[derive(Default)]
+pub(super) struct Explainer(SessionGrants);
+
+impl Explainer {
+    /// As [`explain`]. Also returns the resource that was evaluated.
+    pub(super) fn explain(
+        &mut self,
+        kms: &Kms,
+        question: &ExplainQuestion,
+    ) -> Result<(Explanation, Resource), Unexplained> {
+        let posed = Posed::new(kms, question)?;
+        let explanation = self.evaluate(kms, &posed)?;
+        Ok((explanation, posed.resource))
     }
-    if requester.policies.own.boundary.is_some() {
-        explanation.note_not_principal();
+
+    fn evaluate(&mut self, kms: &Kms, posed: &Posed) -> Result<Explanation, Unexplained> {
+        let requester = posed.requester(kms)?;
+        let weighed = Weighed::of(&requester, &posed.resource)?;
+        let (decision, grant) = posed.decide(&requester)?;
+        let dependence = Dependence::of((posed, &requester), (&decision, &weighed), &mut self.0)?;
+        let mut notes = posed.notes(&dependence.keys);
+        notes.extend(dependence.notes(&posed.action));
+        let mut explanation = Explanation {
+            allowed: decision.is_allowed(),
+            decision: name_of(&decision).to_owned(),
+            principal: requester.caller.arn.clone(),
+            action: posed.action.clone(),
+            resource: posed.resource.arn().to_owned(),
+            reason: reason(&decision, grant.as_ref(), &requester),
+            missing: missing(&decision).map(str::to_owned),
+            grant: (grant.as_ref().filter(|_| decision.is_allowed())).map(grants::id_text),
+            related_grants: (dependence.grants.iter().map(|(id, _)| grants::id_text(id))).collect(),
+            statements: weighed.statements(&decision)?,
+            message: posed.message(&requester, &decision),
+            policies: weighed.listed(),
+            keys_without_value: dependence.keys.into_iter().collect(),
+            notes,
+        };
+        if !posed.is_in_reach() {
+            explanation.out_of_reach(posed, &requester);
+        }
+        if requester.policies.own.boundary.is_some() {
+            explanation.note_not_principal();
+        }
+        Ok(explanation)
     }
-    Ok(explanation)
 }
 
 impl Explanation {
@@ -158,8 +182,7 @@ impl Explanation {
     fn out_of_reach(&mut self, posed: &Posed, requester: &Requester<'_>) {
         self.allowed = false;
         "implicit-deny".clone_into(&mut self.decision);
-        "operations that need this action do not reach keys of other accounts"
-            .clone_into(&mut self.reason);
+        "this action cannot be used on keys of other accounts".clone_into(&mut self.reason);
         self.missing = None;
         self.grant = None;
         self.statements.clear();
@@ -210,7 +233,7 @@ fn reason(decision: &Decision, grant: Option<&GrantId>, requester: &Requester<'_
         ),
         Denial::Missing(policy_type) => format!("no {policy_type} allows it"),
         Denial::Undetermined => {
-            "the value of a condition key could not be determined, and then the answer is no"
+            "the value of a condition key could not be determined, which denies the request"
                 .to_owned()
         }
     }
@@ -229,33 +252,28 @@ fn article(policy_type: PolicyType) -> &'static str {
 fn allowed_because(decision: &Decision, requester: &Requester<'_>) -> &'static str {
     let matched = &decision.matched;
     match (matched.word, matched.identity.is_some()) {
-        (Some(Word::Direct), false) => "the resource-based policy lets this principal in by itself",
+        (Some(Word::Direct), false) => "the resource-based policy allows this principal",
         (Some(Word::Direct), true) => {
-            "the resource-based policy lets this principal in, and so do policies of its account"
+            "the resource-based policy and an identity-based policy both allow it"
         }
         (Some(Word::Role), false) => {
-            "the resource-based policy lets the role in, within its boundary and session policies"
+            "the resource-based policy allows the role, within its boundary and session policies"
         }
         (Some(Word::Role), true) => {
-            "the resource-based policy lets the role in, and so do policies of its account"
+            "the resource-based policy and an identity-based policy both allow the role"
         }
         (Some(Word::Account), true) => {
-            "the resource-based policy leaves it to the account, and an identity-based policy allows it"
+            "the resource-based policy delegates to the account, and an identity-based policy allows it"
         }
         (Some(Word::Account), false) => {
-            "the resource-based policy leaves it to the account, and this is its root"
+            "the resource-based policy delegates to the account, and this is its root user"
         }
         (None, true) => "an identity-based policy allows it",
         (None, false) if matches!(requester.caller.identity, Identity::Root) => {
-            "this is the root of the account"
+            "this is the root user of the account"
         }
-        (None, false) => "nothing limits it",
+        (None, false) => "no policy restricts it",
     }
-}
-
-/// The condition keys of a document, as they are compared.
-fn keys_of(policy: &Policy) -> impl Iterator<Item = String> {
-    policy.condition_keys().into_iter().map(|key| folded(&key))
 }
 
 #[cfg(test)]

@@ -11,8 +11,8 @@ use crate::request::json;
 
 mod explain_access;
 mod list_access;
+mod permissions;
 mod question;
-mod resources;
 
 /// The description of the service.
 pub(super) static SERVICE: Service = Service {
@@ -37,8 +37,8 @@ pub(super) static SERVICE: Service = Service {
 };
 
 table! {
-    "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource in question") ["strongroom:ExplainAccess"], Read;
-    "ListAccess" json::<list_access::ListAccess>, Named("the resource in question") ["strongroom:ListAccess"], Read;
+    "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
 }
 
 const NOT_IN_AWS: &str =

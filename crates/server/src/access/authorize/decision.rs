@@ -9,8 +9,8 @@ use strongroom_aws::error::Refusal;
 use strongroom_aws::text::Where;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{
-    self as policy, Case, CompiledPolicy, Decision, Denial, Grammar, GrantMatch, MapContext,
-    Matched, Outcome, PolicyType, ResourcePolicy,
+    self as policy, Applicable, Case, CompiledPolicy, Decision, Denial, Grammar, GrantMatch,
+    MapContext, Matched, Outcome, PolicyType, ResourcePolicy,
 };
 
 use super::conditions::{Keys, RequestContext};
@@ -167,18 +167,7 @@ impl<'r> Requester<'r> {
             | Thing::InBucket(..)
             | Thing::Shared(..) => None,
         };
-        let resource_policy = match (thing, &key_policy) {
-            (Thing::Guarded(_, _, policy, _) | Thing::KeyUnder(_, policy), _) => {
-                ResourcePolicy::Sole(policy)
-            }
-            (Thing::InBucket(_, bucket), _) => match &bucket.policy {
-                Some(policy) if !self.may_always(action, bucket) => ResourcePolicy::Beside(policy),
-                _ => ResourcePolicy::None,
-            },
-            (Thing::Shared(_, _, policy, _), _) => ResourcePolicy::Beside(policy),
-            (_, Some(policy)) => ResourcePolicy::Sole(policy),
-            (_, None) => ResourcePolicy::None,
-        };
+        let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
         let decision = self.case(action, thing, &context, resource_policy, &[]);
         let Thing::Key(key) = thing else {
             return Ok((decision, None));
@@ -195,6 +184,48 @@ impl<'r> Requester<'r> {
         let decision = self.case(action, thing, &context, resource_policy, &grants);
         let decided = decision.matched.grant.and_then(|index| ids.get(index));
         Ok((decision, decided.copied()))
+    }
+
+    /// Returns the statements that apply to `action` on `thing`, whatever their conditions say.
+    pub(crate) fn applicable(
+        &self,
+        action: &str,
+        thing: &Thing<'_>,
+        context: &RequestContext<'_, '_>,
+    ) -> Result<Vec<Applicable>, Failure> {
+        let key_policy = match thing {
+            Thing::Key(key) => Some(self.kms.records.key_policy(key)?),
+            _ => None,
+        };
+        let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
+        Ok(self.evaluate(
+            action,
+            thing,
+            context,
+            resource_policy,
+            &[],
+            policy::applicable,
+        ))
+    }
+
+    fn resource_policy<'p>(
+        &self,
+        action: &str,
+        thing: &Thing<'p>,
+        key_policy: Option<&'p CompiledPolicy>,
+    ) -> ResourcePolicy<'p> {
+        match (*thing, key_policy) {
+            (Thing::Guarded(_, _, policy, _) | Thing::KeyUnder(_, policy), _) => {
+                ResourcePolicy::Sole(policy)
+            }
+            (Thing::InBucket(_, bucket), _) => match &bucket.policy {
+                Some(policy) if !self.may_always(action, bucket) => ResourcePolicy::Beside(policy),
+                _ => ResourcePolicy::None,
+            },
+            (Thing::Shared(_, _, policy, _), _) => ResourcePolicy::Beside(policy),
+            (_, Some(policy)) => ResourcePolicy::Sole(policy),
+            (_, None) => ResourcePolicy::None,
+        }
     }
 
     /// Decides on the end of a grant, which says itself who may end it.
@@ -323,11 +354,30 @@ impl<'r> Requester<'r> {
         resource_policy: ResourcePolicy<'_>,
         grants: &[GrantMatch],
     ) -> Decision {
+        self.evaluate(
+            action,
+            thing,
+            context,
+            resource_policy,
+            grants,
+            policy::decide,
+        )
+    }
+
+    fn evaluate<T>(
+        &self,
+        action: &str,
+        thing: &Thing<'_>,
+        context: &RequestContext<'_, '_>,
+        resource_policy: ResourcePolicy<'_>,
+        grants: &[GrantMatch],
+        evaluate: impl FnOnce(&Case<'_>) -> T,
+    ) -> T {
         let guardrail = self.policies.guardrail.as_deref();
         let guardrail = guardrail.and_then(|guardrail| guardrail.0.as_ref());
         let identity = compiled(&self.policies.own.identity);
         let session = self.policies.own.session.as_deref().map(compiled);
-        policy::decide(&Case {
+        evaluate(&Case {
             action,
             resource: policy::Resource {
                 arn: thing.arn(),

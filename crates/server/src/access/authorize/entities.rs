@@ -73,6 +73,8 @@ pub(crate) enum Entity<'i> {
     OidcProvider(&'i str),
     /// A resource as the client named it, and the function of its service that looks it up.
     Named(&'i str, ResourceLookup),
+    /// As `Named`, but a denial repeats the client's name, because the ARN would reveal too much.
+    Concealed(&'i str, ResourceLookup),
     /// A trail, by name in the Region called, or by ARN. Errors: InvalidTrailNameException,
     /// CloudTrailARNInvalidException.
     Trail(&'i str),
@@ -219,6 +221,10 @@ impl Entity<'_> {
             Self::Arn(arn) => Ok(Known::of_arn(arn.to_owned())),
             Self::OidcProvider(arn) => oidc_provider(call, arn),
             Self::Named(reference, look_up) => look_up(call, reference).map(Known::from),
+            Self::Concealed(reference, look_up) => Ok(Known {
+                name: Some(reference.to_owned()),
+                ..look_up(call, reference)?.into()
+            }),
             Self::Trail(reference) => trail(call, reference),
         }
     }

@@ -140,7 +140,7 @@ pub(crate) fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result
 
 /// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
 /// applies to the replica too, also after its promotion.
-fn decide<'i>(
+pub(crate) fn decide<'i>(
     requester: &Requester<'_>,
     action: &str,
     secret: &Secret,

@@ -77,7 +77,7 @@ pub(crate) fn retiring(requester: &Requester<'_>, grant: &GrantRecord) -> Option
 }
 
 /// Every name under which a grant may mean the caller, the closest first.
-fn names(caller: &Caller) -> Vec<(GrantParty, Word)> {
+pub(crate) fn names(caller: &Caller) -> Vec<(GrantParty, Word)> {
     let account = caller.account;
     let root = || {
         let arn = root_arn(caller.partition(), &account);
@@ -115,7 +115,7 @@ fn is_too_new(kms: &Kms, grant: &GrantId) -> bool {
 }
 
 /// The operation of a grant that permits `action`; actions have no case.
-fn operation(action: &str) -> Option<GrantOperation> {
+pub(crate) fn operation(action: &str) -> Option<GrantOperation> {
     let (service, name) = action.split_once(':')?;
     if !service.eq_ignore_ascii_case("kms") {
         return None;

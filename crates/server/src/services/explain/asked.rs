@@ -1,17 +1,20 @@
 //! A question after its look-ups: who asks, for what, with which condition keys.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strongroom_aws::kms::EncryptionContextType;
+use strongroom_aws::s3::operation::ROUTES;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_policy::{Arn, Decision, MapContext, Outcome, Principal, folded};
+use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
-use crate::access::authorize::{Denied, Keys, Requester, Thing, denied_in_bucket, secrets};
+use crate::access::authorize::{
+    Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
+};
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Source, Via};
 use crate::failure::Failure;
@@ -21,7 +24,7 @@ use crate::operation::ResourceKind;
 use crate::services::operations;
 use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, alias_arn};
-use crate::storage::records::{KeyState, Millis, SessionOf, SessionRecord, TagRecord};
+use crate::storage::records::{GrantId, KeyState, Millis, SessionOf, SessionRecord, TagRecord};
 use crate::storage::repository::{EntityName, Repository};
 use crate::storage::secrets::Secret;
 
@@ -30,6 +33,17 @@ const SESSION_NAME: &str = "explain";
 const SESSION_SECONDS: u64 = 3600;
 const PAIR_PREFIX: &str = "kms:encryptioncontext:";
 const TAG_PREFIX: &str = "aws:requesttag/";
+/// Prefixes of condition keys that stand for one pair of a map, and so have one value.
+pub(in crate::services) const PAIR_PREFIXES: [&str; 2] = [PAIR_PREFIX, TAG_PREFIX];
+const RESOURCE_TAG_PREFIX: &str = "aws:resourcetag/";
+/// Condition keys that have a default value in a question.
+const CONNECTION_KEYS: [&str; 3] = ["aws:sourceip", "aws:securetransport", "aws:useragent"];
+/// The actions for which Secrets Manager calls KMS with the caller's permissions.
+const USING_SECRET_KEY: [&str; 3] = [
+    "secretsmanager:GetSecretValue",
+    "secretsmanager:PutSecretValue",
+    "secretsmanager:UpdateSecret",
+];
 
 /// The condition keys that can have several values even when they have one (IAM User Guide, "Multivalued context
 /// keys").
@@ -44,7 +58,7 @@ const MULTIVALUED: &[&str] = &[
 ];
 
 /// What a question is about.
-pub(super) enum Resource {
+pub(in crate::services) enum Resource {
     /// Nothing in particular.
     Nothing,
     /// Something only identity policies speak of: its ARN and tags.
@@ -61,7 +75,7 @@ pub(super) enum Resource {
 
 impl Resource {
     /// Its ARN, `*` of nothing in particular.
-    pub(super) fn arn(&self) -> &str {
+    pub(in crate::services) fn arn(&self) -> &str {
         match self {
             Self::Nothing => "*",
             Self::Own(arn, _) | Self::Role(arn, _) | Self::InBucket(arn, _) => arn,
@@ -70,8 +84,19 @@ impl Resource {
         }
     }
 
+    /// Returns the tags that `aws:ResourceTag` tests.
+    pub(in crate::services) fn tags(&self) -> &[TagRecord] {
+        match self {
+            Self::Nothing | Self::InBucket(..) => &[],
+            Self::Own(_, tags) => tags,
+            Self::Role(_, role) => &role.record.tags,
+            Self::Key(key, _) => &key.record.tags,
+            Self::Secret(secret) => &secret.record.tags,
+        }
+    }
+
     /// It as decisions take it.
-    pub(super) fn thing(&self) -> Thing<'_> {
+    pub(in crate::services) fn thing(&self) -> Thing<'_> {
         match self {
             Self::Nothing => Thing::Own("*", &[]),
             Self::Own(arn, tags) => Thing::Own(arn, tags),
@@ -246,32 +271,95 @@ impl Posed {
         })
     }
 
-    /// What else a reader should know, of policies that ask for `keys`.
-    pub(super) fn notes(&self, keys: &[String]) -> Vec<String> {
+    /// Returns caveats of the answer. `open_keys` are the condition keys that could change it.
+    pub(super) fn notes(&self, open_keys: &BTreeSet<String>) -> Vec<String> {
         let mut notes = Vec::new();
         if known_action(&self.action).is_none() {
-            notes.push(format!("no operation here needs {}", self.action));
-        }
-        if matches!(self.caller.identity, Identity::Role(..)) {
-            let text = "a session of the role is asked about, without session policies";
-            notes.push(text.to_owned());
-        }
-        let of_connection = ["aws:sourceip", "aws:securetransport", "aws:useragent"];
-        let asks = |key: &String| of_connection.contains(&key.as_str());
-        if self.source.via.is_none() && keys.iter().any(asks) {
-            let text =
-                "unless the question says otherwise, the request comes from 127.0.0.1 in clear";
-            notes.push(text.to_owned());
-        }
-        if let Resource::Key(key, _) = &self.resource
-            && key.record.state != KeyState::Enabled
-        {
-            let state = key.record.state;
             notes.push(format!(
-                "the key is {state:?}, which operations may refuse by themselves"
+                "no operation is named {}; check the spelling",
+                self.action
             ));
         }
+        if matches!(self.caller.identity, Identity::Role(..)) {
+            let text = "the role is evaluated as a session without session policies";
+            notes.push(text.to_owned());
+        }
+        if CONNECTION_KEYS.iter().any(|key| open_keys.contains(*key)) {
+            let text =
+                "unless the context says otherwise, the request comes from 127.0.0.1 without TLS";
+            notes.push(text.to_owned());
+        }
+        if open_keys
+            .iter()
+            .any(|key| key.starts_with(RESOURCE_TAG_PREFIX))
+        {
+            let text =
+                "tags of this resource type are not looked up; set them as aws:ResourceTag/KEY";
+            notes.push(text.to_owned());
+        }
+        notes.extend(self.resource_note());
         notes
+    }
+
+    /// Names what a real call needs besides this permission.
+    fn resource_note(&self) -> Option<String> {
+        match (&self.resource, self.action.as_str()) {
+            (Resource::Key(key, _), _) if key.record.state != KeyState::Enabled => {
+                let state = key.record.state;
+                Some(format!(
+                    "the key is {state:?}, so an allowed call may still fail"
+                ))
+            }
+            (Resource::Secret(secret), action) if USING_SECRET_KEY.contains(&action) => {
+                let key = secret.record.kms_key_id.as_ref()?;
+                Some(format!(
+                    "the call also needs permission to use the secret's KMS key {key}"
+                ))
+            }
+            (Resource::InBucket(..), "s3:GetObject" | "s3:GetObjectVersion" | "s3:PutObject") => {
+                Some("with SSE-KMS, the call also needs permission to use the KMS key".to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    /// Decides as for a real call, and returns the grant that decided.
+    pub(super) fn decide(
+        &self,
+        requester: &Requester<'_>,
+    ) -> Result<(Decision, Option<GrantId>), Failure> {
+        let (thing, fill) = (self.resource.thing(), self.fill());
+        let (mut decision, grant) = requester.explain(&self.action, &thing, &fill)?;
+        // A replica is also subject to a Deny that names its primary.
+        if let Resource::Secret(secret) = &self.resource
+            && let Verdict::Denied(Denied(denial)) =
+                secrets::decide(requester, &self.action, secret, &fill)?
+        {
+            decision.outcome = Outcome::Denied(denial);
+        }
+        Ok((decision, grant))
+    }
+
+    /// Returns whether a real request could give the condition key `key` a value of its own.
+    pub(super) fn leaves_open(&self, context: &dyn Context, key: &str) -> bool {
+        let is_absent = |context: &dyn Context| matches!(context.values(key), Ok(Values::Absent));
+        if CONNECTION_KEYS.contains(&key) {
+            return self.source.via.is_none() && is_absent(&self.stated);
+        }
+        let has_unknown_tags =
+            matches!(&self.resource, Resource::Own(arn, _) if !arn.contains(":iam:"));
+        let is_stored = key == "kms:resourcealiases"
+            || (key.starts_with(RESOURCE_TAG_PREFIX) && !has_unknown_tags)
+            // A session can have tags of its own.
+            || (key.starts_with("aws:principaltag/") && !matches!(self.caller.identity, Identity::Role(..)));
+        !is_stored && is_absent(context)
+    }
+
+    /// Returns the unique ID of the role, if the question is about a role and not one session.
+    pub(super) fn role_id(&self) -> Option<&str> {
+        let (role, session) = self.caller.user_id.split_once(':')?;
+        (matches!(self.caller.identity, Identity::Role(..)) && session == SESSION_NAME)
+            .then_some(role)
     }
 }
 
@@ -289,25 +377,34 @@ fn suffix<'k>(key: &'k str, folded: &str, prefix: &str) -> Option<&'k str> {
 
 fn action(text: &str) -> Result<String, Unexplained> {
     let is_plain = text.split_once(':').is_some_and(|(service, name)| {
-        !service.is_empty() && !name.is_empty() && !name.contains(['*', '?', ':'])
+        [service, name].into_iter().all(|part| {
+            !part.is_empty()
+                && part
+                    .bytes()
+                    .all(|it| it.is_ascii_alphanumeric() || it == b'-')
+        })
     });
     if !is_plain {
-        let text = format!("'{text}' is no action: SERVICE:NAME, without wildcards");
+        let text = format!("'{text}' is not an action; expected SERVICE:NAME without wildcards");
         return Err(Unexplained::Question(text));
     }
     let known = known_action(text).unwrap_or(text);
     if known == "kms:RetireGrant" {
-        let text = "who may retire a grant is said by the grant itself: see `aws kms list-grants`";
+        let text =
+            "who may retire a grant is decided by the grant itself; see `aws kms list-grants`";
         return Err(Unexplained::Question(text.to_owned()));
     }
     Ok(known.to_owned())
 }
 
 fn known_action(text: &str) -> Option<&'static str> {
-    let mut actions = operations().flat_map(|op| op.actions);
-    actions
-        .find(|action| action.eq_ignore_ascii_case(text))
+    let of_objects =
+        (ROUTES.iter()).flat_map(|it| std::iter::once(it.action).chain(it.version_action));
+    let mut actions = operations()
+        .flat_map(|op| op.actions)
         .copied()
+        .chain(of_objects);
+    actions.find(|action| action.eq_ignore_ascii_case(text))
 }
 
 /// The Region of a key or secret that is named by ARN, otherwise the one that is said.
@@ -316,7 +413,7 @@ fn region(resource: &str, said: &str) -> Result<Region, Unexplained> {
     let of_key = arn.filter(|arn| matches!(arn.service(), "kms" | "secretsmanager"));
     let text = of_key.as_ref().map_or(said, Arn::region);
     let region = text.parse();
-    region.map_err(|_| Unexplained::Question(format!("'{text}' is no Region")))
+    region.map_err(|_| Unexplained::Question(format!("'{text}' is not a Region")))
 }
 
 fn caller(
@@ -327,13 +424,13 @@ fn caller(
 ) -> Result<Caller, Unexplained> {
     let refused = |text: &str| Err(Unexplained::Question(format!("{principal}: {text}")));
     if let Some(Principal::Service(name)) = Principal::parse("Service", principal) {
-        let owner = resource
-            .parse()
-            .ok()
-            .and_then(|arn: Arn| arn.account().parse().ok());
+        let owner = match resource.parse::<Arn>() {
+            Ok(arn) if arn.service() == "s3" => bucket_of(kms, &arn)?.map(|it| it.record.account),
+            arn => arn.ok().and_then(|arn| arn.account().parse().ok()),
+        };
         return match owner {
             Some(account) => Ok(Caller::service(&name, account)),
-            None => refused("a service has no account of its own: name the resource by its ARN"),
+            None => refused("a service has no account, so name an existing resource by its ARN"),
         };
     }
     let partition = region.partition();
@@ -341,8 +438,8 @@ fn caller(
         Principal::parse("AWS", principal),
         bound(kms, "AWS", principal, partition)?,
     ) {
-        (None, _) => refused("no ARN, id or service of a principal"),
-        (Some(Principal::Anyone), _) => refused("everyone is no one in particular"),
+        (None, _) => refused("expected the ARN, ID or service name of a principal"),
+        (Some(Principal::Anyone), _) => refused("name a single principal"),
         (_, Bound::Absent) => refused("there is no such principal"),
         (Some(Principal::Account { account, .. }), Bound::AsWritten) => {
             Ok(Caller::root(account, String::new(), region))
@@ -352,9 +449,15 @@ fn caller(
             None => refused("there is no such principal"),
         },
         (_, Bound::AsWritten) => {
-            refused("what a federated user may is in its token, and nowhere else")
+            refused("a federated user's permissions are in its token, and cannot be evaluated")
         }
     }
+}
+
+/// Looks up the bucket in the ARN of a bucket or an object.
+pub(in crate::services) fn bucket_of(kms: &Kms, arn: &Arn) -> Result<Option<Arc<Bucket>>, Failure> {
+    kms.records
+        .bucket(arn.resource().split('/').next().unwrap_or_default())
 }
 
 fn with_id(kms: &Kms, id: &str, region: &Region) -> Result<Option<Caller>, Failure> {
@@ -391,15 +494,15 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
 }
 
 /// What is needed to find out what a resource is.
-struct Finding<'f> {
-    kms: &'f Kms,
-    caller: &'f Caller,
-    region: &'f Region,
-    action: &'f str,
+pub(in crate::services) struct Finding<'f> {
+    pub kms: &'f Kms,
+    pub caller: &'f Caller,
+    pub region: &'f Region,
+    pub action: &'f str,
 }
 
 impl Finding<'_> {
-    fn resource(&self, text: &str) -> Result<Resource, Unexplained> {
+    pub(in crate::services) fn resource(&self, text: &str) -> Result<Resource, Unexplained> {
         if text == "*" {
             return Ok(Resource::Nothing);
         }
@@ -413,8 +516,7 @@ impl Finding<'_> {
     }
 
     fn in_bucket(&self, text: &str, arn: &Arn) -> Result<Resource, Unexplained> {
-        let name = arn.resource().split('/').next().unwrap_or_default();
-        Ok(match self.kms.records.bucket(name)? {
+        Ok(match bucket_of(self.kms, arn)? {
             Some(bucket) => Resource::InBucket(text.to_owned(), bucket),
             None => Resource::Own(text.to_owned(), Vec::new()),
         })
@@ -474,9 +576,8 @@ impl Finding<'_> {
             };
         }
         if account != self.caller.account && arn.account() != "aws" {
-            let text = format!(
-                "{text}: principals reach users, groups, roles and policies of their own account only"
-            );
+            let text =
+                format!("{text}: principals can manage IAM resources of their own account only");
             return Err(Unexplained::Question(text));
         }
         let tags = entity_tags(records, account, arn)?;

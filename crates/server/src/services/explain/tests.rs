@@ -379,16 +379,16 @@ async fn what_cannot_be_answered_is_refused() {
     let federated = "arn:aws:sts::000000000000:federated-user/x";
     for (principal, action, resource, expected) in [
         (nobody, "kms:Encrypt", &*key, "there is no such principal"),
-        ("*", "kms:Encrypt", &key, "everyone is no one in particular"),
+        ("*", "kms:Encrypt", &key, "name a single principal"),
         (
             "dave",
             "kms:Encrypt",
             &key,
-            "no ARN, id or service of a principal",
+            "expected the ARN, ID or service name",
         ),
-        (federated, "kms:Encrypt", &key, "is in its token"),
-        (ROOT, "Encrypt", &key, "is no action"),
-        (ROOT, "kms:*", &key, "is no action"),
+        (federated, "kms:Encrypt", &key, "are in its token"),
+        (ROOT, "Encrypt", &key, "is not an action"),
+        (ROOT, "kms:*", &key, "is not an action"),
         (ROOT, "kms:RetireGrant", &key, "by the grant itself"),
         (
             ROOT,
@@ -401,7 +401,7 @@ async fn what_cannot_be_answered_is_refused() {
             "s3.amazonaws.com",
             "kms:Encrypt",
             "alias/x",
-            "name the resource by its ARN",
+            "resource by its ARN",
         ),
     ] {
         let reason = ask(&bench, principal, action, resource, &[]).unwrap_err();

@@ -1,13 +1,11 @@
 //! The policies of a decision with their documents, so that the statement that decided can be shown.
 
-use std::collections::BTreeSet;
-
 use strongroom_policy::{
-    At, Decision, Denial, Grammar, Outcome, Policy, PolicyType, statement_places,
+    At, Decision, Denial, Grammar, Outcome, Policy, PolicyType, folded, statement_places,
 };
 
 use super::asked::Resource;
-use super::{MatchedStatement, PolicyWeighed, Unexplained, keys_of, type_name};
+use super::{MatchedStatement, PolicyWeighed, Unexplained, type_name};
 use crate::access::authorize::Requester;
 use crate::failure::{Failure, Unreadable};
 use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
@@ -76,10 +74,13 @@ impl Weighed {
         Ok(Self(all))
     }
 
-    /// The condition keys and variables that the policies ask for, as they are compared.
-    pub(super) fn condition_keys(&self) -> Vec<String> {
-        let keys: BTreeSet<String> = self.0.iter().flat_map(|one| keys_of(&one.policy)).collect();
-        keys.into_iter().collect()
+    /// Returns the condition keys and variables of one statement, in lower case.
+    pub(super) fn condition_keys(&self, at: At) -> Vec<String> {
+        let keys = self.policy(at).and_then(|One { policy, .. }| {
+            let statement = policy.statements().get(at.statement..=at.statement)?;
+            Some(policy.condition_keys_of(statement))
+        });
+        keys.iter().flatten().map(|key| folded(key)).collect()
     }
 
     /// All of them by name.
@@ -113,14 +114,16 @@ impl Weighed {
     }
 
     fn at(&self, at: At) -> Result<MatchedStatement, Failure> {
+        let found = self.policy(at).and_then(|one| one.statement(at.statement));
+        found.ok_or(Failure::Conflict)
+    }
+
+    fn policy(&self, at: At) -> Option<&One> {
         let mut of_type = self
             .0
             .iter()
             .filter(|one| one.policy_type == at.policy_type);
-        let found = of_type.nth(at.policy);
-        found
-            .and_then(|one| one.statement(at.statement))
-            .ok_or(Failure::Conflict)
+        of_type.nth(at.policy)
     }
 }
 

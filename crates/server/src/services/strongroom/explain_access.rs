@@ -8,11 +8,13 @@ use strongroom_aws::strongroom::{
 use strongroom_base::id::AccountId;
 use strongroom_policy::Principal;
 
+use super::permissions;
 use super::question::{Question, check_context, text_list};
-use super::resources;
 use crate::access::authorize::{Authorized, Operation, Target};
+use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::services::explain::{Explanation, MatchedStatement, PolicyWeighed};
+use crate::services::explain::{Explanation, MatchedStatement, PolicyWeighed, Resource};
+use crate::threads::aside::aside;
 
 pub(super) struct ExplainAccess;
 
@@ -21,7 +23,7 @@ impl Operation for ExplainAccess {
     type Output = ExplainAccessResponse;
 
     fn targets(input: &ExplainAccessRequest) -> Vec<Target<'_>> {
-        vec![resources::target(resource(input))]
+        vec![permissions::target(resource(input))]
     }
 
     fn check(input: &ExplainAccessRequest) -> Result<(), Refusal> {
@@ -32,18 +34,20 @@ impl Operation for ExplainAccess {
         let (call, input) = (request.call(), request.input());
         let principal = input.principal.as_str();
         require_in_account(call.caller.account, principal)?;
+        permissions::require_on_principal(call, principal)?;
+        // The evaluation may read all grants of a key.
+        aside().await;
         let mut question = Question::new(call, resource(input), input.context.as_ref());
-        let Some(explanation) = question.ask(principal, input.action.as_str())? else {
+        let Some((explanation, resource)) = question.ask(principal, input.action.as_str())? else {
             let text = format!("The principal '{principal}' does not exist.");
             return Err(refuse_with(KmsException::NotFound, text));
         };
-        resources::require_permission(call, &explanation.resource)?;
-        Ok(response(explanation))
+        response(call, explanation, &resource)
     }
 }
 
 fn resource(input: &ExplainAccessRequest) -> &str {
-    (input.resource.as_ref()).map_or(resources::NONE, ResourceName::as_str)
+    (input.resource.as_ref()).map_or("*", ResourceName::as_str)
 }
 
 /// Decides by the text alone, so that the error does not reveal who exists in another account.
@@ -66,8 +70,14 @@ fn require_in_account(own: AccountId, principal: &str) -> Result<(), Failure> {
     Err(refuse_with(KmsException::Validation, text))
 }
 
-fn response(explanation: Explanation) -> ExplainAccessResponse {
-    ExplainAccessResponse {
+fn response(
+    call: &Call<'_>,
+    explanation: Explanation,
+    resource: &Resource,
+) -> Result<ExplainAccessResponse, Failure> {
+    let statements = explanation.statements.into_iter();
+    let statements = statements.map(|matched| statement(call, resource, matched));
+    Ok(ExplainAccessResponse {
         allowed: Allowed(explanation.allowed),
         decision: explanation.decision.into(),
         principal: explanation.principal.into(),
@@ -76,22 +86,33 @@ fn response(explanation: Explanation) -> ExplainAccessResponse {
         reason: explanation.reason.into(),
         missing_policy_type: explanation.missing.map(Into::into),
         grant_id: explanation.grant.map(Into::into),
-        statements: StatementList(explanation.statements.into_iter().map(statement).collect()),
+        related_grant_ids: text_list(explanation.related_grants),
+        statements: StatementList(statements.collect::<Result<_, _>>()?),
         message: explanation.message.map(Into::into),
         policies: PolicyList(explanation.policies.into_iter().map(policy).collect()),
         missing_context_keys: text_list(explanation.keys_without_value),
         notes: text_list(explanation.notes),
-    }
+    })
 }
 
-fn statement(matched: MatchedStatement) -> DecidingStatement {
-    DecidingStatement {
+/// Omits the content of a statement that the caller has no other way to read.
+fn statement(
+    call: &Call<'_>,
+    resource: &Resource,
+    matched: MatchedStatement,
+) -> Result<DecidingStatement, Failure> {
+    let is_readable = match matched.policy_type.as_str() {
+        "resource" => permissions::may_read_policy(call, resource)?,
+        "guardrail" => permissions::may_read_guardrail(call)?,
+        _ => true,
+    };
+    Ok(DecidingStatement {
         policy_type: matched.policy_type.into(),
         policy: matched.policy.into(),
         number: StatementNumber(i32::try_from(matched.number).unwrap_or(i32::MAX)),
-        sid: matched.sid.map(Into::into),
-        text: matched.text.into(),
-    }
+        sid: matched.sid.filter(|_| is_readable).map(Into::into),
+        text: is_readable.then(|| matched.text.into()),
+    })
 }
 
 fn policy(weighed: PolicyWeighed) -> EvaluatedPolicy {

@@ -8,9 +8,9 @@ use strongroom_aws::strongroom::{
 use strongroom_base::hex;
 use strongroom_store::Cursor;
 
+use super::permissions;
 use super::question::{Question, check_context, text_list};
-use super::resources;
-use crate::access::authorize::{Authorized, Operation, Target};
+use crate::access::authorize::{Authorized, Entity, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::{role_arn, root_arn, user_arn};
@@ -46,7 +46,11 @@ impl Operation for ListAccess {
     type Output = ListAccessResponse;
 
     fn targets(input: &ListAccessRequest) -> Vec<Target<'_>> {
-        vec![resources::target(input.resource.as_str())]
+        vec![
+            permissions::target(input.resource.as_str()),
+            Target::Entity(Entity::New("user", "/", "")),
+            Target::Entity(Entity::New("role", "/", "")),
+        ]
     }
 
     fn check(input: &ListAccessRequest) -> Result<(), Refusal> {
@@ -60,20 +64,18 @@ impl Operation for ListAccess {
         aside().await;
         let page = Page::read(call, start, limit.unwrap_or(PAGE_SIZE_DEFAULT))?;
         let mut question = Question::new(call, input.resource.as_str(), input.context.as_ref());
-        let mut evaluated = None;
+        let mut evaluated: Option<String> = None;
         let mut principals = Vec::with_capacity(page.candidates.len());
         'candidates: for candidate in page.candidates {
+            permissions::require_on_principal(call, &candidate.arn)?;
             let mut results = Vec::with_capacity(input.actions.0.len());
             for action in &input.actions.0 {
                 aside().await;
-                let Some(explanation) = question.ask(&candidate.arn, action.as_str())? else {
+                let Some((explanation, _)) = question.ask(&candidate.arn, action.as_str())? else {
                     // It was deleted or renamed after the page was read.
                     continue 'candidates;
                 };
-                if evaluated.as_ref() != Some(&explanation.resource) {
-                    resources::require_permission(call, &explanation.resource)?;
-                    evaluated = Some(explanation.resource.clone());
-                }
+                evaluated.get_or_insert_with(|| explanation.resource.clone());
                 results.push(result(explanation));
             }
             principals.push(PrincipalAccess {
@@ -175,6 +177,8 @@ fn result(explanation: Explanation) -> ActionResult {
         decision: explanation.decision.into(),
         reason: explanation.reason.into(),
         grant_id: explanation.grant.map(Into::into),
+        related_grant_ids: text_list(explanation.related_grants),
         missing_context_keys: text_list(explanation.keys_without_value),
+        notes: text_list(explanation.notes),
     }
 }

@@ -1,23 +1,25 @@
 //! Puts the questions of both operations to the evaluator, and maps its errors to those of the API.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{ContextEntry, ContextEntryList, TextList};
 use strongroom_policy::folded;
 
+use super::permissions;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::{Bound, bound};
-use crate::services::explain::{ExplainQuestion, Explanation, Unexplained, explain};
-
-/// Prefixes of condition keys that stand for one pair of a map, and so have one value.
-const PAIR_PREFIXES: [&str; 2] = ["kms:encryptioncontext:", "aws:requesttag/"];
+use crate::services::explain::{
+    ExplainQuestion, Explainer, Explanation, PAIR_PREFIXES, Resource, Unexplained,
+};
 
 /// A question without its principal and action.
 pub(super) struct Question<'c> {
     call: &'c Call<'c>,
     asked: ExplainQuestion,
+    explainer: Explainer,
 }
 
 impl<'c> Question<'c> {
@@ -37,7 +39,11 @@ impl<'c> Question<'c> {
             region: call.region.as_str().to_owned(),
             context: pairs.collect(),
         };
-        Self { call, asked }
+        Self {
+            call,
+            asked,
+            explainer: Explainer::default(),
+        }
     }
 
     /// Evaluates `action` for `principal`. Returns `None` if the principal does not exist.
@@ -45,11 +51,15 @@ impl<'c> Question<'c> {
         &mut self,
         principal: &str,
         action: &str,
-    ) -> Result<Option<Explanation>, Failure> {
+    ) -> Result<Option<(Explanation, Resource)>, Failure> {
         principal.clone_into(&mut self.asked.principal);
         action.clone_into(&mut self.asked.action);
-        match explain(self.call.kms, &self.asked) {
-            Ok(explanation) => Ok(Some(explanation)),
+        match self.explainer.explain(self.call.kms, &self.asked) {
+            Ok((explanation, resource)) => {
+                let reference = self.asked.resource.as_deref().unwrap_or_default();
+                permissions::require_on_resource(self.call, reference, &resource)?;
+                Ok(Some((explanation, resource)))
+            }
             Err(Unexplained::Question(_)) if self.is_absent(principal)? => Ok(None),
             Err(Unexplained::Question(text)) => Err(refuse_with(KmsException::Validation, text)),
             Err(Unexplained::Refused(refusal)) => Err(refusal.into()),
@@ -73,10 +83,15 @@ pub(super) fn check_context(context: Option<&ContextEntryList>) -> Result<(), Re
     for entry in entries(context) {
         let (key, folded) = (entry.key.as_str(), folded(entry.key.as_str()));
         let is_pair = PAIR_PREFIXES.iter().any(|it| folded.starts_with(it));
+        let mut values = entry.values.0.iter();
         let problem = if !key.contains(':') {
             "is not a condition key such as aws:SourceIp"
         } else if is_pair && entry.values.0.len() > 1 {
             "can have only one value"
+        } else if folded == "aws:sourceip"
+            && values.any(|it| it.as_str().parse::<IpAddr>().is_err())
+        {
+            "must be an IP address"
         // The keys of a map may differ only in case.
         } else if !seen.insert(if is_pair { key.to_owned() } else { folded }) {
             "is listed twice; list all of its values in one entry"

@@ -1,0 +1,155 @@
+//! The permissions that a question needs: on its resource, which must belong to the caller's
+//! account, and on the principals and policies that the answer describes.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::text::Where;
+use strongroom_policy::{Arn, Principal};
+
+use crate::access::authorize::{Entity, NamedResource, Requester, Target, Thing, Verdict};
+use crate::call::Call;
+use crate::failure::{Failure, refuse_with};
+use crate::identity::{Bound, bound, role_arn, root_arn, user_arn};
+use crate::services::explain::{Finding, Resource, Unexplained, bucket_of};
+
+/// AWS requires this action to evaluate the policies of a principal.
+const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
+
+/// Returns the target for a key ID, an alias, an ARN or `*`.
+pub(super) fn target(reference: &str) -> Target<'_> {
+    Target::Entity(Entity::Concealed(reference, look_up))
+}
+
+/// Requires the call's own action on the resource that was evaluated, because an alias may have
+/// been moved to another key since the call was authorized.
+pub(super) fn require_on_resource(
+    call: &Call<'_>,
+    reference: &str,
+    resource: &Resource,
+) -> Result<(), Failure> {
+    let action = call.op.actions.first().copied().unwrap_or_default();
+    require(
+        call,
+        action,
+        &Thing::Own(resource.arn(), resource.tags()),
+        reference,
+    )
+}
+
+/// Requires [`SIMULATE`] on a principal, or on its role if it is a session. A service has no
+/// identity-based policies, and needs nothing.
+pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(), Failure> {
+    if Principal::parse("Service", principal).is_some() {
+        return Ok(());
+    }
+    let (records, partition) = (&call.kms.records, call.region.partition());
+    let arn = match bound(call.kms, "AWS", principal, partition)? {
+        Bound::ById(_, id) => match records.user_with_id(&id)? {
+            Some(user) => Some(user_arn(partition, &user.record.entity)),
+            None => (records.role_with_id(id.split(':').next().unwrap_or_default())?)
+                .map(|role| role_arn(partition, &role.record.entity)),
+        },
+        _ if principal == call.caller.account.as_str() => {
+            Some(root_arn(partition, &call.caller.account))
+        }
+        Bound::AsWritten | Bound::Absent => None,
+    };
+    let thing = Thing::Own(arn.as_deref().unwrap_or(principal), &[]);
+    require(call, SIMULATE, &thing, principal)
+}
+
+/// Returns whether the caller could read the resource's policy through its own service.
+pub(super) fn may_read_policy(call: &Call<'_>, resource: &Resource) -> Result<bool, Failure> {
+    match resource {
+        Resource::Key(..) => may(call, "kms:GetKeyPolicy", &resource.thing()),
+        Resource::Secret(_) => may(call, "secretsmanager:GetResourcePolicy", &resource.thing()),
+        Resource::InBucket(_, bucket) => may(
+            call,
+            "s3:GetBucketPolicy",
+            &Thing::InBucket(&bucket.arn(), bucket),
+        ),
+        Resource::Role(arn, _) => may(call, "iam:GetRole", &Thing::Own(arn, resource.tags())),
+        Resource::Nothing | Resource::Own(..) => Ok(false),
+    }
+}
+
+/// No operation returns a guardrail, but a decoded denial quotes its statements.
+pub(super) fn may_read_guardrail(call: &Call<'_>) -> Result<bool, Failure> {
+    may(
+        call,
+        "sts:DecodeAuthorizationMessage",
+        &Thing::Own("*", &[]),
+    )
+}
+
+fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure> {
+    let verdict = Requester::of_call(call)?.decide(action, thing, &|_| {})?;
+    Ok(matches!(verdict, Verdict::Allowed))
+}
+
+/// A denial names `reference` and not the ARN, which would reveal whether the thing exists.
+fn require(
+    call: &Call<'_>,
+    action: &str,
+    thing: &Thing<'_>,
+    reference: &str,
+) -> Result<(), Failure> {
+    let requester = Requester::of_call(call)?;
+    match requester.decide(action, thing, &|_| {})? {
+        Verdict::Allowed => Ok(()),
+        Verdict::Denied(denied) => {
+            Err(requester.refusal(action, Where::Resource(reference), &denied))
+        }
+    }
+}
+
+/// An alias stands for its key, so that it cannot bypass a Deny on that key.
+fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
+    if let Ok(arn) = reference.parse() {
+        require_in_scope(call, &arn)?;
+    }
+    let (kms, caller, region) = (call.kms, &call.caller, &call.region);
+    let finding = Finding {
+        kms,
+        caller,
+        region,
+        action: "",
+    };
+    let resource = match finding.resource(reference) {
+        Ok(resource) => resource,
+        Err(Unexplained::Failed(failure)) => return Err(failure),
+        // The operation reports this, once the caller has proved its permission.
+        Err(Unexplained::Question(_) | Unexplained::Refused(_)) => {
+            Resource::Own(reference.to_owned(), Vec::new())
+        }
+    };
+    if matches!(resource, Resource::Key(..) | Resource::Secret(_)) {
+        call.note_resource(resource.arn().to_owned());
+    }
+    Ok(NamedResource {
+        arn: resource.arn().to_owned(),
+        tags: resource.tags().to_vec(),
+        shared: None,
+    })
+}
+
+fn require_in_scope(call: &Call<'_>, arn: &Arn) -> Result<(), Failure> {
+    let account = call.caller.account;
+    let is_own = match (arn.service(), arn.account()) {
+        ("s3", _) => bucket_of(call.kms, arn)?.is_none_or(|it| it.record.account == account),
+        ("iam", "aws") => true,
+        (_, owner) => owner == account.as_str(),
+    };
+    if !is_own {
+        let text = "The resource belongs to another account. Its policies cannot be shown to this \
+                    account; an operator can run `strongroom explain`.";
+        return Err(refuse_with(KmsException::Validation, text));
+    }
+    match arn.region() {
+        "" => Ok(()),
+        region if region == call.region.as_str() => Ok(()),
+        region => {
+            let text = format!("The resource is in {region}. Sign the request for that Region.");
+            Err(refuse_with(KmsException::Validation, text))
+        }
+    }
+}
