@@ -49,7 +49,7 @@ def listener_table(port: int, folder: pathlib.Path) -> str:
 
 
 def key_store_table(folder: pathlib.Path, name: str, cluster: str, credential: Credential, **more: object) -> str:
-    """The key store `/NAME/kms/xks/v1`, whose user and files have the same name."""
+    """The key store `/NAME/kms/xks/v1`, whose user and files have the same name. None removes a setting."""
     (folder / f"{name}.credentials").write_text(":".join(credential) + "\n")
     (folder / f"{name}.password").write_text(f"{PASSWORD}\n")
     settings = {
@@ -57,9 +57,10 @@ def key_store_table(folder: pathlib.Path, name: str, cluster: str, credential: C
         "credentials_file": f"{folder}/{name}.credentials",
         "cluster": cluster,
         "user": name,
+        "key_owners": ["alice"],
         "password_file": f"{folder}/{name}.password",
     }
-    lines = [f"{key} = {json.dumps(value)}\n" for key, value in (settings | more).items()]
+    lines = [f"{key} = {json.dumps(value)}\n" for key, value in (settings | more).items() if value is not None]
     return "".join(["[[xks_proxy.key_store]]\n", *lines])
 
 

@@ -8,6 +8,7 @@ import hashlib
 import json
 import os
 import socket
+import subprocess
 import urllib.request
 from collections.abc import Iterator
 
@@ -40,6 +41,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProxyServer]:
     server.restart(
         server.key_store("one")
         + server.key_store("two", OTHER, allowed_principals=["arn:aws:iam::111122223333:*", "AWS Internal"])
+        + server.key_store("own", key_owners=None)
         + key_store_table(server.folder, "nobody", server.cluster.id, server.credential)
         + key_store_table(server.folder, "nowhere", "cluster-22222222222", server.credential)
     )
@@ -136,8 +138,41 @@ def test_a_key_is_gone_as_soon_as_it_is_unshared(server: ProxyServer, client: Cl
     server.cluster.command("key", "share", *selection, **OWNER)
     assert client.decrypt(key, encrypted) == b"data"
     server.new_key(label=key)
-    with fails("400 InvalidStateException: Several keys"):
+    with fails("400 InvalidStateException: Several keys have this label, owned by alice and alice"):
         client.encrypt(key)
+
+
+def generate_as(server: ProxyServer, user: str, label: str, *options: str, count: int = 1) -> None:
+    command = f"key generate-symmetric aes --label {label} --key-length-bytes 32 {' '.join(options)}"
+    lines = f"{command} --attributes encrypt=true decrypt=true\n" * count
+    script = f"login --username {user} --role crypto-user\n{PASSWORD}\n{lines}"
+    environment = {"STRONGROOM_PKCS11": server.cluster.configuration}
+    shell = [server.program, "cloudhsm", "interactive"]
+    done = subprocess.run(shell, env=environment, input=script, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout[-1000:] + done.stderr
+
+
+def test_another_user_can_neither_block_nor_replace_a_key(server: ProxyServer, client: Client) -> None:
+    server.cluster.command("user", "create", *AS_USER, "bob", "--password", PASSWORD, **server.cluster.admin)
+    key = server.new_key()
+    encrypted = client.encrypt(key)
+    # More than the HSM returns at once.
+    generate_as(server, "bob", key, "--share-crypto-users one", count=300)
+    assert client.decrypt(key, encrypted) == b"data"
+    server.cluster.command("key", "unshare", "--filter", f"attr.label={key}", *AS_USER, "one", **OWNER)
+    for operation in (client.encrypt, lambda label: client.call(f"keys/{label}/metadata")):
+        with fails("404 KeyNotFoundException.*key_owners"):
+            operation(key)
+    server.new_key(label=key)
+    assert client.decrypt(key, client.encrypt(key)) == b"data"
+
+
+def test_by_default_only_the_users_own_keys_are_served(server: ProxyServer) -> None:
+    client, key = server.connect("own"), server.new_key(user="own")
+    with fails("404 KeyNotFoundException"):
+        client.encrypt(key)
+    generate_as(server, "own", key)
+    assert client.decrypt(key, client.encrypt(key)) == b"data"
 
 
 @pytest.mark.parametrize(

@@ -203,6 +203,8 @@ def test_mutual_tls_checks_the_ca_and_the_name(server: ProxyServer, tmp_path: pa
         ('user = "one"', 'user = "kmsuser"', "kmsuser is reserved"),
         ('user = "one"', 'user = "one"\nallowed_principals = []', "allowed_principals must list patterns"),
         ('user = "one"', 'user = "one"\npassword = "secret"', "unknown field"),
+        ('["alice"]', "[]", "key_owners must list names"),
+        ('["alice"]', '["*"]', "key_owners must list names"),
         ("one.password", "secret", "what password_file of the XKS proxy names"),
         ("one.password", "one.credentials", "it must have one line, with the crypto user's password"),
         ("one.credentials", "one.password", "a line must be ACCESS_KEY_ID:SECRET_ACCESS_KEY"),
@@ -211,7 +213,7 @@ def test_mutual_tls_checks_the_ca_and_the_name(server: ProxyServer, tmp_path: pa
         ('key"\n', 'key"\nclient_certificates = {ca = "ca.pem", common_names = []}\n', "common_names must list"),
         ('key"\n', 'key"\nclient_certificates = {ca = "ca.key", common_names = ["a"]}\n', "no PEM certificate"),
     ],
-    ids=range(14),
+    ids=range(16),
 )
 def test_a_wrong_setting_stops_the_start(tmp_path: pathlib.Path, old: str, new: str, error: str) -> None:
     Authority(tmp_path).issue("proxy")

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use strongroom_hsm_api::application::USER_NAME_LENGTH_MAX;
 use strongroom_hsm_client::Cluster;
 use strongroom_server::hsm_hosting::DEVELOPMENT;
@@ -51,6 +51,8 @@ struct ConfiguredKeyStore {
     #[serde(deserialize_with = "fields::trimmed")]
     user: String,
     password_file: PathBuf,
+    #[serde(default, deserialize_with = "listed_owners")]
+    key_owners: Option<Vec<String>>,
     #[serde(default = "everybody", deserialize_with = "fields::trimmed_list")]
     allowed_principals: Vec<String>,
 }
@@ -134,9 +136,8 @@ impl Configured {
 impl ConfiguredKeyStore {
     /// Returns the first invalid setting and its remedy.
     fn problem<'k>(&self, mut earlier: impl Iterator<Item = &'k Self>) -> Option<&'static str> {
-        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
-        let is_user = (1..=USER_NAME_LENGTH_MAX).contains(&self.user.len())
-            && self.user.bytes().all(is_name_byte);
+        let are_users =
+            |names: &Vec<String>| !names.is_empty() && names.iter().all(|name| is_user_name(name));
         if !is_uri_path(&self.uri_path) {
             Some(
                 "uri_path must start with /, end with /kms/xks/v1, \
@@ -146,10 +147,14 @@ impl ConfiguredKeyStore {
             Some("an earlier key store has the same uri_path; give each its own prefix")
         } else if !Cluster::is_id(&self.cluster) && self.cluster != DEVELOPMENT {
             Some("cluster must be the ID of a CloudHSM cluster, such as cluster-234567abcde")
-        } else if !is_user {
+        } else if !is_user_name(&self.user) {
             Some("user must be the name of a crypto user: at most 31 letters, digits, _ and -")
         } else if self.user.eq_ignore_ascii_case("kmsuser") {
             Some("the user kmsuser is reserved for KMS key stores; create another crypto user")
+        } else if !self.key_owners.as_ref().is_none_or(are_users) {
+            Some(
+                "key_owners must list names of crypto users; remove it to serve only the keys of user",
+            )
         } else if !has_only_values(&self.allowed_principals) {
             Some("allowed_principals must list patterns; remove it to allow all principals")
         } else {
@@ -162,11 +167,21 @@ impl ConfiguredKeyStore {
             uri_path: self.uri_path,
             credentials_file: self.credentials_file,
             cluster: self.cluster,
+            key_owners: self.key_owners.unwrap_or_else(|| vec![self.user.clone()]),
             user: self.user,
             password_file: self.password_file,
             allowed_principals: self.allowed_principals,
         })?))
     }
+}
+
+fn is_user_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
+    (1..=USER_NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+fn listed_owners<'de, D: Deserializer<'de>>(field: D) -> Result<Option<Vec<String>>, D::Error> {
+    fields::trimmed_list(field).map(Some)
 }
 
 fn has_only_values(list: &[String]) -> bool {

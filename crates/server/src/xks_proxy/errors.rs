@@ -38,7 +38,8 @@ pub(super) fn no_lease() -> ErrorResponse {
 }
 
 pub(super) fn no_hsm() -> ErrorResponse {
-    let message = "No HSM of the cluster responded in time. Check the state of its HSMs.";
+    let message = "No HSM of the cluster responded in time. Check the state of its HSMs, \
+        and that the cluster does not enforce mutual TLS.";
     ErrorResponse::new(ErrorName::DependencyTimeout, message)
 }
 
@@ -48,8 +49,15 @@ pub(super) fn internal() -> ErrorResponse {
 }
 
 pub(super) fn key_not_found() -> ErrorResponse {
-    let message = "The crypto user has no secret key with this label.";
+    let message = "The crypto user has no secret key with this label whose owner is in key_owners.";
     ErrorResponse::new(ErrorName::KeyNotFound, message)
+}
+
+pub(super) fn ambiguous_label(owner: &str, other_owner: &str) -> ErrorResponse {
+    let message = format!(
+        "Several keys have this label, owned by {owner} and {other_owner}. Relabel all but one."
+    );
+    ErrorResponse::new(ErrorName::InvalidState, &message)
 }
 
 pub(super) fn invalid_ciphertext() -> ErrorResponse {
@@ -76,7 +84,7 @@ pub(super) fn of_user(cause: UserError) -> ErrorResponse {
 fn of_refusal(code: ErrorCode) -> ErrorResponse {
     match code {
         // The key was deleted or unshared after it was found.
-        ErrorCode::KeyHandleInvalid => key_not_found(),
+        ErrorCode::KeyHandleInvalid | ErrorCode::ObjectHandleInvalid => key_not_found(),
         ErrorCode::EncryptedDataInvalid | ErrorCode::AeadDecryptFailed => invalid_ciphertext(),
         ErrorCode::KeyFunctionNotPermitted
         | ErrorCode::MechanismInvalid

@@ -24,6 +24,8 @@ pub struct KeyStoreOptions {
     pub user: String,
     /// The file with that user's password.
     pub password_file: PathBuf,
+    /// The crypto users whose keys are served. Any user can share a key with `user`.
+    pub key_owners: Vec<String>,
     /// Patterns of the AWS principals that may use keys, with the wildcards `*` and `?`.
     pub allowed_principals: Vec<String>,
 }

@@ -2,7 +2,7 @@
 //! that is deleted, unshared or relabelled is unavailable at once.
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{self as api, Object};
+use strongroom_hsm_api::application::{self as api, Object, Objects};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES, Parameter};
 use strongroom_xks::{
@@ -72,25 +72,38 @@ pub(super) async fn execute(kms: &Kms, login: &Login, key_id: &str, action: &Act
 }
 
 impl Hsm<'_> {
-    async fn find(&self, template: &AttributeSet) -> Result<Vec<Object>, ErrorResponse> {
+    /// Returns the page of matching objects that follows the handle `after`.
+    async fn find(&self, template: &AttributeSet, after: u64) -> Result<Objects, ErrorResponse> {
         let template = template.encode();
         let command = api::FindObjects {
             template: Attributes::from_encoded(&template),
-            after: 0,
+            after,
         };
-        Ok(self.login.call(self.kms, &command).await?.objects.0)
+        self.login.call(self.kms, &command).await
     }
 
+    /// Skips the keys of unlisted owners. Sharing needs no consent, so any crypto user could
+    /// otherwise block a label or put a key in its place.
     async fn find_key(&self, label: &str) -> Result<Object, ErrorResponse> {
         let mut template = secret_key_template(label);
         template.set_flag(cka::TOKEN, true);
-        let mut found = self.find(&template).await?;
-        // Either choice could encrypt under a key that its owner did not mean.
-        if found.len() > 1 {
-            let message = "Several keys of the crypto user have this label. Relabel all but one.";
-            return Err(ErrorResponse::new(ErrorName::InvalidState, message));
+        let (mut found, mut after) = (None::<(Object, String)>, 0);
+        loop {
+            let page = self.find(&template, after).await?;
+            for key in page.objects.0 {
+                after = key.handle;
+                let Some(owner) = self.login.listed_owner(self.kms, key.handle).await? else {
+                    continue;
+                };
+                if let Some((_, first_owner)) = &found {
+                    return Err(errors::ambiguous_label(first_owner, &owner));
+                }
+                found = Some((key, owner));
+            }
+            if !page.has_more {
+                return found.map(|(key, _)| key).ok_or_else(errors::key_not_found);
+            }
         }
-        found.pop().ok_or_else(errors::key_not_found)
     }
 
     async fn find_aes_256_key(&self, label: &str) -> Result<u64, ErrorResponse> {
@@ -205,7 +218,7 @@ impl Hsm<'_> {
     async fn test_key(&self) -> Result<u64, ErrorResponse> {
         let mut template = secret_key_template(TEST_KEY_LABEL);
         template.set_flag(cka::TOKEN, false);
-        if let Some(key) = self.find(&template).await?.first() {
+        if let Some(key) = self.find(&template, 0).await?.objects.0.first() {
             return Ok(key.handle);
         }
         template.set_number(cka::VALUE_LEN, KEY_BYTES);
