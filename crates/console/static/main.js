@@ -34,7 +34,8 @@ function show(config, { session, ended }) {
     document.body.replaceChildren(signInPage(config, ended));
     document.querySelector("input")?.focus();
   } else if (shell?.arn === session.arn) {
-    if (!shell.element.isConnected) document.body.replaceChildren(shell.element);
+    if (shell.element.isConnected) return;
+    document.body.replaceChildren(shell.element);
     shell.resume();
   } else {
     shell = { ...createShell(config), arn: session.arn };

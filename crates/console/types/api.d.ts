@@ -125,12 +125,14 @@ interface Decision {
   Reason: string;
   GrantId?: string;
   MissingContextKeys?: string[];
+  /** Grants that would allow the action with another context, or to one role session. */
+  RelatedGrantIds?: string[];
 }
 
 interface Explanation extends Decision {
   Principal: string;
   Resource: string;
-  Statements: { PolicyType: string; Policy: string; Number: number; Sid?: string; Text: string }[];
+  Statements: { PolicyType: string; Policy: string; Number: number; Sid?: string; Text?: string }[];
   Policies: { PolicyType: string; Policy: string }[];
   Notes?: string[];
 }

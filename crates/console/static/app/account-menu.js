@@ -27,7 +27,8 @@ export function accountMenu() {
 export function switchRole(roleArn = "") {
   const role = roleArnInput(roleArn);
   const mfa = mfaFields();
-  openDialog("Switch role", (close) =>
+  /** @type {HTMLDialogElement} */
+  const dialog = openDialog("Switch role", (close) =>
     form({
       content: [
         note("All open tabs use the role until you switch back."),
@@ -36,7 +37,10 @@ export function switchRole(roleArn = "") {
         disclosure("More options", mfa.device),
       ],
       actions: [button("Cancel", close, "plain"), submitButton("Switch role")],
-      submit: () => request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }),
+      submit: () =>
+        request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }).then(() =>
+          dialog.close(),
+        ),
     }),
   );
 }

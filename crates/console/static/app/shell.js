@@ -26,6 +26,7 @@ export function createShell(config) {
   const mode = config.development && h("span", { class: "mode" }, "Development");
   const header = h("header", { class: "topbar" }, skip, toggle, home, mode, goTo(), region, accountMenu());
   const element = h("div", { class: "shell" }, header, sidebar, main);
+  element.addEventListener("click", reloadOnCurrentLink);
   let generation = 0;
   let renderedAddress = "";
 
@@ -69,6 +70,12 @@ export function createShell(config) {
   }
 
   return { element, render, suspend, resume };
+}
+
+/** A link to the current address fires no hashchange event. @param {MouseEvent} event */
+function reloadOnCurrentLink({ target, ctrlKey, metaKey, shiftKey }) {
+  const anchor = target instanceof Element && target.closest("a");
+  if (anchor && anchor.href === location.href && !(ctrlKey || metaKey || shiftKey)) reload();
 }
 
 /** @param {ReturnType<typeof resolve>} target */

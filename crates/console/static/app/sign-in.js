@@ -79,7 +79,6 @@ function accessKeyForm() {
   });
   const secret = input({ name: "password", type: "password", autocomplete: "current-password", required: true });
   const token = input({
-    type: "password",
     pattern: "\\s*[!-~]+\\s*",
     "data-invalid": "A session token has no spaces or accented letters.",
   });

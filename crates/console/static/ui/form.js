@@ -51,7 +51,7 @@ export function form({ content, actions, submit }) {
       // A change that might have been made stays locked until the user decides to repeat it.
       if (!isOutcomeUnknown(error)) unlock();
       fill(feedback, problem(error, error instanceof ApiError && isLocked && recoveryActions(error, unlock)));
-      buttons.scrollIntoView({ block: "nearest" });
+      feedback.scrollIntoView({ block: "center" });
     } finally {
       element.ariaBusy = null;
     }

@@ -53,3 +53,18 @@ export function lazy(value) {
   });
   return element;
 }
+
+/**
+ * Lets several parts of a page use one response. A failure is not kept, so Retry sends the request again.
+ * @template T
+ * @param {() => Promise<T>} load
+ */
+export function shared(load) {
+  /** @type {Promise<T> | undefined} */
+  let response;
+  return () =>
+    (response ??= load().catch((error) => {
+      response = undefined;
+      throw error;
+    }));
+}

@@ -25,7 +25,7 @@ const CAUSES = [
   [/^MalformedPolicy/, "The policy is not valid"],
   [/^MfaDeviceRequired/, "An MFA device is required"],
   [/^AlreadyExists/, "The name is already in use"],
-  [/^(Validation|Invalid)/, "The input is not valid"],
+  [/^(Validation|Invalid)|InvalidInput/, "The input is not valid"],
   [/InvalidState|^Disabled/, "The resource's state does not allow this"],
   [/^LimitExceeded/, "A quota is exceeded"],
 ];

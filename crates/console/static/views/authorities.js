@@ -24,20 +24,27 @@ import { loaded } from "../ui/loading.js";
 
 const EXPIRY_WARNING_SECONDS = 90 * DAY_SECONDS;
 
+export function authorityPages() {
+  return pages("acm-pca:ListCertificateAuthorities", {}, (response) => response.CertificateAuthorities);
+}
+
 export function authorityList() {
   const list = searchableTable({
     label: "Certificate authorities",
     searchLabel: "Search certificate authorities",
     columns: [
-      ["Subject", (ca) => [link(nameOf(ca), href(["authorities", idOf(ca)])), h("small", { class: "mono" }, idOf(ca))]],
+      [
+        "Subject",
+        (ca) => [link(authorityName(ca), href(["authorities", idOf(ca)])), h("small", { class: "mono" }, idOf(ca))],
+      ],
       ["Type", (ca) => humanize(ca.Type), "nowrap"],
       ["Status", (ca) => stateBadge(ca.Status)],
       ["Key algorithm", (ca) => ca.CertificateAuthorityConfiguration.KeyAlgorithm, "nowrap"],
       ["Expiration date", (ca) => date(ca.NotAfter)],
       ["Expires", expiry],
     ],
-    source: () => pages("acm-pca:ListCertificateAuthorities", {}, (response) => response.CertificateAuthorities),
-    text: (ca) => `${nameOf(ca)}\n${ca.Arn}`,
+    source: authorityPages,
+    text: (ca) => `${authorityName(ca)}\n${ca.Arn}`,
     empty: () =>
       emptyState("No certificate authorities", [
         "Create one with ",
@@ -77,7 +84,11 @@ export async function authorityPage(id) {
     ];
   }
   return page(
-    { title: nameOf(ca), parents: [["Certificate authorities", href(["authorities"])]], badge: stateBadge(ca.Status) },
+    {
+      title: authorityName(ca),
+      parents: [["Certificate authorities", href(["authorities"])]],
+      badge: stateBadge(ca.Status),
+    },
     panel(
       { title: "General" },
       properties(
@@ -107,7 +118,7 @@ export async function authorityPage(id) {
 const idOf = (ca) => ca.Arn.split("/")[1];
 
 /** @param {CertificateAuthority} ca */
-function nameOf(ca) {
+export function authorityName(ca) {
   const { CommonName, Organization } = ca.CertificateAuthorityConfiguration.Subject;
   return String(CommonName ?? Organization ?? idOf(ca));
 }

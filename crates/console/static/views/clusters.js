@@ -86,8 +86,8 @@ export async function clusterPage(id) {
       { title: "General configuration" },
       properties(
         ["HSMs", activeHsms(cluster)],
-        ["Token keys", lazy(counts.then(({ keys }) => keys ?? "No recent data"))],
-        ["Users", lazy(counts.then(({ users }) => users ?? "No recent data"))],
+        ["Token keys (last sample)", lazy(counts.then(({ keys }) => keys ?? "No recent data"))],
+        ["Users (last sample)", lazy(counts.then(({ users }) => users ?? "No recent data"))],
         ["Created", dateTime(cluster.CreateTimestamp)],
         ["HSM type", cluster.HsmType],
         ["Mode", cluster.Mode],

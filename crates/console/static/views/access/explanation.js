@@ -1,7 +1,7 @@
 // Shows the authorizer's decision for one principal, action and resource.
 
 import { call } from "../../api/client.js";
-import { chips, codeBlock, mono, note, notice, properties, status } from "../../ui/content.js";
+import { chips, codeBlock, lines, mono, note, notice, properties, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { pairEditor } from "../../ui/fields.js";
 import { indentJson } from "../../ui/format.js";
@@ -53,6 +53,10 @@ export async function explanation(question) {
       ["Principal", mono(answer.Principal)],
       ["Action", mono(answer.Action)],
       ["Resource", mono(answer.Resource)],
+      Boolean(answer.RelatedGrantIds?.length) && [
+        "Grants with unmet conditions",
+        lines((answer.RelatedGrantIds ?? []).map(mono)),
+      ],
       answer.GrantId && ["Grant ID", mono(answer.GrantId)],
     ),
     missing.length > 0 &&
@@ -75,5 +79,10 @@ export async function explanation(question) {
 /** @param {Explanation["Statements"][number]} deciding */
 function statement({ PolicyType, Policy, Number: position, Sid, Text }) {
   const title = `${POLICY_TYPES[PolicyType] ?? PolicyType}: ${Policy}, statement ${position}${Sid ? ` (${Sid})` : ""}`;
-  return h("div", { class: "statement" }, h("h3", {}, title), codeBlock(title, indentJson(Text)));
+  return h(
+    "div",
+    { class: "statement" },
+    h("h3", {}, title),
+    Text ? codeBlock(title, indentJson(Text)) : note("You are not allowed to read this policy."),
+  );
 }

@@ -117,7 +117,7 @@ function accessTable(Resource, operations, Context, toolbar) {
   // A principal whose result depends on the request context might have access, so it is listed too.
   /** @param {PrincipalAccess} principal */
   const isListed = ({ Results }) =>
-    parameter("show") === "all" || Results.some((result) => result.Allowed || result.MissingContextKeys?.length);
+    parameter("show") === "all" || Results.some((result) => result.Allowed || caveat(result));
   /** @type {import("../../ui/table.js").Column<PrincipalAccess>[]} */
   const decisions = Actions.map((Action, index) => [
     operations[index],
@@ -145,6 +145,12 @@ function accessTable(Resource, operations, Context, toolbar) {
   }).element;
 }
 
+/** Returns why a real request could have another result, if it could. @param {Decision} result */
+function caveat({ Allowed, MissingContextKeys = [], RelatedGrantIds = [] }) {
+  if (!Allowed && RelatedGrantIds.length > 0) return "Conditional grant";
+  return MissingContextKeys.length > 0 && "Depends on context";
+}
+
 /** @param {PrincipalAccess} principal */
 function principalName({ Arn, Name, Type }) {
   const address = resourceHref(Arn);
@@ -162,7 +168,7 @@ function decisionButton({ Name }, result, explain) {
   const subject = h("span", { class: "visually-hidden" }, `${result.Action} by ${Name}: `);
   return [
     h("button", { type: "button", class: "decision", onclick: open }, subject, decisionBadge(result)),
-    Boolean(result.MissingContextKeys?.length) && h("small", {}, "Depends on context"),
+    h("small", {}, caveat(result)),
   ];
 }
 

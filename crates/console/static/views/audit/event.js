@@ -5,7 +5,8 @@ import { href, parameter } from "../../app/router.js";
 import { linkButton } from "../../ui/buttons.js";
 import { card, codeBlock, emptyState, lines, mono, notice, page, panel, properties } from "../../ui/content.js";
 import { indentJson, timestamp } from "../../ui/format.js";
-import { callerOf, eventExplanationHref, findEvent, outcome, resourcesOf } from "./events.js";
+import { callerOf, eventExplanationHref, outcome, resourcesOf } from "./events.js";
+import { findEvent } from "./lookup.js";
 
 /** @param {string} id */
 export async function eventPage(id) {

@@ -1,9 +1,7 @@
-// Reads and presents audit events.
+// Presents audit events.
 
 import { parseArn } from "../../api/arn.js";
-import { sleep } from "../../api/client.js";
 import { kindOf } from "../../api/operations.js";
-import { collect, pages } from "../../api/pages.js";
 import { resourceLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
@@ -13,18 +11,11 @@ import { timestamp } from "../../ui/format.js";
 import { pagedTable } from "../../ui/table.js";
 import { explainHref } from "../access/explain.js";
 
-/** @typedef {AuditEvent & { record: AuditRecord }} ParsedEvent */
-/** @typedef {{ attribute?: string, value?: string, start?: number, end?: number }} Lookup */
+/** @typedef {import("./lookup.js").ParsedEvent} ParsedEvent */
 
-/** LookupEvents allows two calls per second. */
-const LOOKUP_WINDOW_MILLISECONDS = 1100;
 const REQUESTS_MAX = 12;
-const EVENT_MARGIN_SECONDS = 60;
 /** @type {Record<string, string>} */
 const ACTION_PREFIXES = { monitoring: "cloudwatch", tagging: "tag" };
-
-/** When the last two lookups started, or will start. */
-const lookupTimes = [-Infinity, -Infinity];
 
 /** @type {import("../../ui/table.js").Column<ParsedEvent>[]} */
 export const EVENT_COLUMNS = [
@@ -41,44 +32,6 @@ export const EVENT_COLUMNS = [
   ["Resource", (event) => lines(resourcesOf(event).map(resourceLink))],
   ["Result", result, "nowrap"],
 ];
-
-/**
- * Yields the events that match a lookup and `isWanted`, newest first.
- * @param {Lookup} lookup
- * @param {(event: ParsedEvent) => boolean} isWanted
- * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
- */
-export async function* eventPages({ attribute, value, start, end }, isWanted) {
-  const LookupAttributes = value ? [{ AttributeKey: attribute, AttributeValue: value }] : undefined;
-  const source = pages(
-    "cloudtrail:LookupEvents",
-    { LookupAttributes, StartTime: start, EndTime: end },
-    (page) => page.Events,
-  );
-  for (;;) {
-    await waitForQuota();
-    const page = await source.next();
-    const events = page.value
-      .map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) }))
-      .filter(isWanted);
-    if (page.done) return events;
-    yield events;
-  }
-}
-
-/**
- * @param {string} id
- * @param {number} [time] The event's approximate time, which saves a scan of the whole history.
- */
-export async function findEvent(id, time) {
-  const around = time ? { start: time - EVENT_MARGIN_SECONDS, end: time + EVENT_MARGIN_SECONDS } : {};
-  return (
-    await collect(
-      eventPages({ attribute: "EventId", value: id, ...around }, () => true),
-      1,
-    )
-  ).at(0);
-}
 
 /** @param {Omit<import("../../ui/table.js").PagedOptions<ParsedEvent>, "label">} options */
 export function eventTable(options) {
@@ -178,11 +131,4 @@ function deniedCall({ record }) {
   const [, action, resource] =
     /perform: ([\w-]+:\w+)(?: on resource: "?(arn:[^\s"]+))?/.exec(record.errorMessage ?? "") ?? [];
   return { action: /** @type {string | undefined} */ (action), resource: /** @type {string | undefined} */ (resource) };
-}
-
-function waitForQuota() {
-  const now = performance.now();
-  const start = Math.max(now, (lookupTimes.shift() ?? 0) + LOOKUP_WINDOW_MILLISECONDS);
-  lookupTimes.push(start);
-  return sleep(start - now);
 }

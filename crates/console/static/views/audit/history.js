@@ -8,7 +8,8 @@ import { card, emptyState, page } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, input, select, showError, validate } from "../../ui/fields.js";
 import { DAY_SECONDS, nowSeconds } from "../../ui/format.js";
-import { EVENT_COLUMNS, eventPages, eventTable, isConsoleRead, isDeniedEvent } from "./events.js";
+import { EVENT_COLUMNS, eventTable, isConsoleRead, isDeniedEvent } from "./events.js";
+import { eventPages, keyEventPages } from "./lookup.js";
 
 /** @type {[string, string][]} */
 const ATTRIBUTES = [
@@ -61,21 +62,21 @@ async function* search() {
     period === "custom"
       ? { start: Number(parameter("start")) || undefined, end: Number(parameter("end")) || undefined }
       : { start: Number(period) ? Math.floor(nowSeconds() - Number(period)) : undefined };
-  const value = attribute === "ResourceName" ? await resourceName(parameter("value")) : parameter("value");
-  return yield* eventPages({ attribute, value, ...time }, (event) => {
+  /** @param {import("./lookup.js").ParsedEvent} event */
+  function isWanted(event) {
     const hasResult =
       result === "denied" ? isDeniedEvent(event) : result !== "failed" || Boolean(event.record.errorCode);
     return hasResult && (showsReads || !isConsoleRead(event));
-  });
+  }
+  const value = parameter("value");
+  const key = attribute === "ResourceName" && (await keyNamed(value));
+  return yield* key ? keyEventPages(key, isWanted, time) : eventPages({ attribute, value, ...time }, isWanted);
 }
 
-/** Events name keys by ARN. Text that names no readable key is looked up as typed. @param {string} text */
-async function resourceName(text) {
-  if (!KEY_ID.test(text) && !text.startsWith("alias/")) return text;
-  return call("kms:DescribeKey", { KeyId: text }).then(
-    ({ KeyMetadata }) => KeyMetadata.Arn,
-    () => text,
-  );
+/** Returns undefined unless `text` names a key that the caller may describe. @param {string} text */
+async function keyNamed(text) {
+  if (!KEY_ID.test(text) && !/^alias\/|^arn:[^:]+:kms:/.test(text)) return undefined;
+  return (await call("kms:DescribeKey", { KeyId: text }).catch(() => undefined))?.KeyMetadata;
 }
 
 /** @param {() => void} refresh */

@@ -1,7 +1,6 @@
 // IAM roles and their policies.
 
 import { call } from "../../api/client.js";
-import { pages } from "../../api/pages.js";
 import { switchRole } from "../../app/account-menu.js";
 import { resourceLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
@@ -13,6 +12,7 @@ import { date, dateTime, duration } from "../../ui/format.js";
 import { tabs } from "../../ui/tabs.js";
 import { allowedPrincipals } from "../access/statements.js";
 import { tagsPanel } from "../tags.js";
+import { rolePages } from "./directory.js";
 import { policiesOf, policiesPanel, policyDocument } from "./policies.js";
 
 export function roleList() {
@@ -25,7 +25,7 @@ export function roleList() {
       ["Trusted entities", trustedEntities],
       ["Created", (role) => date(role.CreateDate)],
     ],
-    source: () => pages("iam:ListRoles", { MaxItems: 1000 }, (response) => response.Roles),
+    source: rolePages,
     text: (role) => role.Path + role.RoleName,
     empty: () => emptyState("No roles", ["Create one with ", h("code", {}, "aws iam create-role"), "."]),
   });

@@ -21,10 +21,11 @@ import {
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
-import { lazy, loaded } from "../../ui/loading.js";
+import { lazy, loaded, shared } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { tagsPanel } from "../tags.js";
+import { userPages } from "./directory.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
 /** @param {string} UserName */
@@ -49,7 +50,7 @@ export function userList() {
       ["Password", (user) => lazy(passwordStatus(user.UserName))],
       ["Created", (user) => date(user.CreateDate)],
     ],
-    source: () => pages("iam:ListUsers", { MaxItems: 1000 }, (response) => response.Users),
+    source: userPages,
     text: (user) => user.Path + user.UserName,
     empty: () => emptyState("No users", ["Create one with ", h("code", {}, "aws iam create-user"), "."]),
   });
@@ -62,12 +63,14 @@ export function userList() {
 /** @param {string} UserName */
 export async function userPage(UserName) {
   const { User: user } = await call("iam:GetUser", { UserName });
-  const groups = collect(
-    pages("iam:ListGroupsForUser", { UserName }, (response) => response.Groups.map((group) => group.GroupName)),
+  const groups = shared(() =>
+    collect(
+      pages("iam:ListGroupsForUser", { UserName }, (response) => response.Groups.map((group) => group.GroupName)),
+    ),
   );
   const policies = async () =>
     (
-      await Promise.all([policiesOf("User", UserName), ...(await groups).map((group) => policiesOf("Group", group))])
+      await Promise.all([policiesOf("User", UserName), ...(await groups()).map((group) => policiesOf("Group", group))])
     ).flat();
   const actions = [
     linkButton("View events", href(["audit"], { attribute: "Username", value: user.UserName })),
@@ -80,7 +83,7 @@ export async function userPage(UserName) {
       properties(
         ["ARN", copyable("ARN", user.Arn)],
         ["Created", dateTime(user.CreateDate)],
-        ["Groups", lazy(groups.then(chips))],
+        ["Groups", lazy(groups().then(chips))],
         ["MFA", lazy(mfaStatus(UserName))],
         ["Password", lazy(passwordStatus(UserName))],
       ),

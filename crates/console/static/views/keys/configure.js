@@ -29,7 +29,7 @@ const KINDS = {
 /** @type {Record<string, string>} */
 const ORIGINS = {
   AWS_KMS: "The server generates the key material.",
-  EXTERNAL: "You import the key material after you create the key.",
+  EXTERNAL: "You import the key material afterwards.",
   AWS_CLOUDHSM: "The key material stays in your HSM cluster.",
   EXTERNAL_KEY_STORE: "The key material stays in an external key manager.",
 };

@@ -10,14 +10,15 @@ import { field, input, integerInput } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { DAY_SECONDS, count, date, dateTime, nowSeconds, relativeTime } from "../../ui/format.js";
-import { lazy, loaded } from "../../ui/loading.js";
+import { lazy, loaded, shared } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
-import { callerOf, eventPages, findEvent } from "../audit/events.js";
+import { callerOf, isDeniedEvent } from "../audit/events.js";
+import { findEvent, keyEventPages } from "../audit/lookup.js";
 import { timeRange, total } from "../monitoring/metrics.js";
 import { disable } from "./actions.js";
 import { callsChart, keyCalls } from "./activity.js";
 import { dependentsPanel } from "./dependents.js";
-import { cryptographicOperations, isEditable, keyParents, loadKey } from "./key.js";
+import { cryptographicOperations, isEditable, keyParents, listAliases, loadKey } from "./key.js";
 
 const WAITING_DAYS = { min: 7, max: 30 };
 const USE_SECONDS = 30 * DAY_SECONDS;
@@ -54,7 +55,7 @@ export async function deletionPage(reference) {
 function recentUsePanel(key) {
   const usage = call("kms:GetKeyLastUsage", { KeyId: key.Arn });
   const range = timeRange(USE_SECONDS);
-  const calls = keyCalls(key, range);
+  const calls = shared(() => keyCalls(key, range));
   const warning = h("div", { hidden: true });
   usage
     .then(
@@ -74,7 +75,7 @@ function recentUsePanel(key) {
       [
         "Calls in the last 30 days",
         lazy(
-          calls.then((series) =>
+          calls().then((series) =>
             count(
               series.reduce((sum, each) => sum + total(each), 0),
               "call",
@@ -83,7 +84,7 @@ function recentUsePanel(key) {
         ),
       ],
     ),
-    loaded(async () => callsChart(await calls, range)),
+    loaded(async () => callsChart(await calls(), range)),
     note("A key without recent use can still be needed: old backups and holders of a public key make no calls."),
   );
 }
@@ -103,10 +104,10 @@ async function lastCaller({ KeyLastUsage: last }) {
 
 /** @param {Key} key */
 async function recentCallers(key) {
+  // Calls by alias would be missed without this permission, so its absence is an error here.
+  await listAliases(key.Arn);
   const operations = cryptographicOperations(key).map((name) => name.replace(/^ReEncrypt.*/, "ReEncrypt"));
-  const source = eventPages({ attribute: "ResourceName", value: key.Arn }, (event) =>
-    operations.includes(event.EventName),
-  );
+  const source = keyEventPages(key, (event) => operations.includes(event.EventName));
   const events = [];
   let isComplete = false;
   for (let requests = 0; requests < EVENT_PAGES_MAX && !isComplete; requests++) {
@@ -121,7 +122,10 @@ async function recentCallers(key) {
     ).values(),
   ];
   const empty = isComplete
-    ? emptyState("No callers in the last 90 days")
+    ? emptyState(
+        "No callers found",
+        "The event history covers 90 days. Calls through an alias that was since deleted are not found.",
+      )
     : emptyState("Unknown", "The newest events of this key include no cryptographic operations.");
   return [
     !isComplete && callers.length > 0 && note("From the newest events only. There can be other callers."),
@@ -129,7 +133,11 @@ async function recentCallers(key) {
       "Recent callers",
       [
         ["Caller", ([latest]) => callerOf(latest)],
-        ["Operations", (own) => [...new Set(own.map((event) => event.EventName))].join(", ")],
+        [
+          "Operations",
+          (own) =>
+            [...new Set(own.map((event) => event.EventName + (isDeniedEvent(event) ? " (denied)" : "")))].join(", "),
+        ],
         ["Latest call", ([latest]) => dateTime(latest.EventTime)],
       ],
       callers,

@@ -1,4 +1,4 @@
-// Finds what depends on a key: aliases, grants, replicas, secrets and buckets.
+// Finds what depends on a key: aliases, grants, replicas, secrets, buckets and certificate authorities.
 
 import { collect, mapPages, splitPages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
@@ -7,6 +7,7 @@ import { link } from "../../ui/buttons.js";
 import { chips, muted, panel, properties } from "../../ui/content.js";
 import { count } from "../../ui/format.js";
 import { lazy } from "../../ui/loading.js";
+import { authorityName, authorityPages } from "../authorities.js";
 import { bucketHref, bucketPages, defaultEncryption } from "../buckets.js";
 import { secretPages } from "../secrets/list.js";
 import { grantPages, isSymmetric, listAliases, shortAlias } from "./key.js";
@@ -34,6 +35,7 @@ export function dependentsPanel(key) {
       ["Grants", lazy(grants(key))],
       isSymmetric(key) && ["Secrets", lazy(references().then(secrets))],
       isSymmetric(key) && ["Buckets (default encryption)", lazy(references().then(buckets))],
+      key.KeyUsage === "SIGN_VERIFY" && ["Certificate authority", lazy(authority(key))],
       replicas && ["Replicas", some(replicas.map((replica) => link(replica.Region, resourceHref(replica.Arn) ?? "")))],
     ),
   );
@@ -51,6 +53,12 @@ async function grants(key) {
   return value.length === 0
     ? "None"
     : link(`${done ? "" : "More than "}${count(value.length, "grant")}`, href(["keys", key.KeyId], { tab: "grants" }));
+}
+
+/** A certificate authority has the same ID as its signing key. @param {Key} key */
+async function authority({ KeyId }) {
+  const found = (await collect(authorityPages())).filter((ca) => ca.Arn.endsWith(`/${KeyId}`));
+  return some(found.map((ca) => link(authorityName(ca), href(["authorities", KeyId]))));
 }
 
 /** @param {Set<string>} references */

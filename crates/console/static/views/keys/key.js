@@ -68,8 +68,16 @@ export function cryptographicOperations(key) {
 
 /** @param {string} KeyId */
 export function listAliases(KeyId) {
-  return collect(pages("kms:ListAliases", { KeyId, Limit: 100 }, (page) => page.Aliases));
+  return collect(aliasPages({ KeyId }));
 }
+
+/** KMS returns aliases in no particular order, so each page is sorted by name. */
+export function aliasPages(filter = {}) {
+  return pages("kms:ListAliases", { ...filter, Limit: 100 }, ({ Aliases }) => Aliases.toSorted(byAliasName));
+}
+
+/** @type {(a: Alias, b: Alias) => number} */
+export const byAliasName = (a, b) => (a.AliasName < b.AliasName ? -1 : 1);
 
 /** @param {string} KeyId */
 export function grantPages(KeyId) {

@@ -17,10 +17,7 @@ import { keySearch } from "./search.js";
 
 /** @type {import("../../ui/table.js").Column<KeyRow>[]} */
 const COLUMNS = [
-  [
-    "Aliases",
-    (row) => lazy(row.aliases.then((names) => names.length > 0 && link(names.join(", "), href(["keys", row.id])))),
-  ],
+  ["Aliases", aliasesCell],
   ["Key ID", (row) => link(mono(row.id), href(["keys", row.id])), "nowrap"],
   ["Status", ({ key, error }) => (key ? keyStatus(key) : unknown(error))],
   [
@@ -103,6 +100,12 @@ function keyTable(label, { source, filters, empty }) {
     list.refresh();
   }
   return card(list.element);
+}
+
+/** @param {KeyRow} row */
+function aliasesCell({ id, aliases, key }) {
+  const links = aliases.then((names) => names.length > 0 && link(names.join(", "), href(["keys", id])));
+  return [lazy(links), key?.Description && h("small", { class: "clamped", title: key.Description }, key.Description)];
 }
 
 /** @param {Key} key */

@@ -1,13 +1,14 @@
 // Selects key administrators and key users from the account's users and roles, or by ARN.
 
 import { rootArn } from "../../api/arn.js";
-import { cachePages, concatPages, mapPages, pages } from "../../api/pages.js";
+import { cachePages, concatPages, mapPages } from "../../api/pages.js";
 import { button, iconButton } from "../../ui/buttons.js";
 import { emptyState, note } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { checkbox, field, input, showError } from "../../ui/fields.js";
 import { matches, noMatches, searchBox } from "../../ui/filters.js";
 import { pagedTable } from "../../ui/table.js";
+import { rolePages, userPages } from "../iam/directory.js";
 
 /** @typedef {{ name: string, type: string, Arn: string, Path: string }} Principal */
 
@@ -51,11 +52,11 @@ function principalDirectory() {
   const read = () =>
     cachePages(
       concatPages(
-        pages("iam:ListUsers", { MaxItems: 1000 }, (page) =>
-          page.Users.map((user) => ({ Arn: user.Arn, Path: user.Path, name: user.UserName, type: "User" })),
+        mapPages(userPages(), (page) =>
+          page.map((user) => ({ Arn: user.Arn, Path: user.Path, name: user.UserName, type: "User" })),
         ),
-        pages("iam:ListRoles", { MaxItems: 1000 }, (page) =>
-          page.Roles.map((role) => ({ Arn: role.Arn, Path: role.Path, name: role.RoleName, type: "Role" })),
+        mapPages(rolePages(), (page) =>
+          page.map((role) => ({ Arn: role.Arn, Path: role.Path, name: role.RoleName, type: "Role" })),
         ),
       ),
     );

@@ -9,7 +9,7 @@ import { confirmChange } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, integerInput } from "../../ui/fields.js";
 import { count, dateTime, humanize } from "../../ui/format.js";
-import { lazy, loaded } from "../../ui/loading.js";
+import { lazy, loaded, shared } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 import { isEditable, isSymmetric, rotatesAutomatically } from "./key.js";
 
@@ -27,7 +27,7 @@ export function rotationTab(key) {
     ];
   }
   const input = { KeyId: key.Arn, IncludeKeyMaterial: "ALL_KEY_MATERIAL" };
-  const materials = collect(pages("kms:ListKeyRotations", input, (page) => page.Rotations));
+  const materials = shared(() => collect(pages("kms:ListKeyRotations", input, (page) => page.Rotations)));
   return [columns(automaticPanel(key), onDemandPanel(key, materials)), materialsPanel(key, materials)];
 }
 
@@ -92,10 +92,10 @@ function editRotation(key, status) {
 
 /**
  * @param {Key} key
- * @param {Promise<KeyMaterial[]>} materials
+ * @param {() => Promise<KeyMaterial[]>} materials
  */
 function onDemandPanel(key, materials) {
-  const remaining = materials.then(
+  const remaining = materials().then(
     (list) =>
       `${ON_DEMAND_ROTATIONS_MAX - list.filter((material) => material.RotationType === "ON_DEMAND").length} of ${ON_DEMAND_ROTATIONS_MAX}`,
   );
@@ -124,7 +124,7 @@ function onDemandPanel(key, materials) {
 
 /**
  * @param {Key} key
- * @param {Promise<KeyMaterial[]>} materials
+ * @param {() => Promise<KeyMaterial[]>} materials
  */
 function materialsPanel(key, materials) {
   const isImported = key.Origin === "EXTERNAL";
@@ -153,7 +153,9 @@ function materialsPanel(key, materials) {
   if (isImported) headers.push(["Expires", (material) => dateTime(material.ValidTo)], ["Actions", remove, "shrink"]);
   return panel(
     { title: "Key materials", actions: isImported && importButton(key) },
-    loaded(async () => table("Key materials", headers, (await materials).toReversed(), emptyState("No key material"))),
+    loaded(async () =>
+      table("Key materials", headers, (await materials()).toReversed(), emptyState("No key material")),
+    ),
   );
 }
 

@@ -5,7 +5,7 @@ import { cachePages, collect, concatPages, mapPages, pages, splitPages } from ".
 import { KEY_ID } from "../../app/links.js";
 import { matches } from "../../ui/filters.js";
 import { PAGE_SIZE } from "../../ui/table.js";
-import { listAliases, shortAlias } from "./key.js";
+import { aliasPages, byAliasName, listAliases, shortAlias } from "./key.js";
 
 /** @typedef {{ id: string, aliases: Promise<string[]>, key?: Key, error?: unknown }} KeyRow */
 /** @typedef {AsyncGenerator<string[], string[]>} KeyIds */
@@ -15,7 +15,7 @@ const MANAGED_PREFIX = "alias/aws/";
 
 /** Returns the sources of one key list. They share the aliases that have been read. */
 export function keySearch() {
-  const aliasPages = cachePages(pages("kms:ListAliases", { Limit: 100 }, (page) => page.Aliases));
+  const allAliases = cachePages(aliasPages());
   const keyPages = cachePages(
     pages("kms:ListKeys", { Limit: KEYS_PER_REQUEST }, (page) => page.Keys.map((key) => key.KeyId)),
   );
@@ -24,14 +24,14 @@ export function keySearch() {
 
   /** @param {(alias: Alias) => boolean} isWanted */
   const aliasTargets = (isWanted) =>
-    mapPages(aliasPages(), (aliases) => aliases.filter(isWanted).flatMap((alias) => alias.TargetKeyId ?? []));
+    mapPages(allAliases(), (aliases) => aliases.filter(isWanted).flatMap((alias) => alias.TargetKeyId ?? []));
 
   /** Keys that fit in one response are sorted by alias. More keys stay in the order of their IDs. @returns {KeyIds} */
   async function* all() {
     const first = await keyPages().next();
     if (!first.done) return yield* keyPages();
-    index ??= await collect(aliasPages()).then(
-      (aliases) => Map.groupBy(aliases, (alias) => alias.TargetKeyId),
+    index ??= await collect(allAliases()).then(
+      (aliases) => Map.groupBy(aliases.sort(byAliasName), (alias) => alias.TargetKeyId),
       () => undefined,
     );
     /** @param {string} id */
@@ -46,7 +46,7 @@ export function keySearch() {
    */
   async function* byName(text) {
     if (KEY_ID.test(text) || text.startsWith("arn:")) return exact(text);
-    const first = await aliasPages()
+    const first = await allAliases()
       .next()
       .catch(() => undefined);
     if (!first?.done) yield exact(`alias/${shortAlias(text)}`);

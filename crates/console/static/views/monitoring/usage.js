@@ -9,7 +9,7 @@ import { card, columns, emptyState, figure, note, page, panel } from "../../ui/c
 import { fill, h } from "../../ui/dom.js";
 import { refreshButton } from "../../ui/filters.js";
 import { number } from "../../ui/format.js";
-import { lazy, loaded } from "../../ui/loading.js";
+import { lazy, loaded, shared } from "../../ui/loading.js";
 import { listAliases, shortAlias } from "../keys/key.js";
 import { alarmPages } from "./alarms.js";
 import {
@@ -48,8 +48,8 @@ export function usagePage() {
 
 /** @param {TimeRange} range */
 function overview(range) {
-  const use = keyUse(range);
-  const denied = counter("DeniedCalls", "Denied calls", range);
+  const use = shared(() => keyUse(range));
+  const denied = shared(() => counter("DeniedCalls", "Denied calls", range));
   const pendingDeletion = counter("PendingDeletionKeyUse", "Calls", range);
   const alarms = collect(alarmPages({ StateValue: "ALARM" }));
   /** @param {Series[]} series */
@@ -62,17 +62,17 @@ function overview(range) {
       h(
         "div",
         { class: "figures" },
-        figure("Cryptographic operations", lazy(use.then(({ byOperation }) => sum(byOperation)))),
-        figure("Denied calls", lazy(denied.then(sum))),
+        figure("Cryptographic operations", lazy(use().then(({ byOperation }) => sum(byOperation)))),
+        figure("Denied calls", lazy(denied().then(sum))),
         figure("Calls to keys pending deletion", lazy(pendingDeletion.then(sum))),
-        figure("Alarms in alarm", lazy(alarms.then((list) => list.length))),
+        figure("Active alarms", lazy(alarms.then((list) => list.length))),
       ),
     ),
     columns(
       panel(
         { title: "Cryptographic operations", description: "Successful calls by operation" },
         loaded(async () => {
-          const { byOperation, isPartial } = await use;
+          const { byOperation, isPartial } = await use();
           return [
             chart({ title: "Cryptographic operations", series: byOperation, range, style: "bars" }),
             isPartial && note(`Only the first ${number(KEY_METRICS_MAX)} metrics are included.`),
@@ -81,7 +81,7 @@ function overview(range) {
       ),
       panel(
         { title: "Busiest keys", description: "Successful calls by key" },
-        loaded(async () => busiestKeys((await use).byKey)),
+        loaded(async () => busiestKeys((await use()).byKey)),
       ),
     ),
     columns(
@@ -91,7 +91,7 @@ function overview(range) {
           description: "All services",
           actions: linkButton("View events", href(["audit"], { result: "denied" })),
         },
-        loaded(async () => chart({ title: "Denied calls", series: await denied, range, style: "bars" })),
+        loaded(async () => chart({ title: "Denied calls", series: await denied(), range, style: "bars" })),
       ),
       panel(
         { title: "Latency", description: "99th percentile, in milliseconds" },
