@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use crate::Outcome;
+use crate::console;
 use crate::count::Count;
 use crate::python::{environment, install};
 use crate::queue::{self, Job};
@@ -30,6 +31,7 @@ const SUITES: &[(&str, Client)] = &[
     ("recipes", Client::Recipes),
     ("nodes", Client::Python("nodes")),
     ("secrets", Client::Python("secrets")),
+    ("console", Client::Python("console")),
     ("s3", Client::Python("s3")),
     ("certificates", Client::Python("certificates")),
     ("hsm", Client::Python("hsm")),
@@ -249,6 +251,11 @@ fn command(client: Client) -> Outcome<Command> {
             tools::install_certificate_clients()?;
             pytest("certificates")
         }
+        Client::Python("console") => {
+            tools::install_browser()?;
+            console::install_packages()?;
+            pytest("console")
+        }
         Client::Python(folder) => pytest(folder),
         Client::Recipes => {
             install_node_packages()?;
@@ -305,17 +312,18 @@ pub(crate) fn python_programs() -> Outcome<PathBuf> {
 /// Installs them once: while a suite uses them, another must not replace them.
 pub(crate) fn install_node_packages() -> Outcome<()> {
     static INSTALLED: OnceLock<Outcome<()>> = OnceLock::new();
-    INSTALLED.get_or_init(replace_node_packages).clone()
+    let install = || replace_node_packages(&folder_of("javascript"));
+    INSTALLED.get_or_init(install).clone()
 }
 
-fn replace_node_packages() -> Outcome<()> {
+/// Installs the packages of the lock file in `folder`.
+pub(crate) fn replace_node_packages(folder: &Path) -> Outcome<()> {
     let enough = "process.exit(Number(process.versions.node.split('.')[0]) >= 20 ? 0 : 1)";
     if !exists(Command::new("node").args(["-e", enough]))
         || !exists(Command::new("npm").arg("--version"))
     {
         return Err("Node is missing: install nodejs 20 or newer and npm".to_owned());
     }
-    let folder = folder_of("javascript");
     run_buffered(
         Command::new("npm")
             .args(["ci", "--no-audit", "--no-fund"])

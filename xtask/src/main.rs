@@ -11,6 +11,7 @@ mod bench;
 mod bugs;
 mod campaign;
 mod conform;
+mod console;
 mod count;
 mod counts;
 mod failures;

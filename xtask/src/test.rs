@@ -3,6 +3,7 @@
 use crate::Outcome;
 use crate::campaign;
 use crate::conform;
+use crate::console;
 use crate::count::Count;
 use crate::counts::Proof;
 use crate::options::Options;
@@ -64,6 +65,7 @@ fn prepare() -> Outcome<Proof> {
                 || python::lint(&conform::python_programs()?),
             ),
             ("Node packages", conform::install_node_packages),
+            ("console lints", console::lint),
         ]),
         in_order(&[("Rust recipe build", conform::build_rust_recipe)]),
     ])

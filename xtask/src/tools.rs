@@ -57,7 +57,7 @@ const FOR_TESTS: &[Tool] = &[
     tool(&["qemu-img", "--version"], "qemu-utils", "qemu-img"),
     CURL,
     JQ,
-    tool(&["chromium", "--version"], "chromium", "Chromium"),
+    CHROMIUM,
     STRACE,
     ETCD,
     ETCDCTL,
@@ -150,6 +150,7 @@ const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
 const ETCDCTL: Tool = tool(&["etcdctl", "version"], "etcd-client", "etcdctl");
 const HAPROXY: Tool = tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy");
+const CHROMIUM: Tool = tool(&["chromium", "--version"], "chromium", "Chromium");
 const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
 const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
@@ -228,6 +229,11 @@ pub(crate) fn install_for_package() -> Outcome<()> {
 /// Installs what the tests and the benchmark of several nodes need.
 pub(crate) fn install_for_nodes() -> Outcome<()> {
     install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])
+}
+
+/// Installs what the tests and the benchmark of the web console need.
+pub(crate) fn install_browser() -> Outcome<()> {
+    install(&[PYTHON, OPENSSL, CHROMIUM])
 }
 
 /// Makes sure of strace, by which the campaigns record what a server does to its disk and let calls fail.

@@ -1,0 +1,109 @@
+"""Who can use a key, the event history, and secret values."""
+
+import datetime
+
+from clients import refused
+from console_example import MARKUP, Example
+from console_page import Console
+from console_server import Account, allow
+from playwright.sync_api import expect
+
+
+def test_who_can_use_a_key_and_why(console: Console, example: Example) -> None:
+    console.sign_in(example.root, f"keys/{example.orders}?tab=access")
+    table = console.rows("Who can use this key")
+    assert table.filter(has_text="carol").count() == 0
+    for result, reason in [
+        ("kms:Decrypt by nightly-backup: By grant", "Grant ID"),
+        ("kms:Decrypt by dave: Denied", "OnlyOrders"),
+        ("kms:Encrypt by orders-api: Allowed", "inline"),
+    ]:
+        console.click(result)
+        expect(console.dialog).to_contain_text(reason)
+        assert console.accessibility_findings() == []
+        console.click("Close")
+    expect(table.filter(has_text="orders-api")).to_contain_text("Conditional grant")
+    console.click("Request context", "Add condition key")
+    console.field("Condition key").fill("kms:EncryptionContext:app")
+    console.field("Value").fill(f"orders{MARKUP}")
+    console.click("Apply")
+    expect(console.button("kms:Decrypt by dave: Allowed")).to_be_visible()
+    expect(console.button("kms:GenerateDataKey by orders-api: By grant")).to_be_visible()
+    console.field("Show").select_option("all")
+    expect(console.button("kms:Encrypt by carol: Not allowed")).to_be_visible()
+    expect(console.rows("Other accounts and services")).to_contain_text(["210987654321"])
+
+
+def test_a_denied_call_links_to_its_explanation(console: Console, example: Example) -> None:
+    console.sign_in(example.root, "audit")
+    console.field("Lookup attribute").select_option("Username")
+    console.field("Value").fill("dave")
+    console.field("Result").select_option("denied")
+    console.link("Explain why Decrypt was denied").click()
+    expect(console.main).to_contain_text("Explicitly denied")
+    expect(console.main).to_contain_text("OnlyOrders")
+    expect(console.field("Value").last).to_have_value(f"billing{MARKUP}")
+    console.field("Value").last.fill(f"orders{MARKUP}")
+    console.click("Explain")
+    expect(console.main.get_by_text("Allowed", exact=True)).to_be_visible()
+    console.page.go_back()
+    expect(console.field("Value")).to_have_value("dave")
+
+
+def test_the_history_hides_only_the_console_s_own_reads(console: Console, account: Account) -> None:
+    key = account.key("orders")
+    refused(account.client("kms", account.user("bob")).list_keys, "AccessDeniedException")
+    console.sign_in(account.root)
+    console.open("audit?attribute=EventSource&value=kms.amazonaws.com")
+    names = console.rows("Events").locator("td:first-child a")
+    assert names.all_inner_texts() == ["ListKeys", "CreateAlias", "CreateKey"]
+    console.field("Show the console's own read calls").check()
+    expect(names.filter(has_text="GetKeyLastUsage")).to_have_count(1)
+    account.kms.encrypt(KeyId=key, Plaintext=b"x")
+    console.open("audit?attribute=ResourceName&value=alias/orders")
+    assert sorted(names.all_inner_texts()) == ["CreateAlias", "CreateKey", "Encrypt"]
+    console.field("Time range").select_option("custom")
+    console.field("To").fill(f"{datetime.datetime.now(datetime.UTC) - datetime.timedelta(hours=1):%Y-%m-%dT%H:%M}")
+    console.click("Search")
+    expect(console.main).to_contain_text("No events")
+
+
+def test_a_denial_shows_its_reason_to_those_who_may_decode_it(console: Console, account: Account) -> None:
+    console.sign_in(account.user("alice", allow("sts:DecodeAuthorizationMessage")))
+    console.click("Show reason")
+    expect(console.page.get_by_role("group", name="reason for the denial")).to_contain_text("kms:ListKeys")
+
+
+def test_a_secret_is_read_only_on_request_and_hidden_again(console: Console, account: Account) -> None:
+    secrets = account.client("secretsmanager")
+    secrets.create_secret(Name="database", SecretString=f"hunter2{MARKUP}")
+    console.page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    console.page.clock.install()
+    console.sign_in(account.root, "secrets")
+    console.open("secrets/database")
+    lookup = [{"AttributeKey": "EventName", "AttributeValue": "GetSecretValue"}]
+    assert account.client("cloudtrail").lookup_events(LookupAttributes=lookup)["Events"] == []
+    console.button("Copy").click()
+    expect(console.main).to_contain_text("Copied")
+    assert console.page.evaluate("navigator.clipboard.readText()") == f"hunter2{MARKUP}"
+    assert "hunter2" not in console.page.content()
+    console.button("Reveal").click()
+    expect(console.page.get_by_role("group", name="secret value")).to_have_text(f"hunter2{MARKUP}")
+    console.page.clock.fast_forward(30_000)
+    assert "hunter2" not in console.page.content()
+
+
+def test_a_secret_can_be_revealed_without_permission_to_list_or_describe(console: Console, example: Example) -> None:
+    console.sign_in(example.reader, "secrets/ci%2Fdeploy-token")
+    console.button("Reveal").click()
+    expect(console.page.get_by_role("group", name="secret value")).to_have_text("AP8=")
+
+
+def test_policies_and_public_buckets_are_shown(console: Console, example: Example) -> None:
+    console.sign_in(example.root, "users/dave")
+    console.click("inline policy")
+    expect(console.dialog).to_contain_text("OnlyOrders")
+    console.open("buckets")
+    expect(console.rows("Buckets").locator("td:nth-child(4)")).to_have_text(["Public", "Not public"])
+    console.link("downloads").click()
+    expect(console.page.get_by_role("group", name="bucket policy")).to_contain_text("s3:GetObject")

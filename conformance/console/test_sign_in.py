@@ -1,0 +1,204 @@
+"""Signing in, the shared session, and the limits of the signing worker."""
+
+import base64
+import re
+import time
+from pathlib import Path
+
+import identity_provider
+from console_page import Console, opened
+from console_server import Account, Json, allow, policy
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.twofactor.totp import TOTP
+from pages import ROOT, free_ports
+from playwright.sync_api import Browser, expect
+from production import Production
+
+STORED = """async () => [document.cookie, localStorage.length, sessionStorage.length, await indexedDB.databases()]"""
+CALL = """async ([operation, input]) => {
+  const { request } = await import("/api/worker.js");
+  return request({ type: "call", operation, input, region: "us-east-1" }).catch((error) => error.details.code);
+}"""
+
+
+def test_one_click_signs_in_to_a_development_server(console: Console) -> None:
+    assert console.accessibility_findings() == []
+    console.button("Continue as development root").click()
+    expect(console.heading).to_have_text("Customer managed keys")
+    console.page.get_by_role("button", name="Account: Root user").click()
+    expect(console.value("Account ID")).to_have_text("000000000000")
+    assert console.accessibility_findings() == []
+
+
+def test_wrong_credentials_are_named_and_kept(console: Console, account: Account) -> None:
+    user = account.user("alice")
+    console.submit_credentials(user | {"SecretAccessKey": "wrong"})
+    expect(console.alert).to_contain_text("The secret access key is wrong")
+    expect(console.field("Access key ID")).to_have_value(user["AccessKeyId"])
+    expect(console.field("Secret access key")).to_have_value("wrong")
+    console.submit_credentials(user | {"AccessKeyId": "AKIA" + "A" * 16})
+    expect(console.alert).to_contain_text("The access key is unknown or inactive")
+    console.submit_credentials(user | {"AccessKeyId": "ä ö"})
+    expect(console.field("Access key ID")).to_have_accessible_description(re.compile("letters and digits"))
+    console.sign_in(user)
+
+
+def test_tabs_share_a_session_that_is_never_stored(console: Console, account: Account) -> None:
+    console.sign_in(account.root)
+    second = console.new_tab()
+    expect(second.heading).to_have_text("Customer managed keys")
+    second.page.reload()
+    expect(second.heading).to_have_text("Customer managed keys")
+    assert console.page.evaluate(STORED) == ["", 0, 0, []]
+    assert console.page.context.cookies() == []
+    second.choose_from_account_menu("Sign out")
+    expect(console.heading).to_have_text("Sign in")
+    assert console.page.evaluate(CALL, ["kms:ListKeys", {}]) == "ExpiredToken"
+
+
+def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, account: Account) -> None:
+    user = account.user(
+        "alice", allow("iam:*"), allow("kms:*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}})
+    )
+    device = account.iam.create_virtual_mfa_device(VirtualMFADeviceName="phone")["VirtualMFADevice"]
+    totp, now = TOTP(base64.b32decode(device["Base32StringSeed"]), 6, hashes.SHA1(), 30), int(time.time())
+    first, second, third = (totp.generate(now + offset).decode() for offset in (-30, 0, 30))
+    account.iam.enable_mfa_device(
+        UserName="alice", SerialNumber=device["SerialNumber"], AuthenticationCode1=first, AuthenticationCode2=second
+    )
+    console.sign_in(user)
+    expect(console.alert).to_contain_text("kms:ListKeys")
+    console.choose_from_account_menu("Sign out")
+    console.submit_credentials(user, second)
+    expect(console.alert).to_contain_text("The MFA code was not accepted")
+    console.sign_in(user, code=third)
+    expect(console.main).to_contain_text("No keys")
+
+
+def test_switching_to_a_role_and_back(console: Console, account: Account) -> None:
+    account.role("viewer", allow("kms:ListKeys"))
+    console.sign_in(account.user("alice", allow("sts:AssumeRole", "iam:Get*")), "roles/viewer")
+    console.click("Switch to this role")
+    assert console.accessibility_findings() == []
+    console.button("Switch role").click()
+    expect(console.page.get_by_role("button", name="Account: viewer")).to_be_visible()
+    console.open("keys")
+    expect(console.main).to_contain_text("No keys")
+    console.choose_from_account_menu("Switch back to alice")
+    expect(console.alert).to_contain_text("user/alice is not authorized to perform: kms:ListKeys")
+
+
+def test_an_openid_connect_token_signs_in(console: Console, account: Account) -> None:
+    provider = {"Federated": f"arn:aws:iam::{account.id}:oidc-provider/{identity_provider.HOST}"}
+    condition = {"StringEquals": {f"{identity_provider.HOST}:sub": "user:1"}}
+    trust = {
+        "Effect": "Allow",
+        "Principal": provider,
+        "Action": "sts:AssumeRoleWithWebIdentity",
+        "Condition": condition,
+    }
+    role = account.iam.create_role(RoleName="staff", AssumeRolePolicyDocument=policy(trust))["Role"]["Arn"]
+    console.button("Use an OpenID Connect token").click()
+    console.field("Role ARN").fill(role)
+    console.field("ID token").fill(identity_provider.token())
+    console.button("Sign in").click()
+    expect(console.page.get_by_role("button", name="Account: staff")).to_be_visible()
+
+
+def test_a_skewed_clock_is_named(console: Console, account: Account) -> None:
+    console.heading.wait_for()
+    console.shift_worker_clock(-20)
+    console.submit_credentials(account.root)
+    expect(console.alert).to_contain_text("Your computer's clock is wrong")
+    expect(console.alert).to_contain_text("20 minutes behind the server's clock")
+    # STS tolerates 15 minutes, and KMS only 5.
+    console.shift_worker_clock(10)
+    console.sign_in(account.root)
+    expect(console.alert).to_contain_text("10 minutes ahead of the server's clock")
+    console.shift_worker_clock(0)
+    console.click("Retry")
+    expect(console.main).to_contain_text("No keys")
+
+
+def start_description(console: Console, credentials: Json, key: str) -> None:
+    console.sign_in(credentials, f"keys/{key}")
+    console.click("Key actions", "Edit description")
+    console.field("Description").fill("typed before the end")
+
+
+def test_an_expired_session_keeps_the_input(console: Console, account: Account) -> None:
+    key = account.key("orders")
+    start_description(console, account.root, key)
+    console.shift_worker_clock(61)
+    console.button("Save").click()
+    expect(console.alert).to_contain_text("Your session has expired")
+    assert "orders" not in console.page.content()
+    assert account.describe(key)["Description"] == ""
+    console.shift_worker_clock(0)
+    console.submit_credentials(account.root)
+    expect(console.dialog).to_be_visible()
+    console.button("Save").click()
+    expect(console.flash).to_contain_text("Updated")
+    assert account.describe(key)["Description"] == "typed before the end"
+
+
+def test_another_identity_does_not_inherit_the_input(console: Console, account: Account) -> None:
+    user = account.user("alice", allow("kms:*"))
+    start_description(console, user, account.key("orders"))
+    account.iam.delete_access_key(UserName="alice", AccessKeyId=user["AccessKeyId"])
+    console.button("Save").click()
+    expect(console.alert).to_contain_text("Your credentials are no longer valid")
+    console.submit_credentials(account.root)
+    expect(console.heading).to_have_text("orders")
+    assert console.dialog.count() == 0
+
+
+def test_a_session_without_mfa_survives_the_calls_that_reject_it(console: Console, account: Account) -> None:
+    key = account.key("orders")
+    session = account.client("sts", account.user("alice", allow("*"))).get_session_token()["Credentials"]
+    console.page.get_by_text("More options").click()
+    console.field("Session token").fill(session["SessionToken"])
+    console.sign_in(session, f"keys/{key}?tab=access")
+    expect(console.alert).to_contain_text("Temporary credentials without MFA")
+    expect(console.heading).to_have_text("orders")
+
+
+def test_a_sealed_server_is_named(browser: Browser, tmp_path: Path) -> None:
+    server, [port] = Production(tmp_path), free_ports(1)
+    server.configure(f'[console]\nlisten = "127.0.0.1:{port}"\n')
+    server.start()
+    printed = dict(re.findall(r"export AWS_(\w+)=(\S+)", server.credentials))
+    try:
+        with opened(browser, f"http://127.0.0.1:{port}") as console:
+            console.submit_credentials(
+                {"AccessKeyId": printed["ACCESS_KEY_ID"], "SecretAccessKey": printed["SECRET_ACCESS_KEY"]}
+            )
+            expect(console.alert).to_contain_text("The server is sealed")
+            assert console.button("Continue as development root").count() == 0
+            server.unseal()
+            console.button("Sign in").click()
+            expect(console.main).to_contain_text("No keys")
+    finally:
+        server.stop()
+
+
+def test_the_worker_signs_only_its_list_of_operations(console: Console, account: Account) -> None:
+    console.sign_in(account.root)
+    for operation in ("iam:CreateAccessKey", "sts:GetSessionToken", "sts:AssumeRole", "kms:Decrypt", "constructor"):
+        assert console.page.evaluate(CALL, [operation, {}]) == "OperationNotAllowed"
+    assert "Users" in console.page.evaluate(CALL, ["iam:ListUsers", {"Action": "CreateAccessKey"}])
+    assert account.iam.list_access_keys()["AccessKeyMetadata"] == []
+
+
+def operations() -> list[tuple[str, str]]:
+    source = (ROOT / "crates/console/static/api/operations.js").read_text()
+    return re.findall(r'"([\w-]+:\w+)": "(read|change)"', source)
+
+
+def test_the_server_has_every_operation_of_the_worker() -> None:
+    pages = {page.stem: page.read_text() for page in (ROOT / "docs/reference/api").glob("*.md")}
+    assert len(operations()) > 70
+    for operation, kind in operations():
+        service, action = operation.split(":")
+        [row] = re.findall(rf"^\| {action} \| served \|.*", pages[service], re.MULTILINE)
+        assert f"| {kind} |" in row, row

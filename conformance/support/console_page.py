@@ -1,0 +1,154 @@
+"""Drives the web console in Chromium, by the roles and labels that a user sees."""
+
+import contextlib
+import functools
+import json
+import shutil
+from collections.abc import Iterator
+from typing import Any
+
+from pages import ROOT
+from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
+
+Json = dict[str, Any]
+AXE = ROOT / "crates/console/node_modules/axe-core/axe.min.js"
+TIMEOUT_MILLISECONDS = 60_000
+FLAGS = [
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-gpu",
+    "--disable-quic",
+    "--disable-sync",
+    "--no-first-run",
+    "--no-proxy-server",
+    # Chromium resolves no names, so it cannot reach the network.
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+]
+# The app's own listener runs first, so the new view has started to load when this resolves.
+NAVIGATE = """(address) => new Promise((resolve) => {
+  addEventListener("hashchange", () => resolve(), { once: true });
+  if (location.hash === address) dispatchEvent(new HashChangeEvent("hashchange"));
+  else location.hash = address;
+})"""
+# Playwright's own waits poll at growing intervals, which would add up over hundreds of views.
+SETTLE = """(timeout) => new Promise((resolve, reject) => {
+  const check = () => document.querySelector(".shell h1") && !document.querySelector("[aria-busy]") && resolve();
+  new MutationObserver(check).observe(document.body, { attributes: true, childList: true, subtree: true });
+  setTimeout(() => reject(new Error("The page is still loading.")), timeout);
+  check();
+})"""
+RUN_AXE = """async (options) => (await axe.run({ ...options, resultTypes: ["violations"] })).violations
+  .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`))"""
+
+
+@contextlib.contextmanager
+def chromium() -> Iterator[Browser]:
+    """Starts the system's Chromium. Playwright downloads no browser."""
+    program = shutil.which("chromium")
+    assert program, "Chromium is missing: install the package chromium"
+    expect.set_options(timeout=TIMEOUT_MILLISECONDS)
+    with sync_playwright() as playwright, playwright.chromium.launch(executable_path=program, args=FLAGS) as browser:
+        yield browser
+
+
+@contextlib.contextmanager
+def opened(browser: Browser, url: str) -> Iterator["Console"]:
+    """Opens the console in a new profile, and fails if the page logs a message or throws."""
+    with browser.new_context(viewport={"width": 1360, "height": 900}, timezone_id="UTC") as context:
+        context.set_default_timeout(TIMEOUT_MILLISECONDS)
+        messages: list[str] = []
+        context.on("console", lambda message: messages.append(message.text))
+        context.on("weberror", lambda error: messages.append(str(error.error.stack)))
+        yield Console(context.new_page(), url)
+        assert not messages, messages
+
+
+class Console:
+    def __init__(self, page: Page, url: str) -> None:
+        self.page, self.url = page, url
+        self.main, self.dialog = page.get_by_role("main"), page.get_by_role("dialog")
+        self.heading = page.get_by_role("heading", level=1)
+        self.alert = page.get_by_role("alert").filter(visible=True)
+        self.flash = page.locator(".flash")
+        page.goto(url)
+
+    def new_tab(self) -> "Console":
+        return Console(self.page.context.new_page(), self.url)
+
+    def submit_credentials(self, credentials: Json, code: str = "") -> None:
+        self.field("Access key ID").fill(credentials["AccessKeyId"])
+        self.field("Secret access key").fill(credentials["SecretAccessKey"])
+        self.field("MFA code").fill(code)
+        self.button("Sign in").click()
+
+    def sign_in(self, credentials: Json, view: str = "keys", code: str = "") -> None:
+        self.page.evaluate("(address) => { location.hash = address }", f"#/us-east-1/{view}")
+        self.submit_credentials(credentials, code)
+        self.page.get_by_role("banner").wait_for()
+        self.settle()
+
+    def open(self, view: str) -> None:
+        self.page.evaluate(NAVIGATE, f"#/us-east-1/{view}")
+        self.settle()
+
+    def settle(self) -> None:
+        """Waits until no part of the page is loading."""
+        self.page.evaluate(SETTLE, TIMEOUT_MILLISECONDS)
+
+    def button(self, name: str) -> Locator:
+        """Returns the button in the open dialog, or else in the page."""
+        scope = self.dialog if self.dialog.count() else self.page
+        return scope.get_by_role("button", name=name, exact=True)
+
+    def link(self, name: str) -> Locator:
+        return self.main.get_by_role("link", name=name, exact=True)
+
+    def field(self, label: str) -> Locator:
+        exact = self.page.get_by_label(label, exact=True)
+        optional = self.page.get_by_label(f"{label} \N{EN DASH} optional", exact=True)
+        return exact.or_(optional).and_(self.page.locator("input, select, textarea")).filter(visible=True)
+
+    def value(self, label: str) -> Locator:
+        """Returns the value of a labelled property."""
+        return self.page.locator(f"dt:text-is({json.dumps(label)}) + dd").filter(visible=True)
+
+    def rows(self, table: str) -> Locator:
+        return self.page.get_by_role("table", name=table, exact=True).locator("tbody tr")
+
+    def click(self, *buttons: str) -> None:
+        for name in buttons:
+            self.button(name).click()
+            self.settle()
+
+    def choose_from_account_menu(self, item: str) -> None:
+        self.page.get_by_role("button", name="Account:").click()
+        self.button(item).click()
+
+    def accessibility_findings(self, *rules: str) -> list[str]:
+        """Runs axe-core with all its default rules, or with `rules`."""
+        if not self.page.evaluate("'axe' in window"):
+            self.page.evaluate(axe_source())
+        return list(self.page.evaluate(RUN_AXE, {"runOnly": list(rules)} if rules else {}))
+
+    def shift_worker_clock(self, minutes: int) -> None:
+        """Shifts the clock by which the shared worker signs and expires. Playwright's clock covers only pages."""
+        context = self.page.context
+        assert context.browser
+        own = context.new_cdp_session(self.page).send("Target.getTargetInfo")["targetInfo"]["browserContextId"]
+        devtools = context.browser.new_browser_cdp_session()
+        targets = devtools.send("Target.getTargets")["targetInfos"]
+        [worker] = (each for each in targets if (each["type"], each["browserContextId"]) == ("shared_worker", own))
+        session = devtools.send("Target.attachToTarget", {"targetId": worker["targetId"]})["sessionId"]
+        expression = f"self.realNow ??= Date.now; Date.now = () => realNow() + {minutes * 60_000}"
+        message = {"id": 1, "method": "Runtime.evaluate", "params": {"expression": expression}}
+        replies: list[object] = []
+        devtools.on("Target.receivedMessageFromTarget", lambda reply: replies.append(reply))
+        devtools.send("Target.sendMessageToTarget", {"sessionId": session, "message": json.dumps(message)})
+        while not replies:
+            self.page.wait_for_timeout(10)
+        devtools.detach()
+
+
+@functools.cache
+def axe_source() -> str:
+    return AXE.read_text()

@@ -1,0 +1,79 @@
+"""Every view of the console, with what it shows of the example account."""
+
+from dataclasses import dataclass
+from urllib.parse import quote
+
+from console_example import MARKUP, TAG, Example
+
+
+@dataclass(frozen=True)
+class View:
+    # The address after the Region, with attributes of `Example` in braces.
+    address: str
+    # Text that an administrator sees.
+    shown: str
+    # The permission that the view names to a user who has none; None if it needs none to open.
+    needs: str | None
+    # The same for a user who may only list and describe keys, and read secret values.
+    reader_needs: str | None
+
+    def of(self, example: Example) -> str:
+        denial, alarm = example.denial["EventId"], quote(example.alarm, safe="")
+        return self.address.format_map(vars(example) | {"denial": denial, "alarm": alarm})
+
+
+def closed(address: str, shown: str, needs: str) -> View:
+    return View(address, shown, needs, needs)
+
+
+def of_key(address: str, shown: str, reader_needs: str | None) -> View:
+    return View(address, shown, "kms:DescribeKey", reader_needs)
+
+
+EXPLAIN = "explain?principal={contractor[Arn]}&action=kms:Decrypt&resource=alias/orders"
+VIEWS = {
+    "keys": View("keys", "release-signing", "kms:ListKeys", "kms:ListAliases"),
+    "managed-keys": closed("managed-keys", "aws/secretsmanager", "kms:ListAliases"),
+    "create-key": View("keys?create", "CloudHSM key store", None, None),
+    "key-policy": of_key("keys/{orders}", f"Customer orders and invoices{MARKUP}", "kms:GetKeyPolicy"),
+    "key-access": of_key("keys/{orders}?tab=access", f"Analytics{MARKUP}", "strongroom:ListAccess"),
+    "key-grants": of_key("keys/{orders}?tab=grants", f"app = orders{MARKUP}", "kms:ListGrants"),
+    "key-activity": of_key("keys/{orders}?tab=activity", "user/dave", "cloudtrail:LookupEvents"),
+    "key-rotation": of_key("keys/{orders}?tab=rotation", "24 of 25", "kms:GetKeyRotationStatus"),
+    "key-aliases": of_key("keys/{orders}?tab=aliases", ":alias/orders", "kms:ListAliases"),
+    "key-tags": of_key("keys/{orders}?tab=tags", TAG, "kms:ListResourceTags"),
+    "key-pending-deletion": of_key("keys/{doomed}", "will be deleted in 30 days", "kms:GetKeyPolicy"),
+    "key-imported": of_key("keys/{imported}?tab=rotation", "rotate only on demand", "kms:ListKeyRotations"),
+    "edit-policy-form": of_key("keys/{signing}/policy", "nightly-backup", "kms:GetKeyPolicy"),
+    "edit-policy-json": of_key("keys/{orders}/policy", "Policy view", "kms:GetKeyPolicy"),
+    "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material", None),
+    "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
+    "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
+    "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),
+    "cluster": closed("clusters/{cluster.id}", "us-east-1b", "cloudhsm:DescribeClusters"),
+    "cluster-backups": closed("clusters/{cluster.id}?tab=backups", "Backup retention", "cloudhsm:DescribeClusters"),
+    "cluster-metrics": closed("clusters/{cluster.id}?tab=monitoring", "Session keys", "cloudhsm:DescribeClusters"),
+    "secrets": closed("secrets", f"PostgreSQL password{MARKUP}", "secretsmanager:ListSecrets"),
+    "secret": closed("secrets/orders%2Fdatabase", "AWSCURRENT", "secretsmanager:DescribeSecret"),
+    "secret-rotation": closed("secrets/orders%2Fdatabase?tab=rotation", "Disabled", "secretsmanager:DescribeSecret"),
+    "secret-policy": closed("secrets/orders%2Fdatabase?tab=policy", "No resource", "secretsmanager:DescribeSecret"),
+    "buckets": closed("buckets", "SSE-KMS", "s3:ListAllMyBuckets"),
+    "bucket": closed("buckets/invoices", "SSE-KMS", "s3:GetBucketPolicy"),
+    "authorities": closed("authorities", "in 45 days", "acm-pca:ListCertificateAuthorities"),
+    "authority": closed("authorities/{authority}", f"Root{MARKUP}", "acm-pca:DescribeCertificateAuthority"),
+    "users": closed("users", "dave", "iam:ListUsers"),
+    "user": closed("users/alice", "Group auditors", "iam:GetUser"),
+    "user-credentials": closed("users/alice?tab=credentials", "AKIA", "iam:GetUser"),
+    "roles": closed("roles", f"Order service{MARKUP}", "iam:ListRoles"),
+    "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
+    "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
+    "audit": closed("audit?attribute=EventName&value=Decrypt", "user/dave", "cloudtrail:LookupEvents"),
+    "event": closed("audit/{denial}", "billing<img src=x onerror=alert(1)>", "cloudtrail:LookupEvents"),
+    "usage": closed("usage", "release-signing", "cloudwatch:GetMetricData"),
+    "dashboards": closed("dashboards", "shop", "cloudwatch:ListDashboards"),
+    "dashboard": closed("dashboards/shop", f"Shop{MARKUP}", "cloudwatch:GetDashboard"),
+    "alarms": closed("alarms", f"many-orders{MARKUP}", "cloudwatch:DescribeAlarms"),
+    "alarm": closed("alarms/{alarm}", f"The shop is busy{MARKUP}", "cloudwatch:DescribeAlarms"),
+    "create-alarm": View("alarms?create", "Sum of DeniedCalls is greater than 10 in 5 minutes", None, None),
+    "edit-alarm": closed("alarms/{alarm}/edit", "2 of 3 periods", "cloudwatch:DescribeAlarms"),
+}
