@@ -4,6 +4,7 @@
 mod audit;
 mod certificates;
 mod clusters;
+mod console;
 mod finding;
 mod key_stores;
 mod keys;
@@ -85,6 +86,7 @@ const ROWS: &[Row] = &[
     Row::always("certificates", certificates::measure),
     Row::always("pkcs11", pkcs11::measure),
     Row::always("clusters", clusters::measure),
+    Row::always("console", console::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("key-stores", key_stores::measure),
     Row::asked("xks-proxy", xks_proxy::measure),
