@@ -5,8 +5,7 @@ from collections.abc import Callable
 
 import pytest
 from acme_client import Account, Key, Response, encode, fetch, jwk, sign
-from authorities import Authority, Endpoint, Json, csr, key_usage, new_key, obtain, policy, refused
-from cluster import until
+from authorities import Authority, Endpoint, Json, csr, events, key_usage, new_key, obtain, policy, refused
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -192,17 +191,71 @@ def test_a_disabled_key_stops_issuing(endpoint: Endpoint, root: Authority, conne
     assert account.finalize(order, request()).status == 503
     kms.enable_key(KeyId=root.id)
     assert account.finalize(order, request()).json["status"] == "valid"
-    trail, named = connect("cloudtrail"), [{"AttributeKey": "EventName", "AttributeValue": "RequestCertificate"}]
+    logged = [str(it) for it in events(connect("cloudtrail"), "RequestCertificate", 2)]
+    assert all(WEB in it and endpoint.role in it for it in logged)
+    assert sum(f"{root.arn}/certificate/" in it for it in logged) == 1
 
-    def lookup() -> list[Json]:
-        try:
-            return list(trail.lookup_events(LookupAttributes=named)["Events"])
-        except trail.exceptions.from_code("ThrottlingException"):
-            return []
 
-    events = until(lookup, lambda found: len(found) == 2)
-    assert all(WEB in it["CloudTrailEvent"] and endpoint.role in it["CloudTrailEvent"] for it in events)
-    assert sum(f"{root.arn}/certificate/" in it["CloudTrailEvent"] for it in events) == 1
+def test_reading_credentials_needs_the_right_to_pass_the_role(
+    endpoint: Endpoint, connect: Connect, connect_user: Connect
+) -> None:
+    def read(acm: Client) -> str:
+        found = acm.get_acme_external_account_binding_credentials(AcmeExternalAccountBindingArn=endpoint.binding)
+        return str(found["MacKey"])
+
+    iam, reading = connect("iam"), {"Action": "acm:*", "Resource": "*"}
+    user = connect_user("acm", {"Action": "sts:GetCallerIdentity", "Resource": "*"})
+    for name in ("ReadOnlyAccess", "SecurityAudit", "PowerUserAccess", "AWSCertificateManagerFullAccess"):
+        iam.attach_user_policy(UserName="user0", PolicyArn=f"arn:aws:iam::aws:policy/{name}")
+        user.list_acme_endpoints()
+        with refused("AccessDenied"):
+            read(user)
+    wanted = {"iam:PassedToService": "acm-acme.amazonaws.com", "iam:ResourceTag/team": "web"}
+    passing = {"Action": "iam:PassRole", "Resource": endpoint.role_arn, "Condition": {"StringEquals": wanted}}
+    user = connect_user("acm", reading, passing)
+    with refused("AccessDenied", "iam:PassRole"):
+        read(user)
+    iam.tag_role(RoleName=endpoint.role, Tags=[{"Key": "team", "Value": "web"}])
+    assert read(user) == endpoint.credentials[1]
+
+
+def test_refusals_are_audited(endpoint: Endpoint, connect: Connect) -> None:
+    (key_id, _), owner, other = endpoint.credentials, endpoint.account(), endpoint.account()
+    for named in ("unknown", key_id):
+        assert Account(endpoint.url).register(named, encode(bytes(32))).problem == "unauthorized"
+    certificate = {"certificate": encode(obtain(owner)[0].public_bytes(Encoding.DER))}
+    for stranger in (Account(endpoint.url), other):
+        assert stranger.post(owner.directory["revokeCert"], certificate).problem == "unauthorized"
+    endpoint.acm.revoke_acme_account(AcmeEndpointArn=endpoint.arn, AccountUrl=other.url)
+    assert other.order(WEB).status == 401
+    for name, count, culprit in [
+        ("CreateAcmeAccount", 3, key_id),
+        ("RevokeCertificate", 1, other.url),
+        ("AuthenticateAcmeAccount", 1, other.url),
+    ]:
+        [refusal] = (it for it in events(connect("cloudtrail"), name, count) if "errorCode" in it)
+        assert culprit in refusal["requestParameters"].values()
+
+
+def test_an_account_lists_its_orders(endpoint: Endpoint) -> None:
+    account, other = endpoint.account(), endpoint.account()
+    order, abandoned = account.order(WEB), account.order(WEB)
+    other.order(WEB)
+    account.post(abandoned.json["authorizations"][0], {"status": "deactivated"})
+    url = account.post(str(account.url)).json["orders"]
+    assert account.post(url).json == {"orders": [order.headers["Location"]]}
+    refusal = other.post(url)
+    assert refusal.status == 404
+    assert order.headers["Link"] == refusal.headers["Link"] == f'<{endpoint.url}>;rel="index"'
+
+
+def test_orders_are_limited(endpoint: Endpoint) -> None:
+    account = endpoint.account()
+    assert account.order("-a.example.com").problem == "rejectedIdentifier"
+    # Refused orders count too, and these cost no commit.
+    assert {account.order().problem for _ in range(999)} == {"malformed"}
+    assert account.order(WEB).problem == "rateLimited"
+    assert endpoint.account().order(WEB).status == 201
 
 
 def test_key_change_and_deactivation(endpoint: Endpoint) -> None:

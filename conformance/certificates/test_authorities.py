@@ -20,6 +20,7 @@ from linting import lint_crl
 from pages import free_ports
 
 Connect = Callable[..., Client]
+EVERYTHING = {"Action": "*", "Resource": "*"}
 SIGNING = {"Message": b"anything", "SigningAlgorithm": "ECDSA_SHA_256"}
 
 
@@ -81,18 +82,20 @@ def test_disabling_the_key_stops_signing(root: Authority, connect: Connect, crls
     assert root.revoked(crls) == {leaf.serial_number}
 
 
+def naming(key: str) -> list[Json]:
+    return [{"Key": "strongroom:key", "Value": key}]
+
+
 def test_an_existing_key_is_adopted(pca: Client, connect: Connect, connect_user: Connect) -> None:
     def create(**more: object) -> str:
         return str(kms.create_key(KeyUsage="SIGN_VERIFY", **{"KeySpec": "ECC_NIST_P256"} | more)["KeyMetadata"]["Arn"])
 
-    def naming(key: str) -> list[Json]:
-        return [{"Key": "strongroom:key", "Value": key}]
-
     kms = connect("kms")
     key = create()
-    signer = connect_user("acm-pca", {"Action": ["acm-pca:*", "kms:Sign"], "Resource": "*"})
-    with refused("AccessDenied", "kms:PutKeyPolicy"):
-        Authority.pending(signer, "Root", Tags=naming(key))
+    for action in ("kms:Sign", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"):
+        denial = {"Effect": "Deny", "Action": action, "Resource": "*"}
+        with refused("AccessDenied", action):
+            Authority.pending(connect_user("acm-pca", EVERYTHING, denial), "Root", Tags=naming(key))
     kms.sign(KeyId=key, **SIGNING)
     root = Authority.root(pca, Tags=naming(key))
     assert kms.get_public_key(KeyId=key)["PublicKey"][-64:] in root.certificate().tbs_certificate_bytes
@@ -104,6 +107,52 @@ def test_an_existing_key_is_adopted(pca: Client, connect: Connect, connect_user:
     for operation in ("tag_certificate_authority", "untag_certificate_authority"):
         with refused("InvalidTag", "reserved"):
             root.call(operation, Tags=naming(key))
+
+
+def test_only_an_unused_authority_releases_its_key(tmp_path: Path) -> None:
+    with running(tmp_path) as endpoint:
+        pca, kms = (client(endpoint, service, "test") for service in ("acm-pca", "kms"))
+        key = kms.create_key(KeyUsage="SIGN_VERIFY", KeySpec="ECC_NIST_P256")["KeyMetadata"]["Arn"]
+        unused = Authority.pending(pca, "Root", Tags=naming(key))
+        unused.call("delete_certificate_authority")
+        kms.sign(KeyId=key, **SIGNING)
+        with refused("InvalidState", "released"):
+            unused.call("restore_certificate_authority")
+        used = Authority.pending(pca, "Root", Tags=naming(key))
+        used.issue(used.csr(), "RootCACertificate")
+        used.call("delete_certificate_authority", PermanentDeletionTimeInDays=7)
+        advance(endpoint, 8)
+
+        def adopt() -> Authority | None:
+            try:
+                return Authority.pending(pca, "Root", Tags=naming(key))
+            except pca.exceptions.InvalidArgsException:
+                return None
+
+        # The key has been that of a CA, so its successor does not release it either.
+        successor = until(adopt, bool)
+        assert successor
+        successor.call("delete_certificate_authority")
+        with refused("AccessDenied", "key of a certificate authority"):
+            kms.sign(KeyId=key, **SIGNING)
+
+
+def test_an_unrecorded_certificate_is_revoked(root: Authority, crls: str) -> None:
+    def revoke(serial: str) -> None:
+        root.call("revoke_certificate", CertificateSerial=f"unrecorded:{serial}", RevocationReason="SUPERSEDED")
+
+    serials = {1, 0xABC, 2**128 - 1, 2**159 - 1, root.issue().serial_number}
+    for serial in serials:
+        revoke(f"{serial:X}")
+    with refused("RequestAlreadyProcessed"):
+        revoke("00:0a:bc")
+    for bad in ("", "0", "xy", "-1", "ff" * 20):
+        with refused("ResourceNotFound"):
+            revoke(bad)
+    with refused("InvalidRequest", "root"):
+        revoke(f"{root.certificate().serial_number:x}")
+    assert root.revoked(crls) == serials
+    lint_crl(root.crl(crls), root.certificate())
 
 
 def test_policies_see_the_template_and_the_tags(root: Authority, connect_user: Connect, api: str) -> None:

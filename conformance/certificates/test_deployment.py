@@ -5,6 +5,8 @@ import re
 import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -28,7 +30,7 @@ class Deployment(SecretServer):
     def __init__(self, folder: Path, scheme: str) -> None:
         super().__init__(folder)
         crl, acme = (f"127.0.0.1:{port}" for port in free_ports(2))
-        self.crl_host, self.crls = crl, f"http://{crl}"
+        self.acme_host, self.crl_host, self.crls = acme, crl, f"http://{crl}"
         self.configure(block(GUIDE, "[crl]", "toml").replace("0.0.0.0:4605", crl))
         listener = block(ACME_GUIDE, "[acme]", "toml").replace("https", scheme)
         self.configure(re.sub(r"[\w.]+:4604", acme, listener))
@@ -196,6 +198,19 @@ def test_caddy(acme: Shell) -> None:
         until second=$(serial) && [ $first != $second ]; do ((SECONDS < 90)); sleep 0.2; done
         """,
     )
+
+
+def test_other_listeners_do_not_use_up_the_connections_of_the_api(server: Deployment) -> None:
+    configuration = server.folder / "server.toml"
+    configuration.write_text(f"connections_max = 4\n{configuration.read_text()}")
+    server.stop()
+    server.open()
+    with ExitStack() as stack:
+        for host in [server.crl_host, server.acme_host] * 5:
+            idle = stack.enter_context(closing(HTTPConnection(host, timeout=60)))
+            idle.request("GET", "/missing")
+            assert idle.getresponse().status == 404
+        assert server.client_of("kms").list_keys()["Keys"] == []
 
 
 def test_a_kill_loses_no_revocation(server: Deployment) -> None:

@@ -1,16 +1,19 @@
 """Certificates follow their template and the RFCs, and bad requests issue nothing."""
 
 import base64
+import hashlib
 import subprocess
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
-from authorities import CRL_HOST, Authority, Json, csr, days, key_usage, new_key, pem, refused, template
+from authorities import CRL_HOST, Authority, Json, csr, days, events, key_usage, new_key, pem, refused, template
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID as Purpose
 from dev_server import Client
 from linting import lint_certificate, lint_crl
@@ -199,6 +202,49 @@ def test_validity(root: Authority, pca: Client) -> None:
     short.issue(Validity=days(7))
     with refused("InvalidArgs", "7 days"):
         short.issue(Validity=days(8))
+
+
+def test_nothing_is_valid_before_its_authority(root: Authority, pca: Client) -> None:
+    def starting(offset: timedelta) -> Json:
+        return {"Type": "ABSOLUTE", "Value": int((datetime.now(UTC) + offset).timestamp())}
+
+    with refused("InvalidArgs", "must not precede"):
+        root.issue(ValidityNotBefore=starting(timedelta(days=-1)))
+    early = Authority.pending(pca, "Early")
+    early.install(early.issue(early.csr(), "RootCACertificate", ValidityNotBefore=starting(timedelta(days=1))))
+    with refused("InvalidState", "not valid before"):
+        early.issue(Validity=days(2))
+
+
+def test_an_end_entity_cannot_sign_crls(root: Authority) -> None:
+    below = root.subordinate()
+    for kind in (BLANK, "BlankEndEntityCertificate_CriticalBasicConstraints_APIPassthrough"):
+        assert USAGE in extensions(below.issue(kind=kind))
+        for name in ("Root", "Subordinate"):
+            with refused("MalformedCSR", "subject of a CA"):
+                below.issue(csr(names=(), subject=f"CN={name}"), kind)
+            with refused("MalformedCSR", "subject of a CA"):
+                below.issue(kind=kind, ApiPassthrough={"Subject": {"CommonName": name}})
+
+
+def test_the_audit_log_names_the_holder(root: Authority, connect: Callable[[str], Client]) -> None:
+    names = [x509.DNSName("a.example"), x509.IPAddress(ip_address("192.0.2.1")), x509.RFC822Name("b@example.com")]
+    leaf = root.issue(csr(x509.SubjectAlternativeName(names), names=()))
+    root.issue(csr(names=tuple(f"{'a' * 60}.{number}.example" for number in range(330)), encoding=Encoding.DER))
+    # The first is the root's own.
+    _, first, second = (it["additionalEventData"] for it in events(connect("cloudtrail"), "IssueCertificate", 3))
+    key = leaf.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+    assert (
+        first.items()
+        >= {
+            "subject": "CN=web.example.com",
+            "subjectAlternativeNameCount": 3,
+            "notAfter": f"{leaf.not_valid_after_utc:%Y-%m-%dT%H:%M:%SZ}",
+            "publicKeySha256": hashlib.sha256(key).hexdigest(),
+        }.items()
+    )
+    assert first["subjectAlternativeNames"] == ["DNS:a.example", "IP:192.0.2.1", "email:b@example.com"]
+    assert 200 < len(second["subjectAlternativeNames"]) < second["subjectAlternativeNameCount"] == 330
 
 
 def test_path_lengths_are_enforced(root: Authority) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from acme_client import Account, Key, fetch
 from botocore.exceptions import ClientError
+from cluster import until
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
@@ -68,6 +69,19 @@ def refused(code: str, text: str = "") -> Iterator[None]:
         yield
     error = failure.value.response["Error"]
     assert error["Code"] == f"{code}Exception" and text in error["Message"], error
+
+
+def events(trail: Client, name: str, count: int) -> list[Json]:
+    """Waits for `count` CloudTrail events with this name, and returns them oldest first."""
+
+    def look_up() -> list[Json]:
+        try:
+            found = trail.lookup_events(LookupAttributes=[{"AttributeKey": "EventName", "AttributeValue": name}])
+        except trail.exceptions.from_code("ThrottlingException"):
+            return []
+        return [json.loads(it["CloudTrailEvent"]) for it in reversed(found["Events"])]
+
+    return list(until(look_up, lambda found: len(found) == count))
 
 
 @dataclass

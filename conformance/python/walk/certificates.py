@@ -50,6 +50,12 @@ class Authorities(Account):
     def renewal(self) -> bytes:
         return pem(self.root.issue(self.root.csr(), "RootCACertificate"))
 
+    def backdated(self) -> None:
+        since = {"Type": "ABSOLUTE", "Value": 1}
+        self.root.install(
+            self.root.issue(self.root.csr(), "RootCACertificate", Validity=days(3650), ValidityNotBefore=since)
+        )
+
     def second(self) -> None:
         Authority.pending(self.client, "Second")
 
@@ -75,7 +81,8 @@ def issued(account: Authorities, _: Json, response: Json) -> object:
     response.clear()
     varying = (x509.SubjectKeyIdentifier, x509.AuthorityKeyIdentifier)
     extensions = [repr(it) for it in leaf.extensions if not isinstance(it.value, varying)]
-    times = {"start": leaf.not_valid_before_utc, "end": leaf.not_valid_after_utc}
+    start = leaf.not_valid_before_utc
+    times = {"start": start.isoformat() if start.year == 1970 else start, "end": leaf.not_valid_after_utc}
     return sorted(members), repr(leaf.subject), repr(leaf.signature_algorithm_oid), times, extensions
 
 
@@ -157,6 +164,7 @@ PRIVATE_CA = Service(
     cases={
         "DeleteCertificateAuthority": Case("disabled"),
         "IssueCertificate": Case(
+            "backdated",
             observe=issued,
             ApiPassthrough=PASSTHROUGH,
             TemplateArn=template("BlankEndEntityCertificate_APIPassthrough"),

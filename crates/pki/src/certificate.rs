@@ -11,7 +11,8 @@ use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::crl::dp::DistributionPoint;
 use x509_cert::ext::pkix::name::{DistributionPointName, GeneralName};
 use x509_cert::ext::pkix::{
-    CrlDistributionPoints, KeyUsage, NameConstraints, SubjectAltName, SubjectKeyIdentifier,
+    CrlDistributionPoints, KeyUsage, KeyUsages, NameConstraints, SubjectAltName,
+    SubjectKeyIdentifier,
 };
 use x509_cert::name::Name;
 use x509_cert::serial_number::SerialNumber;
@@ -20,7 +21,7 @@ use x509_cert::{AlgorithmIdentifier, SubjectPublicKeyInfo, Version};
 
 use crate::csr::Csr;
 use crate::error::Error;
-use crate::extensions::{Extensions, non_critical};
+use crate::extensions::{Extensions, critical, non_critical};
 use crate::issuer::{self, Issuer};
 use crate::names;
 use crate::public_key::key_identifier;
@@ -111,6 +112,8 @@ impl CertificateRequest<'_> {
         self.add_requested(&mut extensions)?;
         if self.template.is_authority() {
             complete_authority(&subject, &mut extensions)?;
+        } else {
+            complete_end_entity(&subject, issuer, &mut extensions)?;
         }
         if subject.is_empty() {
             if extensions.find(SubjectAltName::OID).is_none() {
@@ -245,6 +248,23 @@ impl CertificateRequest<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// Keeps an end entity from signing CRLs: RFC 5280 §6.3.3 accepts any signer that has the CA's name
+/// and no key usage.
+fn complete_end_entity(
+    subject: &Name,
+    issuer: &Issuer,
+    extensions: &mut Extensions,
+) -> Result<(), Error> {
+    extensions.add(critical(&KeyUsage(KeyUsages::DigitalSignature.into()))?);
+    let is_subject = |name: &Name| names::have_same_attributes(subject, name);
+    match issuer.path_names.iter().any(is_subject) {
+        true => Err(Error::csr(
+            "An end-entity certificate cannot have the subject of a CA in its chain.",
+        )),
+        false => Ok(()),
     }
 }
 

@@ -2,12 +2,12 @@
 
 use der::asn1::Uint;
 use strongroom_aws::acm_pca::RevocationReason;
+use strongroom_base::hex;
 use x509_cert::Version;
 use x509_cert::crl::{RevokedCert, TbsCertList};
 use x509_cert::ext::pkix::{CrlNumber, CrlReason};
 use x509_cert::serial_number::SerialNumber;
 
-use crate::certificate::Serial;
 use crate::error::Error;
 use crate::extensions::non_critical;
 use crate::issuer::Issuer;
@@ -15,10 +15,10 @@ use crate::signature::{SignatureAlgorithm, Unsigned};
 use crate::validity::{Period, time};
 
 /// A revoked certificate.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Entry {
-    /// Its serial number.
-    pub serial: Serial,
+    /// Its serial number, in big-endian order.
+    pub serial: Vec<u8>,
     /// The time of the revocation.
     pub revoked_at: i64,
     /// The reason.
@@ -44,6 +44,15 @@ const REASONS: [(RevocationReason, CrlReason); 8] = {
 pub fn reason(code: u32) -> Option<RevocationReason> {
     let found = REASONS.iter().find(|(_, known)| *known as u32 == code);
     found.map(|(reason, _)| *reason)
+}
+
+/// Parses a positive hexadecimal serial number that a CRL can list, with or without colons.
+pub fn serial_number(text: &str) -> Option<Vec<u8>> {
+    let digits = text.trim().replace(':', "").to_ascii_lowercase();
+    let digits = digits.trim_start_matches('0');
+    let serial = hex::decode(&format!("{}{digits}", "0".repeat(digits.len() % 2)))?;
+    let encoded: der::Result<SerialNumber> = SerialNumber::new(&serial);
+    (!serial.is_empty() && encoded.is_ok()).then_some(serial)
 }
 
 /// Returns the CRL that `issuer` is to sign. `period` runs from thisUpdate to nextUpdate.
@@ -83,7 +92,7 @@ fn revoked(entry: &Entry) -> der::Result<RevokedCert> {
     let code = code.filter(|(_, code)| *code != CrlReason::Unspecified);
     let extension = code.map(|(_, code)| non_critical(code)).transpose()?;
     Ok(RevokedCert {
-        serial_number: SerialNumber::new(&entry.serial.0)?,
+        serial_number: SerialNumber::new(&entry.serial)?,
         revocation_date: time(entry.revoked_at)?,
         crl_entry_extensions: extension.map(|extension| vec![extension]),
     })

@@ -120,7 +120,7 @@ impl Csr {
     /// Returns the key as a DER SubjectPublicKeyInfo.
     ///
     /// # Errors
-    /// None that can occur: the key was decoded from DER.
+    /// [`Error::Argument`] if the key cannot be encoded.
     pub fn key(&self) -> Result<Vec<u8>, Error> {
         Ok(self.key.to_der()?)
     }

@@ -25,6 +25,8 @@ const CHAIN_BYTES_MAX: usize = 128 << 10;
 #[derive(Clone, Debug)]
 pub struct Issuer {
     pub(crate) name: Name,
+    /// The subjects of its certificate and of its chain.
+    pub(crate) path_names: Vec<Name>,
     pub(crate) key: SubjectPublicKeyInfo,
     key_id: OctetString,
     /// The number of CAs that may follow it in a path, if its chain limits that.
@@ -39,10 +41,11 @@ impl Issuer {
     /// Returns a root that has no certificate yet, and can only sign its own.
     ///
     /// # Errors
-    /// None that can occur.
+    /// [`Error::Argument`] if the key identifier cannot be encoded.
     pub fn of_request(own: &Csr) -> Result<Self, Error> {
         Ok(Self {
             name: own.subject.clone(),
+            path_names: Vec::new(),
             key: own.key.clone(),
             key_id: key_identifier(&own.key)?,
             path_length: None,
@@ -133,8 +136,11 @@ impl Issuer {
             Some((_, SubjectKeyIdentifier(id))) => id,
             None => key_identifier(key)?,
         };
+        let mut path_names = parent.map_or_else(Vec::new, |parent| parent.path_names.clone());
+        path_names.push(fields.subject().clone());
         Ok(Self {
             name: fields.subject().clone(),
+            path_names,
             key: key.clone(),
             key_id,
             path_length: own_length.into_iter().chain(inherited_length).min(),

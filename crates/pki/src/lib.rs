@@ -16,6 +16,7 @@ mod names;
 mod pem;
 mod public_key;
 mod signature;
+mod summary;
 mod template;
 pub mod validity;
 
@@ -25,4 +26,5 @@ pub use error::Error;
 pub use issuer::{CHAIN_CERTIFICATES_MAX, Issuer};
 pub use public_key::KeyType;
 pub use signature::{SignatureAlgorithm, Unsigned};
+pub use summary::Summary;
 pub use template::Template;

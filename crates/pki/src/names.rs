@@ -183,6 +183,8 @@ pub(crate) fn is_dns_name(name: &str) -> bool {
     let is_label = |label: &str| {
         (1..=DNS_LABEL_BYTES_MAX).contains(&label.len())
             && (label.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+            && !label.starts_with('-')
+            && !label.ends_with('-')
     };
     let labels = name.strip_prefix("*.").unwrap_or(name);
     name.len() <= DNS_NAME_BYTES_MAX && labels.split('.').all(is_label)
@@ -211,7 +213,7 @@ mod tests {
         }
         let long = "a".repeat(64);
         for name in [
-            "", "*", "a.", "a..b", "a.*.b", "*a.b", "a b", "a\0.b", &long,
+            "", "*", "a.", "a..b", "a.*.b", "*a.b", "a b", "-a.b", "a-.b", "a\0.b", &long,
         ] {
             assert!(!is_dns_name(name), "{name}");
         }

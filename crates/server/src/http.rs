@@ -41,7 +41,9 @@ use crate::http::bodies::{Bodies, Held};
 use crate::http::console::{Console, Route};
 use crate::http::cors::AllowedOrigins;
 use crate::http::faults::{Fault, refusal, response};
-use crate::http::places::{Place, Places, SERVICE_CONNECTIONS_MAX, with_descriptors};
+use crate::http::places::{
+    PKI_CONNECTIONS_MAX, Place, Places, SERVICE_CONNECTIONS_MAX, with_descriptors,
+};
 use crate::http::service_sockets::ServiceSocket;
 use crate::http::tls::spoken;
 use crate::operators::listening::ACCEPT_PAUSE;
@@ -93,7 +95,7 @@ enum Api {
     Acme,
 }
 
-/// The listeners of certificate authorities. They share the connection limit with the public one.
+/// The listeners of certificate authorities. Each has its own connection limit.
 pub struct PkiListeners {
     /// Serves CRLs. It never uses TLS, since a client would need a CRL to validate that.
     pub crl: Option<TcpListener>,
@@ -158,10 +160,13 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     }
     let of_services = services.len().saturating_mul(SERVICE_CONNECTIONS_MAX);
     let of_xks_proxy = xks_proxy.as_ref().map_or(0, |_| xks::CONNECTIONS_MAX);
-    let reserved = of_services.saturating_add(of_xks_proxy);
+    let of_pki = [&pki.crl, &pki.acme].into_iter().flatten().count() * PKI_CONNECTIONS_MAX;
+    let reserved = of_services.saturating_add(of_xks_proxy + of_pki);
     let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
     let places = Places::new(connections_max, &all, &metrics);
+    let [crl_places, acme_places] =
+        [PKI_CONNECTIONS_MAX; 2].map(|count| Places::new(count, &all, &metrics));
     let only = |api| {
         Arc::new(Shared {
             server: Arc::clone(&server),
@@ -214,6 +219,11 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
         match accepted {
             // Who finds no place learns it by the end of the connection: there is nobody to speak TLS with it.
             Ok((stream, from)) => {
+                let places = match shared.api {
+                    Api::Crl => &crl_places,
+                    Api::Acme => &acme_places,
+                    Api::Aws | Api::Vault => &places,
+                };
                 if let Some(place) = places.take() {
                     accept(
                         shared,

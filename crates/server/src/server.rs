@@ -690,6 +690,7 @@ impl Server {
         let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
         self.audit.set_signer(Arc::new(signer));
         tokio::spawn(timers::run(Arc::downgrade(&kms)));
+        tokio::spawn(crate::services::acm_pca::timers::run(Arc::downgrade(&kms)));
         tokio::spawn(crate::services::cloudwatch::timers::run(Arc::downgrade(
             &kms,
         )));

@@ -80,8 +80,8 @@ fn check(csr: &Csr, der: &[u8]) {
     );
     let (_, constraints) = fields.get_extension::<BasicConstraints>().unwrap().unwrap();
     assert!(!constraints.ca);
-    let usage = fields.get_extension::<KeyUsage>().unwrap();
-    assert!(usage.is_none_or(|(_, usage)| !usage.key_cert_sign() && !usage.crl_sign()));
+    let (_, usage) = fields.get_extension::<KeyUsage>().unwrap().unwrap();
+    assert!(!usage.key_cert_sign() && !usage.crl_sign());
     let extensions = fields.extensions().unwrap();
     let distinct: BTreeSet<_> = extensions.iter().map(|it| it.extn_id).collect();
     assert_eq!(distinct.len(), extensions.len());

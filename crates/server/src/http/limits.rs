@@ -6,7 +6,7 @@ use std::fmt::Write;
 use strongroom_aws::{json, query};
 
 use super::bodies::BODY_ROOM_BYTES;
-use super::places::{CONNECTIONS_MAX, SERVICE_CONNECTIONS_MAX};
+use super::places::{CONNECTIONS_MAX, PKI_CONNECTIONS_MAX, SERVICE_CONNECTIONS_MAX};
 use super::{
     BODY_BYTES_MAX, HANDSHAKE_TIME_MAX, HEADER_BYTES_MAX, HEADERS_MAX, IDLE_TIME_MAX,
     RECEIVE_TIME_MAX, STREAMS_PER_CONNECTION_MAX,
@@ -34,6 +34,11 @@ const REQUESTS: &[Limit] = &[
     Limit(
         "connections of a service to its own socket",
         Most::Count(&SERVICE_CONNECTIONS_MAX),
+        "the server closes the connection",
+    ),
+    Limit(
+        "connections to the CRL listener, and to the ACME listener",
+        Most::Count(&PKI_CONNECTIONS_MAX),
         "the server closes the connection",
     ),
     Limit(

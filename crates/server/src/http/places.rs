@@ -14,6 +14,8 @@ use crate::metrics::Metrics;
 pub const CONNECTIONS_MAX: usize = 4096;
 /// The connections of each service to its own socket.
 pub(crate) const SERVICE_CONNECTIONS_MAX: usize = 256;
+/// The connections of the CRL listener, and those of the ACME listener.
+pub(super) const PKI_CONNECTIONS_MAX: usize = 1024;
 /// What the server needs itself: files of the store and the log, sockets of the key process, operators, backups and deliveries.
 pub(crate) const OWN_DESCRIPTORS: usize = 256;
 /// How often the log is told of refused connections.

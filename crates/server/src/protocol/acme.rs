@@ -50,6 +50,10 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let headers = [
         ("location", response.location),
         ("replay-nonce", response.nonce),
+        (
+            "link",
+            response.index.map(|url| format!("<{url}>;rel=\"index\"")),
+        ),
     ];
     Reply {
         status: StatusCode::from_u16(response.status).unwrap_or(StatusCode::BAD_GATEWAY),
@@ -99,6 +103,7 @@ async fn answer_as_leader(
     }
     let mut response = result.unwrap_or_else(Response::from);
     response.nonce = Some(acme::new_nonce(kms));
+    response.index = acme::index_url(kms, base_url, request.uri.path());
     Some(response)
 }
 

@@ -74,7 +74,7 @@ table! {
     "DescribeAcmeDomainValidation" json::<domains::DescribeAcmeDomainValidation>, Named(VALIDATION) ["acm:DescribeAcmeDomainValidation"], Read;
     "DescribeAcmeEndpoint" json::<endpoints::DescribeAcmeEndpoint>, Named(ENDPOINT) ["acm:DescribeAcmeEndpoint"], Read;
     "DescribeAcmeExternalAccountBinding" json::<bindings::DescribeAcmeExternalAccountBinding>, Named(BINDING) ["acm:DescribeAcmeExternalAccountBinding"], Read;
-    "GetAcmeExternalAccountBindingCredentials" json::<bindings::GetAcmeExternalAccountBindingCredentials>, Named(BINDING) ["acm:GetAcmeExternalAccountBindingCredentials"], Read;
+    "GetAcmeExternalAccountBindingCredentials" json::<bindings::GetAcmeExternalAccountBindingCredentials>, Named("the binding, and its role") ["acm:GetAcmeExternalAccountBindingCredentials", "iam:PassRole"], Read;
     "ListAcmeAccounts" json::<accounts::ListAcmeAccounts>, Named(ENDPOINT) ["acm:ListAcmeAccounts"], Read;
     "ListAcmeDomainValidations" json::<domains::ListAcmeDomainValidations>, Named(ENDPOINT) ["acm:ListAcmeDomainValidations"], Read;
     "ListAcmeEndpoints" json::<endpoints::ListAcmeEndpoints>, Account ["acm:ListAcmeEndpoints"], Read;
@@ -102,6 +102,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "CreateAcmeExternalAccountBinding",
         "The binding refers to the role by its unique id, so a new role of the same name inherits nothing.",
     ),
+    (
+        "GetAcmeExternalAccountBindingCredentials",
+        "The credentials let a client act as the binding's role, so the caller needs iam:PassRole on it.",
+    ),
 ];
 
 /// The fixed limits, in the order of the API reference.
@@ -125,6 +129,21 @@ const LIMITS: &[Limit] = &[
         "contacts of an ACME account",
         Most::Count(&payload::CONTACTS_MAX),
         "invalidContact",
+    ),
+    Limit(
+        "ACME accounts registered with a binding",
+        Most::Count(&acme::quotas::ACCOUNTS_MAX),
+        "rateLimited",
+    ),
+    Limit(
+        "orders of an ACME account in an hour",
+        Most::Count(&acme::quotas::ACCOUNT_ORDERS_MAX),
+        "rateLimited",
+    ),
+    Limit(
+        "orders of all accounts of a binding in an hour",
+        Most::Count(&acme::quotas::BINDING_ORDERS_MAX),
+        "rateLimited",
     ),
 ];
 

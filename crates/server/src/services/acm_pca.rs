@@ -54,7 +54,7 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy"], Mutation, Noted;
+    "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"], Mutation, Noted;
     "DeleteCertificateAuthority" each_protocol::<authorities::DeleteCertificateAuthority>, Named(CA) ["acm-pca:DeleteCertificateAuthority"], Mutation;
     "DescribeCertificateAuthority" each_protocol::<authorities::DescribeCertificateAuthority>, Named(CA) ["acm-pca:DescribeCertificateAuthority"], Read;
     "GetCertificate" each_protocol::<issuance::GetCertificate>, Named(CA) ["acm-pca:GetCertificate"], Read;
@@ -75,7 +75,11 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateCertificateAuthority",
-        "The CA's key is a KMS key with the CA's id, or the key in the tag `strongroom:key`. CRLs are served at CustomCname, not stored in S3. ML-DSA, SM2, OCSP, partitioned CRLs, ServiceAffiliation and KeyStorageSecurityStandard are refused.",
+        "The CA's key is a KMS key with the CA's id, or the key in the tag `strongroom:key`, on which the caller also needs kms:Sign. CRLs are served at CustomCname, not stored in S3. ML-DSA, SM2, OCSP, partitioned CRLs, ServiceAffiliation and KeyStorageSecurityStandard are refused.",
+    ),
+    (
+        "DeleteCertificateAuthority",
+        "A CA that adopted a key and never issued or imported a certificate releases the key, and cannot be restored.",
     ),
     (
         "GetCertificate",
@@ -87,7 +91,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RevokeCertificate",
-        "The certificate is in the CRL as soon as the call returns.",
+        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of.",
     ),
 ];
 

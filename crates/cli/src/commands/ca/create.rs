@@ -88,6 +88,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         "strongroom: the CA is active, and its KMS key is {id}\n  \
          print the certificate to trust: strongroom ca root {arn}"
     ));
+    if arguments.crl_host.is_none() {
+        output::note(
+            "  it publishes no CRL, so clients cannot learn of revocations; see --crl-host",
+        );
+    }
     Ok(())
 }
 

@@ -85,11 +85,36 @@ fn policies_for_reading_allow_no_change() {
     assert!(for_reading.len() > 30);
     for op in operations().filter(|op| op.audit != AuditClass::Read) {
         for policy in &for_reading {
-            let may = op.actions.iter().any(|action| allows(policy, action));
+            // IssueCertificate needs this besides its own action, to return the certificate.
+            let mut actions = op
+                .actions
+                .iter()
+                .filter(|it| **it != "acm-pca:GetCertificate");
+            let may = actions.any(|action| allows(policy, action));
             // AWS counts sessions of one's own and reports on an account among what is only read.
             let is_harmless = op.name == "GetSessionToken"
                 || op.service.name == "iam" && op.name.starts_with("Generate");
             assert!(!may || is_harmless, "{}: {}", policy.name, op.name);
+        }
+    }
+}
+
+#[test]
+fn policies_for_reading_reveal_no_secret() {
+    let words = ["ReadOnly", "ViewOnly", "SecurityAudit", "SupportUser"];
+    let is_for_reading =
+        |policy: &&AwsManagedPolicy| words.iter().any(|it| policy.name.contains(it));
+    for policy in AWS_MANAGED_POLICIES.iter().filter(is_for_reading) {
+        for action in [
+            "acm:GetAcmeExternalAccountBindingCredentials",
+            "iam:PassRole",
+            "kms:Decrypt",
+            "kms:DeriveSharedSecret",
+            "kms:GenerateDataKey",
+            "secretsmanager:BatchGetSecretValue",
+            "secretsmanager:GetSecretValue",
+        ] {
+            assert!(!allows(policy, action), "{}: {action}", policy.name);
         }
     }
 }

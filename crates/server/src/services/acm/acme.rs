@@ -4,6 +4,7 @@
 mod accounts;
 mod certificates;
 mod orders;
+pub(super) mod quotas;
 mod response;
 mod roles;
 mod route;
@@ -34,6 +35,7 @@ pub(super) use roles::is_trusted;
 pub(crate) use route::Route;
 
 // The audit events of ACME requests.
+static AUTHENTICATE_ACCOUNT: Op = event("AuthenticateAcmeAccount");
 static CREATE_ACCOUNT: Op = event("CreateAcmeAccount");
 static UPDATE_ACCOUNT: Op = event("UpdateAcmeAccount");
 static CREATE_ORDER: Op = event("CreateAcmeOrder");
@@ -51,6 +53,13 @@ pub(crate) struct Request<'r> {
     pub base_url: &'r str,
     pub request_id: &'r str,
     pub source: Source,
+}
+
+/// Returns the URL of the directory, if `path` leads to another resource of an endpoint (§7.1).
+pub(crate) fn index_url(kms: &Kms, base_url: &str, path: &str) -> Option<String> {
+    let (endpoint, route) = Route::parse(path)?;
+    let is_linked = route != Route::Directory && !resources::is_orphan(kms, &endpoint).ok()?;
+    is_linked.then(|| resources::url(base_url, &endpoint, "directory"))
 }
 
 /// Returns a new nonce.
@@ -109,6 +118,9 @@ impl Request<'_> {
         // The account is read again, and may have another key by now.
         let (key, account) = self.signer(jws)?;
         jws.verify(&key)?;
+        if let Some(account) = &account {
+            self.require_valid(&account.record).await?;
+        }
         let account = match (route, account) {
             (Route::NewAccount, None) => {
                 return accounts::create(self, &key, &jws.url, payload).await;
@@ -129,13 +141,18 @@ impl Request<'_> {
             Route::Authorization(id, index) => {
                 orders::authorization(self, &account, (id, index), payload).await
             }
+            Route::Orders(id) if payload.is_empty() => orders::list(self, &account, id).await,
             Route::Order(id) if payload.is_empty() => orders::get(self, &account, id),
             Route::Certificate(serial) if payload.is_empty() => {
                 certificates::get(self, &account, serial)
             }
             Route::Directory if payload.is_empty() => Ok(self.directory()),
             Route::NewNonce if payload.is_empty() => Ok(Response::empty(200)),
-            Route::Order(_) | Route::Certificate(_) | Route::Directory | Route::NewNonce => {
+            Route::Orders(_)
+            | Route::Order(_)
+            | Route::Certificate(_)
+            | Route::Directory
+            | Route::NewNonce => {
                 Err(Problem::malformed("This resource is read with an empty payload.").into())
             }
             Route::NewAccount | Route::Revocation => {
@@ -157,9 +174,23 @@ impl Request<'_> {
                 "This endpoint has no such account.",
             )
         })?;
-        require_valid(&account.record)?;
         let key = Jwk::parse(&account.record.key).map_err(|_| Failure::from(Unreadable))?;
         Ok((key, Some(account)))
+    }
+
+    /// Refuses, and audits, the authenticated use of a closed account (§7.3.6).
+    async fn require_valid(&self, account: &AcmeAccountRecord) -> Result<(), Error> {
+        let detail = match account.status {
+            AccountStatus::Valid => return Ok(()),
+            AccountStatus::Deactivated => "The account is deactivated.",
+            AccountStatus::Revoked => "An administrator has revoked the account.",
+        };
+        let (op, problem) = (
+            &AUTHENTICATE_ACCOUNT,
+            Problem::unauthorized(detail).with_status(401),
+        );
+        let call = self.call(op, self.service(), Some(&account.id), Vec::new())?;
+        audited(&call, Err(problem.into())).await
     }
 
     fn name(&self) -> &ResourceName {
@@ -199,7 +230,7 @@ impl Request<'_> {
 }
 
 /// Writes the audit record of a call that was refused. A commit has recorded a successful one.
-async fn audited(call: &Call<'_>, result: Result<Response, Error>) -> Result<Response, Error> {
+async fn audited<T: Send>(call: &Call<'_>, result: Result<T, Error>) -> Result<T, Error> {
     let refusal = match &result {
         Err(Error::Problem(problem)) => {
             Refusal::new(CertificateException::Validation, &problem.detail)
@@ -211,16 +242,6 @@ async fn audited(call: &Call<'_>, result: Result<Response, Error>) -> Result<Res
         Ok(_) | Err(Failure::Refused(_)) => result,
         Err(failure) => Err(failure.into()),
     }
-}
-
-fn require_valid(account: &AcmeAccountRecord) -> Result<(), Problem> {
-    let detail = match account.status {
-        AccountStatus::Valid => return Ok(()),
-        AccountStatus::Deactivated => "The account is deactivated.",
-        AccountStatus::Revoked => "An administrator has revoked the account.",
-    };
-    // §7.3.6.
-    Err(Problem::unauthorized(detail).with_status(401))
 }
 
 fn not_found() -> Problem {

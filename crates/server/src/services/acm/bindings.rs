@@ -22,7 +22,7 @@ use strongroom_pki::acme::base64url;
 use super::records::BindingRecord;
 use super::resources::{self, BINDING, child_arn, endpoint_arn};
 use super::{PRINCIPAL, acme, endpoints, invalid, tags};
-use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
+use crate::access::authorize::{Authorized, Entity, Keys, NamedResource, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::role_arn;
@@ -110,6 +110,7 @@ impl Operation for CreateAcmeExternalAccountBinding {
                         .transpose()?,
                     revoked: None,
                     last_used: None,
+                    accounts: None,
                     tags: tags::records(input.tags.as_ref()),
                 };
                 request.commit(Changes::default().insert(&record)).await?;
@@ -152,9 +153,15 @@ impl Operation for GetAcmeExternalAccountBindingCredentials {
     type Output = GetAcmeExternalAccountBindingCredentialsResponse;
 
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
-        vec![resources::target(
-            input.acme_external_account_binding_arn.as_str(),
-        )]
+        let arn = input.acme_external_account_binding_arn.as_str();
+        let role = Target::Entity(Entity::Named(arn, role_of_binding));
+        vec![resources::target(arn), role]
+    }
+
+    fn condition_keys<'i>(_: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
+        if index == 1 {
+            keys.one("iam:passedtoservice", PRINCIPAL);
+        }
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
@@ -260,6 +267,18 @@ impl BindingRecord {
 
 fn role_name(arn: &str) -> &str {
     arn.rsplit('/').next().unwrap_or_default()
+}
+
+/// Returns the ARN and the tags that policies see of the role of the binding `arn`.
+fn role_of_binding(call: &Call<'_>, arn: &str) -> Result<NamedResource, Failure> {
+    let arn = resources::binding(call, arn)?.record.role_arn;
+    let name = EntityName::new(call.caller.account, role_name(&arn));
+    let role = call.kms.records.role(&name)?;
+    Ok(NamedResource {
+        tags: role.map_or_else(Vec::new, |role| role.record.tags.clone()),
+        shared: None,
+        arn,
+    })
 }
 
 /// Returns the unique id of the caller's role `arn`. Errors: ValidationException unless it exists

@@ -112,6 +112,9 @@ pub(crate) struct BindingRecord {
     /// The tags, in the order they were added.
     #[n(9)]
     pub tags: Vec<TagRecord>,
+    /// The number of accounts that were registered with it, if any.
+    #[n(10)]
+    pub accounts: Option<usize>,
 }
 
 /// An ACME account.
@@ -233,7 +236,18 @@ under_endpoint! {
     AcmeAccountRecord: AcmeAccounts by id;
     BindingRecord: AcmeBindings by id;
     DomainRecord: AcmeDomains by id;
-    OrderRecord: AcmeOrders by id;
+}
+
+impl Keyed for OrderRecord {
+    const TABLE: Table = Table::AcmeOrders;
+
+    fn components(&self) -> Vec<&[u8]> {
+        vec![
+            self.endpoint.id.as_bytes(),
+            self.account.as_bytes(),
+            self.id.as_bytes(),
+        ]
+    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use strongroom_base::{UnixMillis, hex};
 use super::authority::{self, Authority};
 use super::queries::scope;
 use super::records::AuthorityRecord;
-use super::{crls, invalid_args, pagination};
+use super::{crls, invalid_args, invalid_state, keys, pagination};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, refuse_with};
 use crate::keys::life_cycle::end_of_window;
@@ -137,7 +137,8 @@ impl Operation for DeleteCertificateAuthority {
         let days = input.permanent_deletion_time_in_days;
         let days = days.map_or(RESTORATION_DAYS_DEFAULT, |days| days.0.unsigned_abs());
         authority.record.restorable_until = Some(end_of_window(kms, days));
-        save(&request, authority).await
+        let release = keys::release(kms, &authority.record)?;
+        save_with(&request, authority, release).await
     }
 }
 
@@ -156,6 +157,11 @@ impl Operation for RestoreCertificateAuthority {
         let arn = request.input().certificate_authority_arn.as_str();
         let mut authority = authority::find(request.call(), arn)?;
         authority.record.require_status(request.kms(), &[Deleted])?;
+        if authority.record.unused_since.is_some() {
+            return Err(invalid_state(
+                "The CA released its adopted key when it was deleted. Create another CA.",
+            ));
+        }
         authority.record.restorable_until = None;
         save(&request, authority).await
     }
@@ -164,13 +170,19 @@ impl Operation for RestoreCertificateAuthority {
 /// Commits a change of the CA's state.
 pub(super) async fn save<O: Operation>(
     request: &Authorized<'_, O>,
+    authority: Authority,
+) -> Result<NoOutput, Failure> {
+    save_with(request, authority, Changes::default()).await
+}
+
+async fn save_with<O: Operation>(
+    request: &Authorized<'_, O>,
     mut authority: Authority,
+    changes: Changes,
 ) -> Result<NoOutput, Failure> {
     authority.record.state_changed = request.env().clock.now().into();
     request.call().note_resource(authority.record.arn());
-    request
-        .commit(Changes::default().update(&authority))
-        .await?;
+    request.commit(changes.update(&authority)).await?;
     Ok(NoOutput)
 }
 

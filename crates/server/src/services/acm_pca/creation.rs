@@ -37,7 +37,7 @@ pub(super) const TOKEN_LIFETIME: Duration = Duration::from_secs(5 * 60);
 
 /// Serializes the creation of CAs in an account.
 const CREATION_LOCK: LockClass = LockClass("acm-pca:creation");
-/// The index of the adopted key among the targets.
+/// The index of the first target that is the adopted key.
 const KEY_TARGET: usize = 2;
 
 type Request<'r> = Authorized<'r, CreateCertificateAuthority>;
@@ -69,15 +69,18 @@ impl Operation for CreateCertificateAuthority {
     fn targets(input: &Self::Input) -> Vec<Target<'_>> {
         let mut targets = vec![Target::Account];
         targets.extend(input.tags.as_ref().map(|_| authority::new_target()));
-        targets.extend(adopted_key(input).map(|reference| Target::Key {
-            reference,
-            naming: Naming::Key,
-        }));
+        if let Some(reference) = adopted_key(input) {
+            let key = || Target::Key {
+                reference,
+                naming: Naming::Key,
+            };
+            targets.extend([key(), key()]);
+        }
         targets
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, index: usize, keys: &mut Keys<'i>) {
-        if index != KEY_TARGET {
+        if index < KEY_TARGET {
             tags::condition_keys(input.tags.as_ref(), keys);
         }
     }
@@ -128,6 +131,7 @@ fn blank_record(request: &Request<'_>) -> Result<AuthorityRecord, Failure> {
         crl: crls::settings(input.revocation_configuration.as_ref())?,
         tags: tags::records(input.tags.as_ref()),
         request: (input.idempotency_token.as_ref()).map(|_| sha256(&[&shape::encode(input)])),
+        unused_since: None,
     };
     record.default_algorithm()?;
     Ok(record)
@@ -185,9 +189,12 @@ async fn with_adopted_key(
     spec: KeySpec,
 ) -> Result<CreateCertificateAuthorityResponse, Failure> {
     let key = request.key_at(KEY_TARGET)?;
+    keys::require_signer(request.call(), key)?;
     keys::require_adoptable(request.kms(), key, spec)?;
     keys::require_enabled(key)?;
     record.key = key.name.id.clone();
+    let is_first = key.record.certificate_authority.is_none();
+    record.unused_since = is_first.then_some(record.created);
     let mut reserved = key.record.clone();
     reserved.certificate_authority = Some(record.name.id.clone());
     let changes = Changes::default().put_key(Expect::At(key.version), &reserved);

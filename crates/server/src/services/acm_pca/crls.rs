@@ -13,8 +13,8 @@ use strongroom_aws::acm_pca::{
 };
 use strongroom_aws::error::Refusal;
 use strongroom_base::UnixMillis;
+use strongroom_pki::crl;
 use strongroom_pki::validity::Period;
-use strongroom_pki::{Serial, crl};
 use strongroom_store::Cursor;
 
 use super::authority::{self, Authority};
@@ -37,8 +37,16 @@ pub(crate) struct Crl {
     /// thisUpdate and nextUpdate.
     pub period: Period,
     number: u128,
-    /// The version of the CA's record and the revision of its revocations, before the build.
-    inputs: (u64, u64),
+    inputs: Inputs,
+}
+
+/// The state from which a CRL is built, read before the build.
+#[derive(Clone, Copy)]
+struct Inputs {
+    /// The version of the CA's record.
+    version: u64,
+    /// The revision of its revocations.
+    revision: u64,
 }
 
 /// The handling of an outdated CRL that was signed in the current second. Clients such as NSS replace
@@ -127,7 +135,7 @@ pub(super) async fn current(
     };
     let slot = Arc::clone(locked(&crls.0).entry(record.name.id.clone()).or_default());
     // Read before the wait, so that requests that arrive during one build share the next.
-    let inputs = (authority.version, kms.records.revision(&record.name.id));
+    let inputs = Inputs::of(kms, authority);
     let mut latest = slot.lock().await;
     let now = kms.env.clock.now().seconds();
     if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
@@ -153,14 +161,23 @@ pub(super) async fn current(
     Ok(latest.clone())
 }
 
+impl Inputs {
+    fn of(kms: &Kms, authority: &Authority) -> Self {
+        Self {
+            version: authority.version,
+            revision: kms.records.revision(&authority.record.name.id),
+        }
+    }
+}
+
 impl Crl {
-    fn is_fresh(&self, (version, revision): (u64, u64), now: i64) -> bool {
+    fn is_fresh(&self, inputs: Inputs, now: i64) -> bool {
         let Period {
             not_before,
             not_after,
         } = self.period;
-        self.inputs.0 >= version
-            && self.inputs.1 >= revision
+        self.inputs.version >= inputs.version
+            && self.inputs.revision >= inputs.revision
             && (not_before..not_before.midpoint(not_after)).contains(&now)
     }
 }
@@ -173,7 +190,7 @@ async fn build(
 ) -> Result<Crl, Failure> {
     let record = &authority.record;
     let key = keys::usable(kms, record)?;
-    let inputs = (authority.version, kms.records.revision(&record.name.id));
+    let inputs = Inputs::of(kms, authority);
     // Nodes share no counter, so the number is the time, with random low bits against ties.
     let started = u128::from(kms.env.clock.now().0.unsigned_abs());
     let number = (started << 32) | u128::from(u32::from_be_bytes(kms.env.random_bytes()));
@@ -211,7 +228,7 @@ async fn entries(kms: &Kms, authority: &str, lifetime: i64) -> Result<Vec<crl::E
     let take = |Stored { record, .. }: Stored<RevocationRecord>| {
         if UnixMillis::from(record.expires).seconds() >= oldest {
             entries.push(crl::Entry {
-                serial: Serial(record.serial),
+                serial: record.serial,
                 revoked_at: UnixMillis::from(record.revoked).seconds(),
                 reason: RevocationReason::named(&record.reason)
                     .unwrap_or(RevocationReason::Unspecified),

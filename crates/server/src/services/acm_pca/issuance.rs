@@ -10,17 +10,17 @@ use strongroom_aws::acm_pca::{
 };
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::{pem, shape};
-use strongroom_base::UnixMillis;
+use strongroom_base::{UnixMillis, hex};
 use strongroom_crypto::digest::sha256;
-use strongroom_pki::validity::Period;
-use strongroom_pki::{CertificateRequest, Csr, Serial, SignatureAlgorithm, Template};
+use strongroom_pki::validity::{Period, rfc3339};
+use strongroom_pki::{CertificateRequest, Csr, Serial, SignatureAlgorithm, Summary, Template};
 use strongroom_store::Expect;
 
 use super::authority::{self, Authority};
 use super::creation::TOKEN_LIFETIME;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
-use super::{crls, invalid_args, keys};
+use super::{crls, invalid_args, invalid_state, keys};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
@@ -32,6 +32,11 @@ use crate::usage::last_use::Use;
 pub(crate) const SHORT_LIVED_SECONDS_MAX: i64 = 7 * 24 * 60 * 60;
 /// The condition key of the template.
 pub(crate) const TEMPLATE_KEY: &str = "acm-pca:templatearn";
+
+// The limits of the names in an audit record.
+const AUDITED_CHARS_MAX: usize = 500;
+const AUDITED_NAMES_MAX: usize = 500;
+const AUDITED_NAME_BYTES_MAX: usize = 20 << 10;
 
 /// AWS Private CA API, IssueCertificate.
 pub(super) struct IssueCertificate;
@@ -130,7 +135,14 @@ pub(crate) async fn issue(
     check_authority(call, record, request, now)?;
     let key = keys::usable(kms, record)?;
     let serial = Serial::new(kms.env.random_bytes());
-    let unsigned = request.draft(&record.issuer()?, serial, crls::url(record).as_deref())?;
+    let issuer = record.issuer()?;
+    if !request.template.is_root() && now.seconds() < issuer.validity.not_before {
+        let start = rfc3339(issuer.validity.not_before);
+        return Err(invalid_state(format!(
+            "The CA's certificate is not valid before {start}."
+        )));
+    }
+    let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),
         serial: serial.0,
@@ -141,6 +153,7 @@ pub(crate) async fn issue(
     };
     call.note_key(&key);
     note_certificate(call, record, serial);
+    note_holder(call, &certificate)?;
     // Otherwise GetKeyLastUsage would report the key as unused.
     let used = Use {
         operation: "Sign",
@@ -150,10 +163,17 @@ pub(crate) async fn issue(
     };
     kms.last_uses
         .note(&key.name.account, used, std::slice::from_ref(&key.name));
-    let changes = Changes::default()
-        .if_unchanged(authority)
-        .relying_on_key(&key);
-    Ok((certificate, changes))
+    let changes = match record.unused_since {
+        None => Changes::default().if_unchanged(authority),
+        Some(_) => Changes::default().update(&Stored {
+            version: authority.version,
+            record: AuthorityRecord {
+                unused_since: None,
+                ..record.clone()
+            },
+        }),
+    };
+    Ok((certificate, changes.relying_on_key(&key)))
 }
 
 async fn issue_requested(
@@ -170,6 +190,15 @@ async fn issue_requested(
         passthrough: input.api_passthrough.as_ref(),
         csr: &Csr::parse(&input.csr.0)?,
     };
+    // The default start is backdated, and may precede that of a new CA.
+    if input.validity_not_before.is_some() && !request.template.is_root() {
+        let start = authority.record.issuer()?.validity.not_before;
+        if request.validity.not_before < start {
+            let start = rfc3339(start);
+            let message = format!("ValidityNotBefore must not precede that of the CA, {start}.");
+            return Err(invalid_args(message).into());
+        }
+    }
     issue(call, authority, &request).await
 }
 
@@ -200,6 +229,36 @@ fn check_authority(
 fn note_certificate(call: &Call<'_>, authority: &AuthorityRecord, serial: Serial) {
     let arn = authority.certificate_arn(serial);
     call.note_response(Value::texts([("certificateArn", arn.as_str())]));
+}
+
+/// Notes whose the certificate is. The audit log keeps that after its record is deleted.
+fn note_holder(call: &Call<'_>, certificate: &CertificateRecord) -> Result<(), Failure> {
+    let summary = Summary::of_certificate(&certificate.der)?;
+    let shortened = |text: &String| text.chars().take(AUDITED_CHARS_MAX).collect::<String>();
+    let mut bytes = 0;
+    let names = summary.names.iter().take(AUDITED_NAMES_MAX).map(shortened);
+    let names = names.take_while(|name| {
+        bytes += name.len();
+        bytes <= AUDITED_NAME_BYTES_MAX
+    });
+    let count = i64::try_from(summary.names.len()).unwrap_or(i64::MAX);
+    let end = rfc3339(UnixMillis::from(certificate.expires).seconds());
+    for (name, value) in [
+        ("subject", Value::Text(shortened(&summary.subject))),
+        (
+            "subjectAlternativeNames",
+            Value::List(names.map(Value::Text).collect()),
+        ),
+        ("subjectAlternativeNameCount", Value::Integer(count)),
+        ("notAfter", Value::Text(end)),
+        (
+            "publicKeySha256",
+            Value::Text(hex::encode(&summary.key_hash)),
+        ),
+    ] {
+        call.note_additional(name, value);
+    }
+    Ok(())
 }
 
 fn content(authority: &AuthorityRecord, certificate: &CertificateRecord) -> GetCertificateResponse {

@@ -1,15 +1,19 @@
-//! The KMS key of a CA: generating or adopting it, signing with it, and retiring it.
+//! The KMS key of a CA: generating or adopting it, signing with it, and releasing or retiring it.
 
 use std::sync::Arc;
 
 use strongroom_aws::kms::SigningAlgorithmSpec;
+use strongroom_aws::text::Where;
 use strongroom_crypto::signature::{Curve, Hash};
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::scheme::SignatureInput;
 use strongroom_pki::{KeyType, SignatureAlgorithm, Unsigned};
+use strongroom_store::Expect;
 
 use super::records::AuthorityRecord;
 use super::{invalid_args, invalid_state};
+use crate::access::authorize::{Requester, Thing, Verdict};
+use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::material;
@@ -61,6 +65,22 @@ pub(super) fn blank_record(authority: &AuthorityRecord, spec: KeySpec) -> KeyRec
     }
 }
 
+/// Checks that the caller could sign with `key` if no CA had reserved it. Errors:
+/// AccessDeniedException.
+pub(super) fn require_signer(call: &Call<'_>, key: &Key) -> Result<(), Failure> {
+    const ACTION: &str = "kms:Sign";
+    let (requester, released) = (
+        Requester::of_call(call)?,
+        Key::new(unreserved(key), key.version),
+    );
+    match requester.decide(ACTION, &Thing::Key(&released), &|_| {})? {
+        Verdict::Allowed => Ok(()),
+        Verdict::Denied(denied) => {
+            Err(requester.refusal(ACTION, Where::Resource(&key.arn), &denied))
+        }
+    }
+}
+
 /// Checks that a CA may adopt `key`. Errors: InvalidArgsException.
 pub(super) fn require_adoptable(kms: &Kms, key: &Key, spec: KeySpec) -> Result<(), Failure> {
     let refuse = |reason: &str| Err(invalid_args(format!("The key {} {reason}", key.arn)).into());
@@ -86,8 +106,7 @@ pub(super) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>,
     let name = key_name(authority);
     let key = kms.records.key(&name)?;
     // A development server can create another key with the id of a deleted one.
-    let key =
-        key.filter(|key| key.record.certificate_authority.as_ref() == Some(&authority.name.id));
+    let key = key.filter(|key| is_reserved_by(key, authority));
     let key =
         key.ok_or_else(|| invalid_state(format!("The CA's key {} is deleted.", name.arn())))?;
     require_enabled(&key)?;
@@ -144,6 +163,15 @@ pub(super) async fn sign(kms: &Kms, key: &Key, unsigned: &Unsigned) -> Result<Ve
     Ok(unsigned.with_signature(&signature)?)
 }
 
+/// Returns the changes that allow kms:Sign again on a key that `authority` adopted and never used.
+pub(super) fn release(kms: &Kms, authority: &AuthorityRecord) -> Result<Changes, Failure> {
+    let key = kms.records.key(&key_name(authority))?;
+    let key = key.filter(|key| authority.unused_since.is_some() && is_reserved_by(key, authority));
+    Ok(key.map_or_else(Changes::default, |key| {
+        Changes::default().put_key(Expect::At(key.version), &unreserved(&key))
+    }))
+}
+
 /// Schedules the deletion of the key that was generated for `authority`. An adopted key is kept.
 pub(super) async fn retire(kms: &Kms, authority: &AuthorityRecord) -> Result<Changes, Failure> {
     let key = kms.records.key(&key_name(authority))?;
@@ -154,6 +182,17 @@ pub(super) async fn retire(kms: &Kms, authority: &AuthorityRecord) -> Result<Cha
     let mut record = material::in_state(kms, key.record.clone(), KeyState::PendingDeletion).await?;
     record.deletion = Some(end_of_window(kms, DELETION_WINDOW_DAYS));
     kms.records.change_key(Changes::default(), &key, &record)
+}
+
+fn is_reserved_by(key: &Key, authority: &AuthorityRecord) -> bool {
+    key.record.certificate_authority.as_ref() == Some(&authority.name.id)
+}
+
+fn unreserved(key: &Key) -> KeyRecord {
+    KeyRecord {
+        certificate_authority: None,
+        ..key.record.clone()
+    }
 }
 
 fn key_name(authority: &AuthorityRecord) -> KeyName {

@@ -94,6 +94,7 @@ impl Operation for ImportCertificateAuthorityCertificate {
         check_replacement(record, &issuer, kms.env.clock.now().seconds())?;
         record.expires = Some(Millis(issuer.validity.not_after.saturating_mul(1000)));
         record.path = path.into_iter().map(Into::into).collect();
+        record.unused_since = None;
         authorities::save(&request, authority).await
     }
 }

@@ -69,6 +69,10 @@ pub(crate) struct AuthorityRecord {
     /// The hash of the request that created it, if that had an idempotency token.
     #[cbor(n(14), with = "minicbor::bytes")]
     pub request: Option<[u8; 32]>,
+    /// Present while its deletion releases its key: it adopted a key of no earlier CA, and has
+    /// neither issued nor imported a certificate. The value is the time of the adoption.
+    #[n(15)]
+    pub unused_since: Option<Millis>,
 }
 
 /// The settings of a CRL.
@@ -114,10 +118,10 @@ pub(crate) struct RevocationRecord {
     /// The id of the CA.
     #[n(0)]
     pub authority: String,
-    /// The serial number.
+    /// The serial number, without leading zeros.
     #[cbor(n(1), with = "minicbor::bytes")]
-    pub serial: [u8; 16],
-    /// The notAfter of the certificate.
+    pub serial: Vec<u8>,
+    /// The notAfter of the certificate, or of the CA if it has no record of the certificate.
     #[n(2)]
     pub expires: Millis,
     /// The time of the revocation.

@@ -4,15 +4,20 @@ use strongroom_aws::acm_pca::CertificateAuthorityStatus::{Active, Disabled, Expi
 use strongroom_aws::acm_pca::{RevocationReason, RevokeCertificateRequest};
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
-use strongroom_pki::Serial;
+use strongroom_pki::{Serial, crl};
 
 use super::authority;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
 use crate::access::authorize::{Authorized, Operation, Target};
-use crate::failure::{Failure, refuse_with};
+use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::kms::Kms;
+use crate::storage::records::Millis;
 use crate::storage::repository::Changes;
+
+/// The prefix of a serial number that is revoked even if the CA has no record of it, as after a
+/// restore or the adoption of a key. Without the prefix, a mistyped number is refused.
+const UNRECORDED: &str = "unrecorded:";
 
 /// AWS Private CA API, RevokeCertificate.
 pub(super) struct RevokeCertificate;
@@ -30,21 +35,26 @@ impl Operation for RevokeCertificate {
         let record =
             authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
         request.call().note_resource(record.arn());
-        let serial = input.certificate_serial.as_str();
-        let found = match Serial::parse(serial) {
-            Some(serial) => kms.records.certificate(&record.name.id, serial)?,
-            None => None,
+        let (text, reason) = (input.certificate_serial.as_str(), input.revocation_reason);
+        let unrecorded = text.strip_prefix(UNRECORDED);
+        let serial = crl::serial_number(unrecorded.unwrap_or(text));
+        let found = match serial.as_deref().map(<[u8; 16]>::try_from) {
+            Some(Ok(serial)) => kms.records.certificate(&record.name.id, Serial(serial))?,
+            Some(Err(_)) | None => None,
         };
-        let certificate = found.ok_or_else(|| {
-            let message = format!(
-                "The CA has no certificate with the serial number {serial}. Pass it in \
-                 hexadecimal, as `openssl x509 -noout -serial` prints it."
-            );
-            refuse_with(CertificateException::ResourceNotFound, message)
-        })?;
-        request
-            .commit(revoke(kms, &record, &certificate, input.revocation_reason)?)
-            .await?;
+        let changes = match (found, serial.filter(|_| unrecorded.is_some())) {
+            (Some(certificate), _) => revoke(kms, &record, &certificate, reason)?,
+            (None, Some(serial)) => add_entry(kms, &record, serial, None, reason)?,
+            (None, None) => {
+                let message = format!(
+                    "The CA has no certificate with the serial number {text}. Pass it in \
+                     hexadecimal, as `openssl x509 -noout -serial` prints it. For a certificate \
+                     that the CA has no record of, pass {UNRECORDED}SERIAL."
+                );
+                return Err(refuse_with(CertificateException::ResourceNotFound, message));
+            }
+        };
+        request.commit(changes).await?;
         Ok(NoOutput)
     }
 }
@@ -58,15 +68,27 @@ pub(crate) fn revoke(
     certificate: &CertificateRecord,
     reason: RevocationReason,
 ) -> Result<Changes, Failure> {
-    authority.require_status(kms, &[Active, Disabled, Expired])?;
     if certificate.is_self_signed {
         let message = "A root certificate cannot be revoked. Remove it from the trust stores.";
         return Err(refuse_with(CertificateException::InvalidRequest, message));
     }
+    let (serial, expires) = (certificate.serial.to_vec(), Some(certificate.expires));
+    add_entry(kms, authority, serial, expires, reason)
+}
+
+/// Returns the changes that list `serial` until `expires`, or else until the CA expires.
+fn add_entry(
+    kms: &Kms,
+    authority: &AuthorityRecord,
+    serial: Vec<u8>,
+    expires: Option<Millis>,
+    reason: RevocationReason,
+) -> Result<Changes, Failure> {
+    authority.require_status(kms, &[Active, Disabled, Expired])?;
     let record = RevocationRecord {
-        authority: certificate.authority.clone(),
-        serial: certificate.serial,
-        expires: certificate.expires,
+        authority: authority.name.id.clone(),
+        serial,
+        expires: expires.or(authority.expires).ok_or(Unreadable)?,
         revoked: kms.env.clock.now().into(),
         reason: reason.as_str().to_owned(),
     };

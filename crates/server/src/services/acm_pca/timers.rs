@@ -1,12 +1,12 @@
 //! Background work of Private CA. Every node refreshes its CRLs; the leader also purges deleted CAs
 //! and sweeps expired records.
 
-use std::sync::Mutex;
+use std::sync::{Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_audit::{Record, Resource};
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_store::Cursor;
+use strongroom_store::{Cursor, StoreError};
 
 use super::authority::Authority;
 use super::records::{
@@ -14,7 +14,7 @@ use super::records::{
 };
 use super::{SERVICE, crls, keys, sweep};
 use crate::audit::server_events::{self, encoded};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure, Unreadable};
 use crate::kms::Kms;
 use crate::storage::records::Millis;
 use crate::storage::scan;
@@ -24,6 +24,8 @@ use crate::threads::sharded::locked;
 const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// The shortest pause between two rounds over all CAs.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 /// The pause lasts this many times as long as the round, which bounds its share of a processor.
 const PAUSE_FACTOR: u32 = 20;
 
@@ -36,26 +38,37 @@ pub(crate) struct Expiries {
     pub crl: Option<i64>,
 }
 
-/// The result of the last round, and the monotonic time of the next.
+/// The result of the last round.
 #[derive(Default)]
-struct Rounds(Mutex<(Expiries, Duration)>);
+struct LastRound(Mutex<Expiries>);
 
 /// Returns the expiry times as of the last round.
 pub(crate) fn expiries(kms: &Kms) -> Expiries {
-    let rounds = kms.extensions.get::<Rounds>();
-    locked(&rounds.0).0
+    let last = kms.extensions.get::<LastRound>();
+    *locked(&last.0)
 }
 
-/// Does the work that is due.
-pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
-    let (rounds, Instant(start)) = (kms.extensions.get::<Rounds>(), kms.env.clock.monotonic());
-    let is_due = locked(&rounds.0).1 <= start;
-    if is_due {
-        let expiries = round(kms).await?;
+/// Refreshes CRLs and purges CAs until `kms` is closed. It is a task of its own, because a large
+/// CRL would delay the other timers.
+pub(crate) async fn run(kms: Weak<Kms>) {
+    while let Some(kms) = kms.upgrade() {
+        let Instant(start) = kms.env.clock.monotonic();
+        if kms.is_current() {
+            match round(&kms).await {
+                Ok(expiries) => *locked(&kms.extensions.get::<LastRound>().0) = expiries,
+                Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
+                Err(failure) => tracing::warn!(%failure, "the refresh of CRLs is delayed"),
+            }
+        }
         let Instant(end) = kms.env.clock.monotonic();
-        let pause = PAUSE_MIN.max(end.saturating_sub(start) * PAUSE_FACTOR);
-        *locked(&rounds.0) = (expiries, end + pause);
+        drop(kms);
+        let pause = end.saturating_sub(start) * PAUSE_FACTOR;
+        tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
     }
+}
+
+/// On the leader, deletes obsolete records.
+pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };

@@ -6,7 +6,7 @@ use strongroom_base::id::uuid;
 use strongroom_pki::acme::{Jwk, Jws, Problem, ProblemType, Signer, payload};
 
 use super::{
-    Account, CREATE_ACCOUNT, Error, Request, Response, UPDATE_ACCOUNT, not_found, require_valid,
+    Account, CREATE_ACCOUNT, Error, Request, Response, UPDATE_ACCOUNT, audited, not_found, quotas,
 };
 use crate::failure::{Failure, Unreadable};
 use crate::operation::Op;
@@ -28,7 +28,7 @@ pub(super) async fn create(
     if let Some(index) = key_index(request, key)? {
         let account: Option<Account> = child(request.kms, request.name(), &index.record.account)?;
         let account = account.ok_or(Failure::from(Unreadable))?;
-        require_valid(&account.record)?;
+        request.require_valid(&account.record).await?;
         return Ok(describe(request, &account.record));
     }
     if wanted.only_return_existing {
@@ -36,7 +36,7 @@ pub(super) async fn create(
             Problem::new(ProblemType::AccountDoesNotExist, "This key has no account.").into(),
         );
     }
-    let mut binding = verified_binding(request, wanted.binding.as_ref(), key, url)?;
+    let mut binding = verified_binding(request, wanted.binding.as_ref(), key, url).await?;
     let (env, contacts) = (&request.kms.env, wanted.contacts.unwrap_or_default());
     require_contact(request, &contacts)?;
     let account = AcmeAccountRecord {
@@ -124,8 +124,9 @@ pub(super) async fn change_key(
     Ok(describe(request, &account.record))
 }
 
-/// Returns the binding whose key authenticates `signed` (§7.3.4).
-fn verified_binding(
+/// Returns the binding whose key authenticates `signed` (§7.3.4), with one more account counted.
+/// A refusal is audited if the binding exists, so that strangers cannot fill the log.
+async fn verified_binding(
     request: &Request<'_>,
     signed: Option<&Jws>,
     key: &Jwk,
@@ -142,18 +143,26 @@ fn verified_binding(
                       `strongroom ca acme` prints them.";
         return Err(Problem::new(ProblemType::ExternalAccountRequired, detail).into());
     };
-    let binding = child::<BindingRecord>(request.kms, request.name(), id)?;
-    let binding = binding.filter(|it| signed.binds(it.record.mac_key.0.expose(), key, url));
-    let binding = binding.ok_or_else(|| {
+    let unknown = || {
         Problem::unauthorized("The external account binding is unknown, or its MAC is not valid.")
-    })?;
-    match binding.record.is_usable(request.kms.env.clock.now()) {
-        true => Ok(binding),
-        false => Err(Problem::unauthorized(
+    };
+    let mut binding =
+        child::<BindingRecord>(request.kms, request.name(), id)?.ok_or_else(unknown)?;
+    let verdict = if !signed.binds(binding.record.mac_key.0.expose(), key, url) {
+        Err(unknown())
+    } else if binding.record.is_usable(request.kms.env.clock.now()) {
+        quotas::count_account(&mut binding.record)
+    } else {
+        Err(Problem::unauthorized(
             "The external account binding is revoked or has expired.",
-        )
-        .into()),
+        ))
+    };
+    if let Err(problem) = verdict {
+        let parameters = vec![("keyId".to_owned(), Value::from(id.as_str()))];
+        let call = request.call(&CREATE_ACCOUNT, request.service(), None, parameters)?;
+        return audited(&call, Err(problem.into())).await;
     }
+    Ok(binding)
 }
 
 fn require_contact(request: &Request<'_>, contacts: &[String]) -> Result<(), Problem> {
@@ -203,6 +212,7 @@ fn status(account: &AcmeAccountRecord) -> &'static str {
 }
 
 fn describe(request: &Request<'_>, account: &AcmeAccountRecord) -> Response {
-    let body = json!({ "status": status(account), "contact": account.contacts });
-    Response::json(&body).at(request.account_url(&account.id))
+    let url = request.account_url(&account.id);
+    let body = json!({ "status": status(account), "contact": account.contacts, "orders": format!("{url}/orders") });
+    Response::json(&body).at(url)
 }

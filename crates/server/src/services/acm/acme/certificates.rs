@@ -113,7 +113,11 @@ pub(super) async fn revoke(
         Some(account) => is_owner(account, certificate),
         None => key.spki() == certified_key,
     };
-    let certificate = certificate.filter(is_entitled).ok_or_else(denied)?;
+    let certificate = certificate.filter(is_entitled);
+    // Anybody can sign with a key of their own, so only the refusals of accounts are audited.
+    if certificate.is_none() && account.is_none() {
+        return Err(denied().into());
+    }
     let parameters = vec![
         (
             "certificateArn".to_owned(),
@@ -124,6 +128,7 @@ pub(super) async fn revoke(
     let account = account.map(|account| account.record.id.as_str());
     let call = request.call(&REVOKE_CERTIFICATE, request.service(), account, parameters)?;
     let revoked = async {
+        let certificate = certificate.ok_or_else(denied)?;
         let changes = revocation::revoke(request.kms, &authority, &certificate, reason)?;
         call.commit(request.kms.env.clock.now(), changes).await?;
         Ok(Response::empty(200))

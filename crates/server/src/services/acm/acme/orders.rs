@@ -10,20 +10,21 @@ use strongroom_base::id::uuid;
 use strongroom_pki::Serial;
 use strongroom_pki::acme::{Problem, ProblemType, payload};
 use strongroom_pki::validity::rfc3339;
+use strongroom_store::Cursor;
 
 use super::{
     Account, CREATE_ORDER, Error, REQUEST_CERTIFICATE, Request, Response, UPDATE_ORDER, audited,
-    certificates, not_found, roles,
+    certificates, not_found, quotas, roles,
 };
 use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::call::Call;
 use crate::failure::Failure;
 use crate::operation::Op;
 use crate::services::acm::records::{EndpointRecord, OrderRecord};
-use crate::services::acm::resources::child;
 use crate::services::acm::{ISSUANCE_LOCK, domains};
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
+use crate::storage::scan;
 
 const ORDER_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -34,6 +35,7 @@ pub(super) async fn create(
     account: &Account,
     payload: &[u8],
 ) -> Result<Response, Error> {
+    quotas::count_order(request.kms, &account.record)?;
     let env = &request.kms.env;
     let order = OrderRecord {
         endpoint: request.name().clone(),
@@ -57,6 +59,30 @@ pub(super) async fn create(
 
 pub(super) fn get(request: &Request<'_>, account: &Account, id: &str) -> Result<Response, Error> {
     Ok(describe(request, &find(request, account, id)?.record))
+}
+
+/// Lists the orders of the account with this id that are not invalid (§7.1.2.1).
+pub(super) async fn list(
+    request: &Request<'_>,
+    account: &Account,
+    id: &str,
+) -> Result<Response, Error> {
+    if account.record.id != id {
+        return Err(not_found().into());
+    }
+    let (records, leading) = (
+        &request.kms.records,
+        [request.name().id.as_bytes(), id.as_bytes()],
+    );
+    let read =
+        |after: Option<&Cursor>, limit| records.list_keyed::<OrderRecord>(&leading, after, limit);
+    let orders = scan::all(read).await?;
+    let urls: Vec<String> = orders
+        .iter()
+        .filter(|order| status(request, &order.record) != "invalid")
+        .map(|order| request.url(&format!("order/{}", order.record.id)))
+        .collect();
+    Ok(Response::json(&json!({ "orders": urls })))
 }
 
 pub(super) async fn finalize(
@@ -187,10 +213,8 @@ fn start<'r>(
 
 /// Another account's order is reported like one that does not exist.
 fn find(request: &Request<'_>, account: &Account, id: &str) -> Result<Order, Error> {
-    let order: Option<Order> = child(request.kms, request.name(), id)?;
-    Ok(order
-        .filter(|it| it.record.account == account.record.id)
-        .ok_or_else(not_found)?)
+    let name = [request.name().id.as_str(), &account.record.id, id].map(str::as_bytes);
+    Ok(request.kms.records.keyed(&name)?.ok_or_else(not_found)?)
 }
 
 fn is_expired(request: &Request<'_>, order: &OrderRecord) -> bool {

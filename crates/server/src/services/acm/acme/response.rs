@@ -22,6 +22,9 @@ pub(crate) struct Response {
     /// The Replay-Nonce header.
     #[n(4)]
     pub nonce: Option<String>,
+    /// The URL in the Link header with the relation "index".
+    #[n(5)]
+    pub index: Option<String>,
 }
 
 #[derive(Clone, Copy, Encode, Decode)]
@@ -83,6 +86,7 @@ impl Response {
             body,
             location: None,
             nonce: None,
+            index: None,
         }
     }
 }

@@ -13,6 +13,8 @@ pub(crate) enum Route<'p> {
     KeyChange,
     /// An account, by id.
     Account(&'p str),
+    /// The orders of an account, by its id.
+    Orders(&'p str),
     /// An order, by id.
     Order(&'p str),
     /// The finalization of an order, by id.
@@ -36,6 +38,7 @@ impl<'p> Route<'p> {
             ["revoke-cert"] => Self::Revocation,
             ["key-change"] => Self::KeyChange,
             ["account", id] => Self::Account(id),
+            ["account", id, "orders"] => Self::Orders(id),
             ["order", id] => Self::Order(id),
             ["order", id, "finalize"] => Self::Finalization(id),
             ["authorization", id, index] => Self::Authorization(id, index.parse().ok()?),

@@ -64,8 +64,9 @@ fn the_bytes_of_endpoints_domains_and_bindings_are_fixed() {
         revoked: Some(Millis(3)),
         last_used: Some(Millis(4)),
         tags: Vec::new(),
+        accounts: Some(5),
     };
-    check(&binding, 10, "61626163616441090102030480");
+    check(&binding, 11, "6162616361644109010203048005");
 }
 
 #[test]

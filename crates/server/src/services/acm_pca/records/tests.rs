@@ -43,12 +43,13 @@ fn the_bytes_of_an_authority_are_fixed() {
         }),
         tags: Vec::new(),
         request: Some([9; 32]),
+        unused_since: Some(Millis(10)),
     };
     let (key, request) = (hex::encode(KEY.as_bytes()), "09".repeat(32));
     let fields = "0102f5f44103410481410506f50783086168f480";
     check(
         &authority,
-        &format!("018f{NAME}7824{key}{fields}5820{request}"),
+        &format!("0190{NAME}7824{key}{fields}5820{request}0a"),
     );
 }
 
@@ -66,7 +67,7 @@ fn the_bytes_of_certificates_and_revocations_are_fixed() {
     check(&certificate, &format!("0186616150{digits}014102f46162"));
     let revocation = RevocationRecord {
         authority: "a".into(),
-        serial,
+        serial: serial.to_vec(),
         expires: Millis(1),
         revoked: Millis(2),
         reason: "R".into(),

@@ -1,0 +1,61 @@
+//! The fields that tell whose a certificate is, as text.
+
+use std::net::IpAddr;
+
+use der::Encode;
+use strongroom_crypto::digest::sha256;
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::name::GeneralName;
+
+use crate::error::Error;
+use crate::issuer;
+
+/// The holder of a certificate.
+#[derive(Debug)]
+pub struct Summary {
+    /// The subject, as RFC 4514 writes it.
+    pub subject: String,
+    /// The alternative names, such as `DNS:example.com`.
+    pub names: Vec<String>,
+    /// The SHA-256 hash of the SubjectPublicKeyInfo.
+    pub key_hash: [u8; 32],
+}
+
+impl Summary {
+    /// Reads a DER certificate.
+    ///
+    /// # Errors
+    /// [`Error::Certificate`] or [`Error::Argument`] if it is malformed.
+    pub fn of_certificate(der: &[u8]) -> Result<Self, Error> {
+        let certificate = issuer::parse(der)?;
+        let fields = certificate.tbs_certificate();
+        let names = fields.get_extension::<SubjectAltName>()?;
+        let names = names.map_or_else(Vec::new, |(_, names)| names.0);
+        Ok(Self {
+            subject: fields.subject().to_string(),
+            names: names.iter().map(text).collect(),
+            key_hash: sha256(&[&fields.subject_public_key_info().to_der()?]),
+        })
+    }
+}
+
+fn text(name: &GeneralName) -> String {
+    match name {
+        GeneralName::DnsName(name) => format!("DNS:{name}"),
+        GeneralName::Rfc822Name(address) => format!("email:{address}"),
+        GeneralName::UniformResourceIdentifier(uri) => format!("URI:{uri}"),
+        GeneralName::IpAddress(octets) => {
+            let octets = octets.as_bytes();
+            let address = <[u8; 4]>::try_from(octets).map(IpAddr::from);
+            let address = address.or_else(|_| <[u8; 16]>::try_from(octets).map(IpAddr::from));
+            address.map_or_else(|_| "IP".to_owned(), |address| format!("IP:{address}"))
+        }
+        GeneralName::DirectoryName(name) => format!("DirName:{name}"),
+        GeneralName::RegisteredId(id) => format!("RID:{id}"),
+        GeneralName::OtherName(other) => {
+            let value = String::from_utf8_lossy(other.value.value());
+            format!("otherName:{}:{value}", other.type_id)
+        }
+        GeneralName::EdiPartyName(_) => "ediPartyName".to_owned(),
+    }
+}
