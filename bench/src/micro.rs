@@ -3,6 +3,7 @@
 
 mod codec;
 mod decision;
+mod latency;
 mod signature;
 
 use crate::Outcome;
@@ -52,6 +53,10 @@ pub const CASES: &[Case] = &[
     Case {
         name: "audit-chain-append",
         repeat: codec::append_record,
+    },
+    Case {
+        name: "latency-record",
+        repeat: latency::record,
     },
     Case {
         name: "canary",

@@ -275,6 +275,8 @@ def test_permissions_apply_to_each_alarm(owner: Account) -> None:
         ({"Metrics": [query("m")]}, "cannot be combined"),
         (math("METRICS()"), "array"),
         (math("m +"), "incomplete"),
+        (math("+".join("m" * 900)) | {"EvaluationPeriods": 168}, "at most 100000 values"),
+        (math("m", query("m", Period=60)), "must equal that of its MetricStat"),
         (math("m", query("m", ReturnData=True)), "Exactly one element"),
         (math("m", query("m", AccountId="111122223333")), "another account"),
         (math("m0", *(query(f"m{number}") for number in range(11))), "at most 10"),

@@ -3,8 +3,9 @@
 import time
 
 import clients
+import dev_server
 import pytest
-from alarms import Account, dimensions, refused, statistics
+from alarms import Account, alarm, create_user, dimensions, refused, statistics
 
 
 @pytest.fixture
@@ -64,3 +65,21 @@ def test_only_uses_of_a_key_that_is_pending_deletion_are_counted(owner: Account)
     refused(kms.decrypt, code, CiphertextBlob=ciphertext)
     refused(kms.re_encrypt, code, CiphertextBlob=ciphertext, DestinationKeyId=other)
     assert total(owner, "PendingDeletionKeyUse") == total(owner, "PendingDeletionKeyUse", KeyArn=doomed) == 2
+
+
+def test_invented_regions_cannot_hide_denied_calls(owner: Account) -> None:
+    stranger = create_user(owner.client("iam"))
+
+    def counted(region: str) -> bool:
+        refused(dev_server.client(owner.endpoint, "kms", stranger, region).list_keys, "AccessDeniedException")
+        return bool(statistics(owner.client("cloudwatch", region), "Strongroom", "DeniedCalls"))
+
+    # Each node of a cluster has its own limit.
+    for number in range(60):
+        refused(
+            dev_server.client(owner.endpoint, "kms", stranger, f"us-fake-{number}").list_keys, "AccessDeniedException"
+        )
+    assert not counted("us-unused-1")
+    owner.client("cloudwatch", "us-watched-1").put_metric_alarm(**alarm("a"))
+    owner.client("kms", "us-keys-1").create_key()
+    assert [counted(region) for region in ("eu-west-1", "us-watched-1", "us-keys-1")] == [True] * 3

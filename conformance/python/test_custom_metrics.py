@@ -97,6 +97,22 @@ def test_a_full_request_arrives_compressed(owner: Account) -> None:
     refused(lambda: put(owner, {"Value": 1, "MetricName": "m" * (2 << 20)}), "SerializationException")
 
 
+def test_a_compressed_body_is_expanded_only_for_a_known_caller(owner: Account) -> None:
+    stranger = dev_server.client(owner.endpoint, "cloudwatch", {"AccessKeyId": "unknown", "SecretAccessKey": "wrong"})
+    data = [{"MetricName": "m" * (2 << 20)}]
+    refused(stranger.put_metric_data, "InvalidClientTokenId", Namespace="Test", MetricData=data)
+
+
+def test_percentiles_of_many_periods_are_complete(owner: Account) -> None:
+    now = int(time.time()) // 60 * 60
+    minutes = [1, 1439, 1440, 1441, 2880, 2881, 14_000]
+    put(owner, *({"Values": [0, minute], "Timestamp": now - 60 * minute} for minute in minutes))
+    stat = {"Metric": {"Namespace": "Test", "MetricName": "m"}, "Period": 60, "Stat": "p100"}
+    for start in (now - 14_400 * 60, 0):
+        asked = {"MetricDataQueries": [{"Id": "a", "MetricStat": stat}], "StartTime": start, "EndTime": now + 10**9}
+        assert owner.cloudwatch.get_metric_data(**asked)["MetricDataResults"][0]["Values"] == minutes
+
+
 def test_two_weeks_can_be_filled_in_at_once(owner: Account) -> None:
     now = int(time.time())
     put(owner, *({"Value": 1, "Timestamp": now - hour * HOUR} for hour in range(335)))
@@ -128,6 +144,11 @@ def test_an_account_has_ten_thousand_custom_metrics(owner: Account) -> None:
         ({"Value": 1, "StorageResolution": 1}, "InvalidParameterValue", "High-resolution"),
         ({"Value": 1, "MetricName": "a\nb"}, "InvalidParameterValue", "control characters"),
         ({"Value": 1, "Dimensions": dimensions(a="1") * 2}, "InvalidParameterValue", "more than once"),
+        (
+            {"Value": 1, "Dimensions": dimensions(**dict.fromkeys("abcdefghijklmnop", "v" * 1024))},
+            "InvalidParameterValue",
+            "16384",
+        ),
         ({"Value": 1, "Unit": "Bytes"}, "InvalidParameterValue", "has the unit None"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

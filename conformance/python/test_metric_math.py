@@ -137,6 +137,15 @@ def test_an_invalid_expression_is_refused(owner: Account, expression: str, text:
     refused(owner.cloudwatch.get_metric_data, "ValidationError", text, **request(expression))
 
 
-def test_the_work_of_an_expression_is_limited(owner: Account) -> None:
-    asked = request("FILL(m1, 0)") | {"StartTime": 0}
-    refused(owner.cloudwatch.get_metric_data, "ValidationError", "Use a longer period", **asked)
+def test_the_work_and_the_result_of_an_expression_are_limited(owner: Account) -> None:
+    hundred = {"Id": "a", "Expression": f"[{','.join(['m1'] * 100)}]", "ReturnData": False}
+    thousand = f"[{','.join('a' * 10)}]"
+    for asked, text in [
+        (request("TIME_SERIES(1)") | {"StartTime": START - 100_800 * 60}, "more than 100800 periods"),
+        (request("a + 1", hundred, metric("m1")) | {"StartTime": START - 30_000 * 60}, "more than 2000000 values"),
+        (request(f"[{thousand}, m1]", hundred, metric("m1")), "more than 1000 time series"),
+        (request("m1", Label="a" * 1025), "Label must not exceed"),
+    ]:
+        refused(owner.cloudwatch.get_metric_data, "ValidationError", text, **asked)
+    largest = request(thousand, hundred, metric("m1"), Label="a" * 1024)
+    assert len(owner.cloudwatch.get_metric_data(**largest)["MetricDataResults"]) == 1000

@@ -85,7 +85,7 @@ METRICS_VARIANTS: Json = {
     "MetricStat.Period": 120,
     "MetricStat.Stat": "p99",
     "MetricStat.Unit": "Bytes",
-    "Period": 120,
+    "Period": 60,
 }
 
 SERVICE = Service(

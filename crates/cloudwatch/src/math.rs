@@ -14,7 +14,11 @@ use parser::Step;
 pub use values::Series;
 
 /// The most values that one evaluation may read and compute, counting missing ones.
-pub const VALUES_MAX: usize = 4_000_000;
+pub const VALUES_MAX: usize = 2_000_000;
+/// The most periods of one evaluation.
+pub const PERIODS_MAX: usize = 100_800;
+/// The most time series in the result of an expression.
+pub const MEMBERS_MAX: usize = 1000;
 
 /// Why an expression is invalid or cannot be evaluated.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,8 +141,14 @@ impl Program {
     /// Checks that the inputs of `query` fit the limit, before they are read.
     ///
     /// # Errors
-    /// If they have more than [`VALUES_MAX`] values.
+    /// If they have more than [`PERIODS_MAX`] periods or [`VALUES_MAX`] values.
     pub fn check_size(&self, query: usize, grid: Grid) -> Result<(), Error> {
+        if grid.length > PERIODS_MAX {
+            let cause = format!(
+                "It spans more than {PERIODS_MAX} periods. Use a longer period or a shorter time range."
+            );
+            return Err(self.error(query, cause));
+        }
         match self.dependencies(query).len().saturating_mul(grid.length) {
             ..=VALUES_MAX => Ok(()),
             _ => Err(self.error(query, evaluation::too_large())),

@@ -295,10 +295,11 @@ impl Nodes {
         self.roster().joined().cloned().collect()
     }
 
-    /// Returns whether a node that has joined is not serving, so that reads omit its data.
-    pub(crate) fn lacks_a_member(&self) -> bool {
+    /// Returns the nodes that have joined and are not serving, so that reads omit their data.
+    pub(crate) fn missing_members(&self) -> Vec<NodeId> {
         let is_missing = |it: &Member| it.has_joined() && it.state != MemberState::Present;
-        self.members().iter().any(is_missing)
+        let missing = self.members().into_iter().filter(is_missing);
+        missing.map(|member| member.id).collect()
     }
 
     /// Returns the index of the last commit that the copy and its caches have.

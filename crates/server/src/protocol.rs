@@ -200,8 +200,10 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
 /// Returns how a reply to `request` is written.
 fn form_of(request: &Request) -> ReplyForm {
     let protocol = Protocol::of(request);
-    let decompressed = compression::decompress(request);
-    let parsed = parse(request, decompressed.as_deref(), protocol);
+    if compression::is_compressed(request) {
+        return compression::reply_form(protocol);
+    }
+    let parsed = parse(request, None, protocol);
     let service = parsed.map_or(protocol.usual_service(), |parsed| parsed.service());
     ReplyForm { protocol, service }
 }
@@ -254,7 +256,14 @@ async fn answer_with(
     request_id: &str,
 ) -> (ReplyForm, Result<Vec<u8>, Unanswered>) {
     let protocol = Protocol::of(request);
-    let decompressed = compression::decompress(request);
+    let mut decompressed = None;
+    if compression::is_compressed(request) {
+        // Boxed, so that it does not enlarge the future of every API call.
+        match Box::pin(compression::decompress(kms, request)).await {
+            Ok(content) => decompressed = content,
+            Err(error) => return (compression::reply_form(protocol), Err(error)),
+        }
+    }
     let parsed = parse(request, decompressed.as_deref(), protocol);
     let service = parsed
         .as_ref()

@@ -144,7 +144,7 @@ pub enum Table {
     DeletedAccessKeys = 100,
     /// Account, Region, name -> CloudWatch alarm.
     Alarms = 110,
-    /// Account, Region, name of an alarm, its id, slot -> item of the alarm's history.
+    /// Account, slot -> item of the history of the account's alarms.
     AlarmHistory = 111,
     /// Topic, name of an alarm, message id -> notification that awaits delivery.
     AlarmNotifications = 112,

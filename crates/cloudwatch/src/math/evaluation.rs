@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::parser::Step;
 use super::values::{self, Series, Value};
-use super::{Error, Grid, Output, Program, VALUES_MAX};
+use super::{Error, Grid, MEMBERS_MAX, Output, Program, VALUES_MAX};
 
 const WRONG_OPERANDS: &str = "An operator cannot combine two arrays, or take REPEAT or LINEAR.";
 const WRONG_ARGUMENTS: &str = "A function has the wrong number or type of arguments.";
@@ -73,6 +73,11 @@ impl Machine {
         let source = Some(query);
         let (series, is_array) = match stack.pop() {
             Some(Value::Series(series)) => (vec![Series { source, ..series }], false),
+            Some(Value::Array(members)) if members.len() > MEMBERS_MAX => {
+                return Err(format!(
+                    "It results in more than {MEMBERS_MAX} time series."
+                ));
+            }
             Some(Value::Array(members)) => (members, true),
             _ => return Err(NOT_A_SERIES.into()),
         };

@@ -54,7 +54,7 @@ fn work_is_limited() {
     let mut queries = vec![("e0", None)];
     queries.extend(texts.iter().map(|(id, text)| (&**id, Some(&**text))));
     let error = Program::compile(&queries).unwrap_err();
-    assert!(error.cause.contains("more than 4000000 values"));
+    assert!(error.cause.contains("more than 1000 time series"));
 }
 
 #[test]

@@ -3,26 +3,40 @@
 
 use http::header::CONTENT_ENCODING;
 use strongroom_audit::gzip;
-use strongroom_aws::{cloudwatch, unsupported};
+use strongroom_aws::unsupported;
 
-use super::Request;
+use super::callers::authenticate;
+use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
+use crate::kms::Kms;
+use crate::services::cloudwatch::SERVICE;
 
 /// The same limit as for a body that is not compressed.
 const BYTES_MAX: u64 = 1 << 20;
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
-/// Returns the content of a gzip-compressed request to CloudWatch. A damaged or oversized body
-/// stays compressed, so the parser rejects it.
-pub(super) fn decompress(request: &Request) -> Option<Vec<u8>> {
-    const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
-    if !request.body.starts_with(GZIP_MAGIC) {
-        return None;
+/// Returns whether this is a gzip-compressed request to CloudWatch.
+pub(super) fn is_compressed(request: &Request) -> bool {
+    request.body.starts_with(GZIP_MAGIC)
+        && (request.headers.get(CONTENT_ENCODING)).is_some_and(|encoding| encoding == "gzip")
+        && unsupported::signing_name(&request.uri, &request.headers) == Some(SERVICE.name)
+}
+
+/// Returns the form of an error for a request whose body was not read.
+pub(super) fn reply_form(protocol: Protocol) -> ReplyForm {
+    ReplyForm {
+        protocol,
+        service: &SERVICE,
     }
-    let encoding = request.headers.get(CONTENT_ENCODING)?;
-    let service = unsupported::signing_name(&request.uri, &request.headers)?;
-    if encoding != "gzip" || service != cloudwatch::QUERY.signing_name {
-        return None;
-    }
+}
+
+/// Verifies the signature, and only then expands the body. A damaged or oversized body stays
+/// compressed, so the parser rejects it.
+pub(super) async fn decompress(
+    kms: Option<&Kms>,
+    request: &Request,
+) -> Result<Option<Vec<u8>>, Unanswered> {
+    authenticate(kms.ok_or_else(sealed)?, request, &SERVICE).await?;
     let mut content = Vec::new();
-    gzip::decompress(&*request.body, BYTES_MAX, |piece| content.extend(piece)).ok()?;
-    Some(content)
+    let result = gzip::decompress(&*request.body, BYTES_MAX, |piece| content.extend(piece));
+    Ok(result.is_ok().then_some(content))
 }

@@ -5,11 +5,13 @@ use std::time::Duration;
 use strongroom_aws::error::{CloudHsmException, Exception, KmsException, QueryException};
 use strongroom_aws::s3;
 use strongroom_base::UnixMillis;
+use strongroom_store::Table;
 
 use crate::call::Call;
 use crate::failure::Failure;
+use crate::keys::regions;
 use crate::storage::records::KeyState;
-use crate::usage::series;
+use crate::usage::series::{self, Origin};
 
 /// Records a finished call. The latency of a denied call is omitted, because it could reveal
 /// whether a hidden resource exists.
@@ -18,19 +20,28 @@ pub(super) fn note(call: &Call<'_>, failure: Option<&Failure>, duration: Duratio
         return;
     }
     let (measurements, time) = (&call.kms.measurements, call.kms.env.clock.now());
-    let home = (call.caller.account, &call.region);
+    let origin = Origin {
+        account: call.caller.account,
+        region: &call.region,
+        is_in_use: &|| is_region_in_use(call),
+    };
     if let Some(Failure::Refused(refusal)) = failure {
         if is_denial(refusal.exception) {
-            return call.with_touched_keys(|keys| {
-                series::note_denial(measurements, home, call.op, keys, time);
-            });
+            return series::note_denial(measurements, origin, call.op, time);
         }
         if refusal.exception == KmsException::KmsInvalidState.into() && call.op.audit.is_read_only()
         {
             note_pending_keys(call, time);
         }
     }
-    series::note_latency(measurements, home, call.op, time, duration);
+    series::note_latency(measurements, origin, call.op, time, duration);
+}
+
+/// Returns whether AWS has the Region, or the account has an alarm or a key in it.
+fn is_region_in_use(call: &Call<'_>) -> bool {
+    let scope = [call.caller.account.as_str(), call.region.as_str()].map(str::as_bytes);
+    let has_any = |table| call.kms.records.has_any(table, &scope).unwrap_or(true);
+    regions::exists(&call.region) || has_any(Table::Alarms) || has_any(Table::Keys)
 }
 
 fn is_denial(exception: Exception) -> bool {

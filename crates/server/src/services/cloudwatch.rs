@@ -12,11 +12,13 @@ mod catalog;
 mod custom;
 mod dashboards;
 mod data;
+mod leadership;
 mod metrics;
 mod page_tokens;
 mod queries;
 pub(crate) mod records;
 mod resources;
+mod schedule;
 mod statistics;
 mod tables;
 mod tags;
@@ -86,11 +88,11 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "DescribeAlarmHistory",
-        "Keeps at most 1,000 items for each alarm.",
+        "Keeps at most 50,000 items for each account.",
     ),
     (
         "GetMetricData",
-        "Supports part of metric math, without SEARCH and Metrics Insights. The only extended statistics are percentiles.",
+        "Supports part of metric math, without SEARCH and Metrics Insights. The only extended statistics are percentiles. Labels are returned as given, so dynamic labels and LabelOptions have no effect. The Period of a MetricStat overrides that of its query.",
     ),
     (
         "GetMetricStatistics",
@@ -135,6 +137,36 @@ const LIMITS: &[Limit] = &[
         "values that a metric math expression reads and computes",
         Most::Count(&strongroom_cloudwatch::math::VALUES_MAX),
         "ValidationError",
+    ),
+    Limit(
+        "periods of an expression",
+        Most::Count(&strongroom_cloudwatch::math::PERIODS_MAX),
+        "ValidationError",
+    ),
+    Limit(
+        "time series in the result of an expression",
+        Most::Count(&strongroom_cloudwatch::math::MEMBERS_MAX),
+        "ValidationError",
+    ),
+    Limit(
+        "characters of a query's label",
+        Most::Count(&queries::LABEL_LENGTH_MAX),
+        "ValidationError",
+    ),
+    Limit(
+        "values that an alarm reads and computes",
+        Most::Count(&alarms::definition::WORK_MAX),
+        "ValidationError",
+    ),
+    Limit(
+        "name and dimensions of a custom metric",
+        Most::Bytes(custom::NAME_BYTES_MAX),
+        "InvalidParameterValue",
+    ),
+    Limit(
+        "custom samples of an account in a day",
+        Most::Bytes(custom::BYTES_PER_DAY_MAX),
+        "LimitExceeded",
     ),
     Limit(
         "items of PutMetricData",

@@ -7,10 +7,13 @@ mod uses;
 
 use std::sync::Arc;
 
+use strongroom_aws::error::Exception;
+
 pub(super) use events::{Places, events};
 pub(super) use metrics::{samples, series};
 pub(super) use uses::{access_key_use, key_use};
 
+use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 
 /// Has `kms` answer these reads for other nodes.
@@ -18,4 +21,12 @@ pub(crate) fn register(kms: &Arc<Kms>) {
     events::register(kms);
     metrics::register(kms);
     uses::register(kms);
+}
+
+/// Returns the failure of a read that another node did not answer. `exception` is the service's
+/// server error, which clients retry.
+fn silent_node(exception: impl Into<Exception>) -> Failure {
+    let text = "Another node of the cluster did not answer, so the result would be incomplete. \
+                Try again. If this persists, run `strongroom status --all` on the server.";
+    refuse_with(exception, text)
 }

@@ -608,6 +608,36 @@ impl Repository {
         })
     }
 
+    /// Returns whether any record's name begins with `leading`.
+    pub(crate) fn has_any(&self, table: Table, leading: &[&[u8]]) -> Result<bool, Failure> {
+        Ok(!self
+            .store
+            .scan_each(table, leading, None, 1)?
+            .records
+            .is_empty())
+    }
+
+    /// Reads the record that follows `after` and advances it, even past a damaged record.
+    pub(crate) fn read_next<R: Record>(
+        &self,
+        table: Table,
+        leading: &[&[u8]],
+        after: &mut Option<Cursor>,
+    ) -> Result<Option<Result<R, Failure>>, Failure> {
+        let mut page = self.store.scan_each(table, leading, after.as_ref(), 1)?;
+        Ok(page.records.pop().map(|(cursor, found)| {
+            *after = Some(cursor);
+            Ok(R::from_bytes(&found?.bytes)?)
+        }))
+    }
+
+    /// Returns the place after all records whose names begin with `leading`.
+    pub(crate) fn end_of(&self, table: Table, leading: &[&[u8]]) -> Result<Cursor, Failure> {
+        let mut key = self.store.store_key(&Name::new(table, leading))?;
+        key.resize(strongroom_store::KEY_BYTES_MAX, u8::MAX);
+        Ok(Cursor::from_bytes(&key))
+    }
+
     /// As [`Repository::list`], with the version of each record.
     pub(crate) fn list_stored<R: Record>(
         &self,

@@ -5,7 +5,6 @@
 //! how long samples are kept.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
@@ -30,10 +29,11 @@ mod sample;
 mod stored;
 mod time;
 
-pub(crate) use calls::{note_denial, note_latency, note_pending_deletion_use};
+pub(crate) use calls::{Origin, note_denial, note_latency, note_pending_deletion_use};
 pub(crate) use flushing::{flush, store_directly};
 use noted::Noted;
 pub(crate) use noted::Place;
+pub(crate) use sample::Detail;
 pub(crate) use time::{Minute, Minutes};
 
 /// The most series that are in memory only; what more measure is dropped.
@@ -194,18 +194,20 @@ impl Measurements {
 
     fn note(&self, series: Series, minute: Minute, sample: Sample) {
         let mut shard = self.noted.shard(&series);
-        if shard.len() >= SERIES_MAX / SHARDS && !shard.contains_key(&series) {
-            return self.drop_all_of(&sample);
+        // Alarms watch the totals of an account, of which there are few. A flood must not drop them.
+        let is_total = series.dimensions.is_empty();
+        if !is_total && shard.len() >= SERIES_MAX / SHARDS && !shard.contains_key(&series) {
+            return self.count_dropped(sample.count);
         }
         let minutes = shard.entry(series).or_default();
         if minutes.len() >= MINUTES_MAX && !minutes.contains_key(&minute) {
-            return self.drop_all_of(&sample);
+            return self.count_dropped(sample.count);
         }
         add(minutes, minute, sample);
     }
 
-    fn drop_all_of(&self, sample: &Sample) {
-        self.dropped.fetch_add(sample.count, Ordering::Relaxed);
+    fn count_dropped(&self, count: u64) {
+        self.dropped.fetch_add(count, Ordering::Relaxed);
     }
 
     /// Forgets what the store has of `series` now.
@@ -301,9 +303,11 @@ pub(crate) fn measured(
     series: &Series,
     minutes: &Minutes,
 ) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
-    let (stored, read) = stored::read(state.local_records(), series, minutes)?;
-    let noted = measurements.noted(series);
-    Ok((sum(minutes, stored.into_iter().chain(noted)), read))
+    let (mut found, read) = stored::read(state.local_records(), series, minutes)?;
+    for (minute, sample) in measurements.noted(series) {
+        stored::collect(&mut found, minutes, minute, sample);
+    }
+    Ok((found, read))
 }
 
 /// What `series` measured in `minutes` before this server became a node.
@@ -315,31 +319,12 @@ pub(crate) fn measured_earlier(
     let Some(records) = state.earlier_records() else {
         return Ok(Default::default());
     };
-    let (stored, read) = stored::read(records, series, minutes)?;
-    Ok((sum(minutes, stored), read))
-}
-
-fn sum(
-    minutes: &Minutes,
-    samples: impl IntoIterator<Item = (Minute, Sample)>,
-) -> BTreeMap<Minute, Sample> {
-    let mut found = BTreeMap::new();
-    for (minute, sample) in samples {
-        if minutes.contain(minute) {
-            add(&mut found, minute, sample);
-        }
-    }
-    found
+    stored::read(records, series, minutes)
 }
 
 /// Merges `sample` into the entry `at`.
 pub(crate) fn add<K: Ord>(samples: &mut BTreeMap<K, Sample>, at: K, sample: Sample) {
-    match samples.entry(at) {
-        Entry::Occupied(known) => known.into_mut().merge(&sample),
-        Entry::Vacant(empty) => {
-            empty.insert(sample);
-        }
-    }
+    Detail::Histograms.add(samples, at, sample);
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use crate::audit::log::{AuditStatus, ReserveState};
 use crate::kms::Kms;
 use crate::server::Server;
 use crate::services::acm_pca::timers::{Expiries, expiries};
+use crate::services::cloudwatch;
 
 /// What is asked for at a scrape.
 pub(super) struct Standing {
@@ -30,6 +31,8 @@ struct Open {
     /// Nothing when no key material expires.
     expiry_seconds: Option<f64>,
     certificates: Expiries,
+    /// The lag of alarm evaluation, and the number of failed evaluations.
+    alarms: (Duration, u64),
     /// Nothing on a single server.
     cluster: Option<Cluster>,
 }
@@ -119,6 +122,16 @@ impl Standing {
             open.map(|open| open.measurements_dropped),
         )?;
         families.seconds(
+            "alarm_evaluation_lag",
+            "How far the slowest account's alarms lagged when the present minute began.",
+            open.map(|open| open.alarms.0.as_secs_f64()),
+        )?;
+        families.gauge(
+            "alarm_evaluation_failures",
+            "Evaluations of alarms that failed since the domain was opened.",
+            open.map(|open| open.alarms.1),
+        )?;
+        families.seconds(
             "ca_earliest_expiry_timestamp",
             "When the first certificate authority that is neither disabled nor deleted expires.",
             open.and_then(|open| open.certificates.authority.map(|end| end as f64)),
@@ -161,6 +174,7 @@ impl Open {
             measurements_dropped: kms.measurements.dropped(),
             keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
             certificates: expiries(kms),
+            alarms: cloudwatch::timers::health(kms),
             cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),
             expiry_seconds: timers.next_expiry().map(|due| due.since(now).as_secs_f64()),
         }

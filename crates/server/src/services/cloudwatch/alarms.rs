@@ -2,10 +2,10 @@
 //! record and its notifications are one commit, so none of them can exist without the others.
 
 pub(super) mod changes;
-mod definition;
+pub(super) mod definition;
 pub(super) mod delivery;
 pub(super) mod descriptions;
-mod draft;
 pub(super) mod evaluation;
 pub(super) mod history;
+mod journal;
 mod messages;

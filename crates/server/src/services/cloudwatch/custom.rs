@@ -3,7 +3,8 @@
 
 mod datum;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Mutex;
 
 use strongroom_aws::cloudwatch::{PutMetricDataInput, StandardUnit, text};
 use strongroom_aws::error::{QueryException, Refusal};
@@ -23,13 +24,18 @@ use crate::storage::records::{Sample, Stored};
 use crate::storage::repository::{Changes, Series};
 use crate::threads::aside::aside;
 use crate::threads::locks::LockClass;
+use crate::threads::sharded::locked;
 use crate::usage::series::{self, Minute};
 
-use datum::invalid;
+use datum::invalid_value;
 
 /// CloudWatch API, PutMetricData.
 pub(super) const ITEMS_MAX: usize = 1000;
 pub(super) const METRICS_MAX: usize = 10_000;
+/// A page of ListMetrics must fit a message between nodes.
+pub(super) const NAME_BYTES_MAX: usize = 16 * 1024;
+/// The samples that an account can add in a day. They share a disk with the keys.
+pub(super) const BYTES_PER_DAY_MAX: usize = 128 * 1024 * 1024;
 /// A metric stays registered for as long as its samples are kept.
 const REGISTERED_DAYS: i64 = 456;
 /// Both limits lie below those of a commit in a shared store.
@@ -59,13 +65,13 @@ impl Operation for PutMetricData {
 
     fn check(input: &PutMetricDataInput) -> Result<(), Refusal> {
         if catalog::is_reserved(input.namespace.as_str()) {
-            return Err(invalid(
+            return Err(invalid_value(
                 "The namespace Strongroom and those that begin with AWS/ are reserved.",
             ));
         }
         datum::require_printable("Namespace", input.namespace.as_str())?;
         if input.entity_metric_data.iter().any(|it| !it.0.is_empty()) {
-            return Err(invalid(
+            return Err(invalid_value(
                 "EntityMetricData is not supported. Use MetricData.",
             ));
         }
@@ -75,7 +81,7 @@ impl Operation for PutMetricData {
                 text::required("MetricData"),
             )),
             1..=ITEMS_MAX => Ok(()),
-            _ => Err(invalid(format!(
+            _ => Err(invalid_value(format!(
                 "The collection MetricData must not have a size greater than {ITEMS_MAX}."
             ))),
         }
@@ -87,7 +93,10 @@ impl Operation for PutMetricData {
         let account = request.caller().account;
         let (_guard, request) = lock_and_reauthorize(request, METRICS_LOCK, &account).await?;
         let kms = request.kms();
-        register(kms, account, registrations(kms, batch.units)?).await?;
+        let registrations = registrations(kms, batch.units)?;
+        let samples = batch.samples.values().flat_map(BTreeMap::values);
+        spend(kms, account, samples.map(stored_bytes).sum())?;
+        register(kms, account, registrations).await?;
         series::store_directly(kms, &kms.measurements, batch.samples).await?;
         Ok(NoOutput)
     }
@@ -122,6 +131,11 @@ impl Batch {
             let (namespace, name) = (input.namespace.as_str(), item.metric_name.as_str());
             let name = catalog::custom_name(namespace, name, item.dimensions.as_ref());
             let series = catalog::custom((call.caller.account, &call.region), name);
+            if series.id().len() > NAME_BYTES_MAX {
+                return Err(invalid_value(format!(
+                    "The name and dimensions of MetricData.member.{number} must not exceed {NAME_BYTES_MAX} bytes."
+                )));
+            }
             let unit = item.unit.unwrap_or(StandardUnit::None);
             let first = batch.units.entry(series.clone()).or_insert(unit);
             require_unit(&series, first.as_str(), unit)?;
@@ -129,6 +143,36 @@ impl Batch {
         }
         Ok(batch)
     }
+}
+
+/// The day, and the bytes that each account has added on it through this server.
+#[derive(Default)]
+struct Volumes(Mutex<(i64, HashMap<AccountId, usize>)>);
+
+fn stored_bytes(sample: &Sample) -> usize {
+    minicbor::to_vec(sample).map_or(0, |bytes| bytes.len())
+}
+
+/// Counts `bytes` against the account's daily volume. Errors: LimitExceeded.
+fn spend(kms: &Kms, account: AccountId, bytes: usize) -> Result<(), Refusal> {
+    let (volumes, today) = (
+        kms.extensions.get::<Volumes>(),
+        Minute::of(kms.later_time()).day(),
+    );
+    let mut volumes = locked(&volumes.0);
+    if volumes.0 != today {
+        *volumes = (today, HashMap::new());
+    }
+    let used = volumes.1.entry(account).or_default();
+    if *used + bytes > BYTES_PER_DAY_MAX {
+        let text = format!(
+            "An account can publish {} MiB of samples a day. Try again after midnight UTC.",
+            BYTES_PER_DAY_MAX >> 20
+        );
+        return Err(Refusal::new(QueryException::LimitExceededFault, text));
+    }
+    *used += bytes;
+    Ok(())
 }
 
 /// A write to the registry.
@@ -194,9 +238,12 @@ fn require_unit(series: &Series, known: &str, unit: StandardUnit) -> Result<(), 
     if known == unit.as_str() {
         return Ok(());
     }
-    Err(invalid(format!(
+    Err(invalid_value(format!(
         "The metric {} has the unit {known}, not {}. Use that unit or another metric name.",
         series.name(),
         unit.as_str()
     )))
 }
+
+#[cfg(test)]
+mod tests;

@@ -129,7 +129,7 @@ impl Operation for ListDashboards {
             ..input.clone()
         });
         let page = SortedPage::new(call, asked, input.next_token.as_ref(), PAGE_SIZE);
-        let mut page = page.ok_or_else(|| invalid(text::INVALID_NEXT_TOKEN))?;
+        let mut page = page.ok_or_else(|| invalid_value(text::INVALID_NEXT_TOKEN))?;
         let (records, scope) = (&call.kms.records, resources::dashboard_scope(call));
         let read =
             |after: Option<&Cursor>, limit| records.list(Table::Dashboards, &scope, after, limit);
@@ -164,7 +164,7 @@ impl Operation for DeleteDashboards {
         let names = &input.dashboard_names.0;
         if !(1..=DELETIONS_MAX).contains(&names.len()) {
             let text = format!("DashboardNames must have 1 to {DELETIONS_MAX} names.");
-            return Err(invalid(text));
+            return Err(invalid_value(text));
         }
         names.iter().try_for_each(require_name)
     }
@@ -255,12 +255,12 @@ fn require_name(name: &DashboardName) -> Result<(), Refusal> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     match (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         true => Ok(()),
-        false => Err(invalid(format!(
+        false => Err(invalid_value(format!(
             "A dashboard name must have 1 to {NAME_LENGTH_MAX} letters, digits, hyphens or underscores."
         ))),
     }
 }
 
-fn invalid(text: impl Into<String>) -> Refusal {
+fn invalid_value(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::InvalidParameterValue, text)
 }

@@ -12,7 +12,7 @@ use strongroom_base::UnixMillis;
 
 use super::catalog::NAMESPACE_KEY;
 use super::page_tokens::{place, token};
-use super::queries::{Datapoints, Queries, invalid, returns_data};
+use super::queries::{Datapoints, Queries, returns_data, validation_error};
 use super::window::Window;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse_with};
@@ -51,7 +51,9 @@ impl Operation for GetMetricData {
             .unwrap_or(GetMetricDataMaxDatapoints(1));
         match usize::try_from(max) {
             Ok(1..=DATAPOINTS_MAX) => Ok(()),
-            _ => Err(invalid(text::invalid_max_datapoints(DATAPOINTS_MAX))),
+            _ => Err(validation_error(text::invalid_max_datapoints(
+                DATAPOINTS_MAX,
+            ))),
         }
     }
 
@@ -80,10 +82,10 @@ impl Operation for GetMetricData {
 
 fn require_range(input: &GetMetricDataInput) -> Result<(), Refusal> {
     if input.start_time == input.end_time {
-        return Err(invalid(text::NO_TIME_RANGE));
+        return Err(validation_error(text::NO_TIME_RANGE));
     }
     if input.start_time > input.end_time {
-        return Err(invalid(text::TIME_RANGE_REVERSED));
+        return Err(validation_error(text::TIME_RANGE_REVERSED));
     }
     Ok(())
 }
@@ -173,11 +175,12 @@ impl Page {
             true => StatusCode::Complete,
             false => StatusCode::Forbidden,
         };
-        for (label, datapoints) in reading.series.into_iter().skip(self.place.member) {
+        for member in reading.series.into_iter().skip(self.place.member) {
             if self.datapoints_left == 0 || self.results.len() >= RESULTS_MAX {
                 return Ok(true);
             }
-            let mut datapoints = self.remaining(datapoints, input.scan_by);
+            let label = queries.label_of(index, &member);
+            let mut datapoints = self.remaining(member.into_datapoints(window), input.scan_by);
             let is_cut = datapoints.len() > self.datapoints_left;
             datapoints.truncate(self.datapoints_left);
             self.datapoints_left -= datapoints.len();

@@ -13,10 +13,15 @@ use super::catalog::{self, Home, require_unique};
 use super::window::{Window, is_period};
 use crate::failure::Failure;
 use crate::kms::Kms;
+use crate::storage::records::Sample;
 use crate::threads::aside::aside;
+use crate::usage::series::Detail;
 
 /// CloudWatch API, GetMetricData: "as many as 500 different metrics in a single request".
 pub(super) const QUERIES_MAX: usize = 500;
+pub(super) const LABEL_LENGTH_MAX: usize = 1024;
+/// The most periods whose histograms are read at once. They fit a message between nodes.
+const HISTOGRAMS_AT_ONCE: usize = 1440;
 /// The number of values whose computation costs about as much as reading a record.
 const VALUES_PER_RECORD: usize = 256;
 
@@ -31,27 +36,45 @@ pub(super) struct Queries {
 
 /// The result of a query.
 pub(super) struct Reading {
-    /// The label and data points of each time series.
-    pub series: Vec<(String, Datapoints)>,
+    pub series: Vec<Member>,
     /// The work done, in records read.
     pub cost: usize,
+}
+
+/// A time series in a result. Its label and data points are built only if it is returned.
+pub(super) enum Member {
+    Metric(Datapoints),
+    Expression(math::Series),
+}
+
+impl Member {
+    pub(super) fn into_datapoints(self, window: Window) -> Datapoints {
+        match self {
+            Self::Metric(datapoints) => datapoints,
+            Self::Expression(series) => {
+                let values = series.values.iter().enumerate();
+                let values = values.filter_map(|(at, value)| Some((window.time_of(at), (*value)?)));
+                values.collect()
+            }
+        }
+    }
 }
 
 impl Queries {
     /// Validates the queries in the request parameter `parameter`.
     pub(super) fn compile(parameter: &str, all: Vec<MetricDataQuery>) -> Result<Self, Refusal> {
         if all.is_empty() {
-            return Err(invalid(text::NO_QUERIES));
+            return Err(validation_error(text::NO_QUERIES));
         }
         if all.len() > QUERIES_MAX {
-            return Err(invalid(text::too_many_queries(QUERIES_MAX)));
+            return Err(validation_error(text::too_many_queries(QUERIES_MAX)));
         }
         require_unique_ids(&all)?;
         for (number, query) in (1_usize..).zip(&all) {
             require_query(&format!("{parameter}.member.{number}"), query)?;
         }
         if !all.iter().any(returns_data) {
-            return Err(invalid(text::NO_DATA_RETURNED));
+            return Err(validation_error(text::NO_DATA_RETURNED));
         }
         let sources = all.iter().map(|query| {
             let expression = query.expression.as_ref();
@@ -80,7 +103,9 @@ impl Queries {
         let first = periods.next().unwrap_or(Period(60));
         let common = periods.try_fold(first, least_common_multiple);
         common.ok_or_else(|| {
-            invalid("The periods in an expression have no common multiple. Set its Period.")
+            validation_error(
+                "The periods in an expression have no common multiple. Set its Period.",
+            )
         })
     }
 
@@ -105,8 +130,25 @@ impl Queries {
             Some(Some(stat)) => read_metric(kms, home, stat, window).await?,
             _ => return self.compute(kms, home, index, window).await,
         };
-        let series = vec![(self.label(index), datapoints)];
+        let series = vec![Member::Metric(datapoints)];
         Ok(Reading { series, cost })
+    }
+
+    /// Returns the number of values that a query reads and computes, which no data changes.
+    pub(super) fn work(&self, index: usize, window: Window) -> Result<usize, Refusal> {
+        let output = self.program.evaluate(index, grid(window), BTreeMap::new());
+        Ok(output.map_err(invalid_math)?.work)
+    }
+
+    /// Returns the label of a time series in the result of a query.
+    pub(super) fn label_of(&self, index: usize, member: &Member) -> String {
+        let source = match member {
+            Member::Expression(series) if self.is_array(index) => series.source,
+            _ => None,
+        };
+        let parts = [index].into_iter().chain(source).map(|it| self.label(it));
+        let parts: Vec<String> = parts.filter(|part| !part.is_empty()).collect();
+        parts.join(" ")
     }
 
     async fn compute(
@@ -116,10 +158,7 @@ impl Queries {
         index: usize,
         window: Window,
     ) -> Result<Reading, Failure> {
-        let grid = Grid {
-            length: window.length(),
-            period: u32::try_from(window.period).unwrap_or(u32::MAX),
-        };
+        let grid = grid(window);
         self.program.check_size(index, grid).map_err(invalid_math)?;
         let (mut metrics, mut cost) = (BTreeMap::new(), 0);
         for input in self.program.dependencies(index) {
@@ -132,16 +171,8 @@ impl Queries {
         aside().await;
         let output = self.program.evaluate(index, grid, metrics);
         let output = output.map_err(invalid_math)?;
-        let series = output.series.iter().map(|series| {
-            let values = series.values.iter().enumerate();
-            let datapoints = values.filter_map(|(at, value)| Some((window.time_of(at), (*value)?)));
-            let member = series.source.filter(|_| output.is_array);
-            let parts = [index].into_iter().chain(member).map(|it| self.label(it));
-            let parts: Vec<String> = parts.filter(|part| !part.is_empty()).collect();
-            (parts.join(" "), datapoints.collect())
-        });
         Ok(Reading {
-            series: series.collect(),
+            series: output.series.into_iter().map(Member::Expression).collect(),
             cost: cost + output.work.div_ceil(VALUES_PER_RECORD),
         })
     }
@@ -176,10 +207,29 @@ pub(super) async fn read_metric(
     let (Some((series, _)), Some(statistic)) = (found, Statistic::named(stat.stat.as_str())) else {
         return Ok((Datapoints::new(), 1));
     };
-    let (samples, records) = window.samples(kms, &series).await?;
-    let samples = samples.iter();
-    let values = samples.filter_map(|(time, sample)| Some((*time, sample.statistic(statistic)?)));
-    Ok((values.collect(), records))
+    let (detail, slices) = match statistic {
+        Statistic::Percentile(_) => {
+            let now = kms.env.clock.now();
+            (Detail::Histograms, window.slices(HISTOGRAMS_AT_ONCE, now))
+        }
+        _ => (Detail::Totals, vec![window]),
+    };
+    let (mut datapoints, mut cost) = (Datapoints::new(), 0);
+    for slice in slices {
+        let (samples, records) = slice.samples(kms, &series, detail).await?;
+        let value = |(time, sample): (_, Sample)| Some((time, sample.statistic(statistic)?));
+        datapoints.extend(samples.into_iter().filter_map(value));
+        cost += records;
+        aside().await;
+    }
+    Ok((datapoints, cost))
+}
+
+fn grid(window: Window) -> Grid {
+    Grid {
+        length: window.length(),
+        period: u32::try_from(window.period).unwrap_or(u32::MAX),
+    }
 }
 
 pub(super) fn returns_data(query: &MetricDataQuery) -> bool {
@@ -187,12 +237,12 @@ pub(super) fn returns_data(query: &MetricDataQuery) -> bool {
 }
 
 /// Returns a ValidationError.
-pub(super) fn invalid(text: impl Into<String>) -> Refusal {
+pub(super) fn validation_error(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::Validation, text)
 }
 
 fn invalid_math(error: math::Error) -> Refusal {
-    invalid(error.to_string())
+    validation_error(error.to_string())
 }
 
 fn least_common_multiple(Period(one): Period, Period(other): Period) -> Option<Period> {
@@ -207,21 +257,31 @@ fn require_unique_ids(queries: &[MetricDataQuery]) -> Result<(), Refusal> {
     let mut ids: Vec<&str> = queries.iter().map(|query| query.id.as_str()).collect();
     ids.sort_unstable();
     match ids.array_windows().find(|[one, next]| one == next) {
-        Some([id, _]) => Err(invalid(text::repeated_query_id(id))),
+        Some([id, _]) => Err(validation_error(text::repeated_query_id(id))),
         None => Ok(()),
     }
 }
 
 fn require_query(path: &str, query: &MetricDataQuery) -> Result<(), Refusal> {
     let id = query.id.as_str();
+    let label = query.label.as_ref().map_or("", |label| label.as_str());
+    if label.chars().count() > LABEL_LENGTH_MAX {
+        return Err(validation_error(format!(
+            "The parameter {path}.Label must not exceed {LABEL_LENGTH_MAX} characters."
+        )));
+    }
     if !is_id(id) {
-        return Err(invalid(text::invalid_query_id(id)));
+        return Err(validation_error(text::invalid_query_id(id)));
     }
     match (&query.metric_stat, &query.expression) {
         (Some(stat), None) => require_stat(&format!("{path}.MetricStat"), id, stat),
         (None, Some(_)) if query.period.is_none_or(is_period) => Ok(()),
-        (None, Some(_)) => Err(invalid(text::invalid_period(&format!("{path}.Period")))),
-        _ => Err(invalid(text::not_one_of_metric_stat_and_expression(id))),
+        (None, Some(_)) => Err(validation_error(text::invalid_period(&format!(
+            "{path}.Period"
+        )))),
+        _ => Err(validation_error(
+            text::not_one_of_metric_stat_and_expression(id),
+        )),
     }
 }
 
@@ -236,17 +296,19 @@ fn is_id(id: &str) -> bool {
 
 fn require_stat(path: &str, id: &str, stat: &MetricStat) -> Result<(), Refusal> {
     if stat.metric.namespace.is_none() {
-        return Err(invalid(text::incomplete_metric(id, "Namespace")));
+        return Err(validation_error(text::incomplete_metric(id, "Namespace")));
     }
     if stat.metric.metric_name.is_none() {
-        return Err(invalid(text::incomplete_metric(id, "MetricName")));
+        return Err(validation_error(text::incomplete_metric(id, "MetricName")));
     }
     if !is_period(stat.period) {
-        return Err(invalid(text::invalid_period(&format!("{path}.Period"))));
+        return Err(validation_error(text::invalid_period(&format!(
+            "{path}.Period"
+        ))));
     }
     let name = stat.stat.as_str();
     if Statistic::named(name).is_none() {
-        return Err(invalid(text::unknown_statistic(
+        return Err(validation_error(text::unknown_statistic(
             &format!("{path}.Stat"),
             name,
         )));

@@ -22,27 +22,21 @@ pub(super) struct AlarmKey {
 pub(super) struct AlarmRecord {
     #[n(0)]
     pub key: AlarmKey,
-    /// Distinguishes it from deleted alarms of the same name, whose history remains.
-    #[n(1)]
-    pub id: String,
     /// The PutMetricAlarm request in AWS JSON, without `Tags` and `ActionsEnabled`.
-    #[cbor(n(2), with = "minicbor::bytes")]
+    #[cbor(n(1), with = "minicbor::bytes")]
     pub definition: Vec<u8>,
-    #[n(3)]
+    #[n(2)]
     pub actions_enabled: bool,
-    #[n(4)]
+    #[n(3)]
     pub tags: Vec<TagRecord>,
     /// When the configuration last changed.
-    #[n(5)]
+    #[n(4)]
     pub configured: Millis,
-    #[n(6)]
+    #[n(5)]
     pub state: StateRecord,
     /// The minute of the last change. An evaluation for an earlier minute must not undo it.
-    #[n(7)]
+    #[n(6)]
     pub as_of: Minute,
-    /// The number of history items written so far.
-    #[n(8)]
-    pub history_count: u64,
 }
 
 /// The state of an alarm, and its cause.
@@ -75,19 +69,17 @@ pub(super) enum AlarmState {
 pub(super) struct AlarmHistoryRecord {
     #[n(0)]
     pub alarm: AlarmKey,
+    /// The number of the account's items before this one.
     #[n(1)]
-    pub alarm_id: String,
-    /// The number of items before this one.
-    #[n(2)]
     pub sequence: u64,
-    #[n(3)]
+    #[n(2)]
     pub time: Millis,
-    #[n(4)]
+    #[n(3)]
     pub kind: HistoryKind,
-    #[n(5)]
+    #[n(4)]
     pub summary: String,
     /// The details as JSON.
-    #[n(6)]
+    #[n(5)]
     pub data: String,
 }
 
@@ -113,18 +105,27 @@ pub(super) struct NotificationRecord {
     #[n(2)]
     pub alarm: AlarmKey,
     #[n(3)]
-    pub alarm_id: String,
-    #[n(4)]
     pub created: Millis,
-    /// Orders the notifications of one alarm that were created in the same millisecond.
-    #[n(5)]
+    /// Orders the account's notifications.
+    #[n(4)]
     pub sequence: u64,
     /// The request body.
-    #[n(6)]
+    #[n(5)]
     pub message: String,
     /// Whether the history already reports a failed attempt.
-    #[n(7)]
+    #[n(6)]
     pub has_failed: bool,
+}
+
+/// The counters of an account's alarm history and notifications.
+#[derive(Clone, Debug, Default, PartialEq, Encode, Decode)]
+pub(super) struct AlarmJournalRecord {
+    /// The number of history items written so far.
+    #[n(0)]
+    pub history_count: u64,
+    /// The number of notifications that await delivery.
+    #[n(1)]
+    pub waiting: usize,
 }
 
 /// The last minute for which all alarms were evaluated.
@@ -180,6 +181,7 @@ pub(super) struct CloudWatchCountRecord {
 
 records!(
     AlarmHistoryRecord,
+    AlarmJournalRecord,
     AlarmProgressRecord,
     AlarmRecord,
     CloudWatchCountRecord,

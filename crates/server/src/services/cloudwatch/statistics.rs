@@ -17,6 +17,7 @@ use crate::failure::Failure;
 use crate::storage::records::Sample;
 use crate::storage::repository::Series;
 use crate::threads::aside::aside;
+use crate::usage::series::Detail;
 
 /// CloudWatch API, GetMetricStatistics: "The maximum number of data points returned from a single call is 1,440."
 pub(super) const DATAPOINTS_MAX: i64 = 1440;
@@ -70,7 +71,10 @@ fn require_statistics(input: &GetMetricStatisticsInput) -> Result<(), Refusal> {
     for (number, name) in (1_u8..).zip(extended(input)) {
         if Statistic::percentile(name.as_str()).is_none() {
             let parameter = format!("ExtendedStatistics.member.{number}");
-            return Err(invalid(text::not_a_percentile(&parameter, name.as_str())));
+            return Err(invalid_value(text::not_a_percentile(
+                &parameter,
+                name.as_str(),
+            )));
         }
     }
     Ok(())
@@ -83,13 +87,13 @@ fn extended(input: &GetMetricStatisticsInput) -> &[ExtendedStatistic] {
 
 fn require_range(input: &GetMetricStatisticsInput) -> Result<(), Refusal> {
     if !is_period(input.period) {
-        return Err(invalid(text::invalid_period("Period")));
+        return Err(invalid_value(text::invalid_period("Period")));
     }
     if input.start_time == input.end_time {
-        return Err(invalid(text::NO_TIME_RANGE));
+        return Err(invalid_value(text::NO_TIME_RANGE));
     }
     if input.start_time > input.end_time {
-        return Err(invalid(text::TIME_RANGE_REVERSED));
+        return Err(invalid_value(text::TIME_RANGE_REVERSED));
     }
     match window(input).parts() {
         asked if asked > DATAPOINTS_MAX => Err(Refusal::new(
@@ -100,7 +104,7 @@ fn require_range(input: &GetMetricStatisticsInput) -> Result<(), Refusal> {
     }
 }
 
-fn invalid(text: impl Into<String>) -> Refusal {
+fn invalid_value(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::InvalidParameterValue, text)
 }
 
@@ -115,8 +119,12 @@ async fn datapoints(
 ) -> Result<Vec<Datapoint>, Failure> {
     let (kms, input) = (request.kms(), request.input());
     aside().await;
+    let detail = match extended(input) {
+        [] => Detail::Totals,
+        _ => Detail::Histograms,
+    };
     let window = window(input).rounded(kms.env.clock.now());
-    let (samples, _) = window.samples(kms, series).await?;
+    let (samples, _) = window.samples(kms, series, detail).await?;
     let statistics = input.statistics.as_ref();
     let wanted = statistics.map_or(&[][..], |Statistics(all)| all);
     let datapoint = |(time, sample)| Datapoint {

@@ -11,8 +11,8 @@ use crate::failure::{Failure, refuse_with};
 use crate::storage::records::Stored;
 use crate::storage::repository::{Changes, Repository, Series};
 
-/// An alarm's history is a ring of this many items.
-const HISTORY_ITEMS_MAX: u64 = 1000;
+/// The history of an account's alarms is a ring of this many items.
+const HISTORY_ITEMS_MAX: u64 = 50_000;
 
 /// A kind of resource that is counted for each account, across all Regions.
 pub(super) struct Quota {
@@ -64,18 +64,23 @@ pub(super) fn expect<R>(old: Option<&Stored<R>>) -> Expect {
 }
 
 pub(super) fn alarm(key: &AlarmKey) -> Name {
-    Name::new(Table::Alarms, &alarm_components(key))
-}
-
-pub(super) fn alarm_components(key: &AlarmKey) -> [&[u8]; 3] {
-    [key.account.as_str(), key.region.as_str(), &key.name].map(str::as_bytes)
+    let components = [key.account.as_str(), key.region.as_str(), &key.name];
+    Name::new(Table::Alarms, &components.map(str::as_bytes))
 }
 
 pub(super) fn history_item(item: &AlarmHistoryRecord) -> Name {
-    let [account, region, name] = alarm_components(&item.alarm);
     let slot = (item.sequence % HISTORY_ITEMS_MAX).to_be_bytes();
-    let components = [account, region, name, item.alarm_id.as_bytes(), &slot];
-    Name::new(Table::AlarmHistory, &components)
+    Name::new(
+        Table::AlarmHistory,
+        &[item.alarm.account.as_str().as_bytes(), &slot],
+    )
+}
+
+pub(super) fn journal(account: AccountId) -> Name {
+    Name::new(
+        Table::CloudWatchCounts,
+        &[account.as_str().as_bytes(), b"alarm journal"],
+    )
 }
 
 /// A topic belongs to one account and Region, so the alarm's name suffices.

@@ -123,12 +123,12 @@ pub(super) fn check(tags: &[Tag]) -> Result<(), Refusal> {
     for key in tags.iter().map(|tag| tag.key.as_str()) {
         let prefix = key.get(..4);
         if prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:")) {
-            return Err(invalid(format!(
+            return Err(invalid_value(format!(
                 "The tag key {key} has the reserved prefix aws:."
             )));
         }
         if !seen.insert(key) {
-            return Err(invalid(format!(
+            return Err(invalid_value(format!(
                 "The tag key {key} is specified more than once."
             )));
         }
@@ -150,7 +150,7 @@ pub(super) fn merge(tags: &mut Vec<TagRecord>, added: &[Tag]) -> Result<(), Refu
 fn require_room(count: usize) -> Result<(), Refusal> {
     match count {
         ..=TAGS_MAX => Ok(()),
-        _ => Err(invalid(format!(
+        _ => Err(invalid_value(format!(
             "A resource can have at most {TAGS_MAX} tags."
         ))),
     }
@@ -187,7 +187,9 @@ fn change(
 
 fn resource<'n>(call: &Call<'_>, arn: &'n AmazonResourceName) -> Result<Resource<'n>, Refusal> {
     Resource::of_arn(call, arn.as_str()).ok_or_else(|| {
-        invalid("ResourceARN must be the ARN of your dashboard, or of your alarm in this Region.")
+        invalid_value(
+            "ResourceARN must be the ARN of your dashboard, or of your alarm in this Region.",
+        )
     })
 }
 
@@ -196,6 +198,6 @@ fn not_found(arn: &AmazonResourceName) -> Failure {
     refuse_with(QueryException::TaggedResourceNotFound, text)
 }
 
-fn invalid(text: impl Into<String>) -> Refusal {
+fn invalid_value(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::InvalidParameterValue, text)
 }

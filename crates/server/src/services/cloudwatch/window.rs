@@ -10,7 +10,7 @@ use crate::kms::Kms;
 use crate::services::gathering;
 use crate::storage::records::Sample;
 use crate::storage::repository::Series;
-use crate::usage::series::{self, Minute, Minutes};
+use crate::usage::series::{Detail, Minute, Minutes};
 
 const SECOND_MILLIS: i64 = 1000;
 const MINUTE_SECONDS: i64 = 60;
@@ -70,6 +70,34 @@ impl Window {
         times.map(|time| values.get(&time).copied()).collect()
     }
 
+    /// Splits the window into slices of `count` parts, and omits those that can have no samples.
+    pub(super) fn slices(self, count: usize, now: UnixMillis) -> Vec<Self> {
+        // These exceed the retention, which is applied with a delay.
+        let days = if self.period % HOUR_SECONDS == 0 {
+            460
+        } else {
+            20
+        };
+        let earliest = now.0.saturating_sub(days * DAY_MILLIS);
+        let end = self.end.0.min(now.0.saturating_add(DAY_MILLIS));
+        // Samples are by the minute, so shorter periods add none.
+        let period = self.period.max(MINUTE_SECONDS);
+        let length = Self { period, ..self }
+            .time_of(count)
+            .0
+            .saturating_sub(self.start.0)
+            .max(1);
+        let skipped = earliest.saturating_sub(self.start.0).max(0) / length;
+        let first = self.start.0.saturating_add(skipped * length);
+        let starts = std::iter::successors(Some(first), |start| start.checked_add(length));
+        let slice = |start: i64| Self {
+            start: UnixMillis(start),
+            end: self.end.min(UnixMillis(start.saturating_add(length))),
+            ..self
+        };
+        starts.take_while(|start| *start < end).map(slice).collect()
+    }
+
     fn period_millis(&self) -> i64 {
         self.period.saturating_mul(SECOND_MILLIS).max(1)
     }
@@ -94,6 +122,7 @@ impl Window {
         &self,
         kms: &Kms,
         series: &Series,
+        detail: Detail,
     ) -> Result<(BTreeMap<UnixMillis, Sample>, usize), Failure> {
         let start = self.start.0;
         let last = Minute::of(UnixMillis(self.end.0.saturating_sub(1)));
@@ -101,6 +130,8 @@ impl Window {
             from: Minute::of(UnixMillis(start)),
             until: Minute(last.0.saturating_add(1)),
             by_hour: self.period % HOUR_SECONDS == 0,
+            step: (self.period / MINUTE_SECONDS).max(1),
+            detail,
         };
         let (samples, read) = gathering::samples(kms, series, &minutes).await?;
         let mut parts: BTreeMap<UnixMillis, Sample> = BTreeMap::new();
@@ -108,7 +139,7 @@ impl Window {
             let before = minute.start().0.saturating_sub(start);
             let begin = before.div_euclid(self.period_millis());
             let begin = start.saturating_add(begin.saturating_mul(self.period_millis()));
-            series::add(&mut parts, UnixMillis(begin), sample);
+            detail.add(&mut parts, UnixMillis(begin), sample);
         }
         Ok((parts, read))
     }

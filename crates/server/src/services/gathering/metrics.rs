@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
+use strongroom_aws::error::QueryException;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::Cursor;
 
 use crate::failure::Failure;
 use crate::kms::Kms;
-use crate::nodes::Message;
+use crate::nodes::{Message, Nodes};
 use crate::storage::records::{Sample, SeriesRecord, text};
 use crate::storage::repository::{Repository, Series};
 use crate::storage::scan::{self, Listed};
@@ -132,11 +133,7 @@ pub(in crate::services) async fn samples(
     minutes: &Minutes,
 ) -> Result<(Vec<(Minute, Sample)>, usize), Failure> {
     let others = match kms.nodes() {
-        Some(nodes) => {
-            nodes
-                .gather(&Samples(series.unmeasured(), *minutes))
-                .await?
-        }
+        Some(nodes) => gather(nodes, &Samples(series.unmeasured(), *minutes)).await?,
         None => Vec::new(),
     };
     let (own, read) = own_samples(kms, series, minutes).await?;
@@ -163,7 +160,7 @@ pub(in crate::services) async fn series(
         all.merge(list.stored(records).await?, limit);
     }
     if let Some(nodes) = kms.nodes() {
-        for part in nodes.gather(&list).await? {
+        for part in gather(nodes, &list).await? {
             all.merge(part, limit);
         }
     }
@@ -172,6 +169,14 @@ pub(in crate::services) async fn series(
         next: last.map(|(place, _)| Cursor::from_bytes(place)),
         records: all.series.into_values().collect(),
     })
+}
+
+async fn gather<M: Message<Reply = Option<R>>, R>(
+    nodes: &Arc<Nodes>,
+    message: &M,
+) -> Result<Vec<R>, Failure> {
+    let replies = nodes.gather(message).await;
+    replies.map_err(|_| super::silent_node(QueryException::InternalServiceError))
 }
 
 async fn own_samples(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use strongroom_aws::error::{KmsException, QueryException};
 
 use crate::failure::Failure;
 use crate::identity::accounts::AccessKeyUse;
@@ -49,7 +50,10 @@ pub(in crate::services) async fn key_use(
     key: &KeyName,
 ) -> Result<Option<KeyUsageRecord>, Failure> {
     let others = match kms.nodes() {
-        Some(nodes) => nodes.gather(&KeyUse(key.clone())).await?,
+        Some(nodes) => nodes
+            .gather(&KeyUse(key.clone()))
+            .await
+            .map_err(|_| super::silent_node(KmsException::DependencyTimeout))?,
         None => Vec::new(),
     };
     let own = last_use::of(kms, &kms.last_uses, key)?;
@@ -63,7 +67,10 @@ pub(in crate::services) async fn access_key_use(
     id: &str,
 ) -> Result<Option<Arc<AccessKeyUse>>, Failure> {
     let others = match kms.nodes() {
-        Some(nodes) => nodes.gather(&AccessKey(id.to_owned())).await?,
+        Some(nodes) => nodes
+            .gather(&AccessKey(id.to_owned()))
+            .await
+            .map_err(|_| super::silent_node(QueryException::ServiceFailure))?,
         None => Vec::new(),
     };
     let others = others.into_iter().flatten();

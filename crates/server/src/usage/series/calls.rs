@@ -15,9 +15,18 @@ use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Samp
 use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
 
-/// The most Regions in which the calls of one account are measured. A caller needs no permission
-/// to invent a Region, and must not fill the store or displace other accounts' samples that way.
-const REGIONS_PER_ACCOUNT_MAX: usize = 64;
+/// The number of an account's Regions after which only those in use are measured. A caller needs no
+/// permission to invent a Region, and must not fill the store that way.
+const REGIONS_PER_ACCOUNT_MAX: usize = 16;
+
+/// The account and Region of a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Origin<'o> {
+    pub account: AccountId,
+    pub region: &'o Region,
+    /// Returns whether the Region is measured regardless of the limit. Rarely called.
+    pub is_in_use: &'o dyn Fn() -> bool,
+}
 
 /// The state of the call metrics.
 #[derive(Default)]
@@ -67,16 +76,17 @@ impl Measurements {
         }
     }
 
-    /// Returns whether calls in `region` are measured, and counts a dropped sample if not.
-    fn admit(&self, account: AccountId, region: &Region) -> bool {
+    /// Returns whether the calls of `origin` are measured, and counts a dropped sample if not.
+    fn admit(&self, origin: Origin<'_>) -> bool {
         let mut all = locked(&self.calls.regions);
-        let regions = all.entry(account).or_default();
-        if regions.len() < REGIONS_PER_ACCOUNT_MAX {
-            regions.insert(region.clone());
-        }
-        let is_admitted = regions.contains(region);
-        if !is_admitted {
-            self.drop_all_of(&Sample::one(0.0));
+        let regions = all.entry(origin.account).or_default();
+        let is_admitted = regions.contains(origin.region)
+            || regions.len() < REGIONS_PER_ACCOUNT_MAX
+            || (origin.is_in_use)();
+        if is_admitted {
+            regions.insert(origin.region.clone());
+        } else {
+            self.count_dropped(1);
         }
         is_admitted
     }
@@ -85,15 +95,15 @@ impl Measurements {
 /// Records the duration of a call that ended at `time`.
 pub(crate) fn note_latency(
     measurements: &Measurements,
-    (account, region): (AccountId, &Region),
+    origin: Origin<'_>,
     op: &'static Op,
     time: UnixMillis,
     duration: Duration,
 ) {
     let (minute, millis) = (Minute::of(time), duration.as_secs_f64() * 1000.0);
     let subject = Subject {
-        account,
-        region: region.clone(),
+        account: origin.account,
+        region: origin.region.clone(),
         op,
     };
     let mut shard = measurements.calls.latencies.shard(&subject);
@@ -104,7 +114,7 @@ pub(crate) fn note_latency(
             let (ended, sample) = std::mem::replace(entry, (minute, Sample::one(millis)));
             measurements.note(subject.latency(), ended, sample);
         }
-        None if !measurements.admit(account, region) => {}
+        None if !measurements.admit(origin) => {}
         None if is_full => note_sample(measurements, subject.latency(), time, millis),
         None => {
             shard.insert(subject, (minute, Sample::one(millis)));
@@ -112,17 +122,19 @@ pub(crate) fn note_latency(
     }
 }
 
-/// Counts a denied call. A call that resolved a key is always counted, because its Region is in use.
+/// Counts a denied call.
 pub(crate) fn note_denial(
     measurements: &Measurements,
-    (account, region): (AccountId, &Region),
+    origin: Origin<'_>,
     op: &Op,
-    keys: &[KeyName],
     time: UnixMillis,
 ) {
-    if keys.is_empty() && !measurements.admit(account, region) {
+    if !measurements.admit(origin) {
         return;
     }
+    let Origin {
+        account, region, ..
+    } = origin;
     for dimensions in [Vec::new(), dimensions(op)] {
         let series = Series::in_region(account, region, MetricKind::DeniedCalls, dimensions);
         note_sample(measurements, series, time, 1.0);

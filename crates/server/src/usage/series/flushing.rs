@@ -41,7 +41,12 @@ pub(super) async fn flush_if_due(
     measurements: &Measurements,
 ) -> Result<(), Failure> {
     if !measurements.is_due(state.env.clock.monotonic()) {
-        return Ok(());
+        // A pass over the series continues at every tick, so that it keeps pace with many of them.
+        let is_sweeping = measurements.schedule().swept.is_some();
+        return match is_sweeping {
+            true => retention::sweep(state, measurements).await,
+            false => Ok(()),
+        };
     }
     let flushed = flush(state, measurements).await;
     tell_dropped(measurements);
@@ -54,7 +59,10 @@ fn tell_dropped(measurements: &Measurements) {
     let told = std::mem::replace(&mut measurements.schedule().told, dropped);
     if dropped > told {
         let count = dropped.saturating_sub(told);
-        tracing::warn!(count, "too many keys are in use to measure each use");
+        tracing::warn!(
+            count,
+            "CloudWatch samples were dropped: too many series, or too many unknown Regions"
+        );
     }
 }
 

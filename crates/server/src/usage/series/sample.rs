@@ -1,10 +1,39 @@
 //! Arithmetic on samples: merging them, and computing their statistics.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
+use minicbor::{Decode, Encode};
 use strongroom_cloudwatch::Statistic;
 
 use crate::storage::records::{Histogram, Sample};
+
+/// The parts of samples that a query needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub(crate) enum Detail {
+    /// The count, sum, minimum and maximum.
+    #[n(0)]
+    Totals,
+    /// Also the histogram, which can be 70 times as large.
+    #[n(1)]
+    Histograms,
+}
+
+impl Detail {
+    /// Merges these parts of `sample` into the entry `at`.
+    pub(crate) fn add<K: Ord>(self, samples: &mut BTreeMap<K, Sample>, at: K, mut sample: Sample) {
+        sample.histogram.take_if(|_| self == Self::Totals);
+        match (samples.entry(at), self) {
+            (Entry::Occupied(known), Self::Totals) => known.into_mut().add_totals(&sample),
+            (Entry::Occupied(known), Self::Histograms) => known.into_mut().merge(&sample),
+            (Entry::Vacant(empty), _) => {
+                empty.insert(sample);
+            }
+        }
+    }
+}
 
 impl Sample {
     /// Returns the sample of one value.

@@ -8,13 +8,13 @@ use crate::failure::Failure;
 use crate::storage::records::{Sample, SampleRecord, SamplesRecord};
 use crate::storage::repository::{Repository, Series, Span};
 
-/// What the store has of `series` in the hours of `minutes`, and how many records were looked for.
+/// What the store has of `series` in each step of `minutes`, and how many records were looked for.
 pub(super) fn read(
     records: &Repository,
     series: &Series,
     minutes: &Minutes,
-) -> Result<(Vec<(Minute, Sample)>, usize), Failure> {
-    let mut found = Vec::new();
+) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
+    let mut found = BTreeMap::new();
     let Some(stored) = records.series(series)? else {
         return Ok((found, 1));
     };
@@ -25,11 +25,24 @@ pub(super) fn read(
     );
     for span in &spans {
         if let Some(stored) = records.samples(series, *span)? {
-            let samples = stored.record.samples.into_iter();
-            found.extend(samples.map(|one| (minute(*span, one.at), one.sample)));
+            for one in stored.record.samples {
+                collect(&mut found, minutes, minute(*span, one.at), one.sample);
+            }
         }
     }
     Ok((found, spans.len().saturating_add(1)))
+}
+
+/// Merges the sample of `minute` into its step, unless it lies outside `minutes`.
+pub(super) fn collect(
+    found: &mut BTreeMap<Minute, Sample>,
+    minutes: &Minutes,
+    minute: Minute,
+    sample: Sample,
+) {
+    if let Some(step) = minutes.step_of(minute) {
+        minutes.detail.add(found, step, sample);
+    }
 }
 
 /// The records that may have samples in `minutes`, of series that have samples on these days.

@@ -73,6 +73,8 @@ fn counts(bench: &Bench, series: &Series, by_hour: bool) -> Vec<(i64, u64)> {
         from: Minute(0),
         until: Minute(i64::MAX),
         by_hour,
+        step: 1,
+        detail: super::Detail::Histograms,
     };
     let (samples, _) = measured(&bench.kms, &bench.kms.measurements, series, &minutes).unwrap();
     let samples = samples.into_iter();

@@ -3,6 +3,8 @@
 use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
 
+use super::sample::Detail;
+
 const MINUTE_MILLIS: i64 = 60_000;
 pub(super) const HOUR_MINUTES: i64 = 60;
 pub(super) const DAY_HOURS: i64 = 24;
@@ -64,11 +66,21 @@ pub(crate) struct Minutes {
     /// Whether samples of whole hours serve, too.
     #[n(2)]
     pub by_hour: bool,
+    /// The number of consecutive minutes that are merged into one sample; at least 1.
+    #[n(3)]
+    pub step: i64,
+    /// The parts of the samples that are needed.
+    #[n(4)]
+    pub detail: Detail,
 }
 
 impl Minutes {
-    /// Whether `minute` is one of them.
-    pub(crate) fn contain(&self, minute: Minute) -> bool {
-        self.from <= minute && minute < self.until
+    /// Returns the first minute of the step that contains `minute`, if it is one of these minutes.
+    pub(super) fn step_of(&self, minute: Minute) -> Option<Minute> {
+        let offset = minute
+            .0
+            .saturating_sub(self.from.0)
+            .checked_rem(self.step)?;
+        (self.from <= minute && minute < self.until).then(|| Minute(minute.0 - offset))
     }
 }

@@ -4,23 +4,23 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use strongroom_aws::cloudwatch::{
-    AlarmName, AlarmNames, DeleteAlarmsInput, DisableAlarmActionsInput, EnableAlarmActionsInput,
-    PutMetricAlarmInput, SetAlarmStateInput, text,
+    ActionsEnabled, AlarmName, AlarmNames, DeleteAlarmsInput, DisableAlarmActionsInput,
+    EnableAlarmActionsInput, PutMetricAlarmInput, SetAlarmStateInput, text,
 };
 use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::shape::{self, NoOutput};
-use strongroom_base::id::uuid;
+use strongroom_store::Expect;
 
 use super::definition::{self, Definition};
-use super::draft::{ConfigurationChange, Draft};
 use super::evaluation;
+use super::journal::{ConfigurationChange, Journal};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::services::cloudwatch::queries::invalid;
+use crate::services::cloudwatch::queries::validation_error;
 use crate::services::cloudwatch::records::{AlarmRecord, AlarmState, StateRecord};
 use crate::services::cloudwatch::resources::{self, alarm_key, alarm_target};
-use crate::services::cloudwatch::tables::Quota;
+use crate::services::cloudwatch::tables::{self, Quota};
 use crate::services::cloudwatch::tags;
 use crate::storage::records::{Record, Stored};
 use crate::storage::repository::Changes;
@@ -62,7 +62,9 @@ impl Operation for PutMetricAlarm {
 
     fn check(input: &PutMetricAlarmInput) -> Result<(), Refusal> {
         if input.alarm_name.as_str().contains(char::is_control) {
-            return Err(invalid("AlarmName must not contain control characters."));
+            return Err(validation_error(
+                "AlarmName must not contain control characters.",
+            ));
         }
         tags::check(tags::listed(input.tags.as_ref()))
     }
@@ -107,7 +109,7 @@ impl Operation for SetAlarmState {
         let (_guard, request) = resources::lock(request).await?;
         let (call, input) = (request.call(), request.input());
         let (kms, name) = (call.kms, input.alarm_name.as_str());
-        let Some(stored) = kms.records.alarm(&alarm_key(call, name))? else {
+        let Some(mut stored) = kms.records.alarm(&alarm_key(call, name))? else {
             let text = format!("The alarm {name} does not exist.");
             return Err(refuse_with(QueryException::ResourceNotFound, text));
         };
@@ -118,14 +120,15 @@ impl Operation for SetAlarmState {
             reason_data: input.state_reason_data.clone().map(|it| it.into_string()),
             since: kms.env.clock.now().into(),
         };
-        let mut draft = Draft::update(kms, Changes::default(), stored);
-        if state.value == draft.record.state.value {
-            state.since = draft.record.state.since;
-            draft.record.state = state;
+        let journal = Journal::open(kms, call.caller.account)?;
+        let journal = if state.value == stored.record.state.value {
+            state.since = stored.record.state.since;
+            stored.record.state = state;
+            journal.put(Expect::At(stored.version), &stored.record)
         } else {
-            draft = draft.transition(state, evaluation::due_minute(kms))?;
-        }
-        request.commit(draft.save()).await?;
+            journal.transition(stored, state, evaluation::due_minute(kms))?
+        };
+        request.commit(journal.finish()).await?;
         Ok(NoOutput)
     }
 }
@@ -149,14 +152,12 @@ impl Operation for DeleteAlarms {
         aside().await;
         let (_guard, request) = resources::lock(request).await?;
         let (call, kms) = (request.call(), request.kms());
-        let (mut changes, mut difference) = (Changes::default(), 0);
+        let (mut journal, mut difference) = (Journal::open(kms, call.caller.account)?, 0);
         for stored in existing(call, &request.input().alarm_names)? {
-            let draft = Draft::update(kms, changes, stored);
-            changes = draft
-                .log_configuration(ConfigurationChange::Delete)?
-                .delete();
+            journal = journal.delete(&stored)?;
             difference -= 1;
         }
+        let changes = journal.finish();
         let changes = QUOTA.add(&kms.records, changes, call.caller.account, difference)?;
         request.commit(changes).await?;
         Ok(NoOutput)
@@ -181,11 +182,9 @@ impl Operation for EnableAlarmActions {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         aside().await;
         let (_guard, request) = resources::lock(request).await?;
-        let mut alarms = existing(request.call(), &request.input().alarm_names)?;
-        alarms.retain(|alarm| !alarm.record.actions_enabled);
-        request
-            .commit(toggle_actions(request.call(), alarms)?)
-            .await?;
+        let names = &request.input().alarm_names;
+        let changes = set_actions(request.call(), names, ActionsEnabled(true))?;
+        request.commit(changes).await?;
         Ok(NoOutput)
     }
 }
@@ -208,11 +207,9 @@ impl Operation for DisableAlarmActions {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         aside().await;
         let (_guard, request) = resources::lock(request).await?;
-        let mut alarms = existing(request.call(), &request.input().alarm_names)?;
-        alarms.retain(|alarm| alarm.record.actions_enabled);
-        request
-            .commit(toggle_actions(request.call(), alarms)?)
-            .await?;
+        let names = &request.input().alarm_names;
+        let changes = set_actions(request.call(), names, ActionsEnabled(false))?;
+        request.commit(changes).await?;
         Ok(NoOutput)
     }
 }
@@ -227,19 +224,21 @@ fn validate(call: &Call<'_>, input: &PutMetricAlarmInput) -> Result<Vec<u8>, Ref
     });
     if stored.len() > DEFINITION_BYTES_MAX {
         let text = format!("An alarm's definition must not exceed {DEFINITION_BYTES_MAX} bytes.");
-        return Err(invalid(text));
+        return Err(validation_error(text));
     }
     let (account, region) = (call.caller.account, &call.region);
-    let Definition { queries, .. } = Definition::compile(input)?;
+    let definition = Definition::compile(input)?;
+    definition.check_work()?;
+    let queries = &definition.queries;
     if !(0..queries.all.len()).all(|index| queries.is_own(index, account)) {
-        return Err(invalid(
+        return Err(validation_error(
             "An alarm cannot watch the metrics of another account.",
         ));
     }
     let webhooks = &call.kms.settings.webhooks;
     match definition::actions(input).find(|topic| !webhooks.serves(topic, account, region)) {
         None => Ok(stored),
-        Some(action) => Err(invalid(format!(
+        Some(action) => Err(validation_error(format!(
             "The action {action} is not a configured webhook. Use an ARN of the form \
              arn:{}:sns:{}:{account}:NAME that the server's operator has added in a [[webhook]] table.",
             region.partition(),
@@ -258,7 +257,6 @@ fn put(
     let now = kms.env.clock.now().into();
     let new = AlarmRecord {
         key,
-        id: uuid(&*kms.env.random),
         definition,
         actions_enabled: input.actions_enabled.is_none_or(|enabled| enabled.0),
         tags: Vec::new(),
@@ -270,42 +268,51 @@ fn put(
             since: now,
         },
         as_of: evaluation::due_minute(kms),
-        history_count: 0,
     };
-    let (mut draft, change, difference) = match old {
-        None => (Draft::create(kms, new), ConfigurationChange::Create, 1),
-        Some(Stored { version, record }) => {
-            let record = AlarmRecord {
-                definition: new.definition,
-                actions_enabled: new.actions_enabled,
-                configured: new.configured,
-                as_of: new.as_of,
-                ..record
-            };
-            let draft = Draft::update(kms, Changes::default(), Stored { version, record });
-            (draft, ConfigurationChange::Update, 0)
+    let expect = tables::expect(old.as_ref());
+    let (mut alarm, change, difference) = match old {
+        None => (new, ConfigurationChange::Create, 1),
+        Some(Stored { record, .. }) => {
+            let AlarmRecord { tags, state, .. } = record;
+            (
+                AlarmRecord { tags, state, ..new },
+                ConfigurationChange::Update,
+                0,
+            )
         }
     };
-    tags::merge(&mut draft.record.tags, tags::listed(input.tags.as_ref()))?;
-    let changes = draft.log_configuration(change)?.save();
+    tags::merge(&mut alarm.tags, tags::listed(input.tags.as_ref()))?;
+    let journal = Journal::open(kms, call.caller.account)?.put(expect, &alarm);
+    let changes = journal.log_configuration(&alarm, change)?.finish();
     QUOTA.add(&kms.records, changes, call.caller.account, difference)
 }
 
-fn toggle_actions(call: &Call<'_>, alarms: Vec<Stored<AlarmRecord>>) -> Result<Changes, Failure> {
+fn set_actions(
+    call: &Call<'_>,
+    names: &AlarmNames,
+    ActionsEnabled(enabled): ActionsEnabled,
+) -> Result<Changes, Failure> {
+    let mut alarms = existing(call, names)?;
+    alarms.retain(|alarm| alarm.record.actions_enabled != enabled);
     let bytes: usize = alarms.iter().map(|it| it.record.to_bytes().len()).sum();
     if bytes > BATCH_BYTES_MAX {
-        return Err(
-            invalid("These alarms are too large for one call. Name fewer at a time.").into(),
-        );
+        return Err(validation_error(
+            "These alarms are too large for one call. Name fewer at a time.",
+        )
+        .into());
     }
-    let mut changes = Changes::default();
-    for stored in alarms {
-        let mut draft = Draft::update(call.kms, changes, stored);
-        draft.record.actions_enabled = !draft.record.actions_enabled;
-        draft.record.configured = call.kms.env.clock.now().into();
-        changes = draft.log_configuration(ConfigurationChange::Update)?.save();
+    let mut journal = Journal::open(call.kms, call.caller.account)?;
+    for Stored {
+        version,
+        mut record,
+    } in alarms
+    {
+        record.actions_enabled = enabled;
+        record.configured = call.kms.env.clock.now().into();
+        journal = journal.put(Expect::At(version), &record);
+        journal = journal.log_configuration(&record, ConfigurationChange::Update)?;
     }
-    Ok(changes)
+    Ok(journal.finish())
 }
 
 fn targets(AlarmNames(names): &AlarmNames) -> Vec<Target<'_>> {
@@ -318,7 +325,7 @@ fn targets(AlarmNames(names): &AlarmNames) -> Vec<Target<'_>> {
 /// Refuses an empty list, which has no target to authorize.
 fn require_names(AlarmNames(names): &AlarmNames) -> Result<(), Refusal> {
     match names.is_empty() {
-        true => Err(invalid(text::required("AlarmNames"))),
+        true => Err(validation_error(text::required("AlarmNames"))),
         false => Ok(()),
     }
 }

@@ -6,15 +6,20 @@ use strongroom_aws::cloudwatch::{
 };
 use strongroom_aws::error::Refusal;
 use strongroom_aws::shape;
+use strongroom_base::UnixMillis;
 use strongroom_cloudwatch::Statistic;
 use strongroom_cloudwatch::alarm::{Comparison, MissingData, Rule};
 
 use crate::failure::Unreadable;
-use crate::services::cloudwatch::queries::{Queries, invalid, returns_data};
+use crate::services::cloudwatch::queries::{Queries, returns_data, validation_error};
 use crate::services::cloudwatch::records::{AlarmRecord, AlarmState};
+use crate::services::cloudwatch::window::Window;
 
 /// CloudWatch API, MetricDataQuery: an alarm has up to 10 metrics and 10 expressions.
 const QUERIES_PER_KIND_MAX: usize = 10;
+/// The most values that one evaluation reads and computes: ten metrics and 50 operations on a
+/// day of minutes.
+pub(in crate::services::cloudwatch) const WORK_MAX: usize = 100_000;
 const HOUR_SECONDS: i64 = 3600;
 const DAY_SECONDS: i64 = 24 * HOUR_SECONDS;
 
@@ -55,9 +60,32 @@ impl Definition {
     }
 
     /// Returns the length of `count` periods.
-    pub(super) fn seconds(&self, count: usize) -> i64 {
+    fn seconds(&self, count: usize) -> i64 {
         let count = i64::try_from(count).unwrap_or(i64::MAX);
         count.saturating_mul(self.period.0.into())
+    }
+
+    /// Returns the evaluation range that ends at `end`.
+    pub(super) fn window(&self, end: UnixMillis) -> Window {
+        let length = self.seconds(self.rule.range()).saturating_mul(1000);
+        Window {
+            start: UnixMillis(end.0.saturating_sub(length)),
+            end,
+            period: self.period.0.into(),
+        }
+    }
+
+    /// Refuses an alarm that is too expensive to evaluate each minute. This evaluates it once.
+    pub(super) fn check_work(&self) -> Result<(), Refusal> {
+        match self
+            .queries
+            .work(self.watched, self.window(UnixMillis(0)))?
+        {
+            ..=WORK_MAX => Ok(()),
+            _ => Err(validation_error(format!(
+                "An alarm can read and compute at most {WORK_MAX} values. Use fewer EvaluationPeriods or a shorter expression."
+            ))),
+        }
     }
 
     fn check_periods(&self) -> Result<(), Refusal> {
@@ -65,7 +93,7 @@ impl Definition {
         match (self.seconds(1), self.seconds(self.rule.evaluation_periods)) {
             (_, ..=DAY_SECONDS) => Ok(()),
             (HOUR_SECONDS.., total) if total <= 7 * DAY_SECONDS => Ok(()),
-            _ => Err(invalid(
+            _ => Err(validation_error(
                 "Period multiplied by EvaluationPeriods must not exceed one day, or seven days if Period is at least an hour.",
             )),
         }
@@ -151,7 +179,7 @@ fn refuse_unsupported(input: &PutMetricAlarmInput) -> Result<(), Refusal> {
         ),
     ];
     match unsupported.into_iter().find(|(is_used, _)| *is_used) {
-        Some((_, text)) => Err(invalid(text)),
+        Some((_, text)) => Err(validation_error(text)),
         None => Ok(()),
     }
 }
@@ -165,12 +193,14 @@ fn rule(input: &PutMetricAlarmInput) -> Result<Rule, Refusal> {
         Operator::LessThanOrEqualToThreshold => Comparison::LessOrEqual,
         Operator::LessThanLowerOrGreaterThanUpperThreshold
         | Operator::LessThanLowerThreshold
-        | Operator::GreaterThanUpperThreshold => return Err(invalid(text::NO_ANOMALY_DETECTION)),
+        | Operator::GreaterThanUpperThreshold => {
+            return Err(validation_error(text::NO_ANOMALY_DETECTION));
+        }
     };
     let periods = required(input.evaluation_periods, "EvaluationPeriods")?.0;
     let datapoints = input.datapoints_to_alarm.map_or(periods, |count| count.0);
     if datapoints > periods {
-        return Err(invalid(
+        return Err(validation_error(
             "DatapointsToAlarm must not exceed EvaluationPeriods.",
         ));
     }
@@ -182,7 +212,7 @@ fn rule(input: &PutMetricAlarmInput) -> Result<Rule, Refusal> {
         datapoints_to_alarm: usize::try_from(datapoints).unwrap_or(1),
         evaluation_periods: usize::try_from(periods).unwrap_or(1),
         missing_data: missing_data.ok_or_else(|| {
-            invalid("TreatMissingData must be missing, ignore, breaching or notBreaching.")
+            validation_error("TreatMissingData must be missing, ignore, breaching or notBreaching.")
         })?,
     })
 }
@@ -208,7 +238,7 @@ fn queries(input: &PutMetricAlarmInput) -> Result<Vec<MetricDataQuery>, Refusal>
         || input.statistic.is_some()
         || input.extended_statistic.is_some();
     if has_single_metric {
-        return Err(invalid(
+        return Err(validation_error(
             "Metrics cannot be combined with Namespace, MetricName, Dimensions, Period, Unit, Statistic or ExtendedStatistic.",
         ));
     }
@@ -218,9 +248,18 @@ fn queries(input: &PutMetricAlarmInput) -> Result<Vec<MetricDataQuery>, Refusal>
         .filter(|it| it.metric_stat.is_some())
         .count();
     if metrics.max(queries.0.len() - metrics) > QUERIES_PER_KIND_MAX {
-        return Err(invalid(format!(
+        return Err(validation_error(format!(
             "Metrics can have at most {QUERIES_PER_KIND_MAX} metrics and {QUERIES_PER_KIND_MAX} expressions."
         )));
+    }
+    let has_two_periods = |query: &MetricDataQuery| {
+        let both = query.metric_stat.as_ref().zip(query.period);
+        both.is_some_and(|(stat, period)| stat.period != period)
+    };
+    if queries.0.iter().any(has_two_periods) {
+        return Err(validation_error(
+            "The Period of a query must equal that of its MetricStat, or be omitted.",
+        ));
     }
     Ok(queries.0.clone())
 }
@@ -238,13 +277,13 @@ fn single_metric(input: &PutMetricAlarmInput) -> Result<MetricStat, Refusal> {
         (Some(statistic), None) => statistic.as_str(),
         (None, Some(name)) if Statistic::percentile(name.as_str()).is_some() => name.as_str(),
         (None, Some(name)) => {
-            return Err(invalid(text::not_a_percentile(
+            return Err(validation_error(text::not_a_percentile(
                 "ExtendedStatistic",
                 name.as_str(),
             )));
         }
         _ => {
-            return Err(invalid(
+            return Err(validation_error(
                 "Specify exactly one of Statistic and ExtendedStatistic.",
             ));
         }
@@ -263,10 +302,10 @@ fn watched(queries: &Queries) -> Result<usize, Refusal> {
     let mut returned = (queries.all.iter().enumerate()).filter(|(_, query)| returns_data(query));
     match (returned.next(), returned.next()) {
         (Some((index, _)), None) if !queries.is_array(index) => Ok(index),
-        (Some(_), None) => Err(invalid(
+        (Some(_), None) => Err(validation_error(
             "An alarm cannot watch an array of time series. Reduce it with SUM, AVG, MIN or MAX.",
         )),
-        _ => Err(invalid(
+        _ => Err(validation_error(
             "Exactly one element of Metrics must return data. Set ReturnData to false in the others.",
         )),
     }
@@ -284,7 +323,7 @@ fn guarded_percentile(
     ) {
         (None | Some("evaluate"), _) => Ok(None),
         (Some("ignore"), Some(guarded)) => Ok(Some(guarded)),
-        _ => Err(invalid(
+        _ => Err(validation_error(
             "EvaluateLowSampleCountPercentile must be evaluate, or ignore if the alarm watches a percentile directly.",
         )),
     }
@@ -293,12 +332,12 @@ fn guarded_percentile(
 fn require_whole_minutes(Period(seconds): Period) -> Result<(), Refusal> {
     match seconds % 60 {
         0 => Ok(()),
-        _ => Err(invalid(
+        _ => Err(validation_error(
             "Period must be a multiple of 60. High-resolution alarms are not supported.",
         )),
     }
 }
 
 fn required<T>(value: Option<T>, parameter: &str) -> Result<T, Refusal> {
-    value.ok_or_else(|| invalid(text::required(parameter)))
+    value.ok_or_else(|| validation_error(text::required(parameter)))
 }

@@ -8,16 +8,16 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
-use strongroom_store::{Cursor, Expect, Name, StoreError, Table};
+use strongroom_store::{Cursor, Name, StoreError, Table};
 
-use super::draft::Draft;
+use super::journal::Journal;
 use crate::failure::Failure;
 use crate::kms::{DeliveryError, Kms};
+use crate::services::cloudwatch::leadership::leading;
 use crate::services::cloudwatch::records::NotificationRecord;
 use crate::services::cloudwatch::resources::RESOURCES_LOCK;
 use crate::services::cloudwatch::tables;
 use crate::storage::records::Stored;
-use crate::storage::repository::Changes;
 use crate::storage::scan;
 use crate::threads::sharded::locked;
 
@@ -45,11 +45,7 @@ impl Drop for Task {
 
 /// Starts a task for each webhook that has notifications waiting and no task yet.
 pub(in crate::services::cloudwatch) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
-    let has_any = |scope: &[&[u8]]| -> Result<bool, Failure> {
-        let table = Table::AlarmNotifications;
-        let first = (kms.records).list::<NotificationRecord>(table, scope, None, 1)?;
-        Ok(!first.records.is_empty())
-    };
+    let has_any = |scope: &[&[u8]]| kms.records.has_any(Table::AlarmNotifications, scope);
     let tasks = kms.extensions.get::<Tasks>();
     let mut topics = kms.settings.webhooks.topics().peekable();
     if topics.peek().is_none() || !has_any(&[])? {
@@ -112,15 +108,6 @@ async fn deliver_all(service: &Weak<Kms>, topic: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the service, if it is open and this node leads.
-pub(in crate::services::cloudwatch) fn leading(
-    service: &Weak<Kms>,
-) -> Result<Arc<Kms>, StoreError> {
-    let kms = service.upgrade().ok_or(StoreError::Closed)?;
-    let is_leading = kms.is_current() && kms.lead().is_some();
-    is_leading.then_some(kms).ok_or(StoreError::NotLeader)
-}
-
 /// Returns the names of a topic's notifications, oldest first.
 async fn queue(kms: &Kms, topic: &str) -> Result<Vec<Name>, Failure> {
     let (scope, mut queue) = ([topic.as_bytes()], Vec::new());
@@ -129,12 +116,12 @@ async fn queue(kms: &Kms, topic: &str) -> Result<Vec<Name>, Failure> {
     };
     let add = |it: NotificationRecord| {
         let name = tables::notification(topic, &it.alarm.name, &it.id);
-        queue.push((it.created, it.sequence, name));
+        queue.push((it.sequence, name));
         ControlFlow::Continue(())
     };
     scan::each(None, read, add).await?;
     queue.sort_unstable();
-    Ok(queue.into_iter().map(|(_, _, name)| name).collect())
+    Ok(queue.into_iter().map(|(_, name)| name).collect())
 }
 
 /// What follows an attempt.
@@ -183,23 +170,14 @@ async fn record_attempt(
     };
     let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
     let _guard = kms.locks.write(RESOURCES_LOCK, &sent.alarm.account).await;
-    let Some(Stored {
-        version,
-        mut record,
-    }) = kms.records.read::<NotificationRecord>(name)?
-    else {
+    let Some(stored) = kms.records.read::<NotificationRecord>(name)? else {
         return Ok(Next::Proceed);
     };
-    record.has_failed = true;
-    let mut changes = match next {
-        Next::Proceed => Changes::default().delete(name.clone(), version),
-        Next::Retry => Changes::default().put(name.clone(), Expect::At(version), &record),
+    let journal = Journal::open(kms, sent.alarm.account)?;
+    let journal = match (next, error.as_deref()) {
+        (Next::Retry, Some(error)) => journal.postpone(stored, error)?,
+        (_, error) => journal.dequeue(&stored, error)?,
     };
-    let alarm = kms.records.alarm(&sent.alarm)?;
-    if let Some(alarm) = alarm.filter(|alarm| alarm.record.id == sent.alarm_id) {
-        let draft = Draft::update(kms, changes, alarm);
-        changes = draft.log_action(sent, error.as_deref())?.save();
-    }
-    kms.records.commit(changes).await?;
+    kms.records.commit(journal.finish()).await?;
     Ok(next)
 }

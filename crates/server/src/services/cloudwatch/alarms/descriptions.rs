@@ -18,7 +18,7 @@ use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::services::cloudwatch::catalog::{custom_name, require_unique};
 use crate::services::cloudwatch::page_tokens::SortedPage;
-use crate::services::cloudwatch::queries::invalid;
+use crate::services::cloudwatch::queries::validation_error;
 use crate::services::cloudwatch::records::AlarmRecord;
 use crate::services::cloudwatch::resources::{alarm_key, alarm_target, all_alarms_target};
 use crate::storage::scan;
@@ -46,10 +46,10 @@ impl Operation for DescribeAlarms {
 
     fn check(input: &DescribeAlarmsInput) -> Result<(), Refusal> {
         if input.children_of_alarm_name.is_some() || input.parents_of_alarm_name.is_some() {
-            return Err(invalid(text::NO_COMPOSITE_ALARMS));
+            return Err(validation_error(text::NO_COMPOSITE_ALARMS));
         }
         match input.alarm_name_prefix.is_some() && !names(input).is_empty() {
-            true => Err(invalid(
+            true => Err(validation_error(
                 "AlarmNames and AlarmNamePrefix cannot be combined.",
             )),
             false => Ok(()),

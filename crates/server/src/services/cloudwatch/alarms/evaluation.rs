@@ -9,7 +9,7 @@ use strongroom_base::UnixMillis;
 use strongroom_store::StoreError;
 
 use super::definition::Definition;
-use super::draft::Draft;
+use super::journal::Journal;
 use super::messages;
 use crate::audit::server_events;
 use crate::failure::{Failure, Unreadable};
@@ -19,7 +19,6 @@ use crate::services::cloudwatch::queries::read_metric;
 use crate::services::cloudwatch::records::{AlarmKey, AlarmRecord, AlarmState, StateRecord};
 use crate::services::cloudwatch::resources::RESOURCES_LOCK;
 use crate::services::cloudwatch::window::Window;
-use crate::storage::repository::Changes;
 use crate::threads::sharded::locked;
 use crate::usage::series::Minute;
 
@@ -33,6 +32,8 @@ pub(in crate::services::cloudwatch) struct Round {
     pub end: Minute,
     /// Whether alarms that span more than a day take part.
     pub includes_hourly: bool,
+    /// When a node that is still missing was first missed.
+    pub incomplete_since: Option<UnixMillis>,
 }
 
 /// The alarms that were created or updated, and are evaluated without waiting for the next minute.
@@ -67,18 +68,10 @@ pub(in crate::services::cloudwatch) async fn evaluate(
     if definition.is_hourly() && !round.includes_hourly {
         return Ok(());
     }
-    let state = match decide(kms, &alarm.key, &definition, round.end).await {
-        // The expression exceeds the limit of work.
-        Err(Failure::Refused(refusal)) => Some(StateRecord {
-            value: AlarmState::InsufficientData,
-            reason: refusal.message.unwrap_or_default(),
-            reason_data: None,
-            since: kms.env.clock.now().into(),
-        }),
-        decided => decided?,
-    };
+    let window = definition.window(round.end.start());
+    let state = decide(kms, &alarm.key, &definition, window).await?;
     match state.filter(|state| state.value != alarm.state.value) {
-        Some(state) if !may_lack_breaching_data(kms, alarm, &definition) => {
+        Some(state) if !may_lack_breaching_data(alarm, window, round) => {
             commit(kms, alarm, state, round.end).await
         }
         _ => Ok(()),
@@ -90,14 +83,9 @@ async fn decide(
     kms: &Kms,
     key: &AlarmKey,
     definition: &Definition,
-    end: Minute,
+    window: Window,
 ) -> Result<Option<StateRecord>, Failure> {
-    let (home, end) = ((key.account, &key.region), end.start());
-    let window = Window {
-        start: UnixMillis(end.0.saturating_sub(range_millis(definition))),
-        end,
-        period: definition.period.0.into(),
-    };
+    let home = (key.account, &key.region);
     let Some(values) = values(kms, home, definition, window).await? else {
         return Ok(None);
     };
@@ -115,7 +103,8 @@ async fn values(
 ) -> Result<Option<Vec<Option<f64>>>, Failure> {
     let queries = &definition.queries;
     let mut reading = queries.read(kms, home, definition.watched, window).await?;
-    let (_, mut datapoints) = reading.series.pop().unwrap_or_default();
+    let datapoints = reading.series.pop().map(|it| it.into_datapoints(window));
+    let mut datapoints = datapoints.unwrap_or_default();
     if let Some((stat, percentile)) = &definition.guarded_percentile {
         let stat = MetricStat {
             stat: "SampleCount".into(),
@@ -131,19 +120,11 @@ async fn values(
     Ok(Some(window.dense(&datapoints)))
 }
 
-fn range_millis(definition: &Definition) -> i64 {
-    definition
-        .seconds(definition.rule.range())
-        .saturating_mul(1000)
-}
-
-/// Returns whether a node is missing that may hold the samples which raised the alarm. Clearing
-/// the alarm would then report a false recovery, and a second alarm when the node returns.
-fn may_lack_breaching_data(kms: &Kms, alarm: &AlarmRecord, definition: &Definition) -> bool {
-    let age = kms.env.clock.now().0.saturating_sub(alarm.state.since.0);
+/// Returns whether a node went missing within the evaluation range, and so may hold the samples
+/// that keep the alarm raised. Clearing it would report a false recovery, and then a second alarm.
+fn may_lack_breaching_data(alarm: &AlarmRecord, window: Window, round: Round) -> bool {
     alarm.state.value == AlarmState::Alarm
-        && age < range_millis(definition)
-        && kms.nodes().is_some_and(|nodes| nodes.lacks_a_member())
+        && (round.incomplete_since).is_some_and(|since| window.start <= since)
 }
 
 async fn commit(
@@ -169,8 +150,8 @@ async fn commit(
         return Ok(());
     }
     let event = audit_event(kms, current, &state);
-    let draft = Draft::update(kms, Changes::default(), stored);
-    let changes = draft.transition(state, end)?.save();
+    let journal = Journal::open(kms, evaluated.key.account)?;
+    let changes = journal.transition(stored, state, end)?.finish();
     let changes = changes.put_outbox(&event.event_id, &server_events::encoded(&event)?);
     kms.records.commit(changes).await
 }

@@ -17,7 +17,7 @@ use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::services::cloudwatch::page_tokens::SortedPage;
-use crate::services::cloudwatch::queries::invalid;
+use crate::services::cloudwatch::queries::validation_error;
 use crate::services::cloudwatch::records::{AlarmHistoryRecord, HistoryKind};
 use crate::services::cloudwatch::resources::{alarm_target, all_alarms_target};
 use crate::services::cloudwatch::tables;
@@ -45,7 +45,7 @@ impl Operation for DescribeAlarmHistory {
     fn check(input: &DescribeAlarmHistoryInput) -> Result<(), Refusal> {
         match input.start_date.zip(input.end_date) {
             Some((start, end)) if start > end => {
-                Err(invalid("StartDate must not be after EndDate."))
+                Err(validation_error("StartDate must not be after EndDate."))
             }
             _ => Ok(()),
         }
@@ -60,16 +60,15 @@ impl Operation for DescribeAlarmHistory {
         let limit = page_size(input.max_records);
         let page = SortedPage::new(call, asked, input.next_token.as_ref(), limit);
         let mut page = page.ok_or_else(invalid_token)?;
-        let mut scope = vec![
-            call.caller.account.as_str().as_bytes(),
-            call.region.as_str().as_bytes(),
-        ];
-        scope.extend(input.alarm_name.iter().map(|it| it.as_str().as_bytes()));
+        let scope = [call.caller.account.as_str().as_bytes()];
         let (records, now) = (&call.kms.records, call.kms.env.clock.now());
         let read =
             |after: Option<&Cursor>, limit| records.list(Table::AlarmHistory, &scope, after, limit);
         let offer = |item: AlarmHistoryRecord| {
-            if is_selected(input, &item) && !is_expired(&item, now) {
+            if item.alarm.region == call.region
+                && is_selected(input, &item)
+                && !is_expired(&item, now)
+            {
                 page.offer(sort_key(input.scan_by, &item), item);
             }
             ControlFlow::Continue(())
@@ -104,11 +103,10 @@ fn is_expired(item: &AlarmHistoryRecord, now: UnixMillis) -> bool {
     UnixMillis::from(item.time).plus(RETENTION) < now
 }
 
-fn sort_key(order: Option<ScanBy>, item: &AlarmHistoryRecord) -> (i64, u64, String) {
-    let id = item.alarm_id.clone();
+fn sort_key(order: Option<ScanBy>, item: &AlarmHistoryRecord) -> u64 {
     match order {
-        Some(ScanBy::TimestampAscending) => (item.time.0, item.sequence, id),
-        Some(ScanBy::TimestampDescending) | None => (!item.time.0, !item.sequence, id),
+        Some(ScanBy::TimestampAscending) => item.sequence,
+        Some(ScanBy::TimestampDescending) | None => !item.sequence,
     }
 }
 
@@ -116,6 +114,7 @@ fn sort_key(order: Option<ScanBy>, item: &AlarmHistoryRecord) -> (i64, u64, Stri
 fn is_selected(filter: &DescribeAlarmHistoryInput, item: &AlarmHistoryRecord) -> bool {
     let time = Timestamp(item.time.into());
     includes_metric_alarms(filter.alarm_types.as_ref())
+        && (filter.alarm_name.as_ref()).is_none_or(|name| name.as_str() == item.alarm.name)
         && filter.alarm_contributor_id.is_none()
         && (filter.history_item_type).is_none_or(|wanted| wanted == item_type(item.kind))
         && filter.start_date.is_none_or(|start| start <= time)

@@ -32,13 +32,13 @@ pub(super) fn read(
         }
     }
     if !matches!(item.storage_resolution, None | Some(StorageResolution(60))) {
-        return Err(invalid(format!(
+        return Err(invalid_value(format!(
             "The parameter {path}.StorageResolution must be 60. High-resolution metrics are not supported."
         )));
     }
     let time = item.timestamp.map_or(now, |time| time.0);
     if time.plus(PAST_MAX) < now || time > now.plus(FUTURE_MAX) {
-        return Err(invalid(format!(
+        return Err(invalid_value(format!(
             "The parameter {path}.Timestamp must be within the past two weeks or the next two hours."
         )));
     }
@@ -48,7 +48,7 @@ pub(super) fn read(
 /// Refuses text that is blank or has control characters.
 pub(super) fn require_printable(parameter: &str, text: &str) -> Result<(), Refusal> {
     match text.trim().is_empty() || text.contains(char::is_control) {
-        true => Err(invalid(format!(
+        true => Err(invalid_value(format!(
             "The parameter {parameter} must not be blank or contain control characters."
         ))),
         false => Ok(()),
@@ -56,7 +56,7 @@ pub(super) fn require_printable(parameter: &str, text: &str) -> Result<(), Refus
 }
 
 /// Returns an InvalidParameterValue error.
-pub(super) fn invalid(text: impl Into<String>) -> Refusal {
+pub(super) fn invalid_value(text: impl Into<String>) -> Refusal {
     Refusal::new(QueryException::InvalidParameterValue, text)
 }
 
@@ -92,7 +92,7 @@ fn of_set(path: &str, set: &StatisticSet) -> Result<Sample, Refusal> {
     };
     match sample.count > 0 && sample.min <= sample.max {
         true => Ok(sample),
-        false => Err(invalid(format!(
+        false => Err(invalid_value(format!(
             "The parameter {path}.StatisticValues must have a positive SampleCount, and a Minimum that does not exceed its Maximum."
         ))),
     }
@@ -104,7 +104,7 @@ fn of_values(
     counts: &[DatapointValue],
 ) -> Result<Sample, Refusal> {
     if values.len() > VALUES_MAX || values.len() != counts.len() {
-        return Err(invalid(format!(
+        return Err(invalid_value(format!(
             "The parameter {path} must have at most {VALUES_MAX} Values, and as many Counts."
         )));
     }
@@ -118,7 +118,7 @@ fn of_values(
         }
     }
     total.ok_or_else(|| {
-        invalid(format!(
+        invalid_value(format!(
             "The parameter {path} must count at least one value."
         ))
     })
@@ -127,7 +127,7 @@ fn of_values(
 fn value(path: &str, DatapointValue(value): DatapointValue) -> Result<f64, Refusal> {
     match value.abs() <= 2_f64.powi(MAGNITUDE_EXPONENT_MAX) {
         true => Ok(value),
-        false => Err(invalid(format!(
+        false => Err(invalid_value(format!(
             "The values of {path} must be between -2^{MAGNITUDE_EXPONENT_MAX} and 2^{MAGNITUDE_EXPONENT_MAX}."
         ))),
     }
@@ -141,7 +141,7 @@ fn value(path: &str, DatapointValue(value): DatapointValue) -> Result<f64, Refus
 fn count(path: &str, DatapointValue(count): DatapointValue) -> Result<u64, Refusal> {
     match (0.0..=COUNT_MAX).contains(&count) && count.fract() == 0.0 {
         true => Ok(count as u64),
-        false => Err(invalid(format!(
+        false => Err(invalid_value(format!(
             "The counts of {path} must be whole numbers from 0 to {COUNT_MAX:e}."
         ))),
     }

@@ -30,7 +30,6 @@ fn tags() -> Vec<TagRecord> {
 fn the_bytes_of_alarms_do_not_change() {
     let alarm = AlarmRecord {
         key: key(),
-        id: "i".into(),
         definition: b"{}".to_vec(),
         actions_enabled: true,
         tags: tags(),
@@ -42,18 +41,16 @@ fn the_bytes_of_alarms_do_not_change() {
             since: Millis(3),
         },
         as_of: Minute(4),
-        history_count: 5,
     };
     check(
         &alarm,
         concat!(
-            "0189836c3132333435363738393031326975732d656173742d3161616169427b7df58182616b6176",
-            "0184026172f6030405",
+            "0187836c3132333435363738393031326975732d656173742d316161427b7df58182616b61760184",
+            "026172f60304",
         ),
     );
     let item = AlarmHistoryRecord {
         alarm: key(),
-        alarm_id: "i".into(),
         sequence: 3,
         time: Millis(4),
         kind: HistoryKind::Action,
@@ -62,13 +59,12 @@ fn the_bytes_of_alarms_do_not_change() {
     };
     check(
         &item,
-        "0187836c3132333435363738393031326975732d656173742d316161616903040261736164",
+        "0186836c3132333435363738393031326975732d656173742d31616103040261736164",
     );
     let notification = NotificationRecord {
         id: "n".into(),
         topic: "t".into(),
         alarm: key(),
-        alarm_id: "i".into(),
         created: Millis(1),
         sequence: 2,
         message: "m".into(),
@@ -76,7 +72,14 @@ fn the_bytes_of_alarms_do_not_change() {
     };
     check(
         &notification,
-        "0188616e6174836c3132333435363738393031326975732d656173742d31616161690102616df5",
+        "0187616e6174836c3132333435363738393031326975732d656173742d3161610102616df5",
+    );
+    check(
+        &AlarmJournalRecord {
+            history_count: 1,
+            waiting: 2,
+        },
+        "01820102",
     );
     check(
         &AlarmProgressRecord {

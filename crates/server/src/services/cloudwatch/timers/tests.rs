@@ -4,7 +4,7 @@ use std::time::Duration;
 use serde_json::json;
 use strongroom_store::Table;
 
-use super::Schedule;
+use super::{Schedule, Sweep};
 use crate::services::cloudwatch::records::AlarmHistoryRecord;
 use crate::workbench::{Bench, DAY};
 
@@ -13,7 +13,10 @@ const MINUTE: Duration = Duration::from_secs(60);
 async fn tick(bench: &Bench) {
     // A new schedule knows only the stored progress, as after a restart.
     let service = Arc::downgrade(&bench.kms);
-    Schedule::default().tick(&service).await.unwrap();
+    super::tick(&service, &mut Schedule::default())
+        .await
+        .unwrap();
+    Sweep::default().step(&bench.kms).await.unwrap();
 }
 
 async fn history(bench: &Bench, kind: &str) -> Vec<String> {
