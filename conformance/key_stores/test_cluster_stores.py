@@ -1,6 +1,8 @@
 """AWS_CLOUDHSM key stores: `kmsuser`, the cluster's keys, and restored clusters."""
 
 import os
+import pathlib
+import re
 import signal
 from collections.abc import Iterator
 
@@ -62,6 +64,10 @@ def hsm_keys(cluster: Cluster, store: Store) -> dict[str, Json]:
 def all_calls(server: KeyStoreServer, store: Store) -> list[Read]:
     key, s3, secrets = store.create_key(), server.connect("s3"), server.connect("secretsmanager")
     return [*kms_reads(server.kms, key), *object_calls(s3, key), secret_read(secrets, key)]
+
+
+def wait_for_log(server: KeyStoreServer, pattern: str) -> None:
+    until(server.log, lambda log: bool(re.search(pattern, log)))
 
 
 def delete_hsms(cluster: Cluster, count: int) -> None:
@@ -185,12 +191,29 @@ def test_deleting_a_key_destroys_its_material(server: KeyStoreServer, setup: Set
     server.control("POST", "clock", {"advance": "8d"})
     refused(store.kms.describe_key, "NotFoundException", KeyId=deleted)
     assert {kept, deleted} <= hsm_keys(cluster, store).keys()
+    listed = cluster.command("key", "list", "--filter", f"attr.label={deleted}", **as_kmsuser())["data"]
+    noted = {"customKeyStoreId": store.id, "keyHandle": listed["matched_keys"][0]["key-reference"]}
+    until(
+        lambda: [event["eventName"] for event in server.events() if event.get("additionalEventData") == noted],
+        ["CreateKey", "DeleteKey"].__eq__,
+    )
     repair(cluster, store)
     until(server.events, lambda events: "CN_DESTROY_OBJECT" in str(events))
     assert {kept, deleted} & hsm_keys(cluster, store).keys() == {kept}
 
 
-def test_a_key_whose_material_was_destroyed(setup: Setup) -> None:
+def test_failed_logins_are_reported_and_a_rename_keeps_the_login(server: KeyStoreServer, setup: Setup) -> None:
+    cluster, store = setup
+    decrypt, _ = kms_reads(store.kms, store.create_key())
+    for _attempt in range(4):
+        cluster.refusal("key", "list", **as_kmsuser("a wrong password"))
+    wait_for_log(server, r"kmsuser has failed logins.*count\W+4")
+    store.kms.update_custom_key_store(CustomKeyStoreId=store.id, NewCustomKeyStoreName="renamed with a login")
+    decrypt()
+    repair(cluster, store)
+
+
+def test_a_key_whose_material_was_destroyed(server: KeyStoreServer, setup: Setup) -> None:
     cluster, store = setup
     key = store.create_key()
     decrypt, _ = kms_reads(store.kms, key)
@@ -199,6 +222,9 @@ def test_a_key_whose_material_was_destroyed(setup: Setup) -> None:
     repair(cluster, store)
     with pytest.raises(store.kms.exceptions.KMSInvalidStateException, match="is not in the AWS CloudHSM cluster"):
         decrypt()
+    store.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
+    server.control("POST", "clock", {"advance": "8d"})
+    wait_for_log(server, f"deleted key is not in this cluster.*{key[-36:]}")
 
 
 def test_the_requirements_on_a_cluster(server: KeyStoreServer, setup: Setup) -> None:
@@ -242,6 +268,33 @@ def test_the_requirements_on_a_cluster(server: KeyStoreServer, setup: Setup) -> 
     store.disconnect()
     kms.delete_custom_key_store(CustomKeyStoreId=store.id)
     assert "stays in its cluster" in server.log()
+
+
+def test_a_key_that_is_newer_than_the_backup_can_be_replicated(server: KeyStoreServer) -> None:
+    cluster, store = server.cluster_store()
+    backup = cluster.command("backup", "--data", str(server.data))["data"]["backup_id"]
+    key = store.create_key()
+    decrypt, _ = kms_reads(store.kms, key)
+    restored = Cluster(server, SourceBackupId=backup)
+    restored.wait("ACTIVE", 0)
+    for zone in ZONES:
+        restored.add_hsm(zone)
+    restored.wait("ACTIVE", 2)
+    store.reconnect(CloudHsmClusterId=restored.id)
+    refused(decrypt, "KMSInvalidStateException")
+
+    store.disconnect()
+    both = str(server.folder / "both.toml")
+    for one in (cluster, restored):
+        place = ("-a", str(pathlib.Path(one.configuration).parent), "--hsm-ca-cert", "customerCA.crt")
+        cluster.command("configure", "add-cluster", "--config", both, "--cluster-id", one.id, *place)
+        reset_kmsuser(one)
+    cluster.configuration = both
+    way = ("--source-cluster-id", cluster.id, "--destination-cluster-id", restored.id)
+    there = {f"DESTINATION_{name}": value for name, value in as_kmsuser().items()}
+    cluster.command("key", "replicate", "--filter", f"attr.label={key}", *way, **as_kmsuser(), **there)
+    store.reconnect(KeyStorePassword=PASSWORD)
+    decrypt()
 
 
 def test_a_restored_cluster_serves_the_same_keys(server: KeyStoreServer, setup: Setup) -> None:

@@ -284,6 +284,17 @@ def test_the_proxy_cannot_substitute_a_plaintext(server: KeyStoreServer, store: 
             refused(decrypt, UNUSABLE, saying("submitted for decryption"))
 
 
+def test_a_slow_handshake_serves_later_requests(server: KeyStoreServer, store: Store) -> None:
+    key = store.create_key()
+    server.proxy.stop()
+    server.proxy.handshake_seconds = 0.4
+    server.proxy.start()
+    try:
+        store.kms.encrypt(KeyId=key, Plaintext=b"data")
+    finally:
+        server.proxy.handshake_seconds = 0
+
+
 def test_a_key_that_hangs_gets_one_request_at_a_time(server: KeyStoreServer, store: Store) -> None:
     impatient = dev_server.client(server.endpoint, "kms", "test")
     key, others = store.create_key(XksKeyId="hanging"), kms_reads(store.kms, store.create_key())

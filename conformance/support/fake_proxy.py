@@ -13,6 +13,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Self
@@ -83,6 +84,7 @@ class FakeProxy:
         self.connections: list[socket.socket] = []
         self.fault: Fault | None = None
         self.faulty_key: str | None = None
+        self.handshake_seconds = 0.0
 
     def __enter__(self) -> Self:
         self.start()
@@ -188,6 +190,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     server: Listener
 
     def handle(self) -> None:
+        time.sleep(self.server.proxy.handshake_seconds)
         with contextlib.suppress(OSError):
             super().handle()
 

@@ -15,6 +15,8 @@ use crate::operation::{Input, Service};
 mod names;
 use names::Names;
 
+use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
+
 /// Members that are never recorded, besides bytes and what the model calls sensitive: tokens that open something, and
 /// structures with nothing but secrets in them.
 /// No valid request has so many texts that are withheld. Of one with more, no text is recorded.
@@ -111,6 +113,16 @@ fn collect_texts<'j>(json: &'j Json<'_>, found: &mut Vec<&'j str>) {
 /// `{"keyId": …}`.
 pub(crate) fn key_id(id: &str) -> Value {
     Value::texts([("keyId", id)])
+}
+
+/// The additional data of CreateKey and DeleteKey for a key in a custom key store.
+pub(crate) fn key_store(link: &KeyStoreLink) -> Vec<(String, Value)> {
+    let (name, value) = match &link.backing_key {
+        BackingKey::Handle(handle) => ("keyHandle", format!("{handle:#018x}")),
+        BackingKey::External(id) => ("externalKeyId", id.clone()),
+    };
+    let members = [("customKeyStoreId", link.store.clone()), (name, value)];
+    Vec::from(members.map(|(name, text)| (name.to_owned(), Value::Text(text))))
 }
 
 /// A date as CloudTrail tells those of parameters.

@@ -2,7 +2,7 @@
 //! ever called, and redirects are not followed.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,8 +11,8 @@ use http_body_util::Full;
 use strongroom_client::{Connection, Endpoint, Unreachable};
 use strongroom_workers::PerWorker;
 use strongroom_xks::BODY_BYTES_MAX;
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::time::{Instant, timeout};
 
 use crate::threads::sharded::locked;
 
@@ -20,6 +20,10 @@ use crate::threads::sharded::locked;
 const ENDPOINTS_MAX: usize = 256;
 /// The most requests in flight to one endpoint. Further ones wait within their timeout.
 const REQUESTS_MAX: usize = 256;
+/// The most connections to one endpoint that are being opened.
+const OPENING_MAX: usize = 64;
+/// The time for TCP and TLS, which may be longer than a request can wait.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most idle connections of one worker to one endpoint.
 const IDLE_MAX: usize = 64;
 /// Below the idle timeouts of common load balancers, which may drop a connection silently.
@@ -27,7 +31,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(50);
 
 /// The configured endpoints, by host name in lower case.
 #[derive(Default)]
-pub struct XksEndpoints(BTreeMap<String, XksEndpoint>);
+pub struct XksEndpoints(BTreeMap<String, Arc<XksEndpoint>>);
 
 /// An endpoint that can be called.
 pub(crate) struct XksEndpoint {
@@ -35,6 +39,7 @@ pub(crate) struct XksEndpoint {
     /// The name by which stores with VPC_ENDPOINT_SERVICE connectivity refer to it.
     pub vpc_service: Option<String>,
     requests: Semaphore,
+    opening: Arc<Semaphore>,
     idle: PerWorker<Mutex<Vec<(Instant, Connection)>>>,
 }
 
@@ -69,14 +74,15 @@ impl XksEndpoints {
             endpoint,
             vpc_service,
             requests: Semaphore::new(REQUESTS_MAX),
+            opening: Arc::new(Semaphore::new(OPENING_MAX)),
             idle: PerWorker::new(Mutex::default),
         };
-        self.0.insert(host, endpoint);
+        self.0.insert(host, Arc::new(endpoint));
         Ok(())
     }
 
     /// Returns the endpoint with this XksProxyUriEndpoint.
-    pub(crate) fn find(&self, uri: &str) -> Option<&XksEndpoint> {
+    pub(crate) fn find(&self, uri: &str) -> Option<&Arc<XksEndpoint>> {
         self.0
             .get(&uri.strip_prefix("https://")?.to_ascii_lowercase())
     }
@@ -94,15 +100,14 @@ impl XksEndpoint {
     }
 
     /// Opens a connection for the next request of this worker.
-    pub(crate) async fn connect(&self) -> Result<(), Unreachable> {
-        let _permit = self.requests.acquire().await;
-        self.release(self.endpoint.connect().await?);
+    pub(crate) async fn connect(self: &Arc<Self>) -> Result<(), Unreachable> {
+        self.release(self.open().await?);
         Ok(())
     }
 
     /// Sends a request that is safe to send twice. Dropping the future closes its connection.
     pub(crate) async fn send(
-        &self,
+        self: &Arc<Self>,
         request: Request<Full<Bytes>>,
     ) -> Result<Response<Bytes>, Unreachable> {
         let _permit = self.requests.acquire().await;
@@ -113,12 +118,27 @@ impl XksEndpoint {
                 Err(_) => self.close_idle(),
             }
         }
-        self.send_on(self.endpoint.connect().await?, request).await
+        self.send_on(self.open().await?, request).await
     }
 
     /// Closes the idle connections of this worker.
     pub(crate) fn close_idle(&self) {
         locked(self.idle.here()).clear();
+    }
+
+    /// Opens a connection in its own task. If the caller stops waiting, the next request gets it.
+    async fn open(self: &Arc<Self>) -> Result<Connection, Unreachable> {
+        let permit = Arc::clone(&self.opening).acquire_owned().await;
+        let (this, (sender, receiver)) = (Arc::clone(self), oneshot::channel());
+        tokio::spawn(async move {
+            let _permit = permit;
+            if let Ok(result) = timeout(OPEN_TIMEOUT, this.endpoint.connect()).await
+                && let Err(Ok(connection)) = sender.send(result)
+            {
+                this.release(connection);
+            }
+        });
+        receiver.await.unwrap_or(Err(Unreachable::Timeout))
     }
 
     async fn send_on(

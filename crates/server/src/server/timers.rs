@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use strongroom_audit::Value;
 use strongroom_base::UnixMillis;
 use strongroom_store::{Expect, StoreError};
 
@@ -177,7 +178,9 @@ async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
         key = kms.records.key(&key.name)?.ok_or(Failure::Conflict)?;
     }
     let details = recorded::key_id(key.name.id.as_str());
-    let record = server_events::of_key_with(&kms.env, "DeleteKey", &key, details);
+    let mut record = server_events::of_key_with(&kms.env, "DeleteKey", &key, details);
+    let in_store = key.record.key_store.as_ref().map(recorded::key_store);
+    record.additional = in_store.map(Value::Object);
     let changes = leave_related(kms, removal(kms, &key)?, &key)?;
     let changes = changes.put_outbox(&record.event_id, &encoded(&record)?);
     kms.records.commit(changes).await?;

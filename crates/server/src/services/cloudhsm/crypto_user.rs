@@ -51,6 +51,14 @@ impl CryptoUser {
         }
     }
 
+    /// Returns whether this client logs in like `other`, with a password that was not rejected.
+    pub(crate) fn can_replace(&self, other: &Self) -> bool {
+        let (own, other) = (&self.session.credentials, &other.session.credentials);
+        (&own.cluster.id, &own.name) == (&other.cluster.id, &other.name)
+            && own.password.expose() == other.password.expose()
+            && self.session.check_password().is_ok()
+    }
+
     /// Executes a command on an HSM of this node, or else of another node. A command that changes
     /// state is never sent twice. The future can be dropped at any time.
     ///

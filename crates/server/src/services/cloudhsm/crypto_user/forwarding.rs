@@ -10,7 +10,7 @@ use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::application::is_retryable;
 use tokio::time::Instant;
 
-use super::link::{Request, error_code};
+use super::link::Request;
 use super::login::{Credentials, UserError};
 use super::session::Session;
 use crate::kms::Kms;
@@ -45,26 +45,7 @@ struct Execute {
 impl Message for Execute {
     const KIND: &'static str = "hsm.execute";
     /// `None` if the node has done nothing.
-    type Reply = Option<Outcome>;
-}
-
-/// The bodies of the replies, or a [`UserError`].
-#[derive(Encode, Decode)]
-enum Outcome {
-    #[n(0)]
-    Replies(#[n(0)] Vec<SecretBytes>),
-    #[n(1)]
-    ClusterNotFound,
-    #[n(2)]
-    Unavailable,
-    #[n(3)]
-    UserNotFound,
-    #[n(4)]
-    WrongPassword,
-    #[n(5)]
-    LockedOut,
-    #[n(6)]
-    Refused(#[n(0)] u16),
+    type Reply = Option<Result<Vec<SecretBytes>, UserError>>;
 }
 
 /// Chooses the node for the commands of one crypto user.
@@ -83,8 +64,8 @@ type RemoteSession = (Arc<Session>, Instant);
 /// Executes the commands of other nodes.
 pub(crate) fn serve(kms: &Arc<Kms>) {
     kms.handle(|kms, message: Execute| async move {
-        let result = execute_here(&kms, message).await;
-        result.transpose().map(Outcome::from)
+        let result = execute_here(&kms, message).await.transpose()?;
+        Some(result.map(|bodies| bodies.into_iter().map(SecretBytes).collect()))
     });
 }
 
@@ -182,7 +163,8 @@ async fn ask(
 ) -> Result<Vec<Secret<Vec<u8>>>, UserError> {
     let timeout = Request::timeout(message.command) + LOGIN_TIME;
     match nodes.ask(node, message, timeout).await {
-        Ok(Some(outcome)) => outcome.into_result().map_err(|error| session.note(error)),
+        Ok(Some(Ok(bodies))) => Ok(bodies.into_iter().map(|body| body.0).collect()),
+        Ok(Some(Err(error))) => Err(session.note(error)),
         Ok(None) | Err(LinkError::NotSent(_)) => Ok(Vec::new()),
         Err(LinkError::Lost) => Err(UserError::Unavailable),
     }
@@ -230,34 +212,6 @@ impl Execute {
             command: request.command,
             body: SecretBytes(request.body.expose().clone().into()),
             is_for_each: false,
-        }
-    }
-}
-
-impl Outcome {
-    fn into_result(self) -> Result<Vec<Secret<Vec<u8>>>, UserError> {
-        Err(match self {
-            Self::Replies(bodies) => return Ok(bodies.into_iter().map(|it| it.0).collect()),
-            Self::ClusterNotFound => UserError::ClusterNotFound,
-            Self::Unavailable => UserError::Unavailable,
-            Self::UserNotFound => UserError::UserNotFound,
-            Self::WrongPassword => UserError::WrongPassword,
-            Self::LockedOut => UserError::LockedOut,
-            Self::Refused(status) => UserError::Refused(error_code(status)),
-        })
-    }
-}
-
-impl From<Result<Vec<Secret<Vec<u8>>>, UserError>> for Outcome {
-    fn from(result: Result<Vec<Secret<Vec<u8>>>, UserError>) -> Self {
-        match result {
-            Ok(bodies) => Self::Replies(bodies.into_iter().map(SecretBytes).collect()),
-            Err(UserError::ClusterNotFound) => Self::ClusterNotFound,
-            Err(UserError::Unavailable) => Self::Unavailable,
-            Err(UserError::UserNotFound) => Self::UserNotFound,
-            Err(UserError::WrongPassword) => Self::WrongPassword,
-            Err(UserError::LockedOut) => Self::LockedOut,
-            Err(UserError::Refused(code)) => Self::Refused(code.number()),
         }
     }
 }

@@ -41,18 +41,24 @@ pub(crate) struct Credentials {
 }
 
 /// The reason that a command of a crypto user failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) enum UserError {
+    #[n(0)]
     ClusterNotFound,
     /// No HSM replied. A command that changes state may have taken effect.
+    #[n(1)]
     Unavailable,
+    #[n(2)]
     UserNotFound,
     /// The password was rejected, or the user requires MFA.
+    #[n(3)]
     WrongPassword,
     /// The user is locked out, or has only one attempt left.
+    #[n(4)]
     LockedOut,
     /// The HSM refused the command itself.
-    Refused(ErrorCode),
+    #[n(5)]
+    Refused(#[cbor(n(0), with = "status")] ErrorCode),
 }
 
 impl fmt::Display for UserError {
@@ -151,5 +157,29 @@ async fn user_exists(link: &Link, name: &str) -> Result<bool, UserError> {
             Some(last) if page.has_more => after = last.id,
             _ => return Ok(false),
         }
+    }
+}
+
+/// The CBOR form of an error code: its number.
+mod status {
+    use minicbor::encode::{Error, Write};
+    use minicbor::{Decoder, Encoder};
+    use strongroom_hsm_api::error::ErrorCode;
+
+    use crate::services::cloudhsm::crypto_user::link::error_code;
+
+    pub(super) fn encode<C, W: Write>(
+        code: &ErrorCode,
+        encoder: &mut Encoder<W>,
+        _: &mut C,
+    ) -> Result<(), Error<W::Error>> {
+        encoder.u16(code.number())?.ok()
+    }
+
+    pub(super) fn decode<C>(
+        decoder: &mut Decoder<'_>,
+        _: &mut C,
+    ) -> Result<ErrorCode, minicbor::decode::Error> {
+        decoder.u16().map(error_code)
     }
 }

@@ -121,7 +121,7 @@ impl Session {
         cluster.ok_or(UserError::ClusterNotFound)
     }
 
-    fn check_password(&self) -> Result<(), UserError> {
+    pub(super) fn check_password(&self) -> Result<(), UserError> {
         match self.is_rejected.load(Ordering::Relaxed) {
             true => Err(UserError::WrongPassword),
             false => Ok(()),

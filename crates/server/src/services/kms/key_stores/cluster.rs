@@ -1,13 +1,13 @@
 //! KMS as the crypto user `kmsuser` of a cluster. It sees key handles, and never key material.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text;
 use strongroom_base::Secret;
 use strongroom_hsm_api::application::{self as api, Role};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
 
@@ -19,8 +19,9 @@ use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::HsmClusterRecord;
 use crate::services::cloudhsm::{self, health};
 use crate::storage::records::SecretText;
-use crate::storage::records::key_stores::{ClusterSettings, PasswordState};
-use crate::storage::repository::KeyStore;
+use crate::storage::records::key_stores::{ClusterSettings, ConnectionState, PasswordState};
+use crate::storage::repository::{KeyStore, KeyStoreName};
+use crate::threads::sharded::locked;
 
 const USER: &str = "kmsuser";
 const KEY_BYTES: u64 = 32;
@@ -32,6 +33,10 @@ pub(super) struct Cluster<'c> {
     user: Arc<CryptoUser>,
 }
 
+/// The logins of connected stores. A renamed store keeps its login, because a new one could fail.
+#[derive(Default)]
+struct Logins(Mutex<BTreeMap<KeyStoreName, Arc<CryptoUser>>>);
+
 /// The input of AES-GCM besides the data.
 pub(super) struct Gcm<'g> {
     pub key: u64,
@@ -41,8 +46,8 @@ pub(super) struct Gcm<'g> {
 
 impl<'c> Cluster<'c> {
     pub(super) fn of(kms: &'c Kms, store: &KeyStore, settings: &ClusterSettings) -> Self {
-        let create = || user(store, settings, &settings.password);
-        let user = store.clients.get_or_insert_with(create);
+        let create = || shared_user(kms, store, settings);
+        let user = Arc::clone(&*store.clients.get_or_insert_with(create));
         Self { kms, user }
     }
 
@@ -63,6 +68,14 @@ impl<'c> Cluster<'c> {
             .call(self.kms, &api::CountLogins {})
             .await
             .map(drop)
+    }
+
+    pub(super) async fn failed_logins(&self) -> Result<u8, UserError> {
+        let query = api::GetTokenState {
+            user: USER.as_bytes(),
+            admin: &[],
+        };
+        Ok(self.user.call(self.kms, &query).await?.user_attempts)
     }
 
     /// Returns whether anybody else is logged in as `kmsuser` on any HSM.
@@ -116,16 +129,9 @@ impl<'c> Cluster<'c> {
         Ok(self.user.call(self.kms, &command).await?.handle)
     }
 
-    /// Destroys a key. It also succeeds if there is none.
     pub(super) async fn destroy_key(&self, object: u64) -> Result<(), UserError> {
-        match self
-            .user
-            .call(self.kms, &api::DestroyObject { object })
-            .await
-        {
-            Err(UserError::Refused(ErrorCode::ObjectHandleInvalid)) => Ok(()),
-            result => result,
-        }
+        let command = api::DestroyObject { object };
+        self.user.call(self.kms, &command).await
     }
 
     pub(super) async fn generate_random(&self, length: u16) -> Result<Secret<Vec<u8>>, UserError> {
@@ -174,6 +180,28 @@ impl Gcm<'_> {
             tag_bits: TAG_BITS,
         }
     }
+}
+
+/// Logs out of the clusters of stores that are no longer connected.
+pub(super) fn close_unused_logins(kms: &Kms) {
+    locked(&kms.extensions.get::<Logins>().0).retain(|name, _| {
+        let store = kms.records.key_store(name).ok().flatten();
+        store.is_some_and(|store| store.record.state == ConnectionState::Connected)
+    });
+}
+
+fn shared_user(kms: &Kms, store: &KeyStore, settings: &ClusterSettings) -> Arc<CryptoUser> {
+    let new = Arc::new(user(store, settings, &settings.password));
+    if store.record.state != ConnectionState::Connected {
+        return new;
+    }
+    let logins = kms.extensions.get::<Logins>();
+    let mut logins = locked(&logins.0);
+    if let Some(old) = logins.get(&store.name).filter(|old| old.can_replace(&new)) {
+        return Arc::clone(old);
+    }
+    logins.insert(store.name.clone(), Arc::clone(&new));
+    new
 }
 
 fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> CryptoUser {

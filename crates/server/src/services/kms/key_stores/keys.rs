@@ -10,6 +10,7 @@ use strongroom_hsm_api::error::ErrorCode;
 use super::cluster::{self, Cluster, cluster_name, require_redundancy};
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{lookup, require_absent, require_state, required};
+use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Failure, refuse, refuse_with};
 use crate::kms::Kms;
@@ -94,10 +95,13 @@ impl NewKey {
                 return Err(refuse_with(KmsException::Validation, text));
             }
         };
-        record.key_store = Some(KeyStoreLink {
+        let link = record.key_store.insert(KeyStoreLink {
             store: store.name.id.clone(),
             backing_key,
         });
+        for (name, value) in recorded::key_store(link) {
+            call.note_additional(&name, value);
+        }
         Ok(Some(Self(store)))
     }
 

@@ -32,8 +32,6 @@ pub(super) use errors::ProxyError;
 
 /// The time that a proxy has for one request, including any wait for a connection.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
-/// The time for the connection that precedes a health check.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// A store logs at most one failure in this time.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -175,7 +173,7 @@ impl ExternalKey<'_> {
 pub(super) fn endpoint<'k>(
     kms: &'k Kms,
     settings: &ProxySettings,
-) -> Result<&'k XksEndpoint, ProxyError> {
+) -> Result<&'k Arc<XksEndpoint>, ProxyError> {
     let endpoints = &kms.settings.xks_endpoints;
     let found = endpoints.find(&settings.endpoint);
     let Some(service) = &settings.vpc_service else {
@@ -206,7 +204,7 @@ pub(super) async fn check_health(
     };
     let checked = async {
         let endpoint = endpoint(kms, settings)?;
-        timeout(CONNECT_TIMEOUT, endpoint.connect()).await??;
+        endpoint.connect().await?;
         let exchange = exchange(kms, endpoint, settings, region, "", &request);
         let status = HealthStatus::decode(&timeout(REQUEST_TIMEOUT, exchange).await??)?;
         match status
@@ -227,7 +225,7 @@ pub(super) async fn check_health(
 /// Sends a signed request, and returns the body of a successful response.
 async fn exchange(
     kms: &Kms,
-    endpoint: &XksEndpoint,
+    endpoint: &Arc<XksEndpoint>,
     settings: &ProxySettings,
     region: &Region,
     key_id: &str,
