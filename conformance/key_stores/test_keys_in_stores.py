@@ -8,7 +8,7 @@ from clients import refused
 from cluster import until
 from enclave import Enclave
 from key_store_server import KeyStoreServer
-from key_stores import Read, Store, check_revocation, kms_reads, object_calls, secret_read
+from key_stores import Json, Read, Store, check_revocation, kms_reads, object_calls, secret_read
 
 CONTEXT = {"purpose": "test"}
 INVALID_STATE = "CustomKeyStoreInvalidStateException"
@@ -124,9 +124,9 @@ def test_unsupported_operations(store: Store) -> None:
 
 
 def test_create_key_refuses_what_the_store_cannot_hold(store: Store) -> None:
-    other = {"Origin": "EXTERNAL_KEY_STORE", "XksKeyId": "a"}
+    other: Json = {"Origin": "EXTERNAL_KEY_STORE", "XksKeyId": "a"}
     other = {"Origin": "AWS_CLOUDHSM", "XksKeyId": None} if store.is_external else other
-    for code, changes in [
+    cases: list[tuple[str, Json]] = [
         ("ValidationException", {"KeySpec": "HMAC_256", "KeyUsage": "GENERATE_VERIFY_MAC"}),
         ("ValidationException", {"CustomKeyStoreId": None}),
         ("ValidationException", {"Origin": "AWS_KMS"}),
@@ -135,7 +135,8 @@ def test_create_key_refuses_what_the_store_cannot_hold(store: Store) -> None:
         ("ValidationException", {"Tags": [{"TagKey": "_custom_key_material_", "TagValue": "A" * 43 + "="}]}),
         ("UnsupportedOperationException", {"MultiRegion": True}),
         ("CustomKeyStoreNotFoundException", {"CustomKeyStoreId": "cks-1234567890abcdef0"}),
-    ]:
+    ]
+    for code, changes in cases:
         request = {member: value for member, value in store.key_request(**changes).items() if value is not None}
         refused(store.kms.create_key, code, **request)
 
