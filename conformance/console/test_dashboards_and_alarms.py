@@ -47,6 +47,11 @@ def test_editing_an_alarm_keeps_its_other_settings(console: Console, account: Ac
     changed = {name for name in before if before[name] != after.get(name) and "Timestamp" not in name}
     assert (changed - {"StateReason", "StateReasonData"}, after["Threshold"]) == ({"Threshold"}, 2.5)
     assert after["ActionsEnabled"] is False
+    console.open("alarms/slow/edit")
+    cloudwatch.enable_alarm_actions(AlarmNames=["slow"])
+    console.click("Save alarm")
+    expect(console.alert).to_contain_text("Someone else has changed this alarm")
+    console.open("alarms/slow")
     console.click("Actions", "Delete", "Delete alarm")
     assert cloudwatch.describe_alarms()["MetricAlarms"] == []
 
@@ -67,8 +72,12 @@ def test_a_dashboard_is_created_edited_and_deleted(console: Console, account: Ac
     console.click("Add widget", "Add widget")
     console.field("Widget type").select_option("text")
     console.field("Markdown").fill(f"**Runbook** {MARKUP}")
-    console.click("Add widget", "Remove widget Denied calls", "Remove widget")
+    console.click("Add widget", "Actions for widget Denied calls", "Remove", "Remove widget")
     assert types() == ["metric", "metric", "text"]
+    console.click("Actions for widget Text", "Edit")
+    console.field("Position").fill("1")
+    console.click("Save")
+    assert types() == ["text", "metric", "metric"]
     expect(console.main).to_contain_text(f"Runbook {MARKUP}")
     assert console.alert.count() == 0
 

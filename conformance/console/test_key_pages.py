@@ -14,7 +14,7 @@ from console_example import Example
 from console_page import Console
 from console_server import Account, allow, policy
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from playwright.sync_api import expect
 
 KEYS = "Customer managed keys"
@@ -72,6 +72,7 @@ def test_the_command_shown_makes_the_same_change(console: Console, account: Acco
     for text in ['it\'s $(echo) `echo` "x"; \\', "file://absent", "--help"]:
         console.field("Description").fill(text)
         command = console.dialog.get_by_role("group", name="AWS CLI command").inner_text()
+        assert f"--endpoint-url {account.server.console}" in command
         subprocess.run(["sh", "-c", command], env=environment, check=True)
         assert account.describe(key)["Description"] == text
 
@@ -151,7 +152,7 @@ def test_rotation(console: Console, account: Account) -> None:
     with account.server.fault(operations=["RotateKeyOnDemand"], account=account.id, next=1, cut="after"):
         console.click("Rotate key material")
     expect(console.alert).to_contain_text("The outcome is unknown")
-    console.click("Reload page")
+    console.page.keyboard.press("Escape")
     expect(console.value("Remaining rotations")).to_have_text("23 of 25")
     assert len(account.kms.list_key_rotations(KeyId=key)["Rotations"]) == 2
 
@@ -213,9 +214,16 @@ def test_import_with_the_commands_on_the_page(console: Console, account: Account
     commands = console.page.get_by_label("OpenSSL commands", exact=True).text_content() or ""
     subprocess.run(["sh", "-ec", commands], cwd=tmp_path, check=True)
 
-    console.field("Wrapped key material").set_input_files(tmp_path / "PlaintextKeyMaterial.bin")
-    console.click("Upload key material")
-    expect(console.alert).to_contain_text("not wrapped key material")
+    long_key = rsa.generate_private_key(65537, 2048)
+    for plaintext in (
+        os.urandom(32),
+        long_key.private_bytes(*encoding),
+        long_key.private_bytes(serialization.Encoding.PEM, *encoding[1:]),
+    ):
+        (tmp_path / "mistake").write_bytes(plaintext)
+        console.field("Wrapped key material").set_input_files(tmp_path / "mistake")
+        console.click("Upload key material")
+        expect(console.alert).to_contain_text("not wrapped key material")
     console.field("Wrapped key material").set_input_files(tmp_path / "EncryptedKeyMaterial.bin")
     expiry = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=9)).replace(second=0, microsecond=0)
     console.field("Expiration date").fill(expiry.strftime("%Y-%m-%dT%H:%M"))
@@ -235,7 +243,7 @@ def test_deletion_shows_recent_use_by_any_name_first(console: Console, account: 
     console.sign_in(account.root, f"keys/{key}/delete")
     expect(console.main).to_contain_text("This key is in use")
     expect(console.value("Last used by")).to_have_text("user/by-id")
-    expect(console.value("Calls in the last 30 days")).to_have_text("2 calls")
+    expect(console.value("Successful calls in 30 days")).to_have_text("2 calls")
     callers = console.rows("Recent callers").locator("td:first-child").all_inner_texts()
     assert sorted(callers) == ["user/by-alias", "user/by-id"]
     expect(console.main.locator(".button.primary, .button.danger")).to_have_text(
@@ -272,3 +280,22 @@ def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, e
     expect(console.value("Buckets (default encryption)")).to_have_text("invoices")
     console.open(f"keys/{example.authority}/delete")
     expect(console.value("Certificate authority")).to_contain_text("Root")
+
+
+def test_deletion_finds_older_secret_versions_and_callers_that_fail(console: Console, account: Account) -> None:
+    old, new = account.key("old"), account.key("new")
+    secrets = account.client("secretsmanager")
+    secrets.create_secret(Name="database", SecretString="first", KmsKeyId="alias/old")
+    secrets.put_secret_value(SecretId="database", SecretString="second", VersionStages=["KEEP"])
+    secrets.update_secret(SecretId="database", KmsKeyId=new)
+    account.kms.update_alias(AliasName="alias/old", TargetKeyId=new)
+    ciphertext = account.kms.encrypt(KeyId=old, Plaintext=b"x")["CiphertextBlob"]
+    mover, late = (account.client("kms", account.user(name, allow("kms:*"))) for name in ("mover", "late"))
+    mover.re_encrypt(CiphertextBlob=ciphertext, DestinationKeyId=new)
+    account.kms.disable_key(KeyId=old)
+    refused(late.encrypt, "DisabledException", KeyId=old, Plaintext=b"x")
+    console.sign_in(account.root, f"keys/{old}/delete")
+    expect(console.value("Secrets")).to_have_text("database")
+    expect(console.main).to_contain_text("Calls to this key are failing")
+    expect(console.rows("Recent callers").filter(has_text="user/late")).to_contain_text("Encrypt (failed)")
+    expect(console.rows("Recent callers").filter(has_text="user/mover")).to_contain_text("ReEncrypt")

@@ -107,3 +107,15 @@ def test_policies_and_public_buckets_are_shown(console: Console, example: Exampl
     expect(console.rows("Buckets").locator("td:nth-child(4)")).to_have_text(["Public", "Not public"])
     console.link("downloads").click()
     expect(console.page.get_by_role("group", name="bucket policy")).to_contain_text("s3:GetObject")
+
+
+def test_any_cryptographic_operation_or_conditional_grant_counts_as_access(console: Console, account: Account) -> None:
+    key = account.key("orders")
+    account.user("mover", allow("kms:ReEncryptFrom"))
+    constraints = {"EncryptionContextSubset": {"app": "shop"}}
+    grantee = account.user("shop")["Arn"]
+    account.kms.create_grant(KeyId=key, GranteePrincipal=grantee, Operations=["Decrypt"], Constraints=constraints)
+    console.sign_in(account.root, f"keys/{key}?tab=access")
+    expect(console.rows("Who can use this key")).to_contain_text(
+        ["Root user", "Only ReEncryptFrom", "Conditional grant"]
+    )

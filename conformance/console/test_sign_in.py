@@ -5,6 +5,7 @@ import re
 import time
 from pathlib import Path
 
+import console_server
 import identity_provider
 from console_page import Console, opened
 from console_server import Account, Json, allow, policy
@@ -103,6 +104,7 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
     console.field("ID token").fill(identity_provider.token())
     console.button("Sign in").click()
     expect(console.page.get_by_role("button", name="Account: staff")).to_be_visible()
+    expect(console.alert).to_contain_text("assumed-role/staff/user-1 is not authorized")
 
 
 def test_a_skewed_clock_is_named(console: Console, account: Account) -> None:
@@ -137,6 +139,7 @@ def test_an_expired_session_keeps_the_input(console: Console, account: Account) 
     console.shift_worker_clock(0)
     console.submit_credentials(account.root)
     expect(console.dialog).to_be_visible()
+    assert console.alert.count() == 0
     console.button("Save").click()
     expect(console.flash).to_contain_text("Updated")
     assert account.describe(key)["Description"] == "typed before the end"
@@ -180,6 +183,17 @@ def test_a_sealed_server_is_named(browser: Browser, tmp_path: Path) -> None:
             expect(console.main).to_contain_text("No keys")
     finally:
         server.stop()
+
+
+def test_an_unreachable_server_is_named(browser: Browser, tmp_path: Path) -> None:
+    # The browser logs the failed requests, so this test does not use `opened`.
+    with browser.new_context() as context:
+        with console_server.running(tmp_path) as server:
+            console = Console(context.new_page(), server.console)
+            console.sign_in(Account(server).root)
+        for view in ("keys", "clusters"):
+            console.open(view)
+            expect(console.alert).to_contain_text("The server is unreachable")
 
 
 def test_the_worker_signs_only_its_list_of_operations(console: Console, account: Account) -> None:

@@ -52,6 +52,7 @@ def test_users_can_use_the_key_and_administrators_can_manage_it(console: Console
     refused(uses.disable_key, "AccessDeniedException", KeyId=key["KeyId"])
     refused(manages.encrypt, "AccessDeniedException", KeyId=key["KeyId"], Plaintext=b"x")
     refused(manages.schedule_key_deletion, "AccessDeniedException", KeyId=key["KeyId"])
+    refused(manages.delete_imported_key_material, "AccessDeniedException", KeyId=key["KeyId"])
     manages.disable_key(KeyId=key["KeyId"])
 
 
@@ -153,7 +154,31 @@ def test_a_double_click_creates_one_key(console: Console, account: Account) -> N
 
 
 def test_a_lost_response_creates_one_key(console: Console, account: Account) -> None:
+    account.kms.create_key()
     start(console, account.root)
+    to_review(console, "orders")
+    with account.server.fault(operations=["CreateKey"], account=account.id, next=1, cut="after"):
+        console.click("Finish")
+    expect(console.main).to_contain_text("The server's response was lost")
+    console.click("Create alias")
+    expect(console.heading).to_have_text("orders")
+    assert account.key_count() == 2
+
+
+def test_going_back_asks_before_it_discards_the_input(console: Console, account: Account) -> None:
+    console.sign_in(account.root)
+    console.open("keys?create")
+    to_review(console, "orders")
+    for answer in ("Stay", "Leave"):
+        expect(console.value("Alias")).to_have_text("orders")
+        console.page.go_back()
+        expect(console.dialog).to_contain_text("Your changes have not been saved")
+        console.click(answer)
+    expect(console.heading).to_have_text("Customer managed keys")
+
+
+def test_a_lost_response_locks_the_wizard_if_the_key_cannot_be_found(console: Console, account: Account) -> None:
+    start(console, account.user("alice", allow("kms:CreateKey", "kms:PutKeyPolicy")))
     to_review(console, "orders")
     with account.server.fault(operations=["CreateKey"], account=account.id, next=1, cut="after"):
         console.click("Finish")

@@ -4,6 +4,7 @@ import { connect } from "./api/worker.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
 import { signInPage, unavailablePage } from "./app/sign-in.js";
+import { confirmUnload, mayLeave } from "./app/unsaved.js";
 
 /** @type {(ReturnType<typeof createShell> & { arn: string }) | undefined} */
 let shell;
@@ -18,7 +19,8 @@ async function start() {
   /** @type {Config} */
   const config = await (await fetch("/config.json")).json();
   setDefaultRegion(config.region);
-  window.addEventListener("hashchange", () => shell?.render());
+  window.addEventListener("hashchange", (event) => mayLeave(event) && shell?.render());
+  window.addEventListener("beforeunload", confirmUnload);
   await connect((state) => show(config, state));
 }
 

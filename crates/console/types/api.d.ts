@@ -166,6 +166,7 @@ interface Alarm extends Partial<Metric> {
   AlarmActions?: string[];
   OKActions?: string[];
   InsufficientDataActions?: string[];
+  AlarmConfigurationUpdatedTimestamp: number;
   StateValue: string;
   StateReason?: string;
   StateUpdatedTimestamp: number;
@@ -344,7 +345,13 @@ interface Responses {
   "secretsmanager:GetResourcePolicy": { ResourcePolicy?: string };
   "secretsmanager:GetSecretValue": { SecretString?: string; SecretBinary?: string };
   "secretsmanager:ListSecretVersionIds": {
-    Versions: { VersionId: string; VersionStages?: string[]; CreatedDate: number; LastAccessedDate?: number }[];
+    Versions: {
+      VersionId: string;
+      VersionStages?: string[];
+      KmsKeyIds?: string[];
+      CreatedDate: number;
+      LastAccessedDate?: number;
+    }[];
   };
   "secretsmanager:ListSecrets": { SecretList: Secret[] };
   "strongroom:ExplainAccess": Explanation;

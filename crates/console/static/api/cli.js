@@ -1,4 +1,4 @@
-// Formats a change as an AWS CLI command for a POSIX shell.
+// Formats a change as an AWS CLI command for a POSIX shell. It names this server, so that it never reaches AWS.
 
 /** The CLI would read these values as an option, a file or a URL. */
 const NOT_LITERAL = /^(-|(fileb?|https?):\/\/)/;
@@ -25,7 +25,10 @@ export function cliCommand({ operation, input }, region) {
     .filter((member) => !asJson.includes(member))
     .map(([name, value]) => option(kebabCase(name), value));
   if (asJson.length > 0) options.push(`--cli-input-json ${quote(JSON.stringify(Object.fromEntries(asJson)))}`);
-  return [`aws ${service} ${kebabCase(action)} --region ${quote(region)}`, ...options].join(" \\\n  ");
+  return [
+    `aws ${service} ${kebabCase(action)} --endpoint-url ${quote(location.origin)} --region ${quote(region)}`,
+    ...options,
+  ].join(" \\\n  ");
 }
 
 /**

@@ -25,9 +25,20 @@ export const isDenied = (error) => hasCode(error, /^AccessDenied/);
 /** @param {unknown} error */
 export const isNotFound = (error) => hasCode(error, /NotFound|^NoSuch/);
 
+// These causes have no error code of their own, so they are recognized by their message.
+
 /** @param {unknown} error */
-export const isSealed = (error) =>
-  error instanceof ApiError && error.details.status === 503 && error.message.includes("sealed");
+export const isSealed = (error) => hasMessage(error, /^ServiceUnavailable/, /sealed/);
+
+/** @param {unknown} error */
+export const isLockout = (error) => hasMessage(error, /^MalformedPolicy/, /update the key policy/);
+
+/** @param {unknown} error */
+export const isWrongMfaCode = (error) => hasMessage(error, /^AccessDenied/, /^MultiFactorAuthentication/);
+
+/** @param {unknown} error */
+export const isSkewed = (error) =>
+  hasCode(error, /^RequestTimeTooSkewed/) || hasMessage(error, /Signature/, /^Signature (expired|not yet current)/);
 
 /**
  * Returns whether a change that failed with `error` might have taken effect.
@@ -49,4 +60,13 @@ export function optional(response, absent) {
     if (hasCode(error, absent)) return undefined;
     throw error;
   });
+}
+
+/**
+ * @param {unknown} error
+ * @param {RegExp} code
+ * @param {RegExp} message
+ */
+function hasMessage(error, code, message) {
+  return error instanceof ApiError && code.test(error.details.code) && message.test(error.message);
 }

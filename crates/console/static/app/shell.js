@@ -1,5 +1,6 @@
 // The frame around every view: top bar, navigation and main area.
 
+import { ApiError } from "../api/error.js";
 import { button, iconButton, linkButton } from "../ui/buttons.js";
 import { card, emptyState, page } from "../ui/content.js";
 import { fill, h, uniqueId } from "../ui/dom.js";
@@ -12,6 +13,8 @@ import { goTo } from "./go-to.js";
 import { regionMenu } from "./region-menu.js";
 import { href, reload, route } from "./router.js";
 import { NAVIGATION, resolve } from "./routes.js";
+
+const UNREACHABLE = new ApiError({ code: "NetworkError", message: "The page could not be loaded." });
 
 /** @param {Config} config */
 export function createShell(config) {
@@ -63,6 +66,7 @@ export function createShell(config) {
   function resume() {
     if (renderedAddress !== location.hash) return void render();
     announce();
+    main.querySelectorAll(".form-feedback .session-ended").forEach((error) => error.remove());
     for (const dialog of main.querySelectorAll("dialog")) {
       dialog.removeAttribute("open");
       dialog.showModal();
@@ -88,7 +92,10 @@ async function open({ section, id, view }) {
     return await view();
   } catch (error) {
     const parents = id ? [/** @type {[string, string]} */ ([section.label, href([section.name])])] : undefined;
-    return page({ title: id ?? section.label, parents }, problem(error, button("Retry", reload)));
+    return page(
+      { title: id ?? section.label, parents },
+      problem(isModuleError(error) ? UNREACHABLE : error, button("Retry", reload)),
+    );
   }
 }
 
@@ -110,4 +117,9 @@ function navigation(current) {
     );
     return [h("p", { id }, group), h("ul", { "aria-labelledby": id }, links)];
   });
+}
+
+/** Browsers word a failed import differently, but all mention the module. @param {unknown} error */
+function isModuleError(error) {
+  return error instanceof TypeError && /\bmodule\b/.test(error.message);
 }

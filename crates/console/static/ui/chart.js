@@ -77,7 +77,7 @@ function legend(series, time) {
       return h(
         "li",
         {},
-        h("i", { class: seriesClass(index) }),
+        h("i", { class: seriesClass(series, index) }),
         h("span", {}, label),
         value !== undefined && h("b", {}, number(value)),
       );

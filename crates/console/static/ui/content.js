@@ -5,6 +5,9 @@ import { h, uniqueId } from "./dom.js";
 import { humanize } from "./format.js";
 import { icon } from "./icons.js";
 
+/** A longer value gets a row of its own among properties. */
+const LONG_VALUE_LENGTH = 64;
+
 /** The tone of each state that any service reports. @type {[RegExp, Tone][]} */
 const STATE_TONES = [
   [/^(ENABLED|ACTIVE|CONNECTED|READY|CURRENT|IMPORTED)$/i, "success"],
@@ -87,7 +90,9 @@ export const mono = (text) => h("span", { class: "mono" }, text);
 
 /** @param {Child} value Absent values are shown as a dash. */
 export const orDash = (value) =>
-  value === 0 || (value && !(Array.isArray(value) && value.length === 0)) ? value : muted("–");
+  value === 0 || (value && !(Array.isArray(value) && value.length === 0))
+    ? value
+    : h("span", { class: "muted dash" }, "–");
 
 /** @param {Child[]} items */
 export const chips = (items) =>
@@ -117,7 +122,7 @@ export function properties(...entries) {
 export function copyable(subject, text) {
   return h(
     "span",
-    { class: "copyable" },
+    { class: text.length > LONG_VALUE_LENGTH ? "copyable long" : "copyable" },
     mono(text),
     copyButton(subject, () => text),
   );

@@ -16,11 +16,18 @@ import { form } from "./form.js";
  */
 export function openDialog(title, content) {
   const id = uniqueId();
-  const isSubmitting = () => dialog.querySelector("form[aria-busy]") !== null;
-  const close = () => isSubmitting() || dialog.close();
+  // After a change whose outcome is unknown, the form stays locked, and the view must be read again.
+  function close() {
+    if (dialog.querySelector("form[aria-busy]")) return;
+    if (dialog.querySelector("[type=submit][aria-disabled=true]")) reload();
+    else dialog.close();
+  }
   const dialog = h("dialog", { "aria-labelledby": id });
   dialog.addEventListener("close", () => dialog.remove());
-  dialog.addEventListener("cancel", (event) => isSubmitting() && event.preventDefault());
+  dialog.addEventListener("cancel", (event) => {
+    event.preventDefault();
+    close();
+  });
   fill(
     dialog,
     h("h2", { id }, title),
@@ -34,7 +41,7 @@ export function openDialog(title, content) {
 }
 
 /**
- * Shows the AWS CLI commands for changes, and updates them as the user edits `container`.
+ * Shows the AWS CLI commands for changes, and updates them as the user edits the enclosing form.
  * @param {() => Change[]} changes
  */
 export function commandPreview(changes) {

@@ -85,3 +85,12 @@ function recoveryActions(error, unlock) {
     button("Allow another attempt", unlock),
   ];
 }
+
+/**
+ * Makes the console ask before it leaves this form once it has been edited.
+ * @param {HTMLFormElement} element
+ */
+export function protectInput(element) {
+  element.addEventListener("input", () => element.toggleAttribute("data-edited", true));
+  return element;
+}

@@ -23,6 +23,7 @@ const PATHS = {
   layers: "M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 16.5l9 5 9-5",
   lock: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4M12 15v2",
   menu: "M4 6h16M4 12h16M4 18h16",
+  more: "M12 5.5v.5M12 11.7v.5M12 18v.5",
   neutral: `${RING}M8 12h8`,
   next: "M10 7l5 5-5 5",
   previous: "M14 7l-5 5 5 5",

@@ -16,8 +16,18 @@ const valueFormat = new Intl.NumberFormat("en-US", { notation: "compact", maximu
 const hourFormat = new Intl.DateTimeFormat("en-US", { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 const dayFormat = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric" });
 
-/** @param {number} index */
-export const seriesClass = (index) => `series-${index % COLORS}`;
+/** These operations have the same color in every chart. */
+const FIXED_COLORS = ["Encrypt", "Decrypt", "GenerateDataKey", "Sign", "Verify"];
+
+/**
+ * @param {import("./chart.js").Series[]} series
+ * @param {number} index
+ */
+export function seriesClass(series, index) {
+  const labels = series.map(({ label }) => label);
+  const reserved = labels.some((label) => FIXED_COLORS.includes(label)) ? FIXED_COLORS : [];
+  return `series-${[...new Set([...reserved, ...labels])].indexOf(labels[index]) % COLORS}`;
+}
 
 /**
  * @param {Chart} chart
@@ -50,7 +60,11 @@ export function plot(chart, width, height) {
     chart.style === "bars" ? bars(chart, { x, y }) : lines(chart, { x, y }),
     threshold !== undefined && [
       rule(threshold, "threshold"),
-      svg("text", { class: "threshold", x: MARGIN.left + 4, y: y(threshold) + 14 }, "Threshold"),
+      svg(
+        "text",
+        { class: "threshold", x: MARGIN.left + 4, y: y(threshold) + 14 },
+        `Threshold: ${valueFormat.format(threshold)}`,
+      ),
     ],
   );
   return { element, x: (/** @type {number} */ time) => x(time + range.period / 2) };
@@ -71,7 +85,7 @@ function bars({ series, range }, { x, y }) {
       totals.set(time, base + value);
       return `M${x(time) + gap / 2} ${y(base)}V${y(base + value)}h${Math.max(slot - gap, 1)}V${y(base)}z`;
     });
-    return svg("path", { class: `bars ${seriesClass(index)}`, d: rectangles.join("") });
+    return svg("path", { class: `bars ${seriesClass(series, index)}`, d: rectangles.join("") });
   });
 }
 
@@ -92,7 +106,7 @@ function lines({ series, range }, { x, y }) {
       .map((time) => `M${position(time)}h0`);
     return svg(
       "g",
-      { class: seriesClass(index) },
+      { class: seriesClass(series, index) },
       svg("path", { class: "line", d: path.join("") }),
       svg("path", { class: "line dots", d: dots.join("") }),
     );

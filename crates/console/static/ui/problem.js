@@ -1,7 +1,16 @@
 // Presents an error with its cause and remedy.
 
 import { call } from "../api/client.js";
-import { ApiError, hasCode, isDenied, isNotFound, isOutcomeUnknown, isSealed } from "../api/error.js";
+import {
+  ApiError,
+  hasCode,
+  isDenied,
+  isNotFound,
+  isOutcomeUnknown,
+  isSealed,
+  isSkewed,
+  isWrongMfaCode,
+} from "../api/error.js";
 import { button } from "./buttons.js";
 import { codeBlock, muted, notice } from "./content.js";
 import { fill, h } from "./dom.js";
@@ -61,11 +70,12 @@ export function problem(error, actions) {
     isDenied(error) || isOutcomeUnknown(error) ? "warning" : "danger",
     title,
     remedy,
-    error instanceof Error ? error.message : String(error),
+    !hasCode(error, /^DuplicateRequest/) && (error instanceof Error ? error.message : String(error)),
     source && h("small", {}, source.filter(Boolean).join(" · ")),
     buttons.length > 0 && [h("div", { class: "actions" }, buttons), reason],
   );
   element.role = "alert";
+  element.classList.toggle("session-ended", hasCode(error, /^(ExpiredToken|UnrecognizedClient)/));
   return element;
 }
 
@@ -76,7 +86,7 @@ export function problem(error, actions) {
 export function unknown(error) {
   const operation = error instanceof ApiError ? error.details.operation : undefined;
   const cause = isDenied(error) ? `${operation} is denied` : describe(error)[0];
-  return h("span", { class: "unknown", title: cause }, muted("Unknown"), h("small", {}, ` (${cause})`));
+  return h("span", { class: "unknown", title: cause }, muted("Unknown"), h("small", {}, ` ${cause}`));
 }
 
 /**
@@ -88,21 +98,16 @@ function describe(error) {
   if (!(error instanceof ApiError)) return ["Something went wrong"];
   if (isSealed(error)) return ["The server is sealed"];
   if (isOutcomeUnknown(error)) {
-    return ["The outcome is unknown", "The change might have been made. The console has not sent it again."];
+    return ["The outcome is unknown", "No response arrived, so the change might have been made. It was not repeated."];
   }
   if (isSkewed(error)) return ["Your computer's clock is wrong", describeSkew(error.details.skewSeconds)];
-  if (isDenied(error) && error.message.includes("MultiFactorAuthentication")) {
+  if (isWrongMfaCode(error)) {
     return ["The MFA code was not accepted", "Each code works once. Wait for the next one."];
   }
   if (isDenied(error)) return ["Access denied"];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
   return [title ?? "The request failed", remedy];
-}
-
-/** @param {ApiError} error */
-function isSkewed(error) {
-  return hasCode(error, /^RequestTimeTooSkewed/) || /^Signature (expired|not yet current)/.test(error.message);
 }
 
 /** @param {number | undefined} seconds */

@@ -67,6 +67,7 @@ export function pagedTable(options) {
     message,
     footer.element,
   );
+  explainUnknown(body, grid);
   let list = cursor(source());
   let start = 0;
   let generation = 0;
@@ -112,6 +113,20 @@ export function pagedTable(options) {
 
   load();
   return { element, refresh };
+}
+
+/**
+ * Names the causes of unknown cells once, above the table.
+ * @param {HTMLElement} body
+ * @param {HTMLElement} grid
+ */
+function explainUnknown(body, grid) {
+  const summary = h("p", { class: "description table-note" });
+  grid.before(summary);
+  new MutationObserver(() => {
+    const causes = new Set([...body.querySelectorAll(".unknown")].map((cell) => cell.getAttribute("title")));
+    fill(summary, causes.size > 0 && `Some values are unknown: ${[...causes].join("; ")}.`);
+  }).observe(body, { childList: true, subtree: true });
 }
 
 /**

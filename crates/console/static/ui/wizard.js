@@ -3,7 +3,7 @@
 import { button, linkButton, submitButton } from "./buttons.js";
 import { panel } from "./content.js";
 import { fill, h } from "./dom.js";
-import { form } from "./form.js";
+import { form, protectInput } from "./form.js";
 
 /**
  * @typedef {object} Step
@@ -53,7 +53,12 @@ export function wizard(steps, cancelHref, finish) {
 
   goTo(0);
   return {
-    element: h("div", { class: "wizard" }, h("ol", { class: "steps", "aria-label": "Steps" }, markers), content),
+    element: h(
+      "div",
+      { class: "wizard" },
+      h("ol", { class: "steps", "aria-label": "Steps" }, markers),
+      protectInput(content),
+    ),
     goTo,
   };
 }

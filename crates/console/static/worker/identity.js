@@ -7,6 +7,7 @@ import { importCredentials } from "./sigv4.js";
 /** @typedef {{ credentials: import("./sigv4.js").Credentials, arn: string, roleArn?: string }} SignedIn */
 
 export const SESSION_SECONDS = 3600;
+const SESSION_NAME_LENGTH_MAX = 64;
 
 /**
  * Verifies an access key. With an MFA code, it exchanges the key for temporary credentials and discards the secret.
@@ -26,7 +27,7 @@ export async function withAccessKey(request) {
  * @returns {Promise<SignedIn>}
  */
 export async function withToken({ roleArn, token, region }) {
-  const input = { RoleArn: roleArn, RoleSessionName: "console", WebIdentityToken: token };
+  const input = { RoleArn: roleArn, RoleSessionName: sessionName(token), WebIdentityToken: token };
   const response = await send(undefined, region, "sts:AssumeRoleWithWebIdentity", input);
   return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn };
 }
@@ -46,6 +47,22 @@ export async function withRole({ credentials, arn }, request) {
     ...mfa,
   });
   return { credentials: await temporary(response), arn: response.AssumedRoleUser.Arn, roleArn: request.roleArn };
+}
+
+/**
+ * Names a session after the token's subject, so that the audit log shows who acted. The server verifies the token.
+ * @param {string} token
+ */
+function sessionName(token) {
+  try {
+    const { sub } = JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
+    return sub
+      .replace(/[^\w+=,.@-]/g, "-")
+      .slice(-SESSION_NAME_LENGTH_MAX)
+      .padEnd(2, "-");
+  } catch {
+    return "console";
+  }
 }
 
 /** @param {{ Credentials: { AccessKeyId: string, SecretAccessKey: string, SessionToken: string } }} response */

@@ -55,7 +55,7 @@ export function whoCanUse(key) {
 
   /** @param {HTMLElement} [origin] The control that keeps the focus. */
   function draw(origin) {
-    fill(results, accessTable(key.Arn, groups[actions.value], toContext(context), [actions, show, edit]));
+    fill(results, accessTable(key, groups[actions.value], toContext(context), [actions, show, edit]));
     origin?.focus();
   }
 
@@ -107,42 +107,63 @@ function actionGroups(key) {
 }
 
 /**
- * @param {string} Resource
- * @param {string[]} operations
+ * @param {Key} key
+ * @param {string[]} operations The columns.
  * @param {ReturnType<typeof toContext>} Context
  * @param {Child} toolbar
  */
-function accessTable(Resource, operations, Context, toolbar) {
-  const Actions = operations.map((name) => `kms:${name}`);
-  // A principal whose result depends on the request context might have access, so it is listed too.
+function accessTable(key, operations, Context, toolbar) {
+  const Resource = key.Arn;
+  // Any cryptographic operation is access to the key, even one that has no column.
+  const others = operations === ADMINISTRATION ? [] : cryptographicOperations(key);
+  const Actions = [...new Set([...operations, ...others])].map((name) => `kms:${name}`);
   /** @param {PrincipalAccess} principal */
-  const isListed = ({ Results }) =>
-    parameter("show") === "all" || Results.some((result) => result.Allowed || caveat(result));
+  const isListed = ({ Results }) => parameter("show") === "all" || Results.some(mightBeAllowed);
   /** @type {import("../../ui/table.js").Column<PrincipalAccess>[]} */
-  const decisions = Actions.map((Action, index) => [
-    operations[index],
+  const decisions = operations.map((name, index) => [
+    name,
     (principal) =>
       decisionButton(principal, principal.Results[index], () =>
-        explanation({ Principal: principal.Arn, Action, Resource, Context }),
+        explanation({ Principal: principal.Arn, Action: Actions[index], Resource, Context }),
       ),
   ]);
   return searchableTable({
     label: "Who can use this key",
     searchLabel: "Search principals",
     columns: [
-      ["Principal", principalName],
+      ["Principal", (principal) => [principalName(principal), otherAccess(principal.Results, operations.length)]],
       ["Type", (principal) => (principal.Type === "Root" ? "Account" : principal.Type), "nowrap"],
       ...decisions,
     ],
     source: () =>
       mapPages(
         pages("strongroom:ListAccess", { Resource, Actions, Context, Limit: 100 }, (page) => page.Principals),
-        (page) => page.filter(isListed),
+        (page) =>
+          page
+            .filter(isListed)
+            .sort((a, b) => Number(b.Type === "Root") - Number(a.Type === "Root") || a.Name.localeCompare(b.Name)),
       ),
     text: (principal) => principal.Arn,
     empty: () => emptyState("No principal has access", "No user or role in this account is allowed these actions."),
     toolbar,
   }).element;
+}
+
+/** @param {Decision} result */
+const mightBeAllowed = (result) => result.Allowed || Boolean(caveat(result));
+
+/**
+ * Names the access of a principal whose visible results show none.
+ * @param {Decision[]} results
+ * @param {number} visible
+ */
+function otherAccess(results, visible) {
+  const actions = results.filter(mightBeAllowed).map(({ Action }) => Action.replace("kms:", ""));
+  return (
+    actions.length > 0 &&
+    !results.slice(0, visible).some(mightBeAllowed) &&
+    h("small", {}, `Only ${actions.join(", ")}`)
+  );
 }
 
 /** Returns why a real request could have another result, if it could. @param {Decision} result */

@@ -8,8 +8,10 @@ import { card, emptyState, page } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, input, select, showError, validate } from "../../ui/fields.js";
 import { DAY_SECONDS, nowSeconds } from "../../ui/format.js";
+import { keyEventPages } from "../keys/events.js";
+import { listAliases } from "../keys/key.js";
 import { EVENT_COLUMNS, eventTable, isConsoleRead, isDeniedEvent } from "./events.js";
-import { eventPages, keyEventPages } from "./lookup.js";
+import { eventPages } from "./lookup.js";
 
 /** @type {[string, string][]} */
 const ATTRIBUTES = [
@@ -70,7 +72,9 @@ async function* search() {
   }
   const value = parameter("value");
   const key = attribute === "ResourceName" && (await keyNamed(value));
-  return yield* key ? keyEventPages(key, isWanted, time) : eventPages({ attribute, value, ...time }, isWanted);
+  if (!key) return yield* eventPages({ attribute, value, ...time }, isWanted);
+  // Without permission to list aliases, the lookups by ID and ARN remain.
+  return yield* keyEventPages(key, await listAliases(key.Arn).catch(() => []), isWanted, time);
 }
 
 /** Returns undefined unless `text` names a key that the caller may describe. @param {string} text */

@@ -2,7 +2,6 @@
 
 import { sleep } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
-import { listAliases } from "../keys/key.js";
 
 /** @typedef {AuditEvent & { record: AuditRecord }} ParsedEvent */
 /** @typedef {{ attribute?: string, value?: string, start?: number, end?: number }} Lookup */
@@ -35,46 +34,6 @@ export async function* eventPages({ attribute, value, start, end }, isWanted) {
       .filter(isWanted);
     if (page.done) return events;
     yield events;
-  }
-}
-
-/**
- * Yields a key's events that match `isWanted`, newest first. As in CloudTrail, a lookup finds a cryptographic operation
- * only by the name that its caller used, so this merges a lookup for each of the key's names.
- * @param {Key} key
- * @param {(event: ParsedEvent) => boolean} isWanted
- * @param {Pick<Lookup, "start" | "end">} [time]
- * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
- */
-export async function* keyEventPages(key, isWanted, time = {}) {
-  // Without permission to list aliases, the lookups by ID and ARN remain.
-  const aliases = await listAliases(key.Arn).catch(() => []);
-  const names = [key.Arn, key.KeyId, ...aliases.flatMap((alias) => [alias.AliasName, alias.AliasArn])];
-  // A lookup has returned every event that is newer than its horizon.
-  const lookups = names.map((value) => ({
-    source: eventPages({ attribute: "ResourceName", value, ...time }, () => true),
-    horizon: Infinity,
-  }));
-  const seen = new Set();
-  /** An alias can have named another key before. @param {ParsedEvent} event */
-  const isOfKey = ({ record }) => !record.resources?.length || record.resources.some(({ ARN }) => ARN === key.Arn);
-  /** @type {ParsedEvent[]} */
-  let waiting = [];
-  for (let horizon = Infinity; ;) {
-    for (const lookup of lookups.filter((each) => each.horizon === horizon)) {
-      const { done, value } = await lookup.source.next();
-      lookup.horizon = done ? -Infinity : (value.at(-1)?.EventTime ?? lookup.horizon);
-      waiting.push(
-        ...value.filter(
-          (event) => isWanted(event) && isOfKey(event) && !seen.has(event.EventId) && seen.add(event.EventId),
-        ),
-      );
-    }
-    horizon = Math.max(...lookups.map((each) => each.horizon));
-    const ready = waiting.filter((event) => event.EventTime >= horizon).sort((a, b) => b.EventTime - a.EventTime);
-    waiting = waiting.filter((event) => event.EventTime < horizon);
-    if (horizon === -Infinity) return ready;
-    yield ready;
   }
 }
 

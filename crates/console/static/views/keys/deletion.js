@@ -1,28 +1,21 @@
-// Schedules a key's deletion, after showing its recent use. Use that cannot be read is unknown, never absent.
+// Schedules a key's deletion, after showing its recent use.
 
 import { call } from "../../api/client.js";
 import { href, navigate } from "../../app/router.js";
 import { button, linkButton, submitButton } from "../../ui/buttons.js";
-import { emptyState, note, notice, page, panel, properties } from "../../ui/content.js";
+import { notice, page, panel } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { field, input, integerInput } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
-import { DAY_SECONDS, count, date, dateTime, nowSeconds, relativeTime } from "../../ui/format.js";
-import { lazy, loaded, shared } from "../../ui/loading.js";
-import { table } from "../../ui/table.js";
-import { callerOf, isDeniedEvent } from "../audit/events.js";
-import { findEvent, keyEventPages } from "../audit/lookup.js";
-import { timeRange, total } from "../monitoring/metrics.js";
+import { shared } from "../../ui/loading.js";
 import { disable } from "./actions.js";
-import { callsChart, keyCalls } from "./activity.js";
 import { dependentsPanel } from "./dependents.js";
-import { cryptographicOperations, isEditable, keyParents, listAliases, loadKey } from "./key.js";
+import { isEditable, keyParents, listAliases, loadKey } from "./key.js";
+import { recentUsePanels } from "./recent-use.js";
 
 const WAITING_DAYS = { min: 7, max: 30 };
-const USE_SECONDS = 30 * DAY_SECONDS;
-const EVENT_PAGES_MAX = 3;
 
 /** @param {string} reference */
 export async function deletionPage(reference) {
@@ -31,6 +24,7 @@ export async function deletionPage(reference) {
   const header = { title: "Schedule key deletion", parents: keyParents(named) };
   if (key.KeyManager === "AWS") return page(header, notice("info", "An AWS managed key cannot be deleted"));
   if (!isEditable(key)) return page(header, notice("info", "This key is already pending deletion"));
+  const aliases = shared(() => listAliases(key.Arn));
   return page(
     {
       ...header,
@@ -40,110 +34,11 @@ export async function deletionPage(reference) {
     h(
       "div",
       { class: "stack narrow" },
-      recentUsePanel(key),
-      panel(
-        { title: "Recent callers" },
-        loaded(() => recentCallers(key)),
-      ),
-      dependentsPanel(key),
+      recentUsePanels(key, aliases),
+      dependentsPanel(key, aliases),
       deletionForm(named),
     ),
   );
-}
-
-/** @param {Key} key */
-function recentUsePanel(key) {
-  const usage = call("kms:GetKeyLastUsage", { KeyId: key.Arn });
-  const range = timeRange(USE_SECONDS);
-  const calls = shared(() => keyCalls(key, range));
-  const warning = h("div", { hidden: true });
-  usage
-    .then(
-      ({ KeyLastUsage }) =>
-        KeyLastUsage?.Timestamp &&
-        KeyLastUsage.Timestamp > nowSeconds() - USE_SECONDS &&
-        notice("warning", "This key is in use", "Its callers will fail as soon as you schedule the deletion."),
-      () => notice("warning", "Recent use is unknown", "The last use could not be read. The key might be in use."),
-    )
-    .then((content) => content && warning.replaceWith(content));
-  return panel(
-    { title: "Recent use" },
-    warning,
-    properties(
-      ["Last used", lazy(usage.then(lastUse))],
-      ["Last used by", lazy(usage.then(lastCaller))],
-      [
-        "Calls in the last 30 days",
-        lazy(
-          calls().then((series) =>
-            count(
-              series.reduce((sum, each) => sum + total(each), 0),
-              "call",
-            ),
-          ),
-        ),
-      ],
-    ),
-    loaded(async () => callsChart(await calls(), range)),
-    note("A key without recent use can still be needed: old backups and holders of a public key make no calls."),
-  );
-}
-
-/** @param {LastUsage} usage */
-function lastUse({ KeyLastUsage: last, TrackingStartDate }) {
-  if (last?.Timestamp) return [relativeTime(last.Timestamp), ` (${last.Operation})`];
-  return ["None recorded", TrackingStartDate && [" since ", date(TrackingStartDate)]];
-}
-
-/** @param {LastUsage} usage */
-async function lastCaller({ KeyLastUsage: last }) {
-  if (!last?.CloudTrailEventId) return undefined;
-  const event = await findEvent(last.CloudTrailEventId, last.Timestamp);
-  return event ? callerOf(event) : "Unknown (not in this account's event history)";
-}
-
-/** @param {Key} key */
-async function recentCallers(key) {
-  // Calls by alias would be missed without this permission, so its absence is an error here.
-  await listAliases(key.Arn);
-  const operations = cryptographicOperations(key).map((name) => name.replace(/^ReEncrypt.*/, "ReEncrypt"));
-  const source = keyEventPages(key, (event) => operations.includes(event.EventName));
-  const events = [];
-  let isComplete = false;
-  for (let requests = 0; requests < EVENT_PAGES_MAX && !isComplete; requests++) {
-    const { done, value } = await source.next();
-    events.push(...value);
-    isComplete = Boolean(done);
-  }
-  const callers = [
-    ...Map.groupBy(
-      events,
-      ({ record }) => record.userIdentity.arn ?? record.userIdentity.invokedBy ?? record.userIdentity.accountId,
-    ).values(),
-  ];
-  const empty = isComplete
-    ? emptyState(
-        "No callers found",
-        "The event history covers 90 days. Calls through an alias that was since deleted are not found.",
-      )
-    : emptyState("Unknown", "The newest events of this key include no cryptographic operations.");
-  return [
-    !isComplete && callers.length > 0 && note("From the newest events only. There can be other callers."),
-    table(
-      "Recent callers",
-      [
-        ["Caller", ([latest]) => callerOf(latest)],
-        [
-          "Operations",
-          (own) =>
-            [...new Set(own.map((event) => event.EventName + (isDeniedEvent(event) ? " (denied)" : "")))].join(", "),
-        ],
-        ["Latest call", ([latest]) => dateTime(latest.EventTime)],
-      ],
-      callers,
-      empty,
-    ),
-  ];
 }
 
 /** @param {import("./key.js").NamedKey} named */

@@ -1,6 +1,6 @@
 // Finds what depends on a key: aliases, grants, replicas, secrets, buckets and certificate authorities.
 
-import { collect, mapPages, splitPages } from "../../api/pages.js";
+import { collect, mapPages, pages, splitPages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
 import { href, route } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
@@ -10,16 +10,18 @@ import { lazy } from "../../ui/loading.js";
 import { authorityName, authorityPages } from "../authorities.js";
 import { bucketHref, bucketPages, defaultEncryption } from "../buckets.js";
 import { secretPages } from "../secrets/list.js";
-import { grantPages, isSymmetric, listAliases, shortAlias } from "./key.js";
+import { grantPages, isSymmetric, shortAlias } from "./key.js";
 
 const NAMES_MAX = 10;
-const CONCURRENT_BUCKETS = 6;
+const CONCURRENT_REQUESTS = 6;
 
-/** @param {Key} key */
-export function dependentsPanel(key) {
-  const aliases = listAliases(key.Arn);
+/**
+ * @param {Key} key
+ * @param {() => Promise<Alias[]>} aliases
+ */
+export function dependentsPanel(key, aliases) {
   const references = () =>
-    aliases.then(
+    aliases().then(
       (list) => new Set([key.KeyId, key.Arn, ...list.flatMap((alias) => [alias.AliasName, alias.AliasArn])]),
     );
   const replicas =
@@ -28,10 +30,10 @@ export function dependentsPanel(key) {
     {
       title: "What depends on this key",
       description:
-        "Resources in this account and Region. Data that applications encrypted themselves cannot be listed.",
+        "Resources in this account and Region. Not checked: existing objects, which can use another key than their bucket's default, and data that applications encrypted themselves.",
     },
     properties(
-      ["Aliases", lazy(aliases.then((list) => some(list.map((alias) => shortAlias(alias.AliasName)))))],
+      ["Aliases", lazy(aliases().then((list) => some(list.map((alias) => shortAlias(alias.AliasName)))))],
       ["Grants", lazy(grants(key))],
       isSymmetric(key) && ["Secrets", lazy(references().then(secrets))],
       isSymmetric(key) && ["Buckets (default encryption)", lazy(references().then(buckets))],
@@ -43,7 +45,7 @@ export function dependentsPanel(key) {
 
 /** @param {Child[]} items */
 function some(items) {
-  if (items.length === 0) return "None";
+  if (items.length === 0) return "None found";
   return [chips(items.slice(0, NAMES_MAX)), items.length > NAMES_MAX && muted(` and ${items.length - NAMES_MAX} more`)];
 }
 
@@ -61,24 +63,43 @@ async function authority({ KeyId }) {
   return some(found.map((ca) => link(authorityName(ca), href(["authorities", KeyId]))));
 }
 
-/** @param {Set<string>} references */
+/**
+ * A secret's older versions stay encrypted under the key that the secret had when they were stored.
+ * @param {Set<string>} references
+ */
 async function secrets(references) {
-  const found = (await collect(secretPages())).filter((secret) => references.has(secret.KmsKeyId ?? ""));
-  return some(found.map((secret) => link(secret.Name, href(["secrets", secret.Name]))));
+  /** @param {Secret} secret */
+  async function isDependent({ ARN, KmsKeyId = "" }) {
+    if (references.has(KmsKeyId)) return true;
+    const input = { SecretId: ARN, IncludeDeprecated: true, MaxResults: 100 };
+    const versions = await collect(pages("secretsmanager:ListSecretVersionIds", input, (page) => page.Versions));
+    return versions.some(({ KmsKeyIds = [] }) => KmsKeyIds.some((id) => references.has(id)));
+  }
+  return some(
+    (await filterAll(secretPages(), isDependent)).map((secret) => link(secret.Name, href(["secrets", secret.Name]))),
+  );
 }
 
 /** @param {Set<string>} references */
 async function buckets(references) {
   const { region } = route();
   /** @param {Bucket} bucket */
-  const ifDependent = async (bucket) =>
-    bucket.BucketRegion === region && references.has((await defaultEncryption(bucket))?.KMSMasterKeyID ?? "")
-      ? [bucket]
-      : [];
-  const found = await collect(
-    mapPages(splitPages(bucketPages(), CONCURRENT_BUCKETS), async (page) =>
-      (await Promise.all(page.map(ifDependent))).flat(),
-    ),
+  const isDependent = async (bucket) =>
+    bucket.BucketRegion === region && references.has((await defaultEncryption(bucket))?.KMSMasterKeyID ?? "");
+  return some((await filterAll(bucketPages(), isDependent)).map((bucket) => link(bucket.Name, bucketHref(bucket))));
+}
+
+/**
+ * Returns the items of a list that pass a test, which makes requests of its own.
+ * @template T
+ * @param {AsyncGenerator<T[], T[]>} source
+ * @param {(item: T) => Promise<boolean>} test
+ */
+function filterAll(source, test) {
+  return collect(
+    mapPages(splitPages(source, CONCURRENT_REQUESTS), async (page) => {
+      const results = await Promise.all(page.map(test));
+      return page.filter((_, index) => results[index]);
+    }),
   );
-  return some(found.map((bucket) => link(bucket.Name, bucketHref(bucket))));
 }

@@ -120,13 +120,14 @@ function generalConfiguration(key) {
   return panel(
     { title: "General configuration" },
     properties(
-      ["ARN", copyable("ARN", key.Arn)],
+      ["Key ID", copyable("key ID", key.KeyId)],
       ["Creation date", dateTime(key.CreationDate)],
       ["Last used", lazy(lastUsed(key.Arn))],
       ["Key spec", key.KeySpec],
       ["Key usage", USAGE_LABELS[key.KeyUsage] ?? key.KeyUsage],
       ["Origin", ORIGIN_LABELS[key.Origin] ?? key.Origin],
       ["Regionality", regionality(key)],
+      ["ARN", copyable("ARN", key.Arn)],
       key.ValidTo && ["Key material expires", dateTime(key.ValidTo)],
       key.CustomKeyStoreId && [
         "Custom key store",

@@ -7,7 +7,7 @@ import { confirmChange } from "../../ui/dialog.js";
 import { diff } from "../../ui/diff.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, showError, validate } from "../../ui/fields.js";
-import { form, parseJsonInput } from "../../ui/form.js";
+import { form, parseJsonInput, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 import { keyParents, loadKey, readPolicy } from "./key.js";
@@ -29,7 +29,7 @@ export async function editPolicyPage(reference) {
     actions: [linkButton("Cancel", href(["keys", key.KeyId]), "plain"), submitButton("Review changes")],
     submit: () => review(key, opened, policy.value()),
   });
-  return page({ ...header, actions: policy.toggle }, h("div", { class: "narrow" }, editing));
+  return page({ ...header, actions: policy.toggle }, h("div", { class: "narrow" }, protectInput(editing)));
 }
 
 /**

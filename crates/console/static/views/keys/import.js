@@ -124,10 +124,10 @@ function uploadForm(key, downloaded) {
       );
     }
     const wrapped = material.files?.[0];
-    if (!wrapped || wrapped.size < WRAPPED_BYTES_MIN) {
+    if (!wrapped || (await looksLikePlaintext(wrapped))) {
       throw new InputError(
         "This file is not wrapped key material",
-        "It is too short, so it was not sent. Wrap the key material first.",
+        "It looks like a plaintext key, so it was not sent. Wrap the key material first.",
       );
     }
     await call("kms:ImportKeyMaterial", { ...settings(), ImportToken, EncryptedKeyMaterial: await toBase64(wrapped) });
@@ -164,6 +164,15 @@ function wrappingCommands(algorithm) {
     `openssl enc -id-aes256-wrap-pad -iv A65959A6 -K "$(od -An -v -tx1 aes.bin | tr -d ' \\n')" \\\n  -in PlaintextKeyMaterial.der >> EncryptedKeyMaterial.bin`,
     "rm aes.bin",
   ].join("\n");
+}
+
+/** Recognizes short files, text such as PEM, and DER private keys. @param {File} file */
+async function looksLikePlaintext(file) {
+  const head = new Uint8Array(await file.slice(0, WRAPPED_BYTES_MIN).arrayBuffer());
+  const isText = head.every((byte) => byte < 0x80);
+  const length = head[1] === 0x82 ? head[2] * 256 + head[3] + 4 : head[2] + 3;
+  const isDerSequence = head[0] === 0x30 && [0x81, 0x82].includes(head[1]) && length === file.size;
+  return file.size < WRAPPED_BYTES_MIN || isText || isDerSequence;
 }
 
 /** @param {string} text */

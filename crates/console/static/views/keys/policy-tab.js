@@ -19,23 +19,23 @@ export async function policyTab(KeyId, key) {
   return panel(
     {
       title: "Key policy",
-      description: "IAM policies and grants can allow principals that this policy does not name.",
+      description: "IAM policies and grants can allow more than this policy does.",
       actions: edit,
     },
     permissions
-      ? summary(permissions)
+      ? permissionsSummary(permissions)
       : edit && note("This policy has custom statements, so it is shown only as JSON."),
     codeBlock("key policy", indentJson(policy)),
   );
 }
 
 /** @param {import("./policy.js").Permissions} permissions */
-function summary({ administrators, canDelete, users }) {
+export function permissionsSummary({ administrators, canDelete, users }) {
   return properties(
     ["Key administrators", chips(administrators.map(resourceLink)) || "None"],
     administrators.length > 0 && [
       "Key deletion",
-      canDelete ? "Administrators can delete this key" : "Administrators cannot delete this key",
+      canDelete ? "Allowed to administrators" : "Not allowed by this policy",
     ],
     ["Key users", chips(users.map(resourceLink)) || "None"],
   );

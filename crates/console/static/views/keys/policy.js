@@ -1,5 +1,5 @@
 // Converts between a key policy and lists of key administrators and key users. The statements and their Sids are those
-// of the AWS console.
+// of the AWS console, except that administrators who may not delete the key may not delete its material either.
 
 import { rootArn } from "../../api/arn.js";
 import { statementsOf } from "../access/statements.js";
@@ -20,7 +20,6 @@ const ADMINISTRATION = [
   "Revoke*",
   "Disable*",
   "Get*",
-  "Delete*",
   "TagResource",
   "UntagResource",
 ];
@@ -41,7 +40,8 @@ export function buildPolicy(key, { administrators, canDelete, users }, Id = "key
     },
     ...allow(ADMINISTRATORS_SID, administrators, [
       ...administratorActions(key),
-      ...(canDelete ? ["ScheduleKeyDeletion", "CancelKeyDeletion"] : []),
+      // Delete* includes DeleteImportedKeyMaterial, which has no waiting period.
+      ...(canDelete ? ["Delete*", "ScheduleKeyDeletion", "CancelKeyDeletion"] : ["DeleteAlias"]),
     ]),
     ...allow(USERS_SID, users, userActions(key)),
     ...allow(

@@ -27,10 +27,11 @@ export function permissionFields(initial) {
   return {
     administrators: [
       note(
-        "Key administrators manage the key. They cannot use it, but they can give themselves that permission by changing the key policy or creating a grant.",
+        "Key administrators manage the key. This policy does not allow them to use it, but IAM policies can, and administrators can change this policy or create grants.",
       ),
       administrators.element,
       deletion.element,
+      note("This includes imported key material. If you clear this option, IAM policies can still allow deletion."),
     ],
     users: [
       note(

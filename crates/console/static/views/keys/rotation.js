@@ -1,17 +1,16 @@
-// Automatic and on-demand rotation, and the key material that a key has had.
+// Automatic and on-demand rotation.
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
-import { href } from "../../app/router.js";
-import { button, linkButton, rowButton } from "../../ui/buttons.js";
-import { columns, emptyState, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
+import { button } from "../../ui/buttons.js";
+import { columns, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { checkbox, field, integerInput } from "../../ui/fields.js";
-import { count, dateTime, humanize } from "../../ui/format.js";
+import { count, dateTime } from "../../ui/format.js";
 import { lazy, loaded, shared } from "../../ui/loading.js";
-import { table } from "../../ui/table.js";
-import { isEditable, isSymmetric, rotatesAutomatically } from "./key.js";
+import { isSymmetric, rotatesAutomatically } from "./key.js";
+import { materialsPanel, singleMaterialPanel } from "./materials.js";
 
 const ON_DEMAND_ROTATIONS_MAX = 25;
 const PERIOD_DAYS = { min: 90, max: 2560, default: 365 };
@@ -35,14 +34,14 @@ export function rotationTab(key) {
 function rotationObstacle(key) {
   const remedy = "To replace it, create a new key and point the alias to that key.";
   if (!isSymmetric(key)) return `Only symmetric encryption keys support rotation. ${remedy}`;
-  return key.CustomKeyStoreId && `Keys in a custom key store do not support rotation. ${remedy}`;
+  return key.CustomKeyStoreId ? `Keys in a custom key store do not support rotation. ${remedy}` : undefined;
 }
 
 /** Returns why the rotation settings cannot be changed now, if they cannot. @param {Key} key */
 function readOnlyReason(key) {
   if (key.KeyManager === "AWS") return "The service rotates this key every year.";
   if (key.MultiRegionConfiguration?.MultiRegionKeyType === "REPLICA") return "A replica rotates with its primary key.";
-  return key.KeyState !== "Enabled" && "Only an enabled key can be rotated.";
+  return key.KeyState === "Enabled" ? undefined : "Only an enabled key can be rotated.";
 }
 
 /** @param {Key} key */
@@ -62,7 +61,7 @@ function automaticPanel(key) {
     );
   });
   return panel(
-    { title, description: readOnlyReason(key) || "Replaces the key material on a schedule.", actions },
+    { title, description: readOnlyReason(key) ?? "Replaces the key material on a schedule.", actions },
     content,
   );
 }
@@ -115,87 +114,9 @@ function onDemandPanel(key, materials) {
   return panel(
     {
       title: "On-demand key rotation",
-      description: readOnlyReason(key) || purpose,
+      description: readOnlyReason(key) ?? purpose,
       actions: !readOnlyReason(key) && button("Rotate now", rotate),
     },
     summary(),
   );
-}
-
-/**
- * @param {Key} key
- * @param {() => Promise<KeyMaterial[]>} materials
- */
-function materialsPanel(key, materials) {
-  const isImported = key.Origin === "EXTERNAL";
-  /** @type {import("../../ui/table.js").Column<KeyMaterial>[]} */
-  const headers = [
-    [
-      "Key material ID",
-      ({ KeyMaterialId: id, KeyMaterialDescription: text }) => [
-        h("span", { class: "mono", title: id }, `${id?.slice(0, 16)}…`),
-        text && h("small", {}, text),
-      ],
-    ],
-    [
-      "State",
-      (material) =>
-        stateBadge(
-          (material.ImportState === "PENDING_IMPORT" ? material.ImportState : material.KeyMaterialState) ?? "",
-        ),
-    ],
-    ["Rotation date", (material) => dateTime(material.RotationDate)],
-    ["Rotation type", (material) => humanize(material.RotationType)],
-  ];
-  /** @param {KeyMaterial} material */
-  const remove = ({ ImportState, KeyMaterialId: id }) =>
-    ImportState === "IMPORTED" && rowButton("Delete", `key material ${id}`, () => deleteMaterial(key, id));
-  if (isImported) headers.push(["Expires", (material) => dateTime(material.ValidTo)], ["Actions", remove, "shrink"]);
-  return panel(
-    { title: "Key materials", actions: isImported && importButton(key) },
-    loaded(async () =>
-      table("Key materials", headers, (await materials()).toReversed(), emptyState("No key material")),
-    ),
-  );
-}
-
-/** @param {Key} key */
-function singleMaterialPanel(key) {
-  const isMissing = key.KeyState === "PendingImport";
-  const actions = [!isMissing && button("Delete key material", () => deleteMaterial(key)), importButton(key)];
-  return panel(
-    { title: "Imported key material", actions },
-    isMissing ? emptyState("No key material") : properties(["Expires", dateTime(key.ValidTo) ?? "Never"]),
-  );
-}
-
-/** @param {Key} key */
-function importButton(key) {
-  return (
-    isEditable(key) &&
-    key.KeyState !== "PendingImport" &&
-    linkButton("Import key material", href(["keys", key.KeyId, "import"]))
-  );
-}
-
-/**
- * @param {Key} key
- * @param {string} [KeyMaterialId]
- */
-function deleteMaterial(key, KeyMaterialId) {
-  confirmChange({
-    title: "Delete key material",
-    content: [
-      notice(
-        "warning",
-        undefined,
-        "If the key has ever used this material, it is unusable until you import the same material again. There is no waiting period.",
-      ),
-      checkbox("I have a copy of this key material", { required: true }).element,
-    ],
-    confirm: "Delete key material",
-    variant: "danger",
-    changes: () => [{ operation: "kms:DeleteImportedKeyMaterial", input: { KeyId: key.Arn, KeyMaterialId } }],
-    success: "Deleted the key material.",
-  });
 }

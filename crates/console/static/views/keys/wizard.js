@@ -1,20 +1,21 @@
 // Creates a key in five steps. Nothing changes before the last, and the lockout safety check is never bypassed.
 
 import { call } from "../../api/client.js";
-import { hasCode } from "../../api/error.js";
-import { href, navigate, route } from "../../app/router.js";
-import { button, linkButton, submitButton } from "../../ui/buttons.js";
-import { card, chips, copyable, notice, page, properties } from "../../ui/content.js";
+import { isLockout } from "../../api/error.js";
+import { href, route } from "../../app/router.js";
+import { button, rowButton } from "../../ui/buttons.js";
+import { chips, notice, page, properties } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, input, optionalLabel, showError } from "../../ui/fields.js";
-import { flash } from "../../ui/flash.js";
-import { form, parseJsonInput } from "../../ui/form.js";
-import { InputError, problem } from "../../ui/problem.js";
+import { parseJsonInput } from "../../ui/form.js";
+import { InputError } from "../../ui/problem.js";
 import { wizard } from "../../ui/wizard.js";
 import { aliasField } from "./aliases.js";
 import { configureStep } from "./configure.js";
+import { createKey } from "./create.js";
 import { ORIGIN_LABELS, USAGE_LABELS, shortAlias } from "./key.js";
+import { permissionsSummary } from "./policy-tab.js";
 import { buildPolicy } from "./policy.js";
 import { permissionFields } from "./principals.js";
 import { tagEditor } from "./tags.js";
@@ -33,7 +34,7 @@ export function createKeyWizard() {
 
   function enterReview() {
     policy.update();
-    fill(summary, reviewSummary(labels.alias(), request()));
+    fill(summary, reviewSummary(labels.alias(), request(), permissions.value(), steps.goTo));
     fill(
       command,
       commandPreview(() => [
@@ -45,14 +46,13 @@ export function createKeyWizard() {
 
   async function finish() {
     parseJsonInput("policy", policy.value());
-    const { KeyMetadata: key } = await call("kms:CreateKey", request(), region).catch((error) => {
-      if (!hasCode(error, /^MalformedPolicy/) || !error.message.includes("update the key policy")) throw error;
+    const followUp = await createKey(request(), labels.alias(), region).catch((error) => {
+      if (!isLockout(error)) throw error;
       steps.goTo(ADMINISTRATORS_STEP);
       throw new InputError("This policy would lock you out", `${error.message} Add yourself as a key administrator.`);
     });
-    await nameKey(key, labels.alias(), region).catch((error) =>
-      fill(body, aliasRetry(key, labels.alias(), region, error)),
-    );
+    if (followUp) fill(body, followUp);
+    followUp?.querySelector("input")?.focus();
   }
 
   const steps = wizard(
@@ -123,7 +123,7 @@ function policyReview(generate) {
     notice(
       "warning",
       "Your edits to the policy are kept",
-      "The policy does not include your later changes in the previous steps.",
+      "The policy below applies. It does not include your later changes to the permissions above.",
       h("div", { class: "actions" }, button("Discard edits", reset)),
     ),
   );
@@ -147,58 +147,26 @@ function policyReview(generate) {
 /**
  * @param {string} alias
  * @param {import("./policy.js").KeyKind & { Description?: string, Tags?: { TagKey: string, TagValue: string }[] }} key
+ * @param {import("./policy.js").Permissions} permissions
+ * @param {(step: number) => void} goTo
  */
-function reviewSummary(alias, key) {
-  return properties(
-    ["Alias", shortAlias(alias)],
-    ["Description", key.Description],
-    ["Tags", chips((key.Tags ?? []).map((tag) => `${tag.TagKey} = ${tag.TagValue}`))],
+function reviewSummary(alias, key, permissions, goTo) {
+  const configuration = properties(
     ["Key spec", key.KeySpec],
     ["Key usage", USAGE_LABELS[key.KeyUsage]],
     ["Origin", ORIGIN_LABELS[key.Origin]],
     ["Regionality", key.MultiRegion ? "Multi-Region" : "Single Region"],
   );
-}
-
-/**
- * Creates the alias of a new key, and opens the key's page.
- * @param {Key} key
- * @param {string} AliasName
- * @param {string} region
- */
-async function nameKey({ KeyId }, AliasName, region) {
-  await call("kms:CreateAlias", { AliasName, TargetKeyId: KeyId }, region);
-  navigate(href(["keys", KeyId], {}, region));
-  flash(`Created key ${shortAlias(AliasName)}.`);
-}
-
-/**
- * Replaces the wizard once the key exists, so that only the alias can be tried again.
- * @param {Key} key
- * @param {string} name
- * @param {string} region
- * @param {unknown} error
- */
-function aliasRetry(key, name, region, error) {
-  const alias = aliasField(shortAlias(name));
-  const failure = problem(error);
-  const retry = form({
-    content: card(alias.element),
-    actions: [
-      linkButton("Continue without an alias", href(["keys", key.KeyId]), "plain"),
-      submitButton("Create alias"),
-    ],
-    submit() {
-      failure.remove();
-      return nameKey(key, alias.value(), region);
-    },
-  });
-  queueMicrotask(() => alias.control.focus());
-  return h(
-    "div",
-    { class: "stack narrow" },
-    notice("success", "The key was created, but it has no alias yet", copyable("key ID", key.KeyId)),
-    failure,
-    retry,
+  const tags = (key.Tags ?? []).map((tag) => `${tag.TagKey} = ${tag.TagValue}`);
+  const labels = properties(["Alias", shortAlias(alias)], ["Description", key.Description], ["Tags", chips(tags)]);
+  const sections = { "Key configuration": configuration, Labels: labels, Permissions: permissionsSummary(permissions) };
+  return Object.entries(sections).map(([title, content], step) =>
+    h(
+      "div",
+      { class: "review" },
+      h("h3", {}, title),
+      rowButton("Edit", title.toLowerCase(), () => goTo(step)),
+      content,
+    ),
   );
 }

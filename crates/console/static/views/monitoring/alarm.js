@@ -4,7 +4,18 @@ import { pages } from "../../api/pages.js";
 import { href, navigate } from "../../app/router.js";
 import { linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { chart } from "../../ui/chart.js";
-import { chips, copyable, emptyState, lines, mono, note, page, panel, properties } from "../../ui/content.js";
+import {
+  chips,
+  copyable,
+  disclosure,
+  emptyState,
+  lines,
+  mono,
+  note,
+  page,
+  panel,
+  properties,
+} from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { dateTime, duration, humanize, timestamp } from "../../ui/format.js";
 import { slot } from "../../ui/loading.js";
@@ -35,7 +46,7 @@ export async function alarmPage(name) {
       description: alarm.AlarmDescription,
       actions,
     },
-    panel({ title: describeCondition(alarm), description: alarm.StateReason, actions: range.element }, graph.element),
+    panel({ title: describeCondition(alarm), actions: range.element }, graph.element),
     details(alarm),
     history(name),
   );
@@ -92,6 +103,7 @@ function details(alarm) {
       topics("When OK, notify", alarm.OKActions),
       topics("When data is insufficient, notify", alarm.InsufficientDataActions),
     ),
+    alarm.StateReason && disclosure("Reason for the current state", note(alarm.StateReason)),
   );
 }
 

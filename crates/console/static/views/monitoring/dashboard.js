@@ -3,22 +3,25 @@
 import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { href, navigate, route } from "../../app/router.js";
-import { button, iconButton, menu, menuItem } from "../../ui/buttons.js";
+import { button, menu, menuItem } from "../../ui/buttons.js";
 import { card, emptyState, note, page } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
-import { editor, field, input, select } from "../../ui/fields.js";
+import { editor, field, input, integerInput, select } from "../../ui/fields.js";
 import { refreshButton } from "../../ui/filters.js";
 import { parseJsonInput } from "../../ui/form.js";
 import { DAY_SECONDS, dateTime, indentJson } from "../../ui/format.js";
+import { icon } from "../../ui/icons.js";
 import { InputError } from "../../ui/problem.js";
 import { loadAlarm } from "./alarms.js";
 import { DENIED_CALLS, metricFields } from "./metric-fields.js";
 import { rangeFilter } from "./metrics.js";
-import { renderWidget, widgetTitle } from "./widgets.js";
+import { DEFAULT_SIZE, GRID_COLUMNS, renderWidget, widgetTitle } from "./widgets.js";
 
 /** @typedef {import("./widgets.js").Widget} Widget */
 /** @typedef {{ name: string, source: string, body: { start?: string, end?: string, widgets?: Widget[] } }} Dashboard */
+
+const WIDGET_ROWS_MAX = 1000;
 
 /** @param {string} name */
 export async function dashboardPage(name) {
@@ -30,12 +33,16 @@ export async function dashboardPage(name) {
   const grid = h("div", { class: "dashboard" });
   const ordered = widgets.toSorted((a, b) => (a.y ?? Infinity) - (b.y ?? Infinity) || (a.x ?? 0) - (b.x ?? 0));
   /** @param {Widget} widget */
-  const remove = (widget) =>
-    iconButton("close", `Remove widget ${widgetTitle(widget)}`, () => removeWidget(dashboard, widget));
+  const actionsOf = (widget) =>
+    menu(
+      [icon("more"), h("span", { class: "visually-hidden" }, `Actions for widget ${widgetTitle(widget)}`)],
+      menuItem("Edit", () => editWidget(dashboard, ordered, widget)),
+      menuItem("Remove", () => removeWidget(dashboard, widget)),
+    );
   const draw = () =>
     fill(
       grid,
-      ordered.map((widget) => renderWidget(widget, { seconds: range.seconds(), until }, remove(widget))),
+      ordered.map((widget) => renderWidget(widget, { seconds: range.seconds(), until }, actionsOf(widget))),
     );
   const range = rangeFilter(draw, defaultSeconds(start, until));
   draw();
@@ -115,6 +122,41 @@ function editSource(dashboard) {
     confirm: "Save",
     check: async () => parseJsonInput("dashboard body", source.value),
   });
+}
+
+/**
+ * Moving or resizing a widget discards all fixed coordinates, so that the widgets flow in their order.
+ * @param {Dashboard} dashboard
+ * @param {Widget[]} ordered
+ * @param {Widget} widget
+ */
+function editWidget(dashboard, ordered, widget) {
+  const position = integerInput(ordered.indexOf(widget) + 1, 1, ordered.length);
+  const width = integerInput(widget.width ?? DEFAULT_SIZE, 1, GRID_COLUMNS);
+  const height = integerInput(widget.height ?? DEFAULT_SIZE, 1, WIDGET_ROWS_MAX);
+  const settings = editor(JSON.stringify(widget.properties ?? {}, null, 2), 12);
+  function body() {
+    const edited = {
+      ...widget,
+      width: width.valueAsNumber,
+      height: height.valueAsNumber,
+      properties: parseJsonInput("widget", settings.value),
+    };
+    const widgets = ordered.filter((other) => other !== widget).toSpliced(position.valueAsNumber - 1, 0, edited);
+    const isMoved = [position, width, height].some((control) => control.value !== control.defaultValue);
+    return JSON.stringify({
+      ...dashboard.body,
+      widgets: isMoved ? widgets.map((each) => ({ ...each, x: undefined, y: undefined })) : widgets,
+    });
+  }
+  const layout = h(
+    "div",
+    { class: "field-row" },
+    field("Position", position),
+    field("Width (of 24 columns)", width),
+    field("Height", height),
+  );
+  save(dashboard, body, { title: "Edit widget", content: [layout, field("Properties", settings)], confirm: "Save" });
 }
 
 /**

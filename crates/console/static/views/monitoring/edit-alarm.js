@@ -9,7 +9,7 @@ import { commandPreview } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { field, input, integerInput, optionalLabel, select, tiles } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
-import { form } from "../../ui/form.js";
+import { form, protectInput } from "../../ui/form.js";
 import { DAY_SECONDS } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 import { COMPARISONS, MISSING_DATA, describeCondition, findAlarm, loadAlarm } from "./alarms.js";
@@ -116,19 +116,29 @@ export async function editAlarmPage(AlarmName) {
       ...notification.value(),
     };
   }
-  return page(header, alarmForm([condition.element, notification.element], "Save alarm", request));
+  async function check() {
+    const stored = await loadAlarm(AlarmName);
+    if (
+      stored.AlarmConfigurationUpdatedTimestamp === alarm.AlarmConfigurationUpdatedTimestamp &&
+      stored.ActionsEnabled === ActionsEnabled
+    ) {
+      return;
+    }
+    throw new InputError("Someone else has changed this alarm", "Open the alarm again, and repeat your change.");
+  }
+  return page(header, alarmForm([condition.element, notification.element], "Save alarm", request, check));
 }
 
 /**
  * @param {Child} content
  * @param {string} label
  * @param {() => { AlarmName: string }} request
- * @param {() => Promise<void>} [check]
+ * @param {() => Promise<void>} check
  */
 function alarmForm(content, label, request, check) {
   async function submit() {
     const alarm = request();
-    await check?.();
+    await check();
     await call("cloudwatch:PutMetricAlarm", alarm);
     navigate(href(["alarms", alarm.AlarmName]));
     flash(`Saved alarm ${alarm.AlarmName}.`);
@@ -137,11 +147,13 @@ function alarmForm(content, label, request, check) {
   return h(
     "div",
     { class: "narrow" },
-    form({
-      content: [content, preview],
-      actions: [linkButton("Cancel", href(["alarms"]), "plain"), submitButton(label)],
-      submit,
-    }),
+    protectInput(
+      form({
+        content: [content, preview],
+        actions: [linkButton("Cancel", href(["alarms"]), "plain"), submitButton(label)],
+        submit,
+      }),
+    ),
   );
 }
 

@@ -142,3 +142,6 @@ export const total = ({ points }) => [...points.values()].reduce((sum, value) =>
 
 /** @param {Series} series */
 export const latest = ({ points }) => points.get([...points.keys()].reduce((a, b) => Math.max(a, b), 0));
+
+/** @param {Series[]} series */
+export const grandTotal = (series) => series.reduce((sum, each) => sum + total(each), 0);

@@ -15,6 +15,7 @@ import { alarmPages } from "./alarms.js";
 import {
   dimension,
   fetchSeries,
+  grandTotal,
   listMetrics,
   metric,
   metricChart,
@@ -53,7 +54,7 @@ function overview(range) {
   const pendingDeletion = counter("PendingDeletionKeyUse", "Calls", range);
   const alarms = collect(alarmPages({ StateValue: "ALARM" }));
   /** @param {Series[]} series */
-  const sum = (series) => number(series.reduce((result, each) => result + total(each), 0));
+  const sum = (series) => number(grandTotal(series));
   const latency = LATENCY_OPERATIONS.map((Operation) =>
     metricQuery(Operation, metric("Strongroom", "Latency", { Service: "kms", Operation }), "p99", range),
   );

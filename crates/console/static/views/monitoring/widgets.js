@@ -16,8 +16,8 @@ import { fetchSeries, latest, timeRange } from "./metrics.js";
 /** @typedef {{ type?: string, x?: number, y?: number, width?: number, height?: number, properties?: Record<string, any> }} Widget */
 /** @typedef {{ seconds: number, until?: number }} Interval */
 
-const GRID_COLUMNS = 24;
-const DEFAULT_SIZE = 6;
+export const GRID_COLUMNS = 24;
+export const DEFAULT_SIZE = 6;
 const DEFAULT_PERIOD_SECONDS = 300;
 const POINTS_MAX = 400;
 
