@@ -116,6 +116,17 @@ fn service(text: &str) -> Result<(String, PathBuf), String> {
     Ok((input::identifier(principal)?, path))
 }
 
+/// The line that `--json` prints. New members come last, for scripts that read URLs by position.
+#[derive(serde::Serialize)]
+struct Ready<'a> {
+    endpoint: String,
+    env: &'a Path,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metrics: Option<String>,
+    #[serde(flatten)]
+    others: serde_json::Map<String, serde_json::Value>,
+}
+
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let level = if arguments.quiet {
@@ -303,26 +314,26 @@ fn announce(
     }
     let mut out = BufWriter::new(Standard);
     if arguments.json {
-        let mut ready = serde_json::json!({ "endpoint": endpoint(address), "env": path });
-        if let (Some(metrics), Some(ready)) = (addresses.metrics, ready.as_object_mut()) {
-            ready.insert(
-                "metrics".to_owned(),
-                format!("http://{metrics}/metrics").into(),
-            );
-        }
-        if let (Some(vault), Some(ready)) = (addresses.vault, ready.as_object_mut()) {
-            ready.insert("vault".to_owned(), endpoint(vault).into());
-        }
-        if let (Some(console), Some(ready)) = (addresses.console, ready.as_object_mut()) {
-            ready.insert("console".to_owned(), endpoint(console).into());
-        }
-        if let (Some(proxy), Some(ready)) = (addresses.xks_proxy, ready.as_object_mut()) {
-            ready.insert("xks_proxy".to_owned(), format!("https://{proxy}").into());
-        }
-        if let Some(ready) = ready.as_object_mut() {
-            addresses.pki.add_to(ready);
-        }
-        writeln!(out, "{ready}")?;
+        let urls = [
+            ("vault", addresses.vault.map(endpoint)),
+            ("console", addresses.console.map(endpoint)),
+            (
+                "xks_proxy",
+                addresses.xks_proxy.map(|it| format!("https://{it}")),
+            ),
+        ];
+        let urls = urls.into_iter();
+        let mut others = urls
+            .filter_map(|(name, url)| Some((name.to_owned(), url?.into())))
+            .collect();
+        addresses.pki.add_to(&mut others);
+        let ready = Ready {
+            endpoint: endpoint(address),
+            env: path,
+            metrics: addresses.metrics.map(|it| format!("http://{it}/metrics")),
+            others,
+        };
+        writeln!(out, "{}", serde_json::to_string(&ready)?)?;
     } else {
         writeln!(
             out,

@@ -47,8 +47,7 @@ fn unseal_from_stdin(made: &Made, input: &[u8], more: &[&str]) -> String {
 fn head_works_like_get_on_health_routes() {
     let (_folder, data) = scratch();
     let server = Server::dev_on(&program(), &data, "localhost:0", &["--metrics", "0"]);
-    let mut urls = server.ready_line().rsplit("http://");
-    let (metrics, _) = urls.next().unwrap().split_once("/metrics").unwrap();
+    let metrics = &*server.watcher().address().to_string();
     let public = server.address().to_string();
     for (address, path) in [
         (&*public, "/_strongroom/health"),
