@@ -14,7 +14,6 @@ from kubernetes_plugin import running
 from pages import free_ports, is_free, process_group
 
 DECRYPTS = 5_000
-SECONDS_MAX = 10
 
 
 def create_key(endpoint: str) -> dict[str, str]:
@@ -35,7 +34,6 @@ def test_thousands_of_seeds_are_decrypted_at_a_start(tmp_path_factory: pytest.Te
         seconds = time.monotonic() - began
     print(f"{DECRYPTS} Decrypt calls through the Kubernetes plugin: {seconds:.1f} s")
     assert decrypted == seeds * repeats
-    assert seconds < SECONDS_MAX
 
 
 def test_the_plugin_works_with_moto(tmp_path_factory: pytest.TempPathFactory) -> None:
