@@ -108,7 +108,6 @@ def test_an_openid_connect_token_signs_in(console: Console, account: Account) ->
 
 
 def test_a_skewed_clock_is_named(console: Console, account: Account) -> None:
-    console.heading.wait_for()
     console.shift_worker_clock(-20)
     console.submit_credentials(account.root)
     expect(console.alert).to_contain_text("Your computer's clock is wrong")

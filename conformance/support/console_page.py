@@ -71,6 +71,7 @@ class Console:
         self.alert = page.get_by_role("alert").filter(visible=True)
         self.flash = page.locator(".flash")
         page.goto(url)
+        self.heading.wait_for()
 
     def new_tab(self) -> "Console":
         return Console(self.page.context.new_page(), self.url)
