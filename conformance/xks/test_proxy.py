@@ -142,9 +142,12 @@ def test_a_key_is_gone_as_soon_as_it_is_unshared(server: ProxyServer, client: Cl
         client.encrypt(key)
 
 
-def generate_as(server: ProxyServer, user: str, label: str, *options: str, count: int = 1) -> None:
+LARGE_ID = "ab" * 25_000
+
+
+def generate_as(server: ProxyServer, user: str, label: str, *options: str, count: int = 1, more: str = "") -> None:
     command = f"key generate-symmetric aes --label {label} --key-length-bytes 32 {' '.join(options)}"
-    lines = f"{command} --attributes encrypt=true decrypt=true\n" * count
+    lines = f"{command} --attributes encrypt=true decrypt=true {more}\n" * count
     script = f"login --username {user} --role crypto-user\n{PASSWORD}\n{lines}"
     environment = {"STRONGROOM_PKCS11": server.cluster.configuration}
     shell = [server.program, "cloudhsm", "interactive"]
@@ -156,8 +159,8 @@ def test_another_user_can_neither_block_nor_replace_a_key(server: ProxyServer, c
     server.cluster.command("user", "create", *AS_USER, "bob", "--password", PASSWORD, **server.cluster.admin)
     key = server.new_key()
     encrypted = client.encrypt(key)
-    # More than the HSM returns at once.
-    generate_as(server, "bob", key, "--share-crypto-users one", count=300)
+    # Each of these would fill a page of search results.
+    generate_as(server, "bob", key, "--share-crypto-users one", count=50, more=f"id=0x{LARGE_ID}")
     assert client.decrypt(key, encrypted) == b"data"
     server.cluster.command("key", "unshare", "--filter", f"attr.label={key}", *AS_USER, "one", **OWNER)
     for operation in (client.encrypt, lambda label: client.call(f"keys/{label}/metadata")):

@@ -152,6 +152,31 @@ def test_the_proxy_follows_seals_and_the_loss_of_an_hsm(server: ProxyServer) -> 
     assert client.decrypt(key, encrypted) == b"data" and client.ping() == 200
 
 
+def test_the_proxy_leaves_an_hsm_that_hangs(server: ProxyServer) -> None:
+    clients = [start(server, "patient"), *(server.connect("patient") for _ in range(3))]
+    server.cluster.wait("ACTIVE", 2)
+    for process in server.hsm_processes():
+        for client in clients:
+            wait_for(client)
+        os.kill(process, signal.SIGSTOP)
+        try:
+            for client in clients:
+                assert any(not client.problem() for _ in range(8))
+        finally:
+            os.kill(process, signal.SIGCONT)
+
+
+def test_a_touched_password_file_keeps_the_login(server: ProxyServer) -> None:
+    client, file = start(server, "touched"), server.folder / "touched.credentials"
+    assert not any(log_in(server, "touched", "wrong password") for _ in range(4))
+    (server.folder / "touched.password").touch()
+    # Once a later change is in force, the touched file has been read too.
+    for _ in range(2):
+        client.credential = new_credential()
+        replace(file, ":".join(client.credential))
+        wait_for(client)
+
+
 def test_a_cluster_from_a_backup_decrypts(server: ProxyServer) -> None:
     client = start(server, "restored")
     key = server.new_key(user="restored")

@@ -179,6 +179,7 @@ impl Hsm {
             api::CountLogins::NUMBER => reply!(count_logins),
             api::ListUsers::NUMBER => reply!(list_users),
             api::FindObjects::NUMBER => reply!(find_objects),
+            api::FindOwned::NUMBER => reply!(find_owned),
             api::GetObject::NUMBER => reply!(get_object),
             api::RevealKey::NUMBER => reply!(reveal_key),
             api::GenerateRandom::NUMBER => reply!(generate_random),

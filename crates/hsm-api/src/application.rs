@@ -484,6 +484,14 @@ commands! {
     /// Counts the applications on this HSM that are logged in as the caller's user, without those
     /// that sent [`GuardLogin`].
     78 CountLogins {} -> u32;
+    /// Finds a token object that matches a template and belongs to one of some crypto users. The
+    /// objects that other users share add nothing to the reply.
+    79 FindOwned<'a> {
+        /// The template.
+        template: Attributes<'a>,
+        /// The names of the users, separated by commas.
+        owners: &'a [u8],
+    } -> Owned;
     /// Encrypts data in a single part.
     80 Encrypt<'a> {
         /// The mechanism.
@@ -609,6 +617,13 @@ crate::message! {
         objects: List<Object>,
         /// Whether there are more.
         has_more: bool,
+    }
+    /// The reply to FindOwned.
+    Owned {
+        /// The first match, if there is one.
+        first: List<Object>,
+        /// The owners of the first two matches.
+        owners: List<String>,
     }
     /// A new key pair.
     KeyPair {

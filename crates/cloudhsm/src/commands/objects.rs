@@ -72,6 +72,30 @@ impl Hsm {
         })
     }
 
+    pub(super) fn find_owned(
+        &self,
+        context: &RequestContext<'_>,
+        command: &api::FindOwned<'_>,
+    ) -> Result<api::Owned, ErrorCode> {
+        let records = context.state.records();
+        let listed_owner = |object: &Object| {
+            let owner = &records.user(object.owner)?.name;
+            let mut names = command.owners.split(|byte| *byte == b',');
+            let is_listed = names.any(|name| name.eq_ignore_ascii_case(owner.as_bytes()));
+            is_listed.then(|| owner.clone())
+        };
+        let (objects, owners): (Vec<_>, Vec<_>) = records
+            .matching(command.template, 0)
+            .filter(|object| is_visible(context.caller, object))
+            .filter_map(|object| Some((object, listed_owner(object)?)))
+            .take(2)
+            .unzip();
+        Ok(api::Owned {
+            first: List(objects.iter().take(1).map(|it| it.snapshot()).collect()),
+            owners: List(owners),
+        })
+    }
+
     pub(super) fn get_object(
         &self,
         context: &RequestContext<'_>,

@@ -11,11 +11,10 @@ use strongroom_aws::time::java_medium;
 use strongroom_base::UnixMillis;
 
 use crate::operation::{Input, Service};
+use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
 
 mod names;
 use names::Names;
-
-use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
 
 /// Members that are never recorded, besides bytes and what the model calls sensitive: tokens that open something, and
 /// structures with nothing but secrets in them.

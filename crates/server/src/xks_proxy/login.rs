@@ -4,9 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use quick_cache::sync::Cache;
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{Command, GetAccess};
+use strongroom_hsm_api::application::Command;
 use strongroom_workers::BoxFuture;
 use strongroom_xks::{ErrorName, ErrorResponse};
 
@@ -19,17 +18,14 @@ use crate::services::cloudhsm::crypto_user::{CryptoUser, UserError};
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::threads::sharded::locked;
 
-/// The maximum number of keys whose owner is cached.
-const CACHED_OWNERS_MAX: usize = 16_384;
-
 /// A key store's crypto user, with one version of its password.
 pub(super) struct Login {
     pub cluster: ResourceName,
-    user: CryptoUser,
+    /// The `key_owners`, separated by commas.
+    pub key_owners: String,
+    user: Arc<CryptoUser>,
     key_store: Arc<KeyStore>,
     password: Arc<Password>,
-    /// By handle. A key never changes its owner, and a user who owns keys cannot be deleted.
-    owners: Cache<u64, String>,
     failures: LogLimit,
 }
 
@@ -50,38 +46,19 @@ impl Login {
         }
         let cluster = find_cluster(kms, &options.cluster)?;
         let text = Secret::new(password.text.expose().clone());
+        let user = CryptoUser::new(cluster.clone(), &options.user, text);
+        // A touched file keeps a login that works, because a new one could fail.
+        let kept = known.filter(|login| login.user.can_replace(&user));
         let login = Arc::new(Self {
-            user: CryptoUser::new(cluster.clone(), &options.user, text),
+            user: kept.map_or_else(|| Arc::new(user), |login| Arc::clone(&login.user)),
             cluster,
             key_store: Arc::clone(key_store),
             password,
-            owners: Cache::new(CACHED_OWNERS_MAX),
+            key_owners: options.key_owners.join(","),
             failures: LogLimit::default(),
         });
         logins.insert(options.uri_path.clone(), Arc::clone(&login));
         Ok(login)
-    }
-
-    /// Returns the owner of `key` if it is one of the key store's `key_owners`.
-    pub(super) async fn listed_owner(
-        &self,
-        kms: &Kms,
-        key: u64,
-    ) -> Result<Option<String>, ErrorResponse> {
-        let owner = match self.owners.get(&key) {
-            Some(owner) => owner,
-            None => match self.call(kms, &GetAccess { key }).await {
-                Ok(access) => {
-                    self.owners.insert(key, access.owner.clone());
-                    access.owner
-                }
-                Err(error) if error.name == ErrorName::KeyNotFound => return Ok(None),
-                Err(error) => return Err(error),
-            },
-        };
-        let listed = &self.key_store.options.key_owners;
-        let is_listed = listed.iter().any(|name| name.eq_ignore_ascii_case(&owner));
-        Ok(is_listed.then_some(owner))
     }
 
     /// Executes a command as the crypto user, and logs failures that an operator must repair.

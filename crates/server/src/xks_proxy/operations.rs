@@ -2,7 +2,7 @@
 //! that is deleted, unshared or relabelled is unavailable at once.
 
 use strongroom_base::Secret;
-use strongroom_hsm_api::application::{self as api, Object, Objects};
+use strongroom_hsm_api::application::{self as api, Object};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES, Parameter};
 use strongroom_xks::{
@@ -72,37 +72,20 @@ pub(super) async fn execute(kms: &Kms, login: &Login, key_id: &str, action: &Act
 }
 
 impl Hsm<'_> {
-    /// Returns the page of matching objects that follows the handle `after`.
-    async fn find(&self, template: &AttributeSet, after: u64) -> Result<Objects, ErrorResponse> {
-        let template = template.encode();
-        let command = api::FindObjects {
-            template: Attributes::from_encoded(&template),
-            after,
-        };
-        self.login.call(self.kms, &command).await
-    }
-
     /// Skips the keys of unlisted owners. Sharing needs no consent, so any crypto user could
     /// otherwise block a label or put a key in its place.
     async fn find_key(&self, label: &str) -> Result<Object, ErrorResponse> {
         let mut template = secret_key_template(label);
         template.set_flag(cka::TOKEN, true);
-        let (mut found, mut after) = (None::<(Object, String)>, 0);
-        loop {
-            let page = self.find(&template, after).await?;
-            for key in page.objects.0 {
-                after = key.handle;
-                let Some(owner) = self.login.listed_owner(self.kms, key.handle).await? else {
-                    continue;
-                };
-                if let Some((_, first_owner)) = &found {
-                    return Err(errors::ambiguous_label(first_owner, &owner));
-                }
-                found = Some((key, owner));
-            }
-            if !page.has_more {
-                return found.map(|(key, _)| key).ok_or_else(errors::key_not_found);
-            }
+        let template = template.encode();
+        let command = api::FindOwned {
+            template: Attributes::from_encoded(&template),
+            owners: self.login.key_owners.as_bytes(),
+        };
+        let mut found = self.login.call(self.kms, &command).await?;
+        match found.owners.0.as_slice() {
+            [first, second] => Err(errors::ambiguous_label(first, second)),
+            _ => found.first.0.pop().ok_or_else(errors::key_not_found),
         }
     }
 
@@ -218,7 +201,13 @@ impl Hsm<'_> {
     async fn test_key(&self) -> Result<u64, ErrorResponse> {
         let mut template = secret_key_template(TEST_KEY_LABEL);
         template.set_flag(cka::TOKEN, false);
-        if let Some(key) = self.find(&template, 0).await?.objects.0.first() {
+        let encoded = template.encode();
+        let search = api::FindObjects {
+            template: Attributes::from_encoded(&encoded),
+            after: 0,
+        };
+        let found = self.login.call(self.kms, &search).await?;
+        if let Some(key) = found.objects.0.first() {
             return Ok(key.handle);
         }
         template.set_number(cka::VALUE_LEN, KEY_BYTES);

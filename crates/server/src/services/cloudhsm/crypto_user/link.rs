@@ -16,7 +16,7 @@ use strongroom_workers::BoxFuture;
 use tokio::net::UnixDatagram;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
-use tokio::time::timeout;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 /// An HSM drops the replies that do not fit the socket's buffer.
 const IN_FLIGHT_MAX: usize = 16;
@@ -30,6 +30,8 @@ const BATCH_BYTES: usize = 32 << 10;
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout of a change, which may have to wait for a new leader.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How often a connection looks for an overdue reply, whose caller may have stopped waiting.
+const OVERDUE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// An encoded command.
 pub(super) struct Request {
@@ -59,7 +61,8 @@ struct Pipeline {
     socket: UnixDatagram,
     channel: Channel,
     buffer: Vec<u8>,
-    in_flight: Vec<(u64, ReplySender)>,
+    /// The id, deadline and caller of each request.
+    in_flight: Vec<(u64, Instant, ReplySender)>,
     last_id: u64,
 }
 
@@ -169,7 +172,8 @@ impl Pipeline {
 
     /// Runs until the connection fails. Dropping the reply senders then wakes all callers.
     async fn run(mut self, mut requests: mpsc::Receiver<(Request, ReplySender)>) -> io::Result<()> {
-        let mut batch = Vec::new();
+        let (mut batch, mut checks) = (Vec::new(), interval(OVERDUE_CHECK_INTERVAL));
+        checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let capacity = IN_FLIGHT_MAX.saturating_sub(self.in_flight.len());
             tokio::select! {
@@ -177,8 +181,14 @@ impl Pipeline {
                 length = self.socket.recv(&mut self.buffer) => self.receive(length?)?,
                 count = requests.recv_many(&mut batch, capacity), if capacity > 0 => match count {
                     0 => return Ok(()),
-                    _ => self.send(&mut batch).await?,
+                    _ => timeout(READ_TIMEOUT, self.send(&mut batch)).await??,
                 },
+                _ = checks.tick(), if !self.in_flight.is_empty() => {
+                    let now = Instant::now();
+                    if self.in_flight.iter().any(|(_, deadline, _)| *deadline <= now) {
+                        return Err(ErrorKind::TimedOut.into());
+                    }
+                }
             }
         }
     }
@@ -188,7 +198,8 @@ impl Pipeline {
         let mut requests = batch.drain(..).peekable();
         while let Some((request, sender)) = requests.next() {
             self.last_id += 1;
-            self.in_flight.push((self.last_id, sender));
+            let deadline = Instant::now() + Request::timeout(request.command);
+            self.in_flight.push((self.last_id, deadline, sender));
             let write = |out: &mut Vec<u8>| out.extend_from_slice(request.body.expose());
             append_request(frames.expose_mut(), self.last_id, 0, request.command, write);
             if requests.peek().is_none() || frames.expose().len() >= BATCH_BYTES {
@@ -208,8 +219,8 @@ impl Pipeline {
             return Ok(());
         };
         let reply: ReplyFrame<'_> = decode(frame.expose()).map_err(|_| ErrorKind::InvalidData)?;
-        let index = self.in_flight.iter().position(|(id, _)| *id == reply.id);
-        let (_, sender) = self
+        let index = self.in_flight.iter().position(|(id, ..)| *id == reply.id);
+        let (.., sender) = self
             .in_flight
             .swap_remove(index.ok_or(ErrorKind::InvalidData)?);
         // The caller may have stopped waiting.

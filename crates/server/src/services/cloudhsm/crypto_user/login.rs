@@ -16,8 +16,8 @@ use crate::storage::records::SecretText;
 pub(crate) const ATTEMPTS_MAX: u8 = api::ATTEMPTS_MAX - 1;
 
 /// A password check in progress counts as a failed attempt, so a login waits for those of other
-/// nodes to end.
-const BUSY_RETRIES_MAX: u32 = 8;
+/// nodes to end. The wait is shorter than the two seconds of a request to the XKS proxy.
+const BUSY_RETRIES_MAX: u32 = 6;
 const BUSY_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A crypto user, and the rules for logging in as that user.
@@ -65,7 +65,9 @@ impl fmt::Display for UserError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClusterNotFound => out.write_str("the cluster does not exist"),
-            Self::Unavailable => out.write_str("no HSM of the cluster responded"),
+            Self::Unavailable => {
+                out.write_str("no HSM of the cluster responded, or it enforces mutual TLS")
+            }
             Self::UserNotFound => out.write_str("the crypto user does not exist"),
             Self::WrongPassword => out.write_str("the password of the crypto user was rejected"),
             Self::LockedOut => out.write_str("the crypto user has too many failed logins"),

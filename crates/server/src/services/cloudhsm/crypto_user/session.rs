@@ -160,6 +160,10 @@ impl Session {
         if let Some(link) = self.open_link() {
             return Ok(link);
         }
+        let lost = locked(self.links.here()).clone();
+        if let Some(link) = lost {
+            self.fail_over(&link);
+        }
         if let Some((time, error)) = login.last_failure
             && time.elapsed() < FAILURE_CACHE_TIME
         {
