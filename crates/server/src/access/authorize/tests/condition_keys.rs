@@ -58,7 +58,10 @@ impl Stage {
     fn input(&self, operation: &str, more: &Value) -> Value {
         let mut input = match operation {
             "CreateKey" | "GenerateRandom" | "ListKeys" | "ListAliases" => json!({}),
-            "CreateCustomKeyStore" => json!({"CustomKeyStoreName": "store"}),
+            "CreateCustomKeyStore" => json!({
+                "CustomKeyStoreName": "store", "CloudHsmClusterId": "cluster-234567abcde",
+                "TrustAnchorCertificate": "certificate", "KeyStorePassword": "password",
+            }),
             "CreateAlias" => json!({"AliasName": "alias/b", "TargetKeyId": self.key}),
             "ReEncrypt" => json!({"DestinationKeyId": self.key}),
             "ReplicateKey" => json!({"KeyId": self.multi_region, "ReplicaRegion": "eu-west-1"}),

@@ -152,6 +152,10 @@ impl Stage {
         let tags = json!([{"TagKey": "env", "TagValue": "test"}]);
         match operation {
             "CreateAlias" => json!({"AliasName": self.alias.replace("alias/", "alias/new-")}),
+            "CreateCustomKeyStore" => json!({
+                "CustomKeyStoreName": "store", "CloudHsmClusterId": "cluster-234567abcde",
+                "TrustAnchorCertificate": "certificate", "KeyStorePassword": "password",
+            }),
             "CreateGrant" => json!({"GranteePrincipal": root(ACCOUNT)}),
             "CreateKey" | "ReplicateKey" => json!({"Tags": tags}),
             "Decrypt" | "ReEncrypt" => json!({"CiphertextBlob": self.ciphertext}),
