@@ -271,7 +271,7 @@ def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) 
     console.sign_in(account.user("alice", allow("kms:DescribeKey", "kms:ScheduleKeyDeletion")), f"keys/{key}/delete")
     expect(console.main).to_contain_text("Recent use is unknown")
     assert all(value.startswith("Unknown") for value in console.main.locator("dd").all_inner_texts())
-    assert console.main.locator("dd").count() == 7
+    assert console.main.locator("dd").count() == 8
 
 
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:

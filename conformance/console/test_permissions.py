@@ -5,7 +5,7 @@ import datetime
 from clients import refused
 from console_example import MARKUP, Example
 from console_page import Console
-from console_server import Account, allow
+from console_server import Account, allow, deny, policy
 from playwright.sync_api import expect
 
 
@@ -31,7 +31,7 @@ def test_who_can_use_a_key_and_why(console: Console, example: Example) -> None:
     expect(console.button("kms:GenerateDataKey by orders-api: By grant")).to_be_visible()
     console.field("Show").select_option("all")
     expect(console.button("kms:Encrypt by carol: Not allowed")).to_be_visible()
-    expect(console.rows("Other accounts and services")).to_contain_text(["210987654321"])
+    expect(console.rows("Other principals")).to_contain_text(["210987654321"])
 
 
 def test_a_denied_call_links_to_its_explanation(console: Console, example: Example) -> None:
@@ -119,3 +119,14 @@ def test_any_cryptographic_operation_or_conditional_grant_counts_as_access(conso
     expect(console.rows("Who can use this key")).to_contain_text(
         ["Root user", "Only ReEncryptFrom", "Conditional grant"]
     )
+
+
+def test_principals_that_are_not_evaluated_are_still_listed(console: Console, account: Account) -> None:
+    account.role("batch")
+    sessions = [f"arn:aws:sts::{account.id}:{name}" for name in ("assumed-role/batch/job", "federated-user/guest")]
+    statements = [allow("kms:*", Principal={"AWS": principals}) for principals in (account.id, sessions)]
+    key = account.key("orders", Policy=policy(*statements))
+    protected = deny("iam:*", Resource=account.user("boss")["Arn"])
+    console.sign_in(account.user("alice", allow("*"), protected), f"keys/{key}?tab=access")
+    assert sorted(console.rows("Other principals").locator("td:first-child").all_inner_texts()) == sessions
+    expect(console.rows("Who can use this key").filter(has_text="boss")).to_contain_text("may not evaluate")

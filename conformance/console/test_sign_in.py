@@ -8,7 +8,7 @@ from pathlib import Path
 import console_server
 import identity_provider
 from console_page import Console, opened
-from console_server import Account, Json, allow, policy
+from console_server import Account, Json, allow, deny, policy
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.twofactor.totp import TOTP
 from pages import ROOT, free_ports
@@ -72,6 +72,11 @@ def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, accoun
     console.choose_from_account_menu("Sign out")
     console.submit_credentials(user, second)
     expect(console.alert).to_contain_text("The MFA code was not accepted")
+    console.page.get_by_text("More options").click()
+    console.field("MFA device ARN").fill(device["SerialNumber"] + "-other")
+    console.submit_credentials(user, third)
+    expect(console.alert).to_contain_text("The MFA device is not yours")
+    console.field("MFA device ARN").fill("")
     console.sign_in(user, code=third)
     expect(console.main).to_contain_text("No keys")
 
@@ -142,6 +147,30 @@ def test_an_expired_session_keeps_the_input(console: Console, account: Account) 
     console.button("Save").click()
     expect(console.flash).to_contain_text("Updated")
     assert account.describe(key)["Description"] == "typed before the end"
+
+
+def test_an_expired_session_keeps_the_input_until_its_role_is_resumed(console: Console, account: Account) -> None:
+    key, role = account.key("orders"), account.role("editor", allow("kms:*"))
+    user = account.user("alice", allow("sts:AssumeRole"))
+    console.sign_in(user, f"keys/{key}")
+    console.choose_from_account_menu("Switch role")
+    console.field("Role ARN").fill(role)
+    console.button("Switch role").click()
+    expect(console.heading).to_have_text("orders")
+    console.click("Key actions", "Edit description")
+    console.field("Description").fill("typed in the role")
+    console.shift_worker_clock(61)
+    console.button("Save").click()
+    expect(console.alert).to_contain_text("Your session has expired")
+    console.shift_worker_clock(0)
+    # As with a role that requires an MFA code, the worker cannot assume it again by itself.
+    account.iam.put_user_policy(UserName="alice", PolicyName="stop", PolicyDocument=policy(deny("sts:*")))
+    console.submit_credentials(user)
+    expect(console.field("Role ARN")).to_have_value(role)
+    assert console.accessibility_findings() == []
+    account.iam.delete_user_policy(UserName="alice", PolicyName="stop")
+    console.button("Switch role").click()
+    expect(console.field("Description")).to_have_value("typed in the role")
 
 
 def test_another_identity_does_not_inherit_the_input(console: Console, account: Account) -> None:

@@ -153,18 +153,6 @@ def test_a_double_click_creates_one_key(console: Console, account: Account) -> N
     assert account.key_count() == 1
 
 
-def test_a_lost_response_creates_one_key(console: Console, account: Account) -> None:
-    account.kms.create_key()
-    start(console, account.root)
-    to_review(console, "orders")
-    with account.server.fault(operations=["CreateKey"], account=account.id, next=1, cut="after"):
-        console.click("Finish")
-    expect(console.main).to_contain_text("The server's response was lost")
-    console.click("Create alias")
-    expect(console.heading).to_have_text("orders")
-    assert account.key_count() == 2
-
-
 def test_going_back_asks_before_it_discards_the_input(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     console.open("keys?create")
@@ -177,8 +165,18 @@ def test_going_back_asks_before_it_discards_the_input(console: Console, account:
     expect(console.heading).to_have_text("Customer managed keys")
 
 
-def test_a_lost_response_locks_the_wizard_if_the_key_cannot_be_found(console: Console, account: Account) -> None:
-    start(console, account.user("alice", allow("kms:CreateKey", "kms:PutKeyPolicy")))
+def test_go_to_asks_before_it_discards_the_input(console: Console, account: Account) -> None:
+    start(console, account.root)
+    to_review(console, "orders")
+    console.field("Go to").fill("elsewhere")
+    console.page.keyboard.press("Enter")
+    expect(console.dialog).to_contain_text("Your changes have not been saved")
+    console.click("Stay")
+    expect(console.value("Alias")).to_have_text("orders")
+
+
+def test_a_lost_response_creates_one_key(console: Console, account: Account) -> None:
+    start(console, account.root)
     to_review(console, "orders")
     with account.server.fault(operations=["CreateKey"], account=account.id, next=1, cut="after"):
         console.click("Finish")
@@ -187,3 +185,16 @@ def test_a_lost_response_locks_the_wizard_if_the_key_cannot_be_found(console: Co
     console.settle()
     expect(console.value("Alias")).to_have_text("orders")
     assert account.key_count() == 1
+
+
+def test_a_lost_request_never_names_another_key(console: Console, account: Account) -> None:
+    author = account.user("bob", allow("kms:*"))
+    start(console, author)
+    to_review(console, "payroll")
+    with account.server.fault(operations=["CreateKey"], caller=author["Arn"], cut="before", latency="1s"):
+        console.button("Finish").click()
+        account.kms.create_key()
+        console.settle()
+    expect(console.alert).to_contain_text("The outcome is unknown")
+    assert console.button("Create alias").count() == 0
+    assert (account.key_count(), account.kms.list_aliases()["Aliases"]) == (1, [])

@@ -373,3 +373,27 @@ def test_allowed_and_denied_questions_are_audited(own: Account) -> None:
     assert (events["ExplainAccess"]["requestParameters"], events["ExplainAccess"]["readOnly"]) == (expected, True)
     assert "AccessDenied" in events["ListAccess"]["errorCode"]
     assert "Operation" not in own.kms.get_key_last_usage(KeyId=own.key).get("KeyLastUsage", {})
+
+
+def test_keys_with_an_assumed_value_are_open_until_stated(own: Account) -> None:
+    own.user("indirect", allow("kms:*", Condition={"Bool": {"aws:ViaAWSService": "true"}}))
+    own.user("later", allow("kms:*", Condition={"DateGreaterThan": {"aws:CurrentTime": "2999-01-01T00:00:00Z"}}))
+    one_session = allow("kms:*", Condition={"StringLike": {"aws:userid": "*:job"}})
+    own.user("never", one_session)
+    own.role("batch")
+    own.iam.put_role_policy(RoleName="batch", PolicyName="p", PolicyDocument=document(one_session))
+    missing = {name: keys for name, it in own.results("kms:Encrypt").items() if (keys := it["MissingContextKeys"])}
+    assert missing == {"indirect": ["aws:viaawsservice"], "later": ["aws:currenttime"], "batch": ["aws:userid"]}
+    stated = own.results("kms:Encrypt", Context=[{"Key": "aws:ViaAWSService", "Values": ["true"]}])["indirect"]
+    assert (stated["Allowed"], stated["MissingContextKeys"]) == (True, [])
+
+
+def test_a_protected_principal_is_listed_but_not_evaluated(own: Account) -> None:
+    by_name, by_tag = own.user("by-name"), own.user("by-tag")
+    own.iam.tag_user(UserName="by-tag", Tags=[{"Key": "tier", "Value": "0"}])
+    tagged = allow("iam:*", Effect="Deny", Condition={"StringEquals": {"aws:ResourceTag/tier": "0"}})
+    api = own.api_with(allow("strongroom:*"), allow("iam:*", by_name, Effect="Deny"), tagged)
+    principals = api.list_access(Resource=own.key, Actions=["kms:Decrypt"])["Principals"]
+    assert {it["Arn"] for it in principals if not it["Results"]} == {by_name, by_tag}
+    assert len(principals) == 4
+    refused(api.explain, "AccessDeniedException", Principal=by_tag, Action="kms:ListKeys")

@@ -3,7 +3,7 @@
 import { connect } from "./api/worker.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
-import { signInPage, unavailablePage } from "./app/sign-in.js";
+import { resumeRolePage, signInPage, unavailablePage } from "./app/sign-in.js";
 import { confirmUnload, mayLeave } from "./app/unsaved.js";
 
 /** @type {(ReturnType<typeof createShell> & { arn: string }) | undefined} */
@@ -29,11 +29,14 @@ async function start() {
  * @param {Config} config
  * @param {SessionState} state
  */
-function show(config, { session, ended }) {
+function show(config, { session, ended, interruptedRole }) {
   if (!session) {
     if (ended) shell?.suspend();
     else shell = undefined;
     document.body.replaceChildren(signInPage(config, ended));
+    document.querySelector("input")?.focus();
+  } else if (interruptedRole) {
+    document.body.replaceChildren(resumeRolePage(interruptedRole, session));
     document.querySelector("input")?.focus();
   } else if (shell?.arn === session.arn) {
     if (shell.element.isConnected) return;

@@ -265,6 +265,7 @@ interface Responses {
     Backups: { BackupId: string; BackupState: string; CreateTimestamp: number; NeverExpires?: boolean }[];
   };
   "cloudhsm:DescribeClusters": { Clusters: Cluster[] };
+  "cloudtrail:DescribeTrails": { trailList?: { Name: string; KmsKeyId?: string }[] };
   "cloudtrail:LookupEvents": { Events: AuditEvent[] };
   "cloudwatch:DeleteAlarms": object;
   "cloudwatch:DeleteDashboards": object;

@@ -14,6 +14,8 @@ interface Session {
 
 interface SessionState {
   session?: Session;
+  /** The role of the expired session, if it could not be assumed again without the user. */
+  interruptedRole?: string;
   /** Why the last session ended, unless the user signed out. */
   ended?: "expired" | "revoked";
 }

@@ -34,7 +34,10 @@ export const isSealed = (error) => hasMessage(error, /^ServiceUnavailable/, /sea
 export const isLockout = (error) => hasMessage(error, /^MalformedPolicy/, /update the key policy/);
 
 /** @param {unknown} error */
-export const isWrongMfaCode = (error) => hasMessage(error, /^AccessDenied/, /^MultiFactorAuthentication/);
+export const isWrongMfaCode = (error) => hasMessage(error, /^AccessDenied/, /invalid MFA one time pass code/);
+
+/** @param {unknown} error */
+export const isWrongMfaDevice = (error) => hasMessage(error, /^AccessDenied/, /MFA serial number/);
 
 /** @param {unknown} error */
 export const isSkewed = (error) =>

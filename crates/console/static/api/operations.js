@@ -7,6 +7,7 @@ export const OPERATIONS = {
   "acm-pca:ListCertificateAuthorities": "read",
   "cloudhsm:DescribeBackups": "read",
   "cloudhsm:DescribeClusters": "read",
+  "cloudtrail:DescribeTrails": "read",
   "cloudtrail:LookupEvents": "read",
   "cloudwatch:DeleteAlarms": "change",
   "cloudwatch:DeleteDashboards": "change",

@@ -25,22 +25,31 @@ export function accountMenu() {
 
 /** Opens the Switch role dialog. */
 export function switchRole(roleArn = "") {
-  const role = roleArnInput(roleArn);
-  const mfa = mfaFields();
   /** @type {HTMLDialogElement} */
   const dialog = openDialog("Switch role", (close) =>
-    form({
-      content: [
-        note("All open tabs use the role until you switch back."),
-        field("Role ARN", role),
-        mfa.code,
-        disclosure("More options", mfa.device),
-      ],
-      actions: [button("Cancel", close, "plain"), submitButton("Switch role")],
-      submit: () =>
-        request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }).then(() =>
-          dialog.close(),
-        ),
-    }),
+    h(
+      "div",
+      { class: "stack" },
+      note("All open tabs use the role until you switch back, and lose their unsaved input."),
+      switchRoleForm(roleArn, button("Cancel", close, "plain"), () => dialog.close()),
+    ),
   );
+}
+
+/**
+ * @param {string} roleArn
+ * @param {Child} alternative The button beside the submit button.
+ * @param {() => void} [onSwitched]
+ */
+export function switchRoleForm(roleArn, alternative, onSwitched) {
+  const role = roleArnInput(roleArn);
+  const mfa = mfaFields();
+  return form({
+    content: [field("Role ARN", role), mfa.code, disclosure("More options", mfa.device)],
+    actions: [alternative, submitButton("Switch role")],
+    submit: () =>
+      request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }).then(
+        onSwitched,
+      ),
+  });
 }

@@ -5,7 +5,7 @@ import { fill, h } from "../ui/dom.js";
 import { input } from "../ui/fields.js";
 import { icon } from "../ui/icons.js";
 import { KEY_ID, resourceHref } from "./links.js";
-import { href, navigate } from "./router.js";
+import { href, follow } from "./router.js";
 
 export function goTo() {
   const control = input({ "aria-label": "Go to", placeholder: "Go to a key ID, alias or ARN" });
@@ -21,7 +21,7 @@ export function goTo() {
     if (!address) return fill(error, "The console has no page for this ARN.");
     control.value = "";
     control.blur();
-    navigate(address);
+    follow(address);
   }
   return h("form", { class: "search go-to", role: "search", onsubmit }, icon("search"), control, error);
 }

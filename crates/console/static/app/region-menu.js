@@ -7,7 +7,7 @@ import { h } from "../ui/dom.js";
 import { field, input } from "../ui/fields.js";
 import { form } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
-import { REGION_PATTERN, href, navigate, route } from "./router.js";
+import { REGION_PATTERN, follow, href, route } from "./router.js";
 
 /** @type {Record<string, string[]>} */
 const COMMON_REGIONS = {
@@ -34,11 +34,15 @@ function sectionIn(region) {
 
 function chooseRegion() {
   const name = input({ required: true, pattern: REGION_PATTERN, "data-invalid": "Enter a Region such as eu-north-1." });
-  openDialog("Change Region", (close) =>
+  /** @type {HTMLDialogElement} */
+  const dialog = openDialog("Change Region", (close) =>
     form({
       content: field("Region", name),
       actions: [button("Cancel", close, "plain"), submitButton("Change Region")],
-      submit: () => navigate(sectionIn(name.value)),
+      submit: () => {
+        dialog.close();
+        follow(sectionIn(name.value));
+      },
     }),
   );
 }

@@ -49,7 +49,12 @@ export function setParameters(changes) {
   history.replaceState(null, "", href(path, { ...Object.fromEntries(query), ...changes }));
 }
 
-/** @param {string} address */
+/** Opens an address as a link does, so that unsaved input is protected. @param {string} address */
+export function follow(address) {
+  location.hash = address;
+}
+
+/** Opens an address after a change has been saved. @param {string} address */
 export function navigate(address) {
   if (address !== location.hash) history.pushState(null, "", address);
   reload();

@@ -1,11 +1,12 @@
 // The sign-in page. Credentials pass to the worker and leave the page with the form.
 
 import { request } from "../api/worker.js";
-import { submitButton } from "../ui/buttons.js";
+import { button, submitButton } from "../ui/buttons.js";
 import { disclosure, note, notice } from "../ui/content.js";
 import { fill, h } from "../ui/dom.js";
 import { editor, field, input, optionalLabel } from "../ui/fields.js";
 import { form } from "../ui/form.js";
+import { switchRoleForm } from "./account-menu.js";
 import { mfaFields, roleArnInput } from "./credential-fields.js";
 import { route } from "./router.js";
 
@@ -38,6 +39,20 @@ export function signInPage({ development }, ended) {
     development && developmentForm(development),
     method,
     toggle,
+  );
+}
+
+/**
+ * Asks for what the role of the expired session needs, usually an MFA code.
+ * @param {string} roleArn
+ * @param {Session} session
+ */
+export function resumeRolePage(roleArn, { name }) {
+  const stay = button(`Continue as ${name}`, () => request({ type: "leaveRole" }), "plain");
+  return frame(
+    h("h1", {}, "Return to your role"),
+    note("The role could not be assumed again automatically. Your unsaved input is kept only if you return to it."),
+    switchRoleForm(roleArn, stay),
   );
 }
 

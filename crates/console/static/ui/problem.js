@@ -10,6 +10,7 @@ import {
   isSealed,
   isSkewed,
   isWrongMfaCode,
+  isWrongMfaDevice,
 } from "../api/error.js";
 import { button } from "./buttons.js";
 import { codeBlock, muted, notice } from "./content.js";
@@ -26,7 +27,7 @@ const CAUSES = [
   [
     /^(InvalidClientTokenId|UnrecognizedClient|InvalidAccessKeyId)/,
     "The credentials are not valid for this call",
-    "The access key is unknown or inactive. Temporary credentials without MFA cannot call IAM.",
+    "The access key is unknown or inactive, or the session token is wrong. Temporary credentials without MFA cannot call IAM.",
   ],
   [/^ExpiredToken/, "The session or token has expired", "Try again with valid credentials."],
   [/^NetworkError/, "The server is unreachable", "Check your connection and that the server is running."],
@@ -102,8 +103,12 @@ function describe(error) {
   }
   if (isSkewed(error)) return ["Your computer's clock is wrong", describeSkew(error.details.skewSeconds)];
   if (isWrongMfaCode(error)) {
-    return ["The MFA code was not accepted", "Each code works once. Wait for the next one."];
+    return [
+      "The MFA code was not accepted",
+      "Each code works once. After five wrong codes, the device is paused for a minute or longer.",
+    ];
   }
+  if (isWrongMfaDevice(error)) return ["The MFA device is not yours", "Check the MFA device ARN."];
   if (isDenied(error)) return ["Access denied"];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];

@@ -9,7 +9,7 @@ import { send } from "./request.js";
 
 const tabs = new BroadcastChannel("session");
 
-/** @type {{ source: SignedIn, role?: SignedIn, expires: number } | undefined} */
+/** @type {{ source: SignedIn, role?: SignedIn, interruptedRole?: string, expires: number } | undefined} */
 let active;
 /** @type {{ reason: SessionState["ended"], sourceArn: string, roleArn?: string } | undefined} */
 let previous;
@@ -20,10 +20,13 @@ export function state() {
   // Timers do not run while the computer sleeps.
   if (active && Date.now() >= active.expires) end("expired");
   if (!active) return { ended: previous?.reason };
-  const { source, role, expires } = active;
+  const { source, role, interruptedRole, expires } = active;
   const { arn } = role ?? source;
   const [, partition, , , account] = arn.split(":");
-  return { session: { arn, account, partition, expires, name: nameOf(arn), sourceName: role && nameOf(source.arn) } };
+  return {
+    interruptedRole,
+    session: { arn, account, partition, expires, name: nameOf(arn), sourceName: role && nameOf(source.arn) },
+  };
 }
 
 /**
@@ -35,7 +38,7 @@ export async function begin(source, region) {
   const roleArn = previous?.sourceArn === source.arn ? previous.roleArn : undefined;
   const request = roleArn && { roleArn, region, mfaCode: "", mfaDevice: "" };
   const role = request ? await withRole(source, request).catch(() => undefined) : undefined;
-  active = { source, role, expires: Date.now() + SESSION_SECONDS * 1000 };
+  active = { source, role, interruptedRole: role ? undefined : roleArn, expires: Date.now() + SESSION_SECONDS * 1000 };
   previous = undefined;
   clearTimeout(timer);
   timer = setTimeout(() => end("expired"), SESSION_SECONDS * 1000);
@@ -44,7 +47,8 @@ export async function begin(source, region) {
 
 /** @param {SessionState["ended"]} [reason] Absent if the user signs out. */
 export function end(reason) {
-  previous = reason && active && { reason, sourceArn: active.source.arn, roleArn: active.role?.roleArn };
+  previous = reason &&
+    active && { reason, sourceArn: active.source.arn, roleArn: active.role?.roleArn ?? active.interruptedRole };
   active = undefined;
   clearTimeout(timer);
   publish();
@@ -54,11 +58,12 @@ export function end(reason) {
 export async function switchRole(request) {
   const session = requireSession();
   session.role = await withRole(session.source, request);
+  session.interruptedRole = undefined;
   publish();
 }
 
 export function leaveRole() {
-  requireSession().role = undefined;
+  Object.assign(requireSession(), { role: undefined, interruptedRole: undefined });
   publish();
 }
 
@@ -72,7 +77,8 @@ export async function call({ operation, input, region }) {
     return await send((session.role ?? session.source).credentials, region, operation, input);
   } catch (error) {
     if (session === active && hasCode(error, /^ExpiredToken/)) end("expired");
-    // Like IAM, the access explanations reject valid temporary credentials that lack MFA.
+    // IAM and the access explanations reject valid temporary credentials that lack MFA. IAM does so with another code,
+    // InvalidClientTokenId, so only the explanations need an exception.
     const isRevoked =
       hasCode(error, /^(UnrecognizedClient|InvalidAccessKeyId)/) && !operation.startsWith("strongroom:");
     if (session === active && isRevoked) end("revoked");

@@ -80,8 +80,9 @@ export function whoCanUse(key) {
     ),
     panel(
       {
-        title: "Other accounts and services",
-        description: "Named in the key policy or a grant. Their own policies and the conditions also apply.",
+        title: "Other principals",
+        description:
+          "Other accounts, services and single sessions that the key policy or a grant names. They are not evaluated: their own policies and the conditions also apply.",
       },
       loaded(() => outsiders(key)),
     ),
@@ -118,7 +119,7 @@ function accessTable(key, operations, Context, toolbar) {
   const others = operations === ADMINISTRATION ? [] : cryptographicOperations(key);
   const Actions = [...new Set([...operations, ...others])].map((name) => `kms:${name}`);
   /** @param {PrincipalAccess} principal */
-  const isListed = ({ Results }) => parameter("show") === "all" || Results.some(mightBeAllowed);
+  const isListed = ({ Results }) => parameter("show") === "all" || Results.length === 0 || Results.some(mightBeAllowed);
   /** @type {import("../../ui/table.js").Column<PrincipalAccess>[]} */
   const decisions = operations.map((name, index) => [
     name,
@@ -180,10 +181,11 @@ function principalName({ Arn, Name, Type }) {
 
 /**
  * @param {PrincipalAccess} principal
- * @param {Decision} result
+ * @param {Decision | undefined} result Absent if the caller may not evaluate this principal.
  * @param {() => Promise<Child>} explain
  */
 function decisionButton({ Name }, result, explain) {
+  if (!result) return ["Unknown", h("small", {}, "You may not evaluate this principal")];
   const open = () =>
     openDialog(`${result.Action} by ${Name}`, () => h("div", { class: "explanation" }, loaded(explain)));
   const subject = h("span", { class: "visually-hidden" }, `${result.Action} by ${Name}: `);
@@ -216,6 +218,12 @@ function editContext(current, apply) {
   );
 }
 
+/** ListAccess evaluates this account's root, users and roles, but no role session or federated user. @param {string} principal */
+function isEvaluated(principal) {
+  const arn = parseArn(principal);
+  return (arn?.account ?? principal) === session().account && arn?.service !== "sts";
+}
+
 /** @param {Key} key */
 async function outsiders(key) {
   const [policy, grants] = await Promise.all([readPolicy(key.Arn), collect(grantPages(key.Arn))]);
@@ -229,17 +237,15 @@ async function outsiders(key) {
     source: `Grant ${grant.Name || grant.GrantId}`,
     actions: grant.Operations,
   }));
-  const rows = [...named, ...granted].filter(
-    ({ principal }) => (parseArn(principal)?.account ?? principal) !== session().account,
-  );
+  const rows = [...named, ...granted].filter(({ principal }) => !isEvaluated(principal));
   return table(
-    "Other accounts and services",
+    "Other principals",
     [
       ["Principal", (row) => (row.principal === "*" ? "Everyone (*)" : row.principal)],
       ["Allowed by", (row) => row.source],
       ["Actions", (row) => chips(row.actions)],
     ],
     rows,
-    note("The key policy and grants name no principal outside this account."),
+    note("The key policy and grants name no other principal."),
   );
 }

@@ -1,8 +1,6 @@
 // Creates a key and its alias. Once the key exists, only the alias can be tried again.
 
 import { call } from "../../api/client.js";
-import { isOutcomeUnknown } from "../../api/error.js";
-import { collect, pages } from "../../api/pages.js";
 import { href, navigate } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { card, copyable, notice } from "../../ui/content.js";
@@ -11,57 +9,18 @@ import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { problem } from "../../ui/problem.js";
 import { aliasField } from "./aliases.js";
-import { listAliases, shortAlias } from "./key.js";
-
-/** @typedef {import("./policy.js").KeyKind & { Description?: string }} KeyRequest */
+import { shortAlias } from "./key.js";
 
 /**
  * Opens the new key's page, or returns the form that replaces the wizard if the key still needs its alias.
- * @param {KeyRequest} request
+ * After a lost response it does not look for the key: a similar key of someone else must never get the alias.
+ * @param {object} request
  * @param {string} alias
  * @param {string} region
  */
 export async function createKey(request, alias, region) {
-  const before = await keyIds(region).catch(() => undefined);
-  let key;
-  try {
-    key = (await call("kms:CreateKey", request, region)).KeyMetadata;
-  } catch (error) {
-    const found =
-      before && isOutcomeUnknown(error) && (await findNewKey(request, before, region).catch(() => undefined));
-    if (!found) throw error;
-    const explanation = notice(
-      "warning",
-      "The server's response was lost",
-      "This key has your settings and did not exist before. The request was not repeated.",
-    );
-    return aliasForm(found, alias, region, explanation);
-  }
+  const { KeyMetadata: key } = await call("kms:CreateKey", request, region);
   return nameKey(key, alias, region).catch((error) => aliasForm(key, alias, region, problem(error)));
-}
-
-/** @param {string} region */
-async function keyIds(region) {
-  return new Set(
-    await collect(pages("kms:ListKeys", { Limit: 1000 }, (page) => page.Keys.map((key) => key.KeyId), region)),
-  );
-}
-
-/**
- * Returns the key that a request without a response created, if exactly one new key without an alias matches it.
- * @param {KeyRequest} request
- * @param {Set<string>} before
- * @param {string} region
- */
-async function findNewKey({ KeySpec, KeyUsage, Origin, Description = "" }, before, region) {
-  const candidates = [];
-  for (const KeyId of [...(await keyIds(region))].filter((id) => !before.has(id))) {
-    const { KeyMetadata: key } = await call("kms:DescribeKey", { KeyId }, region);
-    const isSame =
-      key.KeySpec === KeySpec && key.KeyUsage === KeyUsage && key.Origin === Origin && key.Description === Description;
-    if (isSame && (await listAliases(key.Arn)).length === 0) candidates.push(key);
-  }
-  return candidates.length === 1 ? candidates[0] : undefined;
 }
 
 /**

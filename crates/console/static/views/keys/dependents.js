@@ -1,5 +1,6 @@
-// Finds what depends on a key: aliases, grants, replicas, secrets, buckets and certificate authorities.
+// Finds what depends on a key: aliases, grants, replicas, secrets, buckets, trails and certificate authorities.
 
+import { call } from "../../api/client.js";
 import { collect, mapPages, pages, splitPages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
 import { href, route } from "../../app/router.js";
@@ -13,6 +14,8 @@ import { secretPages } from "../secrets/list.js";
 import { grantPages, isSymmetric, shortAlias } from "./key.js";
 
 const NAMES_MAX = 10;
+/** Each check of a secret's versions is an audited call. */
+const VERSION_CHECKS_MAX = 200;
 const CONCURRENT_REQUESTS = 6;
 
 /**
@@ -37,6 +40,7 @@ export function dependentsPanel(key, aliases) {
       ["Grants", lazy(grants(key))],
       isSymmetric(key) && ["Secrets", lazy(references().then(secrets))],
       isSymmetric(key) && ["Buckets (default encryption)", lazy(references().then(buckets))],
+      isSymmetric(key) && ["Trails", lazy(trails(key))],
       key.KeyUsage === "SIGN_VERIFY" && ["Certificate authority", lazy(authority(key))],
       replicas && ["Replicas", some(replicas.map((replica) => link(replica.Region, resourceHref(replica.Arn) ?? "")))],
     ),
@@ -57,6 +61,12 @@ async function grants(key) {
     : link(`${done ? "" : "More than "}${count(value.length, "grant")}`, href(["keys", key.KeyId], { tab: "grants" }));
 }
 
+/** @param {Key} key */
+async function trails({ Arn }) {
+  const { trailList = [] } = await call("cloudtrail:DescribeTrails");
+  return some(trailList.filter((trail) => trail.KmsKeyId === Arn).map((trail) => trail.Name));
+}
+
 /** A certificate authority has the same ID as its signing key. @param {Key} key */
 async function authority({ KeyId }) {
   const found = (await collect(authorityPages())).filter((ca) => ca.Arn.endsWith(`/${KeyId}`));
@@ -68,16 +78,20 @@ async function authority({ KeyId }) {
  * @param {Set<string>} references
  */
 async function secrets(references) {
+  let others = 0;
   /** @param {Secret} secret */
   async function isDependent({ ARN, KmsKeyId = "" }) {
     if (references.has(KmsKeyId)) return true;
+    if (++others > VERSION_CHECKS_MAX) return false;
     const input = { SecretId: ARN, IncludeDeprecated: true, MaxResults: 100 };
     const versions = await collect(pages("secretsmanager:ListSecretVersionIds", input, (page) => page.Versions));
     return versions.some(({ KmsKeyIds = [] }) => KmsKeyIds.some((id) => references.has(id)));
   }
-  return some(
-    (await filterAll(secretPages(), isDependent)).map((secret) => link(secret.Name, href(["secrets", secret.Name]))),
-  );
+  const found = await filterAll(secretPages(), isDependent);
+  const unchecked =
+    others > VERSION_CHECKS_MAX &&
+    muted(` Unknown for the older versions of ${count(others - VERSION_CHECKS_MAX, "secret")}.`);
+  return [some(found.map((secret) => link(secret.Name, href(["secrets", secret.Name])))), unchecked];
 }
 
 /** @param {Set<string>} references */

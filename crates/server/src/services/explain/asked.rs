@@ -36,7 +36,7 @@ const TAG_PREFIX: &str = "aws:requesttag/";
 /// Prefixes of condition keys that stand for one pair of a map, and so have one value.
 pub(in crate::services) const PAIR_PREFIXES: [&str; 2] = [PAIR_PREFIX, TAG_PREFIX];
 const RESOURCE_TAG_PREFIX: &str = "aws:resourcetag/";
-/// Condition keys that have a default value in a question.
+/// Condition keys that describe the connection, for which a question assumes a local one.
 const CONNECTION_KEYS: [&str; 3] = ["aws:sourceip", "aws:securetransport", "aws:useragent"];
 /// The actions for which Secrets Manager calls KMS with the caller's permissions.
 const USING_SECRET_KEY: [&str; 3] = [
@@ -289,6 +289,10 @@ impl Posed {
                 "unless the context says otherwise, the request comes from 127.0.0.1 without TLS";
             notes.push(text.to_owned());
         }
+        if open_keys.contains("aws:viaawsservice") {
+            let text = "the call is evaluated as a direct one, not as made through a service";
+            notes.push(text.to_owned());
+        }
         if open_keys
             .iter()
             .any(|key| key.starts_with(RESOURCE_TAG_PREFIX))
@@ -343,8 +347,8 @@ impl Posed {
     /// Returns whether a real request could give the condition key `key` a value of its own.
     pub(super) fn leaves_open(&self, context: &dyn Context, key: &str) -> bool {
         let is_absent = |context: &dyn Context| matches!(context.values(key), Ok(Values::Absent));
-        if CONNECTION_KEYS.contains(&key) {
-            return self.source.via.is_none() && is_absent(&self.stated);
+        if self.assumes(key) {
+            return is_absent(&self.stated);
         }
         let has_unknown_tags =
             matches!(&self.resource, Resource::Own(arn, _) if !arn.contains(":iam:"));
@@ -353,6 +357,18 @@ impl Posed {
             // A session can have tags of its own.
             || (key.starts_with("aws:principaltag/") && !matches!(self.caller.identity, Identity::Role(..)));
         !is_stored && is_absent(context)
+    }
+
+    /// Returns whether the question assumes a value for `key` that a real request need not have.
+    fn assumes(&self, key: &str) -> bool {
+        let is_direct = self.source.via.is_none();
+        match key {
+            "aws:currenttime" | "aws:epochtime" => true,
+            "aws:tokenissuetime" => matches!(self.caller.identity, Identity::Role(..)),
+            "aws:userid" => self.role_id().is_some(),
+            "aws:viaawsservice" => is_direct,
+            _ => is_direct && CONNECTION_KEYS.contains(&key),
+        }
     }
 
     /// Returns the unique ID of the role, if the question is about a role and not one session.

@@ -67,9 +67,9 @@ impl Operation for ListAccess {
         let mut evaluated: Option<String> = None;
         let mut principals = Vec::with_capacity(page.candidates.len());
         'candidates: for candidate in page.candidates {
-            permissions::require_on_principal(call, &candidate.arn)?;
+            let may_evaluate = permissions::may_evaluate(call, &candidate.arn)?;
             let mut results = Vec::with_capacity(input.actions.0.len());
-            for action in &input.actions.0 {
+            for action in input.actions.0.iter().filter(|_| may_evaluate) {
                 aside().await;
                 let Some((explanation, _)) = question.ask(&candidate.arn, action.as_str())? else {
                     // It was deleted or renamed after the page was read.
@@ -84,6 +84,13 @@ impl Operation for ListAccess {
                 kind: candidate.kind,
                 results: ActionResultList(results),
             });
+        }
+        // A caller who may evaluate nobody on the first page learns which permission is missing.
+        if let Some(first) = principals.first()
+            && input.marker.is_none()
+            && evaluated.is_none()
+        {
+            permissions::require_on_principal(call, first.arn.as_str())?;
         }
         Ok(ListAccessResponse {
             resource: evaluated

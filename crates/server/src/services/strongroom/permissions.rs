@@ -10,6 +10,7 @@ use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::{Bound, bound, role_arn, root_arn, user_arn};
 use crate::services::explain::{Finding, Resource, Unexplained, bucket_of};
+use crate::storage::records::TagRecord;
 
 /// AWS requires this action to evaluate the policies of a principal.
 const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
@@ -35,26 +36,45 @@ pub(super) fn require_on_resource(
     )
 }
 
-/// Requires [`SIMULATE`] on a principal, or on its role if it is a session. A service has no
-/// identity-based policies, and needs nothing.
+/// Requires [`SIMULATE`] on a principal. A service has no identity-based policies, and needs
+/// nothing.
 pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(), Failure> {
     if Principal::parse("Service", principal).is_some() {
         return Ok(());
     }
+    let (arn, tags) = principal_resource(call, principal)?;
+    require(call, SIMULATE, &Thing::Own(&arn, &tags), principal)
+}
+
+/// Returns whether the caller has [`SIMULATE`] on a root, user or role.
+pub(super) fn may_evaluate(call: &Call<'_>, principal: &str) -> Result<bool, Failure> {
+    let (arn, tags) = principal_resource(call, principal)?;
+    may(call, SIMULATE, &Thing::Own(&arn, &tags))
+}
+
+/// Returns the ARN and tags by which policies name a principal, or its role if it is a session.
+fn principal_resource(
+    call: &Call<'_>,
+    principal: &str,
+) -> Result<(String, Vec<TagRecord>), Failure> {
     let (records, partition) = (&call.kms.records, call.region.partition());
-    let arn = match bound(call.kms, "AWS", principal, partition)? {
+    let found = match bound(call.kms, "AWS", principal, partition)? {
         Bound::ById(_, id) => match records.user_with_id(&id)? {
-            Some(user) => Some(user_arn(partition, &user.record.entity)),
-            None => (records.role_with_id(id.split(':').next().unwrap_or_default())?)
-                .map(|role| role_arn(partition, &role.record.entity)),
+            Some(user) => {
+                let arn = user_arn(partition, &user.record.entity);
+                Some((arn, user.record.tags.clone()))
+            }
+            None => (records.role_with_id(id.split(':').next().unwrap_or_default())?).map(|role| {
+                let arn = role_arn(partition, &role.record.entity);
+                (arn, role.record.tags.clone())
+            }),
         },
         _ if principal == call.caller.account.as_str() => {
-            Some(root_arn(partition, &call.caller.account))
+            Some((root_arn(partition, &call.caller.account), Vec::new()))
         }
         Bound::AsWritten | Bound::Absent => None,
     };
-    let thing = Thing::Own(arn.as_deref().unwrap_or(principal), &[]);
-    require(call, SIMULATE, &thing, principal)
+    Ok(found.unwrap_or_else(|| (principal.to_owned(), Vec::new())))
 }
 
 /// Returns whether the caller could read the resource's policy through its own service.
