@@ -16,7 +16,7 @@ def test_each_hsm_returns_to_its_node(folder: pathlib.Path) -> None:
         zones.begin_everywhere()
         with zones.remote().session("alice") as session:
             key = SigningKey(session)
-        second.command("backup", backup)
+        assert "omits the CloudWatch samples" in second.command("backup", backup)
         for node in nodes:
             node.stop()
             node.data.rename(node.folder / "old")

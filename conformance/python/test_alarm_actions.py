@@ -123,6 +123,14 @@ def test_a_redirect_is_a_failure_and_the_newest_notifications_wait_in_order(owne
     assert {post.path for post in webhook.posts} == {"/page?key=s3cret"}
 
 
+def test_a_success_with_a_truncated_body_is_a_delivery(owner: Account, webhook: Webhook) -> None:
+    webhook.content_length = 100
+    put_manual_alarm(owner)
+    set_states(owner, "ALARM", "OK")
+    eventually(lambda: len(webhook.posts) >= 2)
+    assert webhook.states("manual") == ["ALARM", "OK"]
+
+
 def test_a_rejected_message_does_not_block_the_next(owner: Account, webhook: Webhook) -> None:
     webhook.status = 400
     put_manual_alarm(owner)

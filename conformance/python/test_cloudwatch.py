@@ -135,13 +135,14 @@ class Wire:
     def __init__(self, client, protocol):
         self.model = client.meta.service_model
         self.protocol = protocol
+        self.endpoint = client.meta.endpoint_url
         signer = client._request_signer
         self.credentials = Credentials(*signer._credentials.get_frozen_credentials())
 
     def call(self, operation, parameters, **headers):
         model = self.model.operation_model(operation)
         made = create_serializer(self.protocol, False).serialize_to_request(parameters, model)
-        url = clients.ENDPOINT.rstrip("/") + made["url_path"]
+        url = self.endpoint.rstrip("/") + made["url_path"]
         body = made["body"]
         if isinstance(body, dict):
             body = urllib.parse.urlencode(body).encode()

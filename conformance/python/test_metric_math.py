@@ -144,6 +144,7 @@ def test_the_work_and_the_result_of_an_expression_are_limited(owner: Account) ->
         (request("TIME_SERIES(1)") | {"StartTime": START - 100_800 * 60}, "more than 100800 periods"),
         (request("a + 1", hundred, metric("m1")) | {"StartTime": START - 30_000 * 60}, "more than 2000000 values"),
         (request(f"[{thousand}, m1]", hundred, metric("m1")), "more than 1000 time series"),
+        (request(f"SUM([{','.join(['METRICS()'] * 202)}])", *(metric(f"m{n}") for n in range(499))), "100000 times"),
         (request("m1", Label="a" * 1025), "Label must not exceed"),
     ]:
         refused(owner.cloudwatch.get_metric_data, "ValidationError", text, **asked)

@@ -42,6 +42,8 @@ class Webhook(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.status = 200
+        # No body is ever sent, so any other length truncates the response.
+        self.content_length = 0
         self.posts: list[Post] = []
 
     def attempts(self, alarm: str) -> list[Post]:
@@ -61,7 +63,7 @@ class _Handler(BaseHTTPRequestHandler):
         headers = {name.lower(): value for name, value in self.headers.items()}
         self.send_response(status)
         self.send_header("location", f"{self.server.url}/redirected")
-        self.send_header("content-length", "0")
+        self.send_header("content-length", str(self.server.content_length))
         self.server.posts.append(Post(self.path, headers, json.loads(body or "{}"), status))
         self.end_headers()
 

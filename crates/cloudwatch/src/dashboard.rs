@@ -121,6 +121,10 @@ impl Report {
         self.optional_integer(widget, "y", 0..=u32::MAX.into());
         self.optional_integer(widget, "width", 1..=COLUMNS);
         self.optional_integer(widget, "height", 1..=1000);
+        let number = |name| widget.member(name).value.as_u64().unwrap_or(0);
+        if number("x").saturating_add(number("width")) > COLUMNS {
+            self.warn(widget, "The widget extends beyond the last column");
+        }
         if widget.optional("x").is_some() != widget.optional("y").is_some() {
             self.error(widget, "Should have both x and y, or neither");
         }

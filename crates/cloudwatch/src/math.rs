@@ -20,6 +20,9 @@ pub const PERIODS_MAX: usize = 100_800;
 /// The most time series in the result of an expression.
 pub const MEMBERS_MAX: usize = 1000;
 
+/// The most references to queries in one request, with `METRICS()` expanded.
+const REFERENCES_MAX: usize = 100_000;
+
 /// Why an expression is invalid or cannot be evaluated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
@@ -74,10 +77,18 @@ impl Program {
     /// # Errors
     /// On invalid syntax, an unknown ID or function, a wrong operand type or a circular reference.
     pub fn compile(queries: &[(&str, Option<&str>)]) -> Result<Self, Error> {
-        let mut expressions = Vec::new();
+        let (mut expressions, mut reference_count) = (Vec::new(), 0);
         for (id, text) in queries {
             let steps = text.map(|text| parser::parse(text, queries)).transpose();
             let id = (*id).to_owned();
+            let parsed = steps.iter().flatten().flatten();
+            reference_count += parsed.map(|step| step.references().len()).sum::<usize>();
+            let steps = match reference_count > REFERENCES_MAX {
+                true => Err(format!(
+                    "The request refers to queries more than {REFERENCES_MAX} times."
+                )),
+                false => steps,
+            };
             expressions.push(steps.map_err(|cause| Error { id, cause })?);
         }
         let references = expressions.iter().map(|steps| {

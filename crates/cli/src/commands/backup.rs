@@ -56,7 +56,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match (&arguments.action, &arguments.file) {
         (Some(Action::Verify { file }), _) => verify::run(file),
         (None, Some(file)) if files::is_standard(file) => match arguments.objects {
-            None => print(&data()?),
+            None => {
+                let data = data()?;
+                print(&data).map(|()| note_omitted_samples(&data))
+            }
             Some(_) => {
                 Err("a backup with --objects is a directory\n  name one instead of -".into())
             }
@@ -73,12 +76,21 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 None => (server(target)?, std::fs::metadata(target)?.len()),
             };
             output::note(&told(&target.display().to_string(), &made, length));
+            note_omitted_samples(&data);
             if arguments.objects.is_none() && arguments.server.has_service(s3::PRINCIPAL) {
                 output::note("S3 objects are not in this backup; --objects DIR includes a folder");
             }
             Ok(())
         }
         (None, None) => Err("which file is to be made?".into()),
+    }
+}
+
+fn note_omitted_samples(data: &Path) {
+    if data.join(NODE_FILE).exists() {
+        output::note(
+            "a node's backup omits the CloudWatch samples, also custom ones, that the cluster recorded",
+        );
     }
 }
 

@@ -8,9 +8,30 @@ const ROWS_MAX: usize = 500;
 const ROW_ITEMS_MAX: usize = 63;
 const VIEWS: &[&str] = &["timeSeries", "singleValue", "gauge", "bar", "pie", "table"];
 
+const PROPERTIES: &[&str] = &[
+    "annotations",
+    "metrics",
+    "period",
+    "region",
+    "stacked",
+    "stat",
+    "title",
+    "view",
+];
+
 impl Report {
     pub(super) fn metric_widget(&mut self, properties: &Node<'_>) {
         self.optional_choice(properties, "view", VIEWS);
+        self.known_members(properties, PROPERTIES);
+        let view = properties.member("view");
+        if matches!(view.value.as_str(), Some("gauge" | "pie" | "table")) {
+            self.warn(&view, "The console substitutes another view");
+        }
+        if let Some(annotations) = properties.optional("annotations")
+            && self.object(&annotations)
+        {
+            self.known_members(&annotations, &["alarms"]);
+        }
         self.optional_boolean(properties, "stacked");
         self.statistic_and_period(properties);
         let alarms = properties.member("annotations").optional("alarms");

@@ -19,8 +19,6 @@ use super::rotation_functions::bearer;
 const WEBHOOKS_MAX: usize = 1024;
 /// The timeout of one attempt, including the connection.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// A longer response fails the attempt.
-const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 /// SNS API, CreateTopic.
 const NAME_LENGTH_MAX: usize = 256;
 
@@ -51,6 +49,7 @@ struct Webhook {
 /// Why a notification was not delivered. Accounts see this, so it reveals nothing of the address.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum DeliveryError {
+    Expired,
     NotConfigured,
     NoResponse,
     Status(StatusCode),
@@ -67,6 +66,7 @@ impl DeliveryError {
 impl fmt::Display for DeliveryError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Expired => out.write_str("The notification is older than 24 hours."),
             Self::NotConfigured => out.write_str("No [[webhook]] table has this topic."),
             Self::NoResponse => out.write_str("The webhook did not respond."),
             Self::Status(code) => {
@@ -147,9 +147,9 @@ impl Webhooks {
 impl Webhook {
     async fn exchange(&self, topic: &str, id: &str, body: &str) -> Result<StatusCode, String> {
         let request = self.request(topic, id, body).map_err(|it| it.to_string())?;
-        let mut connection = self.endpoint.connect().await.map_err(|it| it.to_string())?;
-        let response = connection.send(request, RESPONSE_BYTES_MAX).await;
-        Ok(response.map_err(|it| it.to_string())?.status())
+        let connection = self.endpoint.connect().await.map_err(|it| it.to_string())?;
+        let status = connection.send_for_status(request).await;
+        status.map_err(|it| it.to_string())
     }
 
     /// The headers are those of SNS with raw message delivery.

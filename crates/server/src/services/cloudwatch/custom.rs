@@ -94,6 +94,13 @@ impl Operation for PutMetricData {
         let (_guard, request) = lock_and_reauthorize(request, METRICS_LOCK, &account).await?;
         let kms = request.kms();
         let registrations = registrations(kms, batch.units)?;
+        // A refused request must neither register a part of its metrics nor use up the volume.
+        QUOTA.add(
+            &kms.records,
+            Changes::default(),
+            account,
+            count_new(&registrations),
+        )?;
         let samples = batch.samples.values().flat_map(BTreeMap::values);
         spend(kms, account, samples.map(stored_bytes).sum())?;
         register(kms, account, registrations).await?;
@@ -215,17 +222,16 @@ fn registrations(
     Ok(registrations)
 }
 
+fn count_new(registrations: &[Registration]) -> isize {
+    let is_new = |it: &Registration| isize::from(it.expect == Expect::Absent);
+    registrations.iter().map(is_new).sum()
+}
+
 async fn register(kms: &Kms, account: AccountId, all: Vec<Registration>) -> Result<(), Failure> {
-    let count = |part: &[Registration]| -> isize {
-        let is_new = |it: &Registration| isize::from(it.expect == Expect::Absent);
-        part.iter().map(is_new).sum()
-    };
-    // Checks the quota for all parts before the first is committed.
-    QUOTA.add(&kms.records, Changes::default(), account, count(&all))?;
     let largest = all.iter().map(|it| it.bytes).max().unwrap_or(0).max(1);
     let part_size = (REGISTRATION_BYTES_PER_COMMIT / largest).clamp(1, REGISTRATIONS_PER_COMMIT);
     for part in all.chunks(part_size) {
-        let mut changes = QUOTA.add(&kms.records, Changes::default(), account, count(part))?;
+        let mut changes = QUOTA.add(&kms.records, Changes::default(), account, count_new(part))?;
         for write in part {
             changes = changes.put(write.name.clone(), write.expect, &write.record);
         }

@@ -31,6 +31,9 @@ const CATCH_UP_MINUTES: i64 = 5;
 /// The most that a slow account holds the stored progress back, so that catching up covers the others.
 const PROGRESS_LAG_MINUTES_MAX: i64 = 2;
 
+/// How long the evaluation of an alarm for one minute is retried.
+const RETRY_MINUTES_MAX: i64 = 5;
+
 /// The state of evaluation, for `/metrics`.
 #[derive(Default)]
 pub(super) struct Health {
@@ -50,6 +53,8 @@ pub(super) struct Schedule {
     ready: BTreeSet<(Duration, AccountId)>,
     missing_nodes: Vec<NodeId>,
     incomplete_since: Option<UnixMillis>,
+    /// When evaluation resumed after the last outage.
+    resumed: Option<UnixMillis>,
 }
 
 /// The progress of one account.
@@ -58,10 +63,10 @@ struct Progress {
     done: Minute,
     /// The minute in progress, and the last alarm that was evaluated for it.
     current: Option<(Minute, Option<Cursor>)>,
-    /// Alarms that are evaluated first, for the latest minute.
-    urgent: BTreeSet<AlarmKey>,
-    /// Alarms whose evaluation failed. They become urgent in the next minute.
-    failed: BTreeSet<AlarmKey>,
+    /// Alarms that are evaluated first, each for a minute.
+    urgent: BTreeSet<(Minute, AlarmKey)>,
+    /// Evaluations that failed. They become urgent in the next minute.
+    failed: BTreeSet<(Minute, AlarmKey)>,
     used: Duration,
 }
 
@@ -77,7 +82,7 @@ impl Schedule {
             let progress = self.accounts.entry(key.account);
             let progress = progress.or_insert_with(|| Progress::after(due));
             self.ready.insert((progress.used, key.account));
-            progress.urgent.insert(key);
+            progress.urgent.insert((due, key));
         }
         let next = self.ready.pop_first();
         let Some((_, account)) = next.filter(|(used, _)| *used < TIME_PER_ACCOUNT_MAX) else {
@@ -89,7 +94,7 @@ impl Schedule {
         let latest = Round {
             end: due,
             includes_hourly: true,
-            incomplete_since: self.incomplete_since,
+            incomplete_since: self.incomplete_since.max(self.resumed),
         };
         let start = kms.env.clock.monotonic();
         let has_more = progress.step(kms, account, latest, &self.outage).await;
@@ -132,6 +137,9 @@ impl Schedule {
         } else if due.0 > last.0 + CATCH_UP_MINUTES + 1 {
             self.outage = last.0 + CATCH_UP_MINUTES + 1..due.0;
         }
+        if last < before {
+            self.resumed = Some(kms.env.clock.now());
+        }
         let accounts = accounts_with_alarms(kms).await?;
         self.accounts.retain(|id, _| accounts.contains(id));
         self.ready = accounts.iter().map(|id| (Duration::ZERO, *id)).collect();
@@ -141,6 +149,9 @@ impl Schedule {
                 .entry(id)
                 .or_insert_with(|| Progress::after(last));
             progress.used = Duration::ZERO;
+            progress
+                .failed
+                .retain(|(end, _)| due.0 - end.0 <= RETRY_MINUTES_MAX);
             progress.urgent.append(&mut progress.failed);
         }
         let lag = self.slowest().map_or(0, |slowest| before.0 - slowest.0);
@@ -184,10 +195,10 @@ impl Progress {
         latest: Round,
         outage: &Range<i64>,
     ) -> Result<bool, Failure> {
-        if let Some(key) = self.urgent.pop_first() {
+        if let Some((end, key)) = self.urgent.pop_first() {
             if let Some(alarm) = kms.records.alarm(&key).transpose() {
-                self.evaluate(kms, alarm.map(|it| it.record), latest)
-                    .await?;
+                let round = Round { end, ..latest };
+                self.evaluate(kms, alarm.map(|it| it.record), round).await?;
             }
             return Ok(true);
         }
@@ -234,7 +245,7 @@ impl Progress {
             let (alarm, cause) = (key.as_ref().map(AlarmKey::arn), failure.refusal().message);
             tracing::warn!(%failure, alarm, cause, "an alarm could not be evaluated");
         }
-        self.failed.extend(key);
+        self.failed.extend(key.map(|key| (round.end, key)));
         Ok(())
     }
 }

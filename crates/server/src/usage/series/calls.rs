@@ -78,13 +78,16 @@ impl Measurements {
 
     /// Returns whether the calls of `origin` are measured, and counts a dropped sample if not.
     fn admit(&self, origin: Origin<'_>) -> bool {
-        let mut all = locked(&self.calls.regions);
-        let regions = all.entry(origin.account).or_default();
-        let is_admitted = regions.contains(origin.region)
-            || regions.len() < REGIONS_PER_ACCOUNT_MAX
-            || (origin.is_in_use)();
+        let regions = || locked(&self.calls.regions);
+        let has_room = regions().get(&origin.account).is_none_or(|known| {
+            known.contains(origin.region) || known.len() < REGIONS_PER_ACCOUNT_MAX
+        });
+        let is_admitted = has_room || (origin.is_in_use)();
         if is_admitted {
-            regions.insert(origin.region.clone());
+            regions()
+                .entry(origin.account)
+                .or_default()
+                .insert(origin.region.clone());
         } else {
             self.count_dropped(1);
         }

@@ -24,7 +24,7 @@ use crate::threads::sharded::locked;
 /// The pause after the first failure. It doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// A notification of this age is given up when its next attempt fails.
+/// A notification of this age is given up.
 const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The topics that have a task.
@@ -136,12 +136,19 @@ async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
     let Some(Stored { record, .. }) = kms.records.read::<NotificationRecord>(name)? else {
         return Ok(Next::Proceed);
     };
+    if is_old(&kms, &record) {
+        return record_attempt(&kms, name, &record, Err(DeliveryError::Expired)).await;
+    }
     let webhooks = Arc::clone(&kms.settings.webhooks);
     drop(kms);
     let result = webhooks
         .post(&record.topic, &record.id, &record.message)
         .await;
     record_attempt(&*leading(service)?, name, &record, result).await
+}
+
+fn is_old(kms: &Kms, notification: &NotificationRecord) -> bool {
+    UnixMillis::from(notification.created).plus(AGE_MAX) < kms.env.clock.now()
 }
 
 /// Commits the result of an attempt. Only the first failure of a notification enters the history.
@@ -151,10 +158,9 @@ async fn record_attempt(
     sent: &NotificationRecord,
     result: Result<(), DeliveryError>,
 ) -> Result<Next, Failure> {
-    let is_old = UnixMillis::from(sent.created).plus(AGE_MAX) < kms.env.clock.now();
     let (next, error) = match result {
         Ok(()) => (Next::Proceed, None),
-        Err(error) if is_old || error.is_final() => {
+        Err(error) if is_old(kms, sent) || error.is_final() => {
             let (topic, alarm) = (&sent.topic, &sent.alarm.name);
             tracing::error!(topic, alarm, %error, "an alarm notification was given up");
             (

@@ -32,7 +32,7 @@ pub(in crate::services::cloudwatch) struct Round {
     pub end: Minute,
     /// Whether alarms that span more than a day take part.
     pub includes_hourly: bool,
-    /// When a node that is still missing was first missed.
+    /// When a node that is still missing was first missed, or an outage ended.
     pub incomplete_since: Option<UnixMillis>,
 }
 
@@ -120,8 +120,8 @@ async fn values(
     Ok(Some(window.dense(&datapoints)))
 }
 
-/// Returns whether a node went missing within the evaluation range, and so may hold the samples
-/// that keep the alarm raised. Clearing it would report a false recovery, and then a second alarm.
+/// Returns whether the evaluation range lacks data because of a missing node or an outage. Clearing
+/// the alarm would then report a false recovery, and a second alarm.
 fn may_lack_breaching_data(alarm: &AlarmRecord, window: Window, round: Round) -> bool {
     alarm.state.value == AlarmState::Alarm
         && (round.incomplete_since).is_some_and(|since| window.start <= since)

@@ -74,7 +74,7 @@ async fn an_alarm_that_fails_does_not_stop_the_others() {
     let (bench, mut schedule) = before_a_breach().await;
     let (records, key) = (&bench.kms.records, key(ACCOUNTS[0]));
     let mut alarm = records.alarm(&key).unwrap().unwrap();
-    alarm.record.definition.clear();
+    let definition = std::mem::take(&mut alarm.record.definition);
     let expect = tables::expect(Some(&alarm));
     let changes = Changes::default().put(tables::alarm(&key), expect, &alarm.record);
     records.commit(changes).await.unwrap();
@@ -84,6 +84,22 @@ async fn an_alarm_that_fails_does_not_stop_the_others() {
         [AlarmState::InsufficientData, AlarmState::Alarm]
     );
     assert_eq!(schedule.slowest(), schedule.due);
+
+    // The failed minute is retried, although a later data point is within the threshold.
+    let data = json!({"Namespace": "Test", "MetricData": [{"MetricName": "m", "Value": 0}]});
+    let published = bench.monitor_as(ACCOUNTS[0], "us-east-1", "PutMetricData", &data);
+    published.await.unwrap();
+    let mut alarm = records.alarm(&key).unwrap().unwrap();
+    alarm.record.definition = definition;
+    let expect = tables::expect(Some(&alarm));
+    let changes = Changes::default().put(tables::alarm(&key), expect, &alarm.record);
+    records.commit(changes).await.unwrap();
+    bench.clock.run(MINUTE);
+    run(&bench, &mut schedule).await;
+    let filter = json!({"HistoryItemType": "StateUpdate"});
+    let history = bench.monitor_as(ACCOUNTS[0], "us-east-1", "DescribeAlarmHistory", &filter);
+    let newest = &history.await.unwrap()["AlarmHistoryItems"][0];
+    assert_eq!(newest["HistorySummary"], "Alarm updated from ALARM to OK");
 }
 
 #[test]

@@ -55,8 +55,14 @@ async fn a_breach_just_before_an_outage_is_reported() {
     tick(&bench).await;
     assert_eq!(history(&bench, "StateUpdate").await.len(), 1);
     bench.clock.run(60 * MINUTE);
-    tick(&bench).await;
-    tick(&bench).await;
+    // The gap in the data is no recovery.
+    let (service, mut schedule) = (Arc::downgrade(&bench.kms), Schedule::default());
+    for _ in 0..4 {
+        super::tick(&service, &mut schedule).await.unwrap();
+        assert_eq!(history(&bench, "StateUpdate").await.len(), 2);
+        bench.clock.run(MINUTE);
+    }
+    super::tick(&service, &mut schedule).await.unwrap();
     let expected = [
         "Alarm updated from INSUFFICIENT_DATA to OK",
         "Alarm updated from OK to ALARM",
