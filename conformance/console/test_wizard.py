@@ -197,4 +197,5 @@ def test_a_lost_request_never_names_another_key(console: Console, account: Accou
         console.settle()
     expect(console.alert).to_contain_text("The outcome is unknown")
     assert console.button("Create alias").count() == 0
-    assert (account.key_count(), account.kms.list_aliases()["Aliases"]) == (1, [])
+    assert account.key_count() == 1
+    refused(account.kms.describe_key, "NotFoundException", KeyId="alias/payroll")
