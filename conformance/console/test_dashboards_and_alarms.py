@@ -104,6 +104,15 @@ def test_a_dashboard_is_created_edited_and_deleted(console: Console, account: Ac
     assert cloudwatch.list_dashboards()["DashboardEntries"] == []
 
 
+def test_a_bar_widget_shows_no_zero_for_missing_data(console: Console, account: Account) -> None:
+    settings = {"region": "us-east-1", "view": "bar", "metrics": [["Shop", "Absent"]]}
+    body = json.dumps({"widgets": [{"type": "metric", "properties": settings}]})
+    account.client("cloudwatch").put_dashboard(DashboardName="bars", DashboardBody=body)
+    console.sign_in(account.root, "dashboards/bars")
+    expect(console.main.locator(".bar-list strong")).to_have_text("\N{EN DASH}")
+    expect(console.main).to_contain_text("over 5 minutes")
+
+
 def test_charts_show_the_real_calls(console: Console, account: Account) -> None:
     busy, quiet = account.key("busy"), account.key("quiet")
     for key in (busy, busy, busy, quiet):

@@ -397,3 +397,31 @@ def test_a_protected_principal_is_listed_but_not_evaluated(own: Account) -> None
     assert {it["Arn"] for it in principals if not it["Results"]} == {by_name, by_tag}
     assert len(principals) == 4
     refused(api.explain, "AccessDeniedException", Principal=by_tag, Action="kms:ListKeys")
+
+
+def test_a_session_tag_can_override_a_stored_tag_of_a_role_only(own: Account) -> None:
+    web = allow("kms:Encrypt", Condition={"StringEquals": {"aws:PrincipalTag/team": "web"}})
+    tags = [{"Key": "team", "Value": "none"}]
+    own.user("dave", web)
+    own.iam.tag_user(UserName="dave", Tags=tags)
+    own.role("batch")
+    own.iam.tag_role(RoleName="batch", Tags=tags)
+    own.iam.put_role_policy(RoleName="batch", PolicyName="p", PolicyDocument=document(web))
+    missing = {name: keys for name, it in own.results("kms:Encrypt").items() if (keys := it["MissingContextKeys"])}
+    assert missing == {"batch": ["aws:principaltag/team"]}
+    stated = own.results("kms:Encrypt", Context=[{"Key": "aws:PrincipalTag/team", "Values": ["web"]}])["batch"]
+    assert (stated["Allowed"], stated["MissingContextKeys"]) == (True, [])
+
+
+def test_a_first_page_without_results_leads_to_the_next(own: Account) -> None:
+    role = own.role("batch")
+    api = own.api_with(
+        allow("strongroom:*"),
+        allow("iam:Simulate*", f"arn:aws:iam::{own.id}:user/*", Effect="Deny"),
+        allow("iam:Simulate*", own.root, Effect="Deny"),
+    )
+    request = {"Resource": own.key, "Actions": ["kms:Decrypt"], "Limit": 2}
+    first = api.list_access(**request)
+    assert [it["Results"] for it in first["Principals"]] == [[], []]
+    [last] = api.list_access(**request, Marker=first["NextMarker"])["Principals"]
+    assert (last["Arn"], len(last["Results"])) == (role, 1)

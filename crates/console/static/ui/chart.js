@@ -49,17 +49,17 @@ export function chart(options) {
 
 /**
  * Horizontal bars that compare a few totals.
- * @param {[label: Child, value: number][]} rows
+ * @param {[label: Child, value: number | undefined][]} rows A row without a value shows a dash.
  */
 export function barList(rows) {
-  const largest = Math.max(...rows.map(([, value]) => value));
+  const largest = Math.max(...rows.map(([, value = 0]) => value));
   return h(
     "ul",
     { class: "bar-list" },
     rows.map(([label, value]) => {
       const bar = h("i");
-      bar.style.width = `${largest > 0 ? (100 * Math.max(0, value)) / largest : 0}%`;
-      return h("li", {}, h("span", {}, label), h("strong", {}, number(value)), bar);
+      bar.style.width = `${largest > 0 ? (100 * Math.max(0, value ?? 0)) / largest : 0}%`;
+      return h("li", {}, h("span", {}, label), h("strong", {}, value === undefined ? "–" : number(value)), bar);
     }),
   );
 }

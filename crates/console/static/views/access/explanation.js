@@ -63,7 +63,7 @@ export async function explanation(question) {
       notice(
         "info",
         "The result can depend on the request",
-        "Policies test these condition keys, which have no value here:",
+        "Policies test these condition keys, whose values are absent or assumed here:",
         chips(missing),
       ),
     answer.Statements.map(statement),

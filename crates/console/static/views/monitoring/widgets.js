@@ -4,9 +4,9 @@ import { parseArn } from "../../api/arn.js";
 import { resourceHref } from "../../app/links.js";
 import { link } from "../../ui/buttons.js";
 import { barList, chart } from "../../ui/chart.js";
-import { card, emptyState, figure, panel } from "../../ui/content.js";
+import { card, emptyState, figure, note, panel } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
-import { number } from "../../ui/format.js";
+import { duration, number } from "../../ui/format.js";
 import { lazy, loaded } from "../../ui/loading.js";
 import { markdown } from "../../ui/markdown.js";
 import { alarmChart } from "./alarm.js";
@@ -95,7 +95,10 @@ async function metricContent(title, properties, { seconds, until }) {
     case "bar":
     case "pie":
     case "table":
-      return barList(series.map((each) => [each.label, latest(each) ?? 0]));
+      return [
+        barList(series.map((each) => [each.label, latest(each)])),
+        note(`Latest value of each series, over ${duration(range.period)}.`),
+      ];
     default:
       return chart({
         title,

@@ -35,6 +35,7 @@ const PAIR_PREFIX: &str = "kms:encryptioncontext:";
 const TAG_PREFIX: &str = "aws:requesttag/";
 /// Prefixes of condition keys that stand for one pair of a map, and so have one value.
 pub(in crate::services) const PAIR_PREFIXES: [&str; 2] = [PAIR_PREFIX, TAG_PREFIX];
+const PRINCIPAL_TAG_PREFIX: &str = "aws:principaltag/";
 const RESOURCE_TAG_PREFIX: &str = "aws:resourcetag/";
 /// Condition keys that describe the connection, for which a question assumes a local one.
 const CONNECTION_KEYS: [&str; 3] = ["aws:sourceip", "aws:securetransport", "aws:useragent"];
@@ -354,19 +355,21 @@ impl Posed {
             matches!(&self.resource, Resource::Own(arn, _) if !arn.contains(":iam:"));
         let is_stored = key == "kms:resourcealiases"
             || (key.starts_with(RESOURCE_TAG_PREFIX) && !has_unknown_tags)
-            // A session can have tags of its own.
-            || (key.starts_with("aws:principaltag/") && !matches!(self.caller.identity, Identity::Role(..)));
+            || key.starts_with(PRINCIPAL_TAG_PREFIX);
         !is_stored && is_absent(context)
     }
 
     /// Returns whether the question assumes a value for `key` that a real request need not have.
     fn assumes(&self, key: &str) -> bool {
         let is_direct = self.source.via.is_none();
+        let is_role = matches!(self.caller.identity, Identity::Role(..));
         match key {
             "aws:currenttime" | "aws:epochtime" => true,
-            "aws:tokenissuetime" => matches!(self.caller.identity, Identity::Role(..)),
+            "aws:tokenissuetime" => is_role,
             "aws:userid" => self.role_id().is_some(),
             "aws:viaawsservice" => is_direct,
+            // A session tag adds to the role's tags, or overrides one of them.
+            _ if key.starts_with(PRINCIPAL_TAG_PREFIX) => is_role,
             _ => is_direct && CONNECTION_KEYS.contains(&key),
         }
     }

@@ -85,9 +85,10 @@ impl Operation for ListAccess {
                 results: ActionResultList(results),
             });
         }
-        // A caller who may evaluate nobody on the first page learns which permission is missing.
+        // A caller who may evaluate nobody in the whole list learns which permission is missing.
         if let Some(first) = principals.first()
             && input.marker.is_none()
+            && page.next.is_none()
             && evaluated.is_none()
         {
             permissions::require_on_principal(call, first.arn.as_str())?;
