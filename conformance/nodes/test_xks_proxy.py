@@ -1,7 +1,11 @@
 """The XKS proxy on three nodes, one of which has no HSM."""
 
+import contextlib
+import os
 import pathlib
+import signal
 import ssl
+import time
 
 import nodes as cluster_nodes
 import pytest
@@ -10,6 +14,16 @@ from etcd import Authority
 from pages import free_ports
 from xks import Client, ProxyError, key_store_table, listener_table, new_credential, replace
 from zones import Zones
+
+
+def wait_until_steady(clients: list[Client]) -> None:
+    """Waits until no client has failed for longer than an attempt to connect to an HSM takes."""
+    start = last_failure = time.monotonic()
+    while time.monotonic() - last_failure < 5:
+        if any(client.problem() for client in clients):
+            last_failure = time.monotonic()
+            assert last_failure - start < 40
+        time.sleep(0.1)
 
 
 def test_every_node_serves_until_an_admin_changes_the_password(folder: pathlib.Path) -> None:
@@ -41,6 +55,21 @@ def test_every_node_serves_until_an_admin_changes_the_password(folder: pathlib.P
         wait_for_all()
         encrypted = clients[2].encrypt("shared")
         assert [client.decrypt("shared", encrypted) for client in clients] == [b"data"] * 3
+
+        [process] = nodes.all[1].hsm_processes()
+        os.kill(process, signal.SIGSTOP)
+        try:
+            wait_until_steady(clients)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process, signal.SIGCONT)
+
+        # The file gets the next password before the cluster does.
+        replace(files / "one.password", f"early {PASSWORD}")
+        until(lambda: [client.problem() for client in clients], lambda seen: all("rejected" in one for one in seen))
+        machine.manage(f"user change-password --username one --role crypto-user --password 'early {PASSWORD}'")
+        (files / "one.password").touch()
+        wait_for_all()
 
         machine.manage(f"user change-password --username one --role crypto-user --password 'new {PASSWORD}'")
         for client in clients * 4:

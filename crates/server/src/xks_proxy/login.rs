@@ -1,5 +1,5 @@
 //! The crypto user of each key store. It exists while the server is unsealed, and is replaced only
-//! when its password file changes: a rejected password is never tried again.
+//! when its password file is changed or touched. Until then a rejected password is not tried again.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -46,7 +46,8 @@ impl Login {
         }
         let cluster = find_cluster(kms, &options.cluster)?;
         let text = Secret::new(password.text.expose().clone());
-        let user = CryptoUser::new(cluster.clone(), &options.user, text);
+        let epoch = u64::from_be_bytes(kms.env.random_bytes());
+        let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch);
         // A touched file keeps a login that works, because a new one could fail.
         let kept = known.filter(|login| login.user.can_replace(&user));
         let login = Arc::new(Self {

@@ -31,15 +31,21 @@ pub(crate) struct CryptoUser {
 }
 
 impl CryptoUser {
-    /// Creates a client without connecting. It does not send a rejected password again.
-    pub(crate) fn new(cluster: ResourceName, name: &str, password: Secret<String>) -> Self {
+    /// Creates a client without connecting. It does not send a rejected password again, and neither
+    /// does another node for the same `epoch`.
+    pub(crate) fn new(
+        cluster: ResourceName,
+        name: &str,
+        password: Secret<String>,
+        epoch: u64,
+    ) -> Self {
         Self::with_credentials(Credentials {
             cluster,
             name: name.to_owned(),
             password: SecretText::from(password),
             attempts_max: ATTEMPTS_MAX,
             is_password_generated: false,
-            epoch: 0,
+            epoch,
         })
     }
 

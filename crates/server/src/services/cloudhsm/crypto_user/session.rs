@@ -22,6 +22,8 @@ use crate::threads::sharded::locked;
 const CONNECTIONS_PER_REQUEST_MAX: usize = 3;
 /// How long a failure to connect is reported without another attempt.
 const FAILURE_CACHE_TIME: Duration = Duration::from_millis(500);
+/// HSMs hang if connecting to them fails only after this time.
+const HANG_TIME: Duration = Duration::from_secs(1);
 
 /// The connections and the login of one crypto user.
 pub(super) struct Session {
@@ -30,6 +32,9 @@ pub(super) struct Session {
     /// Held while connecting, so that all connections share one password check.
     login: tokio::sync::Mutex<LoginState>,
     is_rejected: AtomicBool,
+    /// While this is set, requests go to other nodes at once, and one task at a time reconnects.
+    is_hanging: AtomicBool,
+    is_reconnecting: AtomicBool,
     /// Counts lost connections, so that the next one goes to another HSM.
     failovers: AtomicUsize,
 }
@@ -56,6 +61,8 @@ impl Session {
                 last_failure: None,
             }),
             is_rejected: AtomicBool::new(false),
+            is_hanging: AtomicBool::new(false),
+            is_reconnecting: AtomicBool::new(false),
             failovers: AtomicUsize::new(0),
         }
     }
@@ -144,9 +151,21 @@ impl Session {
         if kms.nodes().is_some() && HsmRegistry::of(kms).sockets(id).is_empty() {
             return Err(UserError::Unavailable);
         }
+        let hsms = self.local_hsms(kms)?;
+        if kms.nodes().is_some() && self.is_hanging.load(Ordering::Relaxed) {
+            if !self.is_reconnecting.swap(true, Ordering::Relaxed) {
+                tokio::spawn(Arc::clone(self).reconnect(hsms));
+            }
+            return Err(UserError::Unavailable);
+        }
         // In its own task, so that a rejection is remembered even if the caller stops waiting.
-        let connecting = tokio::spawn(Arc::clone(self).connect(self.local_hsms(kms)?));
+        let connecting = tokio::spawn(Arc::clone(self).connect(hsms));
         connecting.await.unwrap_or(Err(UserError::Unavailable))
+    }
+
+    async fn reconnect(self: Arc<Self>, hsms: LocalHsms) {
+        let _remembered = Arc::clone(&self).connect(hsms).await;
+        self.is_reconnecting.store(false, Ordering::Relaxed);
     }
 
     fn open_link(&self) -> Option<Arc<Link>> {
@@ -175,13 +194,16 @@ impl Session {
             .checked_rem(sockets.len())
             .ok_or(UserError::Unavailable)?;
         sockets.rotate_left(first);
-        let mut result = Err(UserError::Unavailable);
+        let (start, mut result) = (Instant::now(), Err(UserError::Unavailable));
         for socket in sockets {
             result = self.open(&mut login, socket, key.as_deref()).await;
             if !matches!(result, Err(UserError::Unavailable)) {
                 break;
             }
         }
+        let is_hanging =
+            matches!(result, Err(UserError::Unavailable)) && start.elapsed() >= HANG_TIME;
+        self.is_hanging.store(is_hanging, Ordering::Relaxed);
         login.last_failure = result.as_ref().err().map(|error| (Instant::now(), *error));
         let link = Arc::new(result?);
         *locked(self.links.here()) = Some(Arc::clone(&link));
