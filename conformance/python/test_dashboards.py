@@ -90,7 +90,7 @@ def test_an_invalid_body_leaves_the_dashboard_unchanged(owner: Account, body: ob
 
 
 def test_parts_without_effect_cause_warnings(owner: Account) -> None:
-    body: Json = graph(stat="tm99", yAxis={}, view="pie") | {"a/b": 1}
+    body: Json = graph(stat="tm99", yAxis={}, view="pie", annotations={"horizontal": [{"value": 1}]}) | {"a/b": 1}
     body["widgets"].append({"type": "log", "properties": {}})
     response = owner.cloudwatch.put_dashboard(DashboardName="d", DashboardBody=json.dumps(body).ljust(256_000))
     paths = [message["DataPath"] for message in response["DashboardValidationMessages"]]

@@ -30,7 +30,7 @@ impl Report {
         if let Some(annotations) = properties.optional("annotations")
             && self.object(&annotations)
         {
-            self.known_members(&annotations, &["alarms"]);
+            self.known_members(&annotations, &["alarms", "horizontal"]);
         }
         self.optional_boolean(properties, "stacked");
         self.statistic_and_period(properties);

@@ -65,8 +65,8 @@ struct Progress {
     current: Option<(Minute, Option<Cursor>)>,
     /// Alarms that are evaluated first, each for a minute.
     urgent: BTreeSet<(Minute, AlarmKey)>,
-    /// Evaluations that failed. They become urgent in the next minute.
-    failed: BTreeSet<(Minute, AlarmKey)>,
+    /// The minutes for which each alarm could not be evaluated. They become urgent in the next minute.
+    failed: BTreeMap<AlarmKey, Vec<Minute>>,
     used: Duration,
 }
 
@@ -94,7 +94,8 @@ impl Schedule {
         let latest = Round {
             end: due,
             includes_hourly: true,
-            incomplete_since: self.incomplete_since.max(self.resumed),
+            incomplete_since: self.incomplete_since,
+            resumed: self.resumed,
         };
         let start = kms.env.clock.monotonic();
         let has_more = progress.step(kms, account, latest, &self.outage).await;
@@ -149,10 +150,11 @@ impl Schedule {
                 .entry(id)
                 .or_insert_with(|| Progress::after(last));
             progress.used = Duration::ZERO;
-            progress
-                .failed
-                .retain(|(end, _)| due.0 - end.0 <= RETRY_MINUTES_MAX);
-            progress.urgent.append(&mut progress.failed);
+            for (key, minutes) in std::mem::take(&mut progress.failed) {
+                let retries = minutes.into_iter().map(|end| (end, key.clone()));
+                progress.urgent.extend(retries);
+            }
+            (progress.urgent).retain(|(end, _)| due.0 - end.0 <= RETRY_MINUTES_MAX);
         }
         let lag = self.slowest().map_or(0, |slowest| before.0 - slowest.0);
         let health = kms.extensions.get::<Health>();
@@ -182,7 +184,7 @@ impl Progress {
             done,
             current: None,
             urgent: BTreeSet::new(),
-            failed: BTreeSet::new(),
+            failed: BTreeMap::new(),
             used: Duration::ZERO,
         }
     }
@@ -227,6 +229,13 @@ impl Progress {
         alarm: Result<AlarmRecord, Failure>,
         round: Round,
     ) -> Result<(), Failure> {
+        // A failure can take a timeout, so each alarm gets only one in a minute.
+        if let Ok(alarm) = &alarm
+            && let Some(minutes) = self.failed.get_mut(&alarm.key)
+        {
+            minutes.push(round.end);
+            return Ok(());
+        }
         let (key, result) = match alarm {
             Ok(alarm) => (
                 Some(alarm.key.clone()),
@@ -245,7 +254,7 @@ impl Progress {
             let (alarm, cause) = (key.as_ref().map(AlarmKey::arn), failure.refusal().message);
             tracing::warn!(%failure, alarm, cause, "an alarm could not be evaluated");
         }
-        self.failed.extend(key.map(|key| (round.end, key)));
+        self.failed.extend(key.map(|key| (key, vec![round.end])));
         Ok(())
     }
 }

@@ -55,6 +55,7 @@ pub(crate) async fn evaluate_early(kms: &Kms) -> Result<(), Failure> {
         end: Minute(Minute::of(kms.env.clock.now()).0.saturating_add(1)),
         includes_hourly: true,
         incomplete_since: None,
+        resumed: None,
     };
     let mut after = None;
     while let Some(alarm) =

@@ -32,8 +32,10 @@ pub(in crate::services::cloudwatch) struct Round {
     pub end: Minute,
     /// Whether alarms that span more than a day take part.
     pub includes_hourly: bool,
-    /// When a node that is still missing was first missed, or an outage ended.
+    /// When a node that is still missing was first missed.
     pub incomplete_since: Option<UnixMillis>,
+    /// When evaluation resumed after the last outage.
+    pub resumed: Option<UnixMillis>,
 }
 
 /// The alarms that were created or updated, and are evaluated without waiting for the next minute.
@@ -69,7 +71,7 @@ pub(in crate::services::cloudwatch) async fn evaluate(
         return Ok(());
     }
     let window = definition.window(round.end.start());
-    let state = decide(kms, &alarm.key, &definition, window).await?;
+    let state = decide(kms, alarm, &definition, window, round).await?;
     match state.filter(|state| state.value != alarm.state.value) {
         Some(state) if !may_lack_breaching_data(alarm, window, round) => {
             commit(kms, alarm, state, round.end).await
@@ -81,16 +83,20 @@ pub(in crate::services::cloudwatch) async fn evaluate(
 /// Returns the state that the data calls for, or `None` if the alarm keeps its state.
 async fn decide(
     kms: &Kms,
-    key: &AlarmKey,
+    alarm: &AlarmRecord,
     definition: &Definition,
     window: Window,
+    round: Round,
 ) -> Result<Option<StateRecord>, Failure> {
-    let home = (key.account, &key.region);
+    let home = (alarm.key.account, &alarm.key.region);
     let Some(values) = values(kms, home, definition, window).await? else {
         return Ok(None);
     };
     let (rule, now) = (&definition.rule, kms.env.clock.now());
-    let verdict = rule.evaluate(&values);
+    let verdict = rule.evaluate(&values).filter(|verdict| {
+        let is_complete = verdict.datapoints.len() >= rule.evaluation_periods;
+        is_complete || !spans_outage(alarm, window, round)
+    });
     Ok(verdict.map(|verdict| messages::state(rule, &verdict, window, now)))
 }
 
@@ -120,11 +126,18 @@ async fn values(
     Ok(Some(window.dense(&datapoints)))
 }
 
-/// Returns whether the evaluation range lacks data because of a missing node or an outage. Clearing
-/// the alarm would then report a false recovery, and a second alarm.
+/// Returns whether the evaluation range lacks data because of a missing node. Clearing the alarm
+/// would then report a false recovery, and a second alarm.
 fn may_lack_breaching_data(alarm: &AlarmRecord, window: Window, round: Round) -> bool {
     alarm.state.value == AlarmState::Alarm
         && (round.incomplete_since).is_some_and(|since| window.start <= since)
+}
+
+/// Returns whether the alarm was raised before an outage that ended within the evaluation range.
+/// Missing data points then prove no recovery.
+fn spans_outage(alarm: &AlarmRecord, window: Window, round: Round) -> bool {
+    let is_spanned = |resumed| window.start <= resumed && alarm.as_of <= Minute::of(resumed);
+    alarm.state.value == AlarmState::Alarm && round.resumed.is_some_and(is_spanned)
 }
 
 async fn commit(

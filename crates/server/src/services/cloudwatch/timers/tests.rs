@@ -72,6 +72,31 @@ async fn a_breach_just_before_an_outage_is_reported() {
 }
 
 #[tokio::test]
+async fn real_data_clears_an_alarm_right_after_an_outage() {
+    let bench = bench_with_alarm().await;
+    let publish = async |value: u32| {
+        let item = json!({"MetricName": "m", "Value": value});
+        let data = json!({"Namespace": "Test", "MetricData": [item]});
+        bench.monitor("PutMetricData", &data).await.unwrap();
+    };
+    publish(1).await;
+    bench.clock.run(60 * MINUTE);
+    let (service, mut schedule) = (Arc::downgrade(&bench.kms), Schedule::default());
+    for value in [0, 1, 0, 1] {
+        super::tick(&service, &mut schedule).await.unwrap();
+        publish(value).await;
+        bench.clock.run(MINUTE);
+    }
+    super::tick(&service, &mut schedule).await.unwrap();
+    let summaries = history(&bench, "StateUpdate").await;
+    let states: Vec<_> = summaries
+        .iter()
+        .filter_map(|it| it.rsplit(' ').next())
+        .collect();
+    assert_eq!(states, ["OK", "ALARM", "OK", "ALARM", "OK", "ALARM"]);
+}
+
+#[tokio::test]
 async fn history_and_unused_custom_metrics_expire() {
     let bench = bench_with_alarm().await;
     let put = async |unit: &str| {
