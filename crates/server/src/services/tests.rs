@@ -72,6 +72,10 @@ fn every_row_needs_the_action_of_its_name() {
                     "acm:CreateAcmeExternalAccountBinding",
                     "iam:PassRole",
                     "acm:TagResource",
+                ]
+                | [
+                    "acm:GetAcmeExternalAccountBindingCredentials",
+                    "iam:PassRole",
                 ],
             ) => {}
             // What is done to what the operation makes needs the action of the operation that does it alone.
