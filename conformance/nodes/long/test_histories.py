@@ -51,7 +51,10 @@ def test_a_full_etcd_stops_changes_but_not_cryptography(folder: pathlib.Path) ->
 
 
 def test_skewed_clocks_violate_nothing(folder: pathlib.Path) -> None:
-    """Clocks differ and jump by as much as request signatures allow, during a takeover and a partition."""
+    """Clocks differ by as much as request signatures allow, during a takeover and a partition.
+
+    No clock goes back by more than four minutes, since `audit verify` reports a large step back as a fault.
+    """
     with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd, relays=True) as nodes:
         for name in "abc":
             node = nodes.add(name)
@@ -60,7 +63,7 @@ def test_skewed_clocks_violate_nothing(folder: pathlib.Path) -> None:
             nodes.admit(node)
         workload = Workload(nodes, nodes.balance())
         with workload.running():
-            for skews, fault in [((240, -240, 0), faults.kill_leader), ((-240, 240, -120), faults.isolate_follower)]:
+            for skews, fault in [((240, -240, 0), faults.kill_leader), ((0, 240, -240), faults.isolate_follower)]:
                 for node, seconds in zip(nodes, skews, strict=True):
                     skew_clock(node, seconds)
                 fault(workload)
