@@ -17,6 +17,7 @@ SUPPORT = ROOT / "conformance/support"
 OWN_SERVER = "needs a development server"
 NO_SERVER = "calls no server"
 UNREAD_BODY = "expects a response before the body is read, but the proxy reads it first"
+NO_CREATION = "expects no CreateAccount event, which only a development server's accounts lack"
 # Tests that cannot apply, and why.
 OMITTED = {
     "python/table": "is a slow suite of its own",
@@ -34,6 +35,9 @@ OMITTED = {
     "python/test_drop_in.py": "uses the credentials that only a development server accepts",
     "python/test_cloudtrail_events.py::test_encryption": "expects a development server's access key ID",
     "python/test_condition_keys.py::test_global_keys_are_present[s3]": "needs a development server's S3 gateway",
+    "cli/test_cloudtrail.py::test_attributes_select[ReadOnly-false-expected3]": NO_CREATION,
+    "cli/test_cloudtrail.py::test_another_account_sees_nothing": NO_CREATION,
+    "cli/test_eks_token.py::test_a_cluster_learns_who_made_a_token": "presigns with development credentials",
     "python/test_bad_input.py::test_an_oversized_body_is_refused": UNREAD_BODY,
     "python/test_bad_input.py::test_an_announced_oversized_body_is_refused_unread": UNREAD_BODY,
 }
