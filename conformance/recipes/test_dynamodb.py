@@ -13,7 +13,7 @@ SERVER = """
 const server = require("dynalite")({ createTableMs: 0 });
 server.listen(0, "127.0.0.1", () => console.log(server.address().port));
 """
-PROFILE = "[database]\naws_access_key_id = database\naws_secret_access_key = database\nregion = us-east-1\n"
+PROFILE = "[database]\naws_access_key_id = database\naws_secret_access_key = database\n"
 READ = """python -c 'from people import people; people.get_item(Key={"id": "1"})' && exit 1 || true"""
 
 
@@ -37,7 +37,7 @@ def test_dynamodb(tmp_path: pathlib.Path, database: str) -> None:
     (tmp_path / "people.py").write_text(program)
     (tmp_path / "credentials").write_text(PROFILE)
     user = user_of_key(shell, "dynamodb", create_key)
-    user |= {"DYNAMODB_URL": database, "AWS_SHARED_CREDENTIALS_FILE": "credentials"}
+    user |= {"DYNAMODB_URL": database, "DYNAMODB_REGION": "eu-west-1", "AWS_SHARED_CREDENTIALS_FILE": "credentials"}
     assert shell.run(create_table, "python people.py", **user).splitlines()[-1] == "078-05-1120"
 
     table = boto3.resource("dynamodb", endpoint_url=database).Table("people")

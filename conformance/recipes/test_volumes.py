@@ -460,6 +460,48 @@ def test_a_recovery_key_that_cannot_be_printed_leaves_no_keyslot(machine: Machin
     assert machine.plaintext("volume") == CONTENT
 
 
+def test_a_signal_does_not_hide_a_new_recovery_key(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.intercept("cryptsetup", '$real "$@" || exit\n[[ $2 != luksAddKey ]] || kill -TERM $PPID')
+    assert "interrupted" in machine.fails("add-recovery-key volume > key")
+    assert machine.run("cryptsetup open --test-passphrase --key-file key volume && echo opened") == "opened\n"
+
+
+@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
+def test_closed_standard_descriptors_do_not_replace_a_device(machine: Machine, closed: str) -> None:
+    machine.blank("volume")
+    machine.run(f'strongroom-volume encrypt plain volume --key "$KEY" {closed}')
+    assert machine.plaintext("volume") == CONTENT
+    before = (machine.folder / "volume").stat().st_size
+    assert "removed again" in machine.fails("add-recovery-key volume >&-")
+    assert (machine.folder / "volume").stat().st_size == before
+
+
+def test_a_hangup_cleans_up_unless_it_is_ignored(machine: Machine) -> None:
+    machine.blank("volume")
+    machine.intercept("qemu-img", '$real "$@" && kill -HUP $PPID')
+    command = 'strongroom-volume encrypt plain volume --erase --key "$KEY"'
+    assert "interrupted" in machine.run(f"if env --default-signal=HUP {command}; then exit 1; fi")
+    assert not any((machine.folder / "temporary").iterdir())
+    machine.run(f"nohup {command}")
+    assert machine.plaintext("volume") == CONTENT
+
+
+def test_a_header_without_data_is_not_copied(machine: Machine) -> None:
+    machine.encrypted("volume")
+    machine.blank("target")
+    os.truncate(machine.folder / "volume", HEADER)
+    assert "only a header" in machine.fails('copy volume target --key "$KEY"')
+
+
+def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine) -> None:
+    machine.encrypted("volume")
+    new = machine.kms.create_key()["KeyMetadata"]["Arn"]
+    machine.intercept("cryptsetup", '$real "$@" && [[ $2 != token ]]')
+    assert "either key" in machine.fails(f"change-key volume --key {new}")
+    assert json.loads(machine.run("strongroom-volume show volume"))["key"] == new
+
+
 @pytest.mark.parametrize("kind", ["qcow2", "vmdk", "vpc", "vhdx", "vdi"])
 def test_a_container_format_is_not_taken_for_a_disk(machine: Machine, kind: str) -> None:
     machine.run(f"qemu-img convert -O {kind} plain image", "truncate --size %512 image")

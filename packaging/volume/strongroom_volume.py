@@ -55,6 +55,7 @@ KMS_TIMEOUT_SECONDS = 10
 RETRY_SECONDS_MAX = 30
 # udev locks a disk briefly whenever it probes it.
 LOCK_SECONDS_MAX = 2
+STOP_SIGNALS = (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)
 
 # Every passphrase is random and has at least 192 bits, so slow key derivation would add nothing.
 FAST_PBKDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000")
@@ -202,7 +203,8 @@ def check(device: Path) -> None:
 
 
 def show(device: Path) -> None:
-    token = read_volume(device).token
+    with locked(device, os.O_RDONLY, fcntl.LOCK_SH) as source:
+        token = read_volume(source).token
     print(json.dumps({"uuid": token.volume, "key": token.key}))
 
 
@@ -223,7 +225,12 @@ def change_key(device: Path, key: str) -> None:
         )
         new = Token(reply["KeyId"], old.volume, reply["CiphertextBlob"])
         verify_passphrase(volume, decrypt_data_key(new))
-        write_token(target, new, volume.keyslots, "--token-id", volume.token_id, "--token-replace")
+        try:
+            with uninterrupted():
+                write_token(target, new, volume.keyslots, "--token-id", volume.token_id, "--token-replace")
+        except VolumeError as error:
+            # LUKS2 has two copies of its header, and the first may have been written.
+            raise VolumeError(f"{error}; {device} may be under either key now, and `show` prints which") from None
 
 
 def add_recovery_key(device: Path) -> None:
@@ -232,14 +239,15 @@ def add_recovery_key(device: Path) -> None:
         _, passphrase = read_passphrase(target)
         options = (*FAST_PBKDF, "--key-file", passphrase)
         secret = Secret(recovery_key.encode())
-        cryptsetup("luksAddKey", *options, *header_of(target), secret)
-        try:
-            # Without a line break, the saved output works both as a key file and when typed.
-            with open(1, "wb", closefd=False) as output:
-                output.write(secret.value + (b"\n" if output.isatty() else b""))
-        except OSError as error:
-            cryptsetup("luksRemoveKey", *header_of(target), secret)
-            raise VolumeError(f"cannot print the recovery key, so it was removed again: {error}") from None
+        with uninterrupted():
+            cryptsetup("luksAddKey", *options, *header_of(target), secret)
+            try:
+                # Without a line break, the saved output works both as a key file and when typed.
+                with open(1, "wb", closefd=False) as output:
+                    output.write(secret.value + (b"\n" if output.isatty() else b""))
+            except OSError as error:
+                cryptsetup("luksRemoveKey", *header_of(target), secret)
+                raise VolumeError(f"cannot print the recovery key, so it was removed again: {error}") from None
 
 
 # KMS
@@ -391,6 +399,8 @@ def data_layout(path: Device) -> tuple[int, int]:
     segment, *others = metadata["segments"].values()
     if others or segment["size"] != "dynamic" or "integrity" in segment or segment["offset"] == "0":
         raise VolumeError(f"{path} has a detached header, a fixed size or integrity protection, and cannot be copied")
+    if path.size <= int(segment["offset"]):
+        raise VolumeError(f"{path} is only a header, without data; name the whole volume")
     return int(segment["offset"]), segment["sector_size"]
 
 
@@ -604,8 +614,11 @@ def read_chunk(device: Device, offset: int) -> bytes:
 
 def write_all(target: Device, data: bytes, offset: int) -> None:
     written = 0
-    while written < len(data):
-        written += os.pwrite(target.descriptor, memoryview(data)[written:], offset + written)
+    try:
+        while written < len(data):
+            written += os.pwrite(target.descriptor, memoryview(data)[written:], offset + written)
+    except OSError as error:
+        raise VolumeError(f"cannot write {target}: {error.strerror}; repeat the command with --erase") from None
 
 
 def wipe(target: Device) -> None:
@@ -693,6 +706,30 @@ def require_programs(*programs: str) -> None:
             raise VolumeError(f"{program} is missing; install {PACKAGES[program]}")
 
 
+def reserve_standard_descriptors() -> None:
+    """Keeps a device from getting descriptor 0, 1 or 2, which `run` replaces in the programs that it starts."""
+    while (descriptor := os.open(os.devnull, os.O_RDONLY)) <= 2:
+        pass
+    os.close(descriptor)
+
+
+def raise_on_stop_signals() -> None:
+    """An exception also ends the running program and removes the detached header. `nohup` keeps its effect."""
+    for number in STOP_SIGNALS:
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+
+
+@contextlib.contextmanager
+def uninterrupted() -> Iterator[None]:
+    """Delays the signals that stop this process and the programs that it starts."""
+    previous = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
+
+
 def protect_memory() -> None:
     """Keeps data keys out of core dumps and, where the limit on locked memory allows it, out of swap."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -774,11 +811,11 @@ def parser() -> argparse.ArgumentParser:
 
 
 def main() -> int:
+    reserve_standard_descriptors()
     arguments = vars(parser().parse_args())
     os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), "/usr/sbin", "/sbin"])
     os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
-    # An exception also ends the running program and removes the detached header.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    raise_on_stop_signals()
     try:
         protect_memory()
         require_programs("cryptsetup", "losetup", "wipefs")
