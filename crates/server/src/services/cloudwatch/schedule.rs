@@ -31,7 +31,7 @@ const CATCH_UP_MINUTES: i64 = 5;
 /// The most that a slow account holds the stored progress back, so that catching up covers the others.
 const PROGRESS_LAG_MINUTES_MAX: i64 = 2;
 
-/// How long the evaluation of an alarm for one minute is retried.
+/// How long the evaluation of an alarm for one minute is retried after its first attempt.
 const RETRY_MINUTES_MAX: i64 = 5;
 
 /// The state of evaluation, for `/metrics`.
@@ -63,11 +63,18 @@ struct Progress {
     done: Minute,
     /// The minute in progress, and the last alarm that was evaluated for it.
     current: Option<(Minute, Option<Cursor>)>,
-    /// Alarms that are evaluated first, each for a minute.
-    urgent: BTreeSet<(Minute, AlarmKey)>,
-    /// The minutes for which each alarm could not be evaluated. They become urgent in the next minute.
-    failed: BTreeMap<AlarmKey, Vec<Minute>>,
+    /// Alarms that are evaluated first, each for a minute, and the minute of the first attempt.
+    urgent: BTreeMap<(Minute, AlarmKey), Minute>,
+    /// The failed evaluations of each alarm. They become urgent in the next minute.
+    failed: BTreeMap<AlarmKey, Vec<Retry>>,
     used: Duration,
+}
+
+/// A failed evaluation.
+struct Retry {
+    /// The minute to evaluate. After an outage, it lies long before the first attempt.
+    end: Minute,
+    first_attempt: Minute,
 }
 
 impl Schedule {
@@ -82,7 +89,7 @@ impl Schedule {
             let progress = self.accounts.entry(key.account);
             let progress = progress.or_insert_with(|| Progress::after(due));
             self.ready.insert((progress.used, key.account));
-            progress.urgent.insert((due, key));
+            progress.urgent.insert((due, key), due);
         }
         let next = self.ready.pop_first();
         let Some((_, account)) = next.filter(|(used, _)| *used < TIME_PER_ACCOUNT_MAX) else {
@@ -150,11 +157,12 @@ impl Schedule {
                 .entry(id)
                 .or_insert_with(|| Progress::after(last));
             progress.used = Duration::ZERO;
-            for (key, minutes) in std::mem::take(&mut progress.failed) {
-                let retries = minutes.into_iter().map(|end| (end, key.clone()));
-                progress.urgent.extend(retries);
+            for (key, retries) in std::mem::take(&mut progress.failed) {
+                for Retry { end, first_attempt } in retries {
+                    progress.urgent.insert((end, key.clone()), first_attempt);
+                }
             }
-            (progress.urgent).retain(|(end, _)| due.0 - end.0 <= RETRY_MINUTES_MAX);
+            (progress.urgent).retain(|_, first| due.0 - first.0 <= RETRY_MINUTES_MAX);
         }
         let lag = self.slowest().map_or(0, |slowest| before.0 - slowest.0);
         let health = kms.extensions.get::<Health>();
@@ -183,7 +191,7 @@ impl Progress {
         Self {
             done,
             current: None,
-            urgent: BTreeSet::new(),
+            urgent: BTreeMap::new(),
             failed: BTreeMap::new(),
             used: Duration::ZERO,
         }
@@ -197,10 +205,10 @@ impl Progress {
         latest: Round,
         outage: &Range<i64>,
     ) -> Result<bool, Failure> {
-        if let Some((end, key)) = self.urgent.pop_first() {
+        if let Some(((end, key), first_attempt)) = self.urgent.pop_first() {
             if let Some(alarm) = kms.records.alarm(&key).transpose() {
-                let round = Round { end, ..latest };
-                self.evaluate(kms, alarm.map(|it| it.record), round).await?;
+                let (alarm, round) = (alarm.map(|it| it.record), Round { end, ..latest });
+                self.evaluate(kms, alarm, round, first_attempt).await?;
             }
             return Ok(true);
         }
@@ -216,7 +224,7 @@ impl Progress {
         };
         let scope = [account.as_str().as_bytes()];
         match kms.records.read_next(Table::Alarms, &scope, after)? {
-            Some(alarm) => self.evaluate(kms, alarm, round).await?,
+            Some(alarm) => self.evaluate(kms, alarm, round, latest.end).await?,
             None => (self.done, self.current) = (round.end, None),
         }
         Ok(true)
@@ -228,12 +236,17 @@ impl Progress {
         kms: &Kms,
         alarm: Result<AlarmRecord, Failure>,
         round: Round,
+        first_attempt: Minute,
     ) -> Result<(), Failure> {
+        let retry = Retry {
+            end: round.end,
+            first_attempt,
+        };
         // A failure can take a timeout, so each alarm gets only one in a minute.
         if let Ok(alarm) = &alarm
-            && let Some(minutes) = self.failed.get_mut(&alarm.key)
+            && let Some(retries) = self.failed.get_mut(&alarm.key)
         {
-            minutes.push(round.end);
+            retries.push(retry);
             return Ok(());
         }
         let (key, result) = match alarm {
@@ -254,7 +267,7 @@ impl Progress {
             let (alarm, cause) = (key.as_ref().map(AlarmKey::arn), failure.refusal().message);
             tracing::warn!(%failure, alarm, cause, "an alarm could not be evaluated");
         }
-        self.failed.extend(key.map(|key| (key, vec![round.end])));
+        self.failed.extend(key.map(|key| (key, vec![retry])));
         Ok(())
     }
 }

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{Schedule, TIME_PER_ACCOUNT_MAX, next_minute};
+use super::{RETRY_MINUTES_MAX, Schedule, TIME_PER_ACCOUNT_MAX, next_minute};
 use crate::services::cloudwatch::records::{AlarmKey, AlarmState};
 use crate::services::cloudwatch::tables;
 use crate::storage::repository::Changes;
@@ -27,6 +27,18 @@ fn states(bench: &Bench) -> [AlarmState; 2] {
 
 async fn run(bench: &Bench, schedule: &mut Schedule) {
     while schedule.step(&bench.kms).await.unwrap() {}
+}
+
+/// Stores `definition` in the first account's alarm, and returns the one that it replaces. An empty
+/// one makes the evaluation fail.
+async fn replace_definition(bench: &Bench, definition: Vec<u8>) -> Vec<u8> {
+    let (records, key) = (&bench.kms.records, key(ACCOUNTS[0]));
+    let mut alarm = records.alarm(&key).unwrap().unwrap();
+    let replaced = std::mem::replace(&mut alarm.record.definition, definition);
+    let expect = tables::expect(Some(&alarm));
+    let changes = Changes::default().put(tables::alarm(&key), expect, &alarm.record);
+    records.commit(changes).await.unwrap();
+    replaced
 }
 
 /// Gives each account an alarm that the next minute raises.
@@ -72,12 +84,7 @@ async fn an_account_that_has_used_its_time_delays_only_itself() {
 #[tokio::test]
 async fn an_alarm_that_fails_does_not_stop_the_others() {
     let (bench, mut schedule) = before_a_breach().await;
-    let (records, key) = (&bench.kms.records, key(ACCOUNTS[0]));
-    let mut alarm = records.alarm(&key).unwrap().unwrap();
-    let definition = std::mem::take(&mut alarm.record.definition);
-    let expect = tables::expect(Some(&alarm));
-    let changes = Changes::default().put(tables::alarm(&key), expect, &alarm.record);
-    records.commit(changes).await.unwrap();
+    let definition = replace_definition(&bench, Vec::new()).await;
     run(&bench, &mut schedule).await;
     assert_eq!(
         states(&bench),
@@ -89,17 +96,34 @@ async fn an_alarm_that_fails_does_not_stop_the_others() {
     let data = json!({"Namespace": "Test", "MetricData": [{"MetricName": "m", "Value": 0}]});
     let published = bench.monitor_as(ACCOUNTS[0], "us-east-1", "PutMetricData", &data);
     published.await.unwrap();
-    let mut alarm = records.alarm(&key).unwrap().unwrap();
-    alarm.record.definition = definition;
-    let expect = tables::expect(Some(&alarm));
-    let changes = Changes::default().put(tables::alarm(&key), expect, &alarm.record);
-    records.commit(changes).await.unwrap();
+    replace_definition(&bench, definition).await;
     bench.clock.run(MINUTE);
     run(&bench, &mut schedule).await;
     let filter = json!({"HistoryItemType": "StateUpdate"});
     let history = bench.monitor_as(ACCOUNTS[0], "us-east-1", "DescribeAlarmHistory", &filter);
     let newest = &history.await.unwrap()["AlarmHistoryItems"][0];
     assert_eq!(newest["HistorySummary"], "Alarm updated from ALARM to OK");
+}
+
+#[tokio::test]
+async fn a_failure_while_catching_up_is_retried_for_a_limited_time() {
+    let retry_minutes = u32::try_from(RETRY_MINUTES_MAX).unwrap();
+    for (failing_minutes, expected) in [
+        (retry_minutes, AlarmState::Alarm),
+        (retry_minutes + 1, AlarmState::InsufficientData),
+    ] {
+        let (bench, mut schedule) = before_a_breach().await;
+        let definition = replace_definition(&bench, Vec::new()).await;
+        bench.clock.run(MINUTE * 30);
+        for _ in 0..failing_minutes {
+            run(&bench, &mut schedule).await;
+            bench.clock.run(MINUTE);
+        }
+        replace_definition(&bench, definition).await;
+        // The oldest minute is retried first, and it is that of the breach.
+        schedule.step(&bench.kms).await.unwrap();
+        assert_eq!(states(&bench)[0], expected, "{failing_minutes}");
+    }
 }
 
 #[test]
