@@ -242,5 +242,5 @@ def test_the_server_has_every_operation_of_the_worker() -> None:
     assert len(operations()) > 70
     for operation, kind in operations():
         service, action = operation.split(":")
-        [row] = re.findall(rf"^\| {action} \| served \|.*", pages[service], re.MULTILINE)
+        [row] = re.findall(rf"^\| {action} \|.*", pages[service], re.MULTILINE)
         assert f"| {kind} |" in row, row

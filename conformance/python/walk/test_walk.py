@@ -34,7 +34,7 @@ def served(title: str) -> list[str]:
     """Returns the operations that the API reference lists as served."""
     pages = (path.read_text() for path in (ROOT / "docs/reference/api").iterdir())
     [page] = (page for page in pages if page.startswith(f"# {title}"))
-    return re.findall(r"^\| (\w+) \| served \|", page, re.MULTILINE)
+    return re.findall(r"^\| (?!Operation )(\w+) \|", page, re.MULTILINE)
 
 
 @pytest.fixture(scope="module")

@@ -32,8 +32,8 @@ These pages are generated. To update them, run `cargo run -p strongroom-server -
 ";
 
 const TABLE_HEAD: &str = "\
-| Operation | State | Permissions | Resource | [Audit class](../api.md#audit-classes) | Differences from AWS |
-|---|---|---|---|---|---|
+| Operation | Permissions | Resource | [Audit class](../api.md#audit-classes) | Differences from AWS |
+|---|---|---|---|---|
 ";
 
 const S3_FOOT: &str = "
@@ -118,7 +118,7 @@ impl Entry {
 
     fn row(&self) -> String {
         format!(
-            "| {} | served | {} | {} | {} | {} |\n",
+            "| {} | {} | {} | {} | {} |\n",
             self.name,
             self.actions.join(", "),
             self.resource,
