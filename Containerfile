@@ -2,6 +2,7 @@
 # Images of Podman's own format have no health check.
 FROM scratch
 COPY --chown=65532:65532 data /data
+COPY --chown=65532:65532 tmp /tmp
 COPY strongroom /
 USER 65532:65532
 VOLUME /data

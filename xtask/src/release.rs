@@ -17,6 +17,8 @@ use crate::server::{
 const CONTAINERFILE: &str = "Containerfile";
 /// The user of the Containerfile.
 const USER: &str = "65532";
+/// The empty folders that the Containerfile copies. `tmp` holds sockets and temporary files.
+const FOLDERS: [&str; 2] = ["data", "tmp"];
 
 /// Builds the binary, runs it as a container would, and tells how large it is. What it did there is in no container that is made
 /// afterwards.
@@ -56,10 +58,10 @@ fn try_alone(built: &Path, folder: &Path) -> Outcome<String> {
     ))
 }
 
-/// Makes `folder` hold the binary and an empty folder for data, and nothing else but where the kernel's files are mounted.
+/// Fills `folder` with the contents of the image, and a mount point for `/proc`.
 fn lay_out(built: &Path, folder: &Path) -> Outcome<PathBuf> {
     empty(folder)?;
-    for name in ["data", "proc"] {
+    for name in FOLDERS.into_iter().chain(["proc"]) {
         empty(&folder.join(name))?;
     }
     let binary = folder.join("strongroom");
@@ -142,7 +144,15 @@ impl Drop for Alone {
 
 #[cfg(test)]
 mod tests {
-    use super::words;
+    use super::{FOLDERS, words};
+
+    #[test]
+    fn the_image_has_the_folders_with_which_the_binary_is_tested() {
+        let lines = include_str!("../../Containerfile").lines();
+        let copies = lines.filter(|line| line.starts_with("COPY --chown"));
+        let folders: Vec<_> = copies.filter_map(|line| line.rsplit('/').next()).collect();
+        assert_eq!(folders, FOLDERS);
+    }
 
     #[test]
     fn instructions_are_read() {

@@ -57,7 +57,13 @@ impl Sockets {
         let own = tempfile::Builder::new()
             .prefix("strongroom-")
             .permissions(Permissions::from_mode(0o700))
-            .tempdir()?;
+            .tempdir();
+        let own = own.map_err(|error| {
+            let text = format!(
+                "cannot create a folder for sockets: {error}\n  set TMPDIR to a writable folder"
+            );
+            io::Error::new(error.kind(), text)
+        })?;
         Ok(Self {
             folder: own.path().to_owned(),
             _own: Some(own),

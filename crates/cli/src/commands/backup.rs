@@ -138,8 +138,10 @@ fn print(data: &Path) -> Result<(), Failed> {
     let mut read = |bytes| meter.advance(bytes);
     // The server's log grows while its store is read: that must not wait for whoever takes the backup.
     let folder = std::env::temp_dir();
-    let mut store =
-        tempfile::tempfile_in(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    let mut store = tempfile::tempfile_in(&folder).map_err(|error| {
+        let folder = folder.display();
+        format!("{folder}: {error}\n  set TMPDIR to a writable folder")
+    })?;
     let beside = backup.write_store(&mut store, &mut read);
     let beside = beside.map_err(|error| named(error, &folder))?;
     store.rewind()?;

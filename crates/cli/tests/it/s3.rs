@@ -219,6 +219,22 @@ fn a_gateway_raises_its_limit_on_open_files() {
 }
 
 #[test]
+fn a_missing_temporary_folder_is_reported_with_its_remedy() {
+    let folder = scratch().0;
+    // The paths of sockets in this data folder would be too long.
+    let data = folder.path().join("d".repeat(100));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_strongroom"));
+    command.args(["dev", "--listen", "127.0.0.1:0", "--data"]);
+    let absent = folder.path().join("absent");
+    let run = command.arg(data).env("TMPDIR", absent).output().unwrap();
+    let error = String::from_utf8_lossy(&run.stderr);
+    assert!(
+        !run.status.success() && error.contains("set TMPDIR"),
+        "{error}"
+    );
+}
+
+#[test]
 fn a_socket_that_others_could_reach_is_not_served() {
     let folder = scratch().0;
     let open = folder.path().join("open");
