@@ -41,8 +41,8 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 cargo xtask test [--minutes N]
                             what every change must pass; installs what it needs; stops after N minutes if given
-cargo xtask prove           what takes longer: the shipped binary, instructions, all campaigns, the simulator, fuzz targets,
-                            planted faults, a million decisions of two evaluators, all operations with all kinds of keys
+cargo xtask prove [PART...] the slow tests, all or those named: release, package, instructions, growth, evaluators, suites,
+                            corruption, campaigns, sim, hsm-sim, fuzz, bugs
 cargo xtask tidy            dependency table, file headers, where unsafety may stand, what SPECIFICATION.md names
 cargo xtask release [--profiled]
                             the binary as it is shipped, run where there is nothing else; its size, and its memory at rest;
@@ -73,7 +73,7 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
         ["test", options @ ..] => test::test(options),
-        ["prove"] => prove::prove(),
+        ["prove", parts @ ..] => prove::prove(parts),
         ["tidy"] => tidy::tidy(),
         ["release"] => release::release(),
         ["release", "--profiled"] => release::release_profiled(),

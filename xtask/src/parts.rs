@@ -8,6 +8,7 @@ use crate::counts::Proof;
 use crate::limit;
 
 /// A part of a run.
+#[derive(Clone, Copy)]
 pub(crate) struct Part {
     /// What it is called in the output.
     pub(crate) name: &'static str,

@@ -17,97 +17,120 @@ use crate::run::{cargo, run_and_keep};
 use crate::sim;
 use crate::tools;
 
-/// After this time nothing goes on.
-const MINUTES_MAX: u64 = 210;
-
 /// Tests that try only a sample of their cases unless `STRONGROOM_EXHAUSTIVE` is set.
 const SAMPLED_TESTS: &[&str] = &[
     "log::tests::mutations::",
     "damage::a_changed_byte_of_the_file_is_noticed_or_changes_no_answer",
 ];
 
+const INSTALL: Part = Part {
+    name: "install",
+    minutes_max: Some(10),
+    run: || tools::install_for_proof().map(|()| Proof::default()),
+};
+
+/// The timeouts allow for a part that runs alone on two slow cores, and must first compile.
 const PARTS: &[Part] = &[
     Part {
-        name: "packages",
-        minutes_max: Some(10),
-        run: || tools::install_for_proof().map(|()| Proof::default()),
-    },
-    Part {
         name: "release",
-        minutes_max: Some(40),
+        minutes_max: Some(60),
         run: || release::release().map(|()| Proof::default()),
     },
     Part {
         name: "package",
-        minutes_max: Some(60),
+        minutes_max: Some(150),
         run: || package::package().map(|()| Proof::default()),
     },
     Part {
-        name: "budget of instructions",
-        minutes_max: Some(10),
+        name: "instructions",
+        minutes_max: Some(60),
         run: || bench::check_budget().map(Proof::from),
     },
     Part {
         name: "growth",
-        minutes_max: Some(40),
+        minutes_max: Some(90),
         run: || {
             let rows = ["growth", "--seconds", "2", "--keys", "50000"];
             bench::bench(&rows).map(|()| Proof::default())
         },
     },
     Part {
-        name: "decisions of two evaluators",
-        minutes_max: Some(30),
+        name: "evaluators",
+        minutes_max: Some(90),
         run: || conform::compare_evaluators().map(Proof::from),
     },
     Part {
-        name: "all operations, and vectors of others",
-        minutes_max: Some(60),
+        name: "suites",
+        minutes_max: Some(150),
         run: || conform::run_long().map(Proof::from),
     },
     Part {
-        name: "exhaustive corruption tests",
-        minutes_max: Some(20),
+        name: "corruption",
+        minutes_max: Some(60),
         run: run_sampled_tests_in_full,
     },
     Part {
         name: "campaigns",
-        minutes_max: Some(30),
+        minutes_max: Some(60),
         run: campaign::run_all,
     },
     Part {
-        name: "simulator",
-        minutes_max: Some(10),
+        name: "sim",
+        minutes_max: Some(40),
         run: sim::run_for_proof,
     },
     Part {
-        name: "HSM simulator",
-        minutes_max: Some(20),
+        name: "hsm-sim",
+        minutes_max: Some(60),
         run: sim::run_hsms_for_proof,
     },
     Part {
-        name: "fuzz targets",
-        minutes_max: Some(40),
+        name: "fuzz",
+        minutes_max: Some(60),
         run: fuzz::run_all,
     },
     Part {
-        name: "planted faults",
-        minutes_max: Some(90),
+        name: "bugs",
+        minutes_max: Some(150),
         run: || bugs::plant(None),
     },
 ];
 
-/// Runs all of it.
-pub(crate) fn prove() -> Outcome<()> {
-    run_all(PARTS, Some(MINUTES_MAX))
+/// Runs the parts with these names, or all if there are none.
+pub(crate) fn prove(names: &[&str]) -> Outcome<()> {
+    run_all(&select(names)?, None)
+}
+
+fn select(names: &[&str]) -> Outcome<Vec<Part>> {
+    let known: Vec<&str> = PARTS.iter().map(|part| part.name).collect();
+    if let Some(name) = names.iter().find(|name| !known.contains(name)) {
+        return Err(format!("{name}: the parts are {}", known.join(", ")));
+    }
+    let is_selected = |part: &&Part| names.is_empty() || names.contains(&part.name);
+    let selected = PARTS.iter().filter(is_selected).copied();
+    Ok([INSTALL].into_iter().chain(selected).collect())
 }
 
 fn run_sampled_tests_in_full() -> Outcome<Proof> {
     let mut command = cargo();
-    command.args(["test", "--locked", "--tests"]);
-    command.args(["--package", "strongroom-audit"]);
-    command.args(["--package", "strongroom-store"]);
+    // Fewer packages would select other features, and compile the dependencies again.
+    command.args(["test", "--locked", "--workspace", "--tests"]);
     command.arg("--").args(SAMPLED_TESTS);
     let (printed, succeeded) = run_and_keep(command.env("STRONGROOM_EXHAUSTIVE", "1"))?;
     Ok(Count::of_suite(&printed, succeeded).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PARTS, select};
+
+    #[test]
+    fn parts_are_selected_by_name() -> Result<(), String> {
+        assert_eq!(select(&[])?.len(), PARTS.len() + 1);
+        let selected = select(&["fuzz", "sim"])?;
+        let names: Vec<_> = selected.iter().map(|part| part.name).collect();
+        assert_eq!(names, ["install", "sim", "fuzz"]);
+        assert!(select(&["sim", "fuz"]).is_err());
+        Ok(())
+    }
 }
