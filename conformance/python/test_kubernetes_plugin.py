@@ -139,6 +139,17 @@ def test_only_configured_keys_decrypt(cluster: Cluster) -> None:
         fails(lambda: plugin.decrypt(stored), StatusCode.INVALID_ARGUMENT, unrelated)
 
 
+def test_an_unusable_previous_key_is_logged(cluster: Cluster) -> None:
+    usable, disabled = cluster.create_key(), cluster.create_key()
+    cluster.kms.disable_key(KeyId=disabled)
+    log = cluster.folder / "plugin.log"
+    with cluster.plugin(OPTIONS=f"--previous-key {usable} --previous-key {disabled}") as plugin:
+        eventually(lambda: "DisabledException" in log.read_text())
+        assert plugin.call("Status").healthz == "ok"
+    [warning] = (line for line in log.read_text().splitlines() if "a previous key is not usable" in line)
+    assert disabled in warning
+
+
 def test_a_replica_reads_what_the_primary_wrote(cluster: Cluster) -> None:
     primary = cluster.create_key(MultiRegion=True)
     replica = cluster.kms.replicate_key(KeyId=primary, ReplicaRegion="eu-west-1")["ReplicaKeyMetadata"]["Arn"]

@@ -24,6 +24,9 @@ const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_millis(500),
 ];
 
+/// KMS API, DryRun: the error of a request that would have succeeded.
+const DRY_RUN_SUCCEEDED: &str = "DryRunOperationException";
+
 /// Creates a client that has no connection yet.
 pub type NewClient = Box<dyn Fn() -> KmsClient + Send + Sync>;
 
@@ -101,6 +104,23 @@ impl Kms {
         })
     }
 
+    /// Returns each previous key that would not decrypt, with the reason.
+    pub(crate) async fn unusable_previous_keys(&self) -> Vec<(&str, Status)> {
+        let mut unusable = Vec::new();
+        for arn in &self.keys.previous {
+            let input = json!({
+                "KeyId": arn,
+                "EncryptionContext": self.keys.context,
+                "DryRun": true,
+                "DryRunModifiers": ["IGNORE_CIPHERTEXT"],
+            });
+            if let Err(status) = self.call("Decrypt", &input).await {
+                unusable.push((arn.as_str(), status));
+            }
+        }
+        unusable
+    }
+
     /// Closes the unused connections, whose buffers still hold plaintexts.
     pub(crate) fn close_idle(&self) {
         self.idle().clear();
@@ -123,7 +143,12 @@ impl Kms {
         let mut client = idle.unwrap_or_else(&self.new_client);
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
-            let result = client.call(operation, input).await;
+            let result = match client.call(operation, input).await {
+                Err(NotDone::Refused { code, .. }) if code == DRY_RUN_SUCCEEDED => {
+                    Ok(bytes::Bytes::new())
+                }
+                result => result,
+            };
             let is_transient = matches!(&result, Err(error) if code_of(error) == Code::Unavailable);
             let Some(delay) = delays.next().filter(|_| is_transient) else {
                 self.idle().push(client);

@@ -45,8 +45,12 @@ impl Plugin {
         plugin
     }
 
-    /// Never returns.
+    /// Checks the previous keys once, and then probes the current key. Never returns.
     pub(crate) async fn keep_probing(&self) {
+        // They do not affect the health, because no Secret may need them any more.
+        for (key, status) in self.kms.unusable_previous_keys().await {
+            tracing::warn!(key, reason = status.message, "a previous key is not usable");
+        }
         loop {
             let is_healthy = self.health().is_ok();
             let interval = match is_healthy {
