@@ -1,7 +1,9 @@
 """The ACME protocol and its permissions, with requests that stock clients never send."""
 
 import ipaddress
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from acme_client import Account, Key, Response, encode, fetch, jwk, sign
@@ -14,6 +16,8 @@ from linting import lint_certificate
 
 Connect = Callable[..., Client]
 WEB = "web.example.com"
+# LookupEvents allows an account two calls per second.
+LOOKUP_INTERVAL_SECONDS = 0.6
 
 
 @pytest.fixture
@@ -93,7 +97,7 @@ def test_bad_messages_are_refused(endpoint: Endpoint) -> None:
     changed = account.signed(url, None) | {"payload": encode({"status": "deactivated"})}
     assert fetch(url, "POST", changed).problem == "malformed"
     assert fetch(url, "POST", account.signed(url, None), "application/json").status == 415
-    assert [fetch(url).status, fetch(endpoint.url + "x").status] == [405, 404]
+    assert [fetch(url).status, fetch(url).headers["Allow"], fetch(endpoint.url + "x").status] == [405, "POST", 404]
     assert account.post(url).json["status"] == "valid"
 
 
@@ -126,6 +130,7 @@ def test_the_csr_must_match_the_order(endpoint: Endpoint) -> None:
         request(address, names=()),
         request(x509.BasicConstraints(True, None)),
         request().replace(b"web", b"Web"),
+        csr(key=account.key, encoding=Encoding.DER),
         csr(key=rsa.generate_private_key(65537, 1024), encoding=Encoding.DER),
     ]:
         assert account.finalize(order, bad).problem == "badCSR"
@@ -184,6 +189,46 @@ def test_the_role_decides_at_finalization_too(endpoint: Endpoint, connect: Conne
     assert account.finalize(order, request()).problem == "unauthorized"
 
 
+def test_the_role_decides_revocations(endpoint: Endpoint, root: Authority, connect: Connect, crls: str) -> None:
+    def allow(statement: Json) -> None:
+        iam.put_role_policy(RoleName=endpoint.role, PolicyName="names", PolicyDocument=policy(statement))
+
+    iam, account, key = connect("iam"), endpoint.account(), new_key()
+    first, second = obtain(account)[0], obtain(account, key)[0]
+    allow({"Action": "acm:RequestCertificate", "Resource": "*"})
+    assert "acm:RevokeCertificate" in revoke(account, first).json["detail"]
+    resource = f"arn:aws:acm:*:*:certificate/{first.serial_number:x}"
+    condition = {"StringEquals": {"acm:CertificateKeyPairOrigin": "ACME"}}
+    allow({"Action": "acm:RevokeCertificate", "Resource": resource, "Condition": condition})
+    assert [revoke(account, it).status for it in (first, second)] == [200, 403]
+    iam.delete_role_policy(RoleName=endpoint.role, PolicyName="names")
+    iam.delete_role(RoleName=endpoint.role)
+    assert revoke(account, second).problem == "unauthorized"
+    assert root.revoked(crls) == {first.serial_number}
+    assert revoke(Account(endpoint.url, key), second).status == 200
+
+
+def test_policies_written_for_aws_apply(endpoint: Endpoint, connect: Connect) -> None:
+    iam, account = connect("iam"), endpoint.account()
+    trust = {
+        "Principal": {"Service": "acm-acme.amazonaws.com"},
+        "Action": ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"],
+        "Condition": {"StringLikeIfExists": {"sts:SourceIdentity": "acm-acme-*"}},
+    }
+    iam.update_assume_role_policy(RoleName=endpoint.role, PolicyDocument=policy(trust))
+    wanted = {"CertificateKeyPairOrigin": "ACME", "KeyAlgorithm": "EC_secp384r1", "ValidationMethod": "DNS"}
+    condition = {"StringEquals": {f"acm:{name}": value for name, value in wanted.items()}}
+    allowed = {"Action": "acm:RequestCertificate", "Resource": "arn:aws:acm:*:*:certificate/*", "Condition": condition}
+    iam.put_role_policy(RoleName=endpoint.role, PolicyName="names", PolicyDocument=policy(allowed))
+    assert account.finalize(account.order(WEB), request()).problem == "unauthorized"
+    obtain(account, ec.generate_private_key(ec.SECP384R1()))
+
+
+def test_clients_register_at_the_same_time(endpoint: Endpoint) -> None:
+    with ThreadPoolExecutor(60) as pool:
+        assert len({it.url for it in pool.map(lambda _: endpoint.account(), range(120))}) == 120
+
+
 def test_a_disabled_key_stops_issuing(endpoint: Endpoint, root: Authority, connect: Connect) -> None:
     kms, account = connect("kms"), endpoint.account()
     order = account.order(WEB)
@@ -237,6 +282,30 @@ def test_refusals_are_audited(endpoint: Endpoint, connect: Connect) -> None:
         assert culprit in refusal["requestParameters"].values()
 
 
+def test_repeated_requests_do_not_fill_the_audit_log(endpoint: Endpoint, connect: Connect) -> None:
+    def count(name: str) -> int:
+        pages = trail.get_paginator("lookup_events").paginate(
+            LookupAttributes=[{"AttributeKey": "EventName", "AttributeValue": name}]
+        )
+        total = 0
+        for page in pages:
+            total += len(page["Events"])
+            time.sleep(LOOKUP_INTERVAL_SECONDS)
+        return total
+
+    trail, account, stranger = connect("cloudtrail"), endpoint.account(), Account(endpoint.url)
+    order, wrong = account.order(WEB), request(names=("www.example.com",))
+    for _ in range(110):
+        assert account.finalize(order, wrong).problem == "badCSR"
+        assert stranger.register(endpoint.credentials[0], encode(bytes(32))).problem == "unauthorized"
+    for _ in range(3):
+        assert account.post(order.json["authorizations"][0], {"status": "deactivated"}).status == 200
+    events(trail, "UpdateAcmeOrder", 1)
+    time.sleep(LOOKUP_INTERVAL_SECONDS)
+    # One registration succeeded.
+    assert [count(it) for it in ("RequestCertificate", "CreateAcmeAccount", "UpdateAcmeOrder")] == [100, 101, 1]
+
+
 def test_an_account_lists_its_orders(endpoint: Endpoint) -> None:
     account, other = endpoint.account(), endpoint.account()
     order, abandoned = account.order(WEB), account.order(WEB)
@@ -255,6 +324,8 @@ def test_orders_are_limited(endpoint: Endpoint) -> None:
     # Refused orders count too, and these cost no commit.
     assert {account.order().problem for _ in range(999)} == {"malformed"}
     assert account.order(WEB).problem == "rateLimited"
+    assert account.post(str(account.url), {"contact": ["mailto:a@example.com"]}).problem == "rateLimited"
+    assert account.post(str(account.url), {"status": "deactivated"}).status == 200
     assert endpoint.account().order(WEB).status == 201
 
 

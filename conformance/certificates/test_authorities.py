@@ -147,7 +147,7 @@ def test_an_unrecorded_certificate_is_revoked(root: Authority, crls: str) -> Non
     with refused("RequestAlreadyProcessed"):
         revoke("00:0a:bc")
     for bad in ("", "0", "xy", "-1", "ff" * 20):
-        with refused("ResourceNotFound"):
+        with refused("InvalidRequest", "hexadecimal"):
             revoke(bad)
     with refused("InvalidRequest", "root"):
         revoke(f"{root.certificate().serial_number:x}")

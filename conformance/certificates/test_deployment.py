@@ -99,12 +99,14 @@ def revoked(shell: Shell, server: Deployment) -> set[int]:
 
 
 def test_the_guide(shell: Shell, tls_server: Deployment) -> None:
-    create, issue, revoke, stop, offline, below = guide(tls_server)
+    create, issue, revoke, stop, offline, below, end = guide(tls_server)
     printed = shell.run(create, issue, revoke, stop)
     assert "web.pem: OK" in printed and re.search(r"Example Issuing CA +SUBORDINATE +ACTIVE +20", printed)
     issue = issue.replace("root.pem", "offline.pem").replace("openssl verify", "openssl verify -x509_strict")
     outside = issue.replace("example.internal", "example.com").replace("openssl verify", "! openssl verify")
     assert re.search("web.pem: OK.*permitted subtree violation", shell.run(offline, below, issue, outside), re.DOTALL)
+    check = "! openssl verify -crl_check -CAfile offline.pem -CRLfile <(openssl crl -inform DER -in offline.crl) ca.pem"
+    assert "certificate revoked" in shell.run(end, check)
 
 
 def test_the_aws_cli_alone_creates_a_root_and_a_subordinate(shell: Shell) -> None:
@@ -137,8 +139,14 @@ def test_a_failed_command_leaves_nothing_in_use(acme: Shell) -> None:
     printed = acme.run('! strongroom ca create Below --parent "$CA" --days 1')
     assert "path length" in printed and "was deleted again" in printed
     count = "aws acm list-acme-endpoints --query 'length(AcmeEndpoints)'"
-    before, *error, after = acme.run(count, '! strongroom ca acme "$CA" --host a_b.example', count).splitlines()
+    before, *error, after = acme.run(count, '! strongroom ca acme "$CA" --host a-.example', count).splitlines()
     assert before == after and "ValidationException" in error[0]
+
+
+def test_acme_names_are_checked_and_merged(acme: Shell) -> None:
+    for name, text in [("10.0.0.10", "IP addresses"), ("nas", "two labels"), ("bücher.example", "Punycode")]:
+        assert text in acme.run(f'! strongroom ca acme "$CA" --host {name}')
+    assert "ACME_SERVER" in acme.run('strongroom ca acme "$CA" --host a.example --domain A.example --host a.example')
 
 
 def test_certbot(acme: Shell, tls_server: Deployment) -> None:

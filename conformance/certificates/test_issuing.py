@@ -35,6 +35,11 @@ def extensions(certificate: x509.Certificate) -> list[x509.ExtensionType]:
     return [extension.value for extension in certificate.extensions]
 
 
+def extension(oid: str, der: str) -> Json:
+    """Returns a CustomExtension whose value is `der`, in hexadecimal."""
+    return {"ObjectIdentifier": oid, "Value": base64.b64encode(bytes.fromhex(der)).decode()}
+
+
 def test_every_end_entity_template(root: Authority) -> None:
     issuer, request = root.certificate(), csr(USAGE, MARKER)
     blank = ["BlankEndEntityCertificate", "BlankEndEntityCertificate_CriticalBasicConstraints"]
@@ -169,7 +174,11 @@ def test_bad_parameters_are_refused(root: Authority) -> None:
     def passing(**passed: object) -> Json:
         return {"TemplateArn": template(BLANK), "ApiPassthrough": {"Extensions": passed}}
 
+    def custom(oid: str, der: str) -> Json:
+        return passing(CustomExtensions=[extension(oid, der)])
+
     authority = [{"ObjectIdentifier": "2.5.29.19", "Value": "MAMBAf8="}]
+    large = [extension(f"1.2.3.{number}", "04820bb8" + "00" * 3000) for number in range(11)]
     cases: list[tuple[Json, str]] = [
         ({"Validity": days(3651)}, "outlive"),
         ({"Validity": days(2**62)}, "not a date"),
@@ -181,6 +190,12 @@ def test_bad_parameters_are_refused(root: Authority) -> None:
         (passing(CustomExtensions=authority), "end-entity"),
         (passing(KeyUsage={"KeyCertSign": True}), "end-entity"),
         (passing(KeyUsage={}), "empty"),
+        (passing(CustomExtensions=large), "would exceed"),
+        (passing(CertificatePolicies=[{"CertPolicyId": "1.2.3.5"}] * 2), "malformed"),
+        (custom("2.5.29.32", "0500"), "malformed"),
+        (custom("1.3.6.1.5.5.7.1.1", "0500"), "malformed"),
+        (custom("2.5.29.30", "3000"), "malformed"),
+        (custom("2.5.29.54", "020100"), "end-entity"),
         (passing(CustomExtensions=[{"ObjectIdentifier": "2.5.29.14", "Value": "BAEA"}]), "already sets"),
         (passing(SubjectAlternativeNames=[{"DnsName": "a.b", "IpAddress": "::1"}]), "exactly one"),
         (passing(SubjectAlternativeNames=[{"DnsName": "bücher.example"}]), "Punycode"),
@@ -214,17 +229,34 @@ def test_nothing_is_valid_before_its_authority(root: Authority, pca: Client) -> 
     early.install(early.issue(early.csr(), "RootCACertificate", ValidityNotBefore=starting(timedelta(days=1))))
     with refused("InvalidState", "not valid before"):
         early.issue(Validity=days(2))
+    with refused("MalformedCertificate", "Import it then"):
+        root.install(root.issue(root.csr(), "RootCACertificate", ValidityNotBefore=starting(timedelta(days=1))))
+    root.issue()
 
 
 def test_an_end_entity_cannot_sign_crls(root: Authority) -> None:
     below = root.subordinate()
     for kind in (BLANK, "BlankEndEntityCertificate_CriticalBasicConstraints_APIPassthrough"):
         assert USAGE in extensions(below.issue(kind=kind))
-        for name in ("Root", "Subordinate"):
+        for name in ("Root", "Subordinate", "ROOT"):
             with refused("MalformedCSR", "subject of a CA"):
                 below.issue(csr(names=(), subject=f"CN={name}"), kind)
             with refused("MalformedCSR", "subject of a CA"):
                 below.issue(kind=kind, ApiPassthrough={"Subject": {"CommonName": name}})
+
+
+def test_a_subordinate_cannot_take_the_name_of_its_issuer(root: Authority) -> None:
+    for name in ("Root", " rOOt  "):
+        with refused("MalformedCSR", "subject of a CA"):
+            passed = {"Subject": {"CommonName": name}}
+            root.issue(kind="SubordinateCACertificate_PathLen0_APIPassthrough", ApiPassthrough=passed)
+
+
+def test_the_padding_of_a_key_usage_is_cleared(root: Authority) -> None:
+    # digitalSignature, with keyCertSign and cRLSign in the unused bits.
+    passed = {"Extensions": {"CustomExtensions": [extension("2.5.29.15", "03020786")]}}
+    leaf = root.issue(kind=BLANK, ApiPassthrough=passed)
+    assert bytes.fromhex("040403020780") in leaf.tbs_certificate_bytes
 
 
 def test_the_audit_log_names_the_holder(root: Authority, connect: Callable[[str], Client]) -> None:

@@ -171,7 +171,7 @@ class Endpoint:
         self.role = f"acme-{self.arn[-36:]}"
         trust = policy({"Principal": {"Service": "acm-acme.amazonaws.com"}, "Action": "sts:AssumeRole"})
         self.role_arn = iam.create_role(RoleName=self.role, AssumeRolePolicyDocument=trust)["Role"]["Arn"]
-        allowed = policy({"Action": "acm:RequestCertificate", "Resource": "*"})
+        allowed = policy({"Action": ["acm:RequestCertificate", "acm:RevokeCertificate"], "Resource": "*"})
         iam.put_role_policy(RoleName=self.role, PolicyName="names", PolicyDocument=allowed)
         created = acm.create_acme_external_account_binding(AcmeEndpointArn=self.arn, RoleArn=self.role_arn)
         self.binding = created["ExternalAccountBinding"]["AcmeExternalAccountBindingArn"]

@@ -29,6 +29,9 @@ use crate::signature::{SignatureAlgorithm, Unsigned};
 use crate::template::{Role, Template, authority_key_usage};
 use crate::validity::{self, Period};
 
+/// The maximum size of a certificate without its signature.
+pub const CERTIFICATE_BYTES_MAX: usize = 32 << 10;
+
 /// The serial number of an issued certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Serial(pub [u8; 16]);
@@ -113,7 +116,8 @@ impl CertificateRequest<'_> {
         if self.template.is_authority() {
             complete_authority(&subject, &mut extensions)?;
         } else {
-            complete_end_entity(&subject, issuer, &mut extensions)?;
+            // RFC 5280 §6.3.3 lets a certificate without a key usage sign CRLs.
+            extensions.add(critical(&KeyUsage(KeyUsages::DigitalSignature.into()))?);
         }
         if subject.is_empty() {
             if extensions.find(SubjectAltName::OID).is_none() {
@@ -137,7 +141,14 @@ impl CertificateRequest<'_> {
             key: self.csr.key.clone(),
             extensions: extensions.into_vec(),
         };
-        Ok(Unsigned::new(&fields, self.algorithm)?)
+        let unsigned = Unsigned::new(&fields, self.algorithm)?;
+        if unsigned.bytes() > CERTIFICATE_BYTES_MAX {
+            return Err(Error::argument(format!(
+                "The certificate would exceed {CERTIFICATE_BYTES_MAX} bytes. Request fewer names \
+                 or extensions."
+            )));
+        }
+        Ok(unsigned)
     }
 
     fn subject(&self, issuer: &Issuer) -> Result<Name, Error> {
@@ -146,7 +157,14 @@ impl CertificateRequest<'_> {
             None => self.csr.subject.clone(),
         };
         if !self.template.is_root() {
-            return Ok(subject);
+            // RFC 5280 §6.3.3 accepts a CA's CRL from another key that has the CA's name.
+            let is_subject = |name: &Name| names::may_be_confused(&subject, name);
+            return match issuer.path_names.iter().any(is_subject) {
+                true => Err(Error::csr(
+                    "A certificate cannot have the subject of a CA in its chain.",
+                )),
+                false => Ok(subject),
+            };
         }
         match self.csr.key == issuer.key && names::have_same_attributes(&subject, &issuer.name) {
             true => Ok(issuer.name.clone()),
@@ -221,8 +239,8 @@ impl CertificateRequest<'_> {
         let passed = passed.transpose()?.unwrap_or_default();
         if passed.are_for_authority() && !self.template.is_authority() {
             return Err(Error::argument(
-                "An end-entity certificate cannot have CA:TRUE, keyCertSign, cRLSign or name \
-                 constraints. Use a CA template.",
+                "An end-entity certificate cannot have CA:TRUE, keyCertSign, cRLSign, or name \
+                 or policy constraints. Use a CA template.",
             ));
         }
         for extension in passed.into_vec() {
@@ -248,23 +266,6 @@ impl CertificateRequest<'_> {
             }
         }
         Ok(())
-    }
-}
-
-/// Keeps an end entity from signing CRLs: RFC 5280 §6.3.3 accepts any signer that has the CA's name
-/// and no key usage.
-fn complete_end_entity(
-    subject: &Name,
-    issuer: &Issuer,
-    extensions: &mut Extensions,
-) -> Result<(), Error> {
-    extensions.add(critical(&KeyUsage(KeyUsages::DigitalSignature.into()))?);
-    let is_subject = |name: &Name| names::have_same_attributes(subject, name);
-    match issuer.path_names.iter().any(is_subject) {
-        true => Err(Error::csr(
-            "An end-entity certificate cannot have the subject of a CA in its chain.",
-        )),
-        false => Ok(()),
     }
 }
 

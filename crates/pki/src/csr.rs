@@ -159,7 +159,7 @@ impl Csr {
         match self.extensions.are_for_authority() {
             true => Err(Error::csr(
                 "The CSR requests a CA certificate, which an end-entity template does not issue. \
-                 Remove CA:TRUE, keyCertSign, cRLSign and name constraints, or use a CA template.",
+                 Remove CA:TRUE, keyCertSign, cRLSign and constraints, or use a CA template.",
             )),
             false => Ok(()),
         }

@@ -1,5 +1,7 @@
 //! A set of certificate extensions, and its conversion from the API's shapes.
 
+use std::collections::BTreeSet;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use der::asn1::{Any, AnyRef, ObjectIdentifier, OctetString};
@@ -10,8 +12,9 @@ use strongroom_aws::acm_pca as wire;
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::certpolicy::{PolicyInformation, PolicyQualifierInfo};
 use x509_cert::ext::pkix::{
-    AccessDescription, BasicConstraints, CertificatePolicies, ExtendedKeyUsage, KeyUsage,
-    KeyUsages, NameConstraints, SubjectAltName, SubjectInfoAccessSyntax,
+    AccessDescription, AuthorityInfoAccessSyntax, BasicConstraints, CertificatePolicies,
+    ExtendedKeyUsage, InhibitAnyPolicy, KeyUsage, KeyUsages, NameConstraints, PolicyConstraints,
+    PolicyMappings, SubjectAltName, SubjectInfoAccessSyntax,
 };
 
 use crate::error::Error;
@@ -26,6 +29,14 @@ const CERTIFICATE_TRANSPARENCY: ObjectIdentifier =
     ObjectIdentifier::new_unwrap("1.3.6.1.4.1.11129.2.4.4");
 const RPKI_MANIFEST: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.48.10");
 const RPKI_NOTIFY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.48.13");
+
+/// The extensions that only a CA certificate has.
+const AUTHORITY_ONLY: [ObjectIdentifier; 4] = [
+    NameConstraints::OID,
+    PolicyConstraints::OID,
+    PolicyMappings::OID,
+    InhibitAnyPolicy::OID,
+];
 
 /// Extensions with distinct identifiers (RFC 5280 §4.2).
 #[derive(Clone, Debug, Default)]
@@ -43,10 +54,9 @@ impl Extensions {
             if extensions.find(id).is_some() {
                 return Err(format!("The extension {id} occurs twice."));
             }
-            if !is_well_formed(&extension) {
-                return Err(format!("The extension {id} is empty or not valid DER."));
-            }
-            extensions.0.push(extension);
+            let extension = Some(extension).filter(is_well_formed).and_then(canonical);
+            let malformed = || format!("The extension {id} is empty or malformed.");
+            extensions.0.push(extension.ok_or_else(malformed)?);
         }
         if let Some(SubjectAltName(names)) = extensions.get::<SubjectAltName>() {
             names.iter().try_for_each(names::check_general_name)?;
@@ -122,7 +132,7 @@ impl Extensions {
     pub(crate) fn are_for_authority(&self) -> bool {
         self.get::<BasicConstraints>().is_some_and(|it| it.ca)
             || (self.get::<KeyUsage>()).is_some_and(|it| it.key_cert_sign() || it.crl_sign())
-            || self.find(NameConstraints::OID).is_some()
+            || AUTHORITY_ONLY.iter().any(|id| self.find(*id).is_some())
     }
 
     pub(crate) fn as_slice(&self) -> &[Extension] {
@@ -156,9 +166,32 @@ fn is_well_formed(extension: &Extension) -> bool {
         KeyUsage::OID => KeyUsage::from_der(value).is_ok_and(|it| !it.0.is_empty()),
         ExtendedKeyUsage::OID => ExtendedKeyUsage::from_der(value).is_ok_and(|it| !it.0.is_empty()),
         SubjectAltName::OID => SubjectAltName::from_der(value).is_ok_and(|it| !it.0.is_empty()),
-        NameConstraints::OID => NameConstraints::from_der(value).is_ok(),
+        NameConstraints::OID => NameConstraints::from_der(value).is_ok_and(|it| {
+            let mut subtrees = it
+                .permitted_subtrees
+                .iter()
+                .chain(&it.excluded_subtrees)
+                .peekable();
+            subtrees.peek().is_some() && subtrees.all(|list| !list.is_empty())
+        }),
+        CertificatePolicies::OID => CertificatePolicies::from_der(value).is_ok_and(|it| {
+            let distinct: BTreeSet<_> = it.0.iter().map(|it| it.policy_identifier).collect();
+            !distinct.is_empty() && distinct.len() == it.0.len()
+        }),
+        AuthorityInfoAccessSyntax::OID | SubjectInfoAccessSyntax::OID => {
+            Vec::<AccessDescription>::from_der(value).is_ok_and(|it| !it.is_empty())
+        }
         _ => AnyRef::from_der(value).is_ok(),
     }
+}
+
+/// Encodes a key usage again, so that no verifier finds a usage in its padding bits.
+fn canonical(mut extension: Extension) -> Option<Extension> {
+    if extension.extn_id == KeyUsage::OID {
+        let usage = KeyUsage::from_der(extension.extn_value.as_bytes()).ok()?;
+        extension.extn_value = non_critical(&usage).ok()?.extn_value;
+    }
+    Some(extension)
 }
 
 fn try_map<T, U>(items: &[T], convert: fn(&T) -> Result<U, Error>) -> Result<Vec<U>, Error> {

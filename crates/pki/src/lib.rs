@@ -20,7 +20,7 @@ mod summary;
 mod template;
 pub mod validity;
 
-pub use certificate::{CertificateRequest, Serial};
+pub use certificate::{CERTIFICATE_BYTES_MAX, CertificateRequest, Serial};
 pub use csr::Csr;
 pub use error::Error;
 pub use issuer::{CHAIN_CERTIFICATES_MAX, Issuer};

@@ -1,5 +1,6 @@
 //! Distinguished names and general names: conversion from the API's shapes, and validation.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use der::asn1::{Any, Ia5String, ObjectIdentifier, PrintableString};
@@ -200,6 +201,21 @@ pub(crate) fn have_same_attributes(first: &Name, second: &Name) -> bool {
         attributes
     };
     sorted(first) == sorted(second)
+}
+
+/// Returns whether a verifier could take one name for the other. RFC 5280 §7.1 ignores string
+/// types, case and extra spaces.
+pub(crate) fn may_be_confused(first: &Name, second: &Name) -> bool {
+    let folded = |attribute: &AttributeTypeAndValue| {
+        let text = match DirectoryString::try_from(&attribute.value) {
+            Ok(text) => String::from(text),
+            Err(_) => String::from_utf8_lossy(attribute.value.value()).into_owned(),
+        };
+        let words: Vec<&str> = text.split_whitespace().collect();
+        (attribute.oid, words.join(" ").to_lowercase())
+    };
+    let set = |name: &Name| name.iter().map(folded).collect::<BTreeSet<_>>();
+    set(first) == set(second)
 }
 
 #[cfg(test)]

@@ -119,6 +119,11 @@ impl Unsigned {
         self.algorithm
     }
 
+    /// Returns the size of the content.
+    pub fn bytes(&self) -> usize {
+        self.content.len()
+    }
+
     /// Returns the digest to sign.
     pub fn digest(&self) -> Vec<u8> {
         use SignatureAlgorithm::{Ecdsa, Pkcs1, Pss};

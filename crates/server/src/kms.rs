@@ -22,6 +22,7 @@ use crate::identity::oidc::Providers;
 use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
 use crate::nodes::Message;
+use crate::operation::Op;
 use crate::state::{AccountRule, State};
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
@@ -227,6 +228,16 @@ impl Kms {
         match self.audit.has_room() {
             true => Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_room())?),
             false => Err(StoreError::Full.into()),
+        }
+    }
+
+    /// As [`Self::check_room`], but lets an operation that ends access use the reserve of etcd.
+    pub(crate) fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
+        match self.nodes() {
+            Some(nodes) if op.can_end_access() && self.audit.has_room() => {
+                Ok(nodes.check_reserve()?)
+            }
+            _ => self.check_room(),
         }
     }
 }

@@ -109,7 +109,7 @@ fn admit(call: &Call<'_>) -> Result<(), Failure> {
         )?;
     }
     match call.op.audit {
-        AuditClass::Mutation => call.kms.check_room(),
+        AuditClass::Mutation => call.kms.check_room_for(call.op),
         AuditClass::Read | AuditClass::Cryptographic | AuditClass::Issue => Ok(()),
     }
 }

@@ -18,6 +18,8 @@ const INTERVALS_PER_COMPACTION: u32 = 30;
 const MINUTES_KEPT: usize = 5;
 /// The share of etcd's quota from which changes are refused.
 const USED_PERCENT_MAX: u64 = 80;
+/// The share from which even changes that end access or free space are refused.
+const RESERVE_PERCENT_MAX: u64 = 90;
 
 pub(super) async fn run(nodes: Arc<Nodes>) {
     let shared = &nodes.options.shared;
@@ -52,8 +54,17 @@ impl Nodes {
 
     /// Fails if etcd is too full for a change.
     pub(crate) fn check_room(&self) -> Result<(), StoreError> {
+        self.check_usage(USED_PERCENT_MAX)
+    }
+
+    /// Fails if etcd is too full even for a change that ends access or frees space.
+    pub(crate) fn check_reserve(&self) -> Result<(), StoreError> {
+        self.check_usage(RESERVE_PERCENT_MAX)
+    }
+
+    fn check_usage(&self, percent_max: u64) -> Result<(), StoreError> {
         match self.usage() {
-            Some(usage) if usage.used_bytes >= usage.quota_bytes / 100 * USED_PERCENT_MAX => {
+            Some(usage) if usage.used_bytes >= usage.quota_bytes / 100 * percent_max => {
                 Err(StoreError::SharedFull)
             }
             _ => Ok(()),

@@ -50,6 +50,7 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let headers = [
         ("location", response.location),
         ("replay-nonce", response.nonce),
+        ("allow", (response.status == 405).then(|| "POST".to_owned())),
         (
             "link",
             response.index.map(|url| format!("<{url}>;rel=\"index\"")),

@@ -136,13 +136,13 @@ const LIMITS: &[Limit] = &[
         "rateLimited",
     ),
     Limit(
-        "orders of an ACME account in an hour",
-        Most::Count(&acme::quotas::ACCOUNT_ORDERS_MAX),
+        "orders and updates of an ACME account in an hour",
+        Most::Count(&acme::quotas::ACCOUNT_CHANGES_MAX),
         "rateLimited",
     ),
     Limit(
-        "orders of all accounts of a binding in an hour",
-        Most::Count(&acme::quotas::BINDING_ORDERS_MAX),
+        "orders and updates of all accounts of a binding in an hour",
+        Most::Count(&acme::quotas::BINDING_CHANGES_MAX),
         "rateLimited",
     ),
 ];

@@ -25,6 +25,7 @@ pub(super) mod pagination;
 pub(super) mod queries;
 pub(crate) mod records;
 pub(super) mod revocation;
+mod storage_quota;
 pub(super) mod sweep;
 pub(super) mod tags;
 pub(crate) mod timers;
@@ -106,6 +107,11 @@ const LIMITS: &[Limit] = &[
         "certificates in the chain of a CA",
         Most::Count(&pki::CHAIN_CERTIFICATES_MAX),
         "MalformedCertificateException",
+    ),
+    Limit(
+        "issued certificate, without its signature",
+        Most::Bytes(pki::CERTIFICATE_BYTES_MAX),
+        "InvalidArgsException",
     ),
     Limit(
         "tags of a CA",

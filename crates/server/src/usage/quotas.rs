@@ -114,5 +114,11 @@ pub(crate) fn key_stores(quotas: Option<&Quotas>) -> usize {
     quota.unwrap_or(KEY_STORES_MAX)
 }
 
+/// Returns how many MiB the certificates of an account may take under `quotas`.
+pub(crate) fn certificate_mib(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.certificate_mib);
+    quota.unwrap_or(resources::CERTIFICATE_MIB)
+}
+
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,9 @@
 //! `strongroom ca acme`: creates an ACME endpoint with its domains, a role and an external account
 //! binding, and prints what a client needs.
 
+use std::collections::BTreeMap;
 use std::io::Write;
+use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
 use strongroom_aws::{acm, uri};
@@ -77,20 +79,19 @@ fn set_up(
     endpoint: &str,
     created: &mut Vec<String>,
 ) -> Result<(), Failed> {
-    for (names, scope) in [
-        (&arguments.domain, "ENABLED"),
-        (&arguments.host, "DISABLED"),
-    ] {
-        for name in names {
-            let scope =
-                json!({ "ExactDomain": "ENABLED", "Subdomains": scope, "Wildcards": scope });
-            let input = json!({
-                "AcmeEndpointArn": endpoint,
-                "DomainName": name,
-                "PrevalidationOptions": { "DnsPrevalidation": { "DomainScope": scope } },
-            });
-            call(customer, "CreateAcmeDomainValidation", &input)?;
-        }
+    // Of repeated names the last remains, so a domain replaces the host of the same name.
+    let hosts = arguments.host.iter().map(|name| (name, "DISABLED"));
+    let domains = arguments.domain.iter().map(|name| (name, "ENABLED"));
+    let mut scopes = BTreeMap::new();
+    scopes.extend(hosts.chain(domains));
+    for (name, scope) in scopes {
+        let scope = json!({ "ExactDomain": "ENABLED", "Subdomains": scope, "Wildcards": scope });
+        let input = json!({
+            "AcmeEndpointArn": endpoint,
+            "DomainName": name,
+            "PrevalidationOptions": { "DnsPrevalidation": { "DomainScope": scope } },
+        });
+        call(customer, "CreateAcmeDomainValidation", &input)?;
     }
     let role = create_role(customer, arguments, endpoint, created)?;
     customer.switch_to(CERTIFICATE_MANAGER)?;
@@ -136,7 +137,7 @@ fn set_up(
     Ok(())
 }
 
-/// Creates a role that may request the allowed names through `endpoint`, and returns its ARN.
+/// Creates a role that may request the allowed names through `endpoint` and revoke them. Returns its ARN.
 fn create_role(
     customer: &mut Customer,
     arguments: &Arguments,
@@ -146,12 +147,12 @@ fn create_role(
     let name = format!("acme-{}", endpoint.rsplit('/').next().unwrap_or_default());
     let field = |index| endpoint.split(':').nth(index).unwrap_or_default();
     let arn = format!("arn:{}:iam::{}:role/{name}", field(1), field(4));
-    let trust = policy(&json!({
+    let trust = policy(&[json!({
         "Effect": "Allow",
         "Principal": { "Service": "acm-acme.amazonaws.com" },
         "Action": "sts:AssumeRole",
         "Condition": { "ArnEquals": { "aws:SourceArn": endpoint } },
-    }));
+    })]);
     let below = arguments.domain.iter().map(|domain| format!("*.{domain}"));
     let names = arguments
         .domain
@@ -159,12 +160,14 @@ fn create_role(
         .chain(&arguments.host)
         .cloned()
         .chain(below);
-    let permissions = policy(&json!({
+    let issuing = json!({
         "Effect": "Allow",
         "Action": "acm:RequestCertificate",
         "Resource": "*",
         "Condition": { "ForAllValues:StringLike": { "acm:DomainNames": names.collect::<Vec<_>>() } },
-    }));
+    });
+    let revoking = json!({ "Effect": "Allow", "Action": "acm:RevokeCertificate", "Resource": "*" });
+    let permissions = policy(&[issuing, revoking]);
     customer.switch_to(IAM)?;
     call_iam(
         customer,
@@ -181,8 +184,8 @@ fn create_role(
     Ok(arn)
 }
 
-fn policy(statement: &Value) -> String {
-    json!({ "Version": "2012-10-17", "Statement": [statement] }).to_string()
+fn policy(statements: &[Value]) -> String {
+    json!({ "Version": "2012-10-17", "Statement": statements }).to_string()
 }
 
 fn call_iam(
@@ -203,5 +206,15 @@ fn dns_name(text: &str) -> Result<String, &'static str> {
     if text.contains('*') {
         return Err("expected a name without a wildcard; --domain allows every name below it");
     }
-    input::domain(text.trim().trim_end_matches('.'))
+    let name = input::domain(text.trim().trim_end_matches('.'))?;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-.".contains(&byte);
+    if name.parse::<Ipv4Addr>().is_ok() {
+        Err("expected a DNS name; ACME certificates cannot have IP addresses")
+    } else if !name.bytes().all(is_allowed) {
+        Err("expected letters, digits, hyphens and dots; write international names in Punycode")
+    } else if !name.contains('.') {
+        Err("expected at least two labels, such as nas.internal")
+    } else {
+        Ok(name)
+    }
 }

@@ -30,6 +30,7 @@ use crate::storage::records::Stored;
 use crate::threads::aside::aside;
 use crate::threads::sharded::locked;
 
+use quotas::Sender;
 pub(crate) use response::{Error, Response};
 pub(super) use roles::is_trusted;
 pub(crate) use route::Route;
@@ -190,7 +191,7 @@ impl Request<'_> {
             Problem::unauthorized(detail).with_status(401),
         );
         let call = self.call(op, self.service(), Some(&account.id), Vec::new())?;
-        audited(&call, Err(problem.into())).await
+        audited(&call, Sender::Account(account), Err(problem.into())).await
     }
 
     fn name(&self) -> &ResourceName {
@@ -218,7 +219,7 @@ impl Request<'_> {
         account: Option<&str>,
         mut parameters: Vec<(String, Value)>,
     ) -> Result<Call<'_>, Failure> {
-        self.kms.check_room()?;
+        self.kms.check_room_for(op)?;
         let (region, source) = (self.name().region.clone(), self.source.clone());
         let input = Input::Json(Json::Null);
         let call = Call::new(self.kms, op, caller, region, self.request_id, source, input);
@@ -229,8 +230,13 @@ impl Request<'_> {
     }
 }
 
-/// Writes the audit record of a call that was refused. A commit has recorded a successful one.
-async fn audited<T: Send>(call: &Call<'_>, result: Result<T, Error>) -> Result<T, Error> {
+/// Writes the audit record of a call that was refused, within the quota of its sender. A commit has
+/// recorded a successful one.
+async fn audited<T: Send>(
+    call: &Call<'_>,
+    sender: Sender<'_>,
+    result: Result<T, Error>,
+) -> Result<T, Error> {
     let refusal = match &result {
         Err(Error::Problem(problem)) => {
             Refusal::new(CertificateException::Validation, &problem.detail)
@@ -238,6 +244,9 @@ async fn audited<T: Send>(call: &Call<'_>, result: Result<T, Error>) -> Result<T
         Err(Error::Failure(Failure::Refused(refusal))) => refusal.clone(),
         Ok(_) | Err(Error::Failure(_)) => return result,
     };
+    if !quotas::count_refusal(call.kms, sender) {
+        return result;
+    }
     match request::record(call, Err(refusal.into())).await {
         Ok(_) | Err(Failure::Refused(_)) => result,
         Err(failure) => Err(failure.into()),

@@ -145,9 +145,8 @@ pub(super) async fn current(
         .as_ref()
         .is_some_and(|crl| crl.period.not_before == now)
     {
-        let rest = UnixMillis((now + 1) * 1000).since(kms.env.clock.now());
         match same_second {
-            SameSecond::Wait => tokio::time::sleep(rest).await,
+            SameSecond::Wait => wait_until_after(kms, now).await,
             SameSecond::Keep => return Ok(latest.clone()),
         }
     }
@@ -197,6 +196,11 @@ async fn build(
     let number = number.max(previous_number + 1);
     let lifetime = i64::from(settings.days) * DAY_SECONDS;
     let entries = entries(kms, &record.name.id, lifetime).await?;
+    // Another node may have signed a CRL earlier in the second of the newest revocation.
+    let second = kms.env.clock.now().seconds();
+    if kms.nodes().is_some() && entries.iter().any(|entry| entry.revoked_at == second) {
+        wait_until_after(kms, second).await;
+    }
     let now = kms.env.clock.now().seconds();
     let period = Period {
         not_before: now,
@@ -215,6 +219,10 @@ async fn build(
         number,
         inputs,
     })
+}
+
+async fn wait_until_after(kms: &Kms, second: i64) {
+    tokio::time::sleep(UnixMillis((second + 1) * 1000).since(kms.env.clock.now())).await;
 }
 
 /// Reads the revocations. RFC 5280 §3.3: an entry stays for one CRL after its certificate expires.

@@ -20,7 +20,7 @@ use super::authority::{self, Authority};
 use super::creation::TOKEN_LIFETIME;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
-use super::{crls, invalid_args, invalid_state, keys};
+use super::{crls, invalid_args, invalid_state, keys, storage_quota};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
@@ -143,6 +143,7 @@ pub(crate) async fn issue(
         )));
     }
     let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
+    storage_quota::take(kms, record.name.account, unsigned.bytes())?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),
         serial: serial.0,

@@ -114,7 +114,20 @@ fn check_replacement(record: &AuthorityRecord, issuer: &Issuer, now: i64) -> Res
         let message = format!("The certificate or its chain expired at {end}.");
         return Err(Error::Certificate(message).into());
     }
-    if !record.path.is_empty() && !issuer.can_replace(&record.issuer()?) {
+    if record.path.is_empty() {
+        return Ok(());
+    }
+    let current = record.issuer()?;
+    let can_issue = (current.validity.not_before..=current.validity.not_after).contains(&now);
+    if can_issue && now < issuer.validity.not_before {
+        let start = rfc3339(issuer.validity.not_before);
+        let message = format!(
+            "The certificate or its chain is not valid before {start}, and the CA could not issue \
+             meanwhile. Import it then."
+        );
+        return Err(Error::Certificate(message).into());
+    }
+    if !issuer.can_replace(&current) {
         let message = "The certificate must encode the same subject and subject key identifier as \
                        the one that it replaces, or issued certificates would no longer verify.";
         return Err(Error::Mismatch(message.to_owned()).into());

@@ -6,9 +6,9 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
 use strongroom_pki::{Serial, crl};
 
-use super::authority;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
+use super::{authority, storage_quota};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::kms::Kms;
@@ -44,7 +44,20 @@ impl Operation for RevokeCertificate {
         };
         let changes = match (found, serial.filter(|_| unrecorded.is_some())) {
             (Some(certificate), _) => revoke(kms, &record, &certificate, reason)?,
-            (None, Some(serial)) => add_entry(kms, &record, serial, None, reason)?,
+            (None, Some(serial)) => {
+                // Unlike the revocations of recorded certificates, these could fill the store.
+                kms.check_room()?;
+                let changes = add_entry(kms, &record, serial, None, reason)?;
+                storage_quota::take(kms, record.name.account, 0)?;
+                changes
+            }
+            (None, None) if unrecorded.is_some() => {
+                let message = format!(
+                    "{UNRECORDED} must be followed by a positive serial number of at most 20 \
+                     bytes, in hexadecimal digits without 0x."
+                );
+                return Err(refuse_with(CertificateException::InvalidRequest, message));
+            }
             (None, None) => {
                 let message = format!(
                     "The CA has no certificate with the serial number {text}. Pass it in \

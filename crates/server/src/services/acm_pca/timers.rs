@@ -12,7 +12,7 @@ use super::authority::Authority;
 use super::records::{
     AuthorityRecord, CertificateRecord, IssueRequestRecord, ResourceName, RevocationRecord,
 };
-use super::{SERVICE, crls, keys, sweep};
+use super::{SERVICE, crls, keys, storage_quota, sweep};
 use crate::audit::server_events::{self, encoded};
 use crate::failure::{Cause, Failure, Unreadable};
 use crate::kms::Kms;
@@ -92,7 +92,11 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
     };
     let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
     let mut expiries = Expiries::default();
-    for authority in scan::all(read).await? {
+    let authorities = scan::all(read).await?;
+    if let Err(failure) = storage_quota::count_if_due(kms, &authorities).await {
+        tracing::warn!(%failure, "the stored certificates were not counted");
+    }
+    for authority in authorities {
         let record = &authority.record;
         let crl = match crls::current(kms, &authority, crls::SameSecond::Keep).await {
             Ok(crl) => crl.map(|crl| crl.period.not_after),

@@ -6,7 +6,8 @@ use strongroom_base::id::uuid;
 use strongroom_pki::acme::{Jwk, Jws, Problem, ProblemType, Signer, payload};
 
 use super::{
-    Account, CREATE_ACCOUNT, Error, Request, Response, UPDATE_ACCOUNT, audited, not_found, quotas,
+    Account, CREATE_ACCOUNT, Error, Request, Response, Sender, UPDATE_ACCOUNT, audited, not_found,
+    quotas,
 };
 use crate::failure::{Failure, Unreadable};
 use crate::operation::Op;
@@ -16,6 +17,10 @@ use crate::services::acm::records::{
 use crate::services::acm::resources::child;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
+use crate::threads::locks::LockClass;
+
+/// Orders the registrations of an endpoint. Each updates its binding, so they would conflict.
+const REGISTRATION_LOCK: LockClass = LockClass("acm:registration");
 
 /// Registers an account for `key`, or returns the one that it already has.
 pub(super) async fn create(
@@ -36,6 +41,11 @@ pub(super) async fn create(
             Problem::new(ProblemType::AccountDoesNotExist, "This key has no account.").into(),
         );
     }
+    let _registering = request
+        .kms
+        .locks
+        .write(REGISTRATION_LOCK, &request.name().id)
+        .await;
     let mut binding = verified_binding(request, wanted.binding.as_ref(), key, url).await?;
     let (env, contacts) = (&request.kms.env, wanted.contacts.unwrap_or_default());
     require_contact(request, &contacts)?;
@@ -84,6 +94,9 @@ pub(super) async fn update(
         }
     }
     if account.record != before {
+        if account.record.status == AccountStatus::Valid {
+            quotas::count_change(request.kms, &account.record)?;
+        }
         let (changes, status) = (Changes::default().update(&account), status(&account.record));
         commit(
             request,
@@ -112,6 +125,7 @@ pub(super) async fn change_key(
             Response::from(Error::from(problem)).at(request.account_url(&taken.record.account))
         );
     }
+    quotas::count_change(request.kms, &account.record)?;
     let old_index = key_index(request, old_key)?.ok_or(Failure::Conflict)?;
     account.record.key = key.as_json().to_owned();
     let index = index_entry(&account.record, &key);
@@ -160,7 +174,7 @@ async fn verified_binding(
     if let Err(problem) = verdict {
         let parameters = vec![("keyId".to_owned(), Value::from(id.as_str()))];
         let call = request.call(&CREATE_ACCOUNT, request.service(), None, parameters)?;
-        return audited(&call, Err(problem.into())).await;
+        return audited(&call, Sender::Anonymous(id), Err(problem.into())).await;
     }
     Ok(binding)
 }

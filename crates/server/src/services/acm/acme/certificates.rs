@@ -1,17 +1,18 @@
 //! Issuing, downloading and revoking the certificates of an endpoint (RFC 8555 §7.4.2, §7.6).
 
 use strongroom_audit::Value;
-use strongroom_aws::acm::PublicKeyAlgorithm;
 use strongroom_aws::acm_pca::CertificateAuthorityStatus::Active;
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::pem;
 use strongroom_base::UnixMillis;
-use strongroom_crypto::signature::Curve;
 use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 use strongroom_pki::{CertificateRequest, Csr, KeyType, Serial, Template};
 
-use super::{Account, Error, REVOKE_CERTIFICATE, Request, Response, audited, not_found};
+use super::{
+    Account, Error, REVOKE_CERTIFICATE, Request, Response, Sender, audited, not_found, roles,
+};
+use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::services::acm::records::EndpointRecord;
@@ -88,8 +89,8 @@ pub(super) fn get(
     ))
 }
 
-/// Revokes a certificate for the account that ordered it, or for the holder of its key. Other
-/// accounts may not: unlike a challenge, an approved domain proves no control of a name.
+/// Revokes a certificate for the holder of its key, or for the account that ordered it if its role
+/// allows that. Other accounts may not: an approved domain proves no control of a name.
 pub(super) async fn revoke(
     request: &Request<'_>,
     key: &Jwk,
@@ -125,16 +126,28 @@ pub(super) async fn revoke(
         ),
         ("revocationReason".to_owned(), Value::from(reason.as_str())),
     ];
-    let account = account.map(|account| account.record.id.as_str());
-    let call = request.call(&REVOKE_CERTIFICATE, request.service(), account, parameters)?;
+    let (caller, sender) = match account {
+        Some(account) => (
+            roles::caller(request, account)?,
+            Sender::Account(&account.record),
+        ),
+        None => (request.service(), Sender::Anonymous(&request.name().id)),
+    };
+    let id = account.map(|account| account.record.id.as_str());
+    let call = request.call(&REVOKE_CERTIFICATE, caller, id, parameters)?;
     let revoked = async {
         let certificate = certificate.ok_or_else(denied)?;
+        let locks = &request.kms.locks;
+        let _permissions = locks.read(PERMISSIONS_LOCK, &call.caller.account).await;
+        if account.is_some() {
+            roles::require_revoking(request, &call, serial)?;
+        }
         let changes = revocation::revoke(request.kms, &authority, &certificate, reason)?;
         call.commit(request.kms.env.clock.now(), changes).await?;
         Ok(Response::empty(200))
     };
     let result = revoked.await;
-    audited(&call, result).await
+    audited(&call, sender, result).await
 }
 
 fn is_owner(account: &Account, certificate: &CertificateRecord) -> bool {
@@ -157,13 +170,7 @@ pub(super) fn require_key_algorithm(
     let Some(allowed) = &endpoint.key_algorithms else {
         return Ok(());
     };
-    let name = match key {
-        KeyType::Rsa(2048) => PublicKeyAlgorithm::Rsa2048.as_str(),
-        KeyType::Ec(Curve::P256) => PublicKeyAlgorithm::EcPrime256v1.as_str(),
-        KeyType::Ec(Curve::P384) => PublicKeyAlgorithm::EcSecp384r1.as_str(),
-        KeyType::Rsa(_) | KeyType::Ec(_) | KeyType::Ed25519 => "",
-    };
-    if allowed.iter().any(|allowed| allowed == name) {
+    if allowed.contains(&roles::key_algorithm(key)) {
         return Ok(());
     }
     let detail = format!(

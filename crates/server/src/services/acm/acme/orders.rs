@@ -7,14 +7,14 @@ use serde_json::json;
 use strongroom_audit::Value;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
-use strongroom_pki::Serial;
-use strongroom_pki::acme::{Problem, ProblemType, payload};
+use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
 use strongroom_pki::validity::rfc3339;
+use strongroom_pki::{KeyType, Serial};
 use strongroom_store::Cursor;
 
 use super::{
-    Account, CREATE_ORDER, Error, REQUEST_CERTIFICATE, Request, Response, UPDATE_ORDER, audited,
-    certificates, not_found, quotas, roles,
+    Account, CREATE_ORDER, Error, REQUEST_CERTIFICATE, Request, Response, Sender, UPDATE_ORDER,
+    audited, certificates, not_found, quotas, roles,
 };
 use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::call::Call;
@@ -35,7 +35,7 @@ pub(super) async fn create(
     account: &Account,
     payload: &[u8],
 ) -> Result<Response, Error> {
-    quotas::count_order(request.kms, &account.record)?;
+    quotas::count_change(request.kms, &account.record)?;
     let env = &request.kms.env;
     let order = OrderRecord {
         endpoint: request.name().clone(),
@@ -48,13 +48,13 @@ pub(super) async fn create(
     };
     let call = start(request, &CREATE_ORDER, account, &order)?;
     let created = async {
-        authorize(request, &call, &order)?;
+        authorize(request, &call, &order, None)?;
         call.commit(env.clock.now(), Changes::default().insert(&order))
             .await?;
         Ok(describe(request, &order).created())
     };
     let result = created.await;
-    audited(&call, result).await
+    audited(&call, Sender::Account(&account.record), result).await
 }
 
 pub(super) fn get(request: &Request<'_>, account: &Account, id: &str) -> Result<Response, Error> {
@@ -94,7 +94,7 @@ pub(super) async fn finalize(
     let order = find(request, account, id)?;
     let call = start(request, &REQUEST_CERTIFICATE, account, &order.record)?;
     let result = issue(request, &call, account, order, payload).await;
-    audited(&call, result).await
+    audited(&call, Sender::Account(&account.record), result).await
 }
 
 /// Returns or deactivates the authorization of one name of an order.
@@ -108,6 +108,8 @@ pub(super) async fn authorization(
     let name = order.record.names.get(index).ok_or_else(not_found)?.clone();
     if !payload.is_empty() {
         payload::deactivation(payload)?;
+    }
+    if !payload.is_empty() && !order.record.is_deactivated {
         order.record.is_deactivated = true;
         let call = start(request, &UPDATE_ORDER, account, &order.record)?;
         call.commit(
@@ -156,6 +158,11 @@ async fn issue(
     let csr = csr
         .restricted_to(&order.record.names)
         .map_err(Problem::from)?;
+    // §11.1.
+    if csr.key().map_err(Problem::from)? == Jwk::parse(&account.record.key)?.spki() {
+        let detail = "The CSR has the account's key. Generate another key for the certificate.";
+        return Err(Problem::new(ProblemType::BadCsr, detail).into());
+    }
     // INVARIANT: a permission that was revoked before this commit issues nothing.
     let _settings = request
         .kms
@@ -173,7 +180,7 @@ async fn issue(
         .keyed::<EndpointRecord>(&request.name().parts())?;
     let endpoint = endpoint.ok_or_else(not_found)?.record;
     certificates::require_key_algorithm(&endpoint, csr.key_type())?;
-    authorize(request, call, &order.record)?;
+    authorize(request, call, &order.record, Some(csr.key_type()))?;
     let (certificate, changes) = certificates::issue(request, call, account, &csr).await?;
     order.record.serial = Some(certificate.serial);
     let changes = changes
@@ -185,14 +192,19 @@ async fn issue(
 }
 
 /// Checks the order's names against the endpoint's domains and the policies of the account's role.
-fn authorize(request: &Request<'_>, call: &Call<'_>, order: &OrderRecord) -> Result<(), Error> {
+fn authorize(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    order: &OrderRecord,
+    key: Option<KeyType>,
+) -> Result<(), Error> {
     for name in &order.names {
         if !domains::is_approved(request.kms, request.name(), name)? {
             let detail = format!("No domain validation of this endpoint covers {name}.");
             return Err(Problem::new(ProblemType::RejectedIdentifier, detail).into());
         }
     }
-    Ok(roles::require_names(request, call, &order.names)?)
+    Ok(roles::require_issuing(request, call, &order.names, key)?)
 }
 
 fn start<'r>(

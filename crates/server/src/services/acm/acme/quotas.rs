@@ -1,5 +1,5 @@
-//! The limits on what the clients of one binding can store. Orders are counted in the leader's
-//! memory.
+//! The limits on what the clients of one binding can write to the store and the audit log. The
+//! hourly counts are in the leader's memory.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -12,20 +12,45 @@ use crate::threads::sharded::locked;
 
 /// The maximum number of accounts that are registered with one binding.
 pub(in crate::services::acm) const ACCOUNTS_MAX: usize = 10_000;
-/// The maximum number of orders of one account in an hour.
-pub(in crate::services::acm) const ACCOUNT_ORDERS_MAX: usize = 1_000;
-/// The maximum number of orders of all accounts of one binding in an hour.
-pub(in crate::services::acm) const BINDING_ORDERS_MAX: usize = 10_000;
+/// The maximum number of orders and account updates of one account in an hour.
+pub(in crate::services::acm) const ACCOUNT_CHANGES_MAX: usize = 1_000;
+/// The same for all accounts of one binding.
+pub(in crate::services::acm) const BINDING_CHANGES_MAX: usize = 10_000;
+/// The maximum number of one sender's refusals that are audited in an hour.
+const SENDER_REFUSALS_MAX: usize = 100;
+/// The same for all accounts of one binding.
+const BINDING_REFUSALS_MAX: usize = 1_000;
 
 const HOUR_SECONDS: i64 = 60 * 60;
 
-/// The orders of the current hour.
+/// The sender of a refused request.
+#[derive(Clone, Copy)]
+pub(super) enum Sender<'s> {
+    Account(&'s AcmeAccountRecord),
+    /// Anyone without an account, counted by the id of the binding or endpoint that they named.
+    Anonymous(&'s str),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Counter {
+    Changes,
+    Refusals,
+    AnonymousRefusals,
+}
+
+/// The counts of the current hour.
 #[derive(Default)]
-struct Orders {
+struct Hour {
     /// When the hour ends, in seconds of domain time.
     end: i64,
-    /// The counts, by the id of an account or of a binding.
-    counts: HashMap<String, usize>,
+    /// The counts, by the id of an account, a binding or an endpoint.
+    counts: HashMap<(Counter, String), usize>,
+}
+
+/// A limit that was reached.
+struct Reached {
+    limit: usize,
+    seconds_left: i64,
 }
 
 /// Counts a registration in `binding`. Errors: `rateLimited`.
@@ -40,35 +65,65 @@ pub(super) fn count_account(binding: &mut BindingRecord) -> Result<(), Problem> 
     Ok(())
 }
 
-/// Counts an order of `account`. Errors: `rateLimited`.
-pub(super) fn count_order(kms: &Kms, account: &AcmeAccountRecord) -> Result<(), Problem> {
-    let (orders, now) = (
-        kms.extensions.get::<Mutex<Orders>>(),
-        kms.domain_time().seconds(),
-    );
-    let mut orders = locked(&orders);
-    if now >= orders.end {
-        orders.counts.clear();
-        orders.end = now + HOUR_SECONDS;
-    }
+/// Counts an order or an update of `account`. An order is finalized, deactivated and revoked at
+/// most once, so those requests need no count. Errors: `rateLimited`.
+pub(super) fn count_change(kms: &Kms, account: &AcmeAccountRecord) -> Result<(), Problem> {
     let limits = [
-        (&account.id, ACCOUNT_ORDERS_MAX, "This account has"),
-        (
-            &account.binding,
-            BINDING_ORDERS_MAX,
-            "The accounts of this binding have",
-        ),
+        (account.id.as_str(), ACCOUNT_CHANGES_MAX),
+        (account.binding.as_str(), BINDING_CHANGES_MAX),
     ];
-    for (id, limit, subject) in limits {
-        if orders.counts.get(id).is_some_and(|count| *count >= limit) {
-            let wait = orders.end - now;
-            let detail =
-                format!("{subject} placed {limit} orders in an hour. Retry in {wait} seconds.");
-            return Err(Problem::new(ProblemType::RateLimited, detail));
+    count(kms, Counter::Changes, &limits).map_err(|Reached { limit, seconds_left }| {
+        let subject = match limit {
+            ACCOUNT_CHANGES_MAX => "This account has",
+            _ => "The accounts of this binding have",
+        };
+        let detail = format!(
+            "{subject} sent {limit} orders and updates in an hour. Retry in {seconds_left} seconds."
+        );
+        Problem::new(ProblemType::RateLimited, detail)
+    })
+}
+
+/// Counts a refusal, and returns whether it is audited.
+pub(super) fn count_refusal(kms: &Kms, sender: Sender<'_>) -> bool {
+    let counted = match sender {
+        Sender::Account(account) => {
+            let limits = [
+                (account.id.as_str(), SENDER_REFUSALS_MAX),
+                (account.binding.as_str(), BINDING_REFUSALS_MAX),
+            ];
+            count(kms, Counter::Refusals, &limits)
+        }
+        Sender::Anonymous(id) => count(
+            kms,
+            Counter::AnonymousRefusals,
+            &[(id, SENDER_REFUSALS_MAX)],
+        ),
+    };
+    counted.is_ok()
+}
+
+/// Increments the count of each id, unless one of them has reached its limit.
+fn count(kms: &Kms, counter: Counter, limits: &[(&str, usize)]) -> Result<(), Reached> {
+    let now = kms.domain_time().seconds();
+    let hour = kms.extensions.get::<Mutex<Hour>>();
+    let mut hour = locked(&hour);
+    if now >= hour.end {
+        hour.counts.clear();
+        hour.end = now + HOUR_SECONDS;
+    }
+    for &(id, limit) in limits {
+        let count = hour.counts.get(&(counter, id.to_owned()));
+        if count.is_some_and(|count| *count >= limit) {
+            let seconds_left = hour.end - now;
+            return Err(Reached {
+                limit,
+                seconds_left,
+            });
         }
     }
-    for (id, ..) in limits {
-        *orders.counts.entry(id.clone()).or_default() += 1;
+    for &(id, _) in limits {
+        *hour.counts.entry((counter, id.to_owned())).or_default() += 1;
     }
     Ok(())
 }

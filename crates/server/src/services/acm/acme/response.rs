@@ -131,11 +131,15 @@ impl From<Failure> for Error {
 }
 
 fn problem(Refusal { exception, message }: Refusal) -> Problem {
-    use CertificateException::{InvalidState, MalformedCsr, RequestAlreadyProcessed};
+    use CertificateException::{
+        InvalidState, LimitExceeded, MalformedCsr, RequestAlreadyProcessed,
+    };
     let detail = message.unwrap_or_else(|| exception.name().to_owned());
     match exception {
         Exception::Kms(KmsException::AccessDenied) => Problem::unauthorized(detail),
-        Exception::Kms(KmsException::Throttling) => Problem::new(ProblemType::RateLimited, detail),
+        Exception::Kms(KmsException::Throttling) | Exception::Certificate(LimitExceeded) => {
+            Problem::new(ProblemType::RateLimited, detail)
+        }
         Exception::Certificate(MalformedCsr) => Problem::new(ProblemType::BadCsr, detail),
         Exception::Certificate(RequestAlreadyProcessed) => {
             Problem::new(ProblemType::AlreadyRevoked, detail)

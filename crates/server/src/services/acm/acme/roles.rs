@@ -1,5 +1,5 @@
-//! The IAM role that an ACME account acts as. The service assumes it for each order and each
-//! finalization, so a change of its policies applies at once.
+//! The IAM role that an ACME account acts as. The service assumes it for each order,
+//! finalization and revocation, so a change of its policies applies at once.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -7,11 +7,13 @@ use std::sync::Arc;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::text::Where;
+use strongroom_crypto::signature::Curve;
+use strongroom_pki::{KeyType, Serial};
 
 use super::{Account, REQUEST_CERTIFICATE, Request};
 use crate::access::authorize::{Keys, Requester, Thing, Verdict};
 use crate::call::{Call, Source, Via};
-use crate::failure::{Failure, refuse_with};
+use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::identity::{Caller, Identity, Role, Session, role_arn};
 use crate::kms::Kms;
 use crate::operation::Input;
@@ -20,7 +22,19 @@ use crate::services::acm::resources::endpoint_arn;
 use crate::services::acm_pca::records::ResourceName;
 use crate::storage::records::{SessionOf, SessionRecord};
 
-const ACTION: &str = "acm:RequestCertificate";
+const REQUEST_ACTION: &str = "acm:RequestCertificate";
+const REVOKE_ACTION: &str = "acm:RevokeCertificate";
+const ORIGIN_KEY: &str = "acm:certificatekeypairorigin";
+/// The types of key with which an order is evaluated.
+const USUAL_KEYS: &[KeyType] = &[
+    KeyType::Ec(Curve::P256),
+    KeyType::Rsa(2048),
+    KeyType::Ec(Curve::P384),
+    KeyType::Rsa(3072),
+    KeyType::Rsa(4096),
+    KeyType::Ec(Curve::P521),
+    KeyType::Ed25519,
+];
 
 /// Returns whether the trust policy of `role` lets the service assume it for `endpoint`.
 pub(in crate::services::acm) fn is_trusted(
@@ -65,7 +79,7 @@ pub(in crate::services::acm) fn is_trusted(
 }
 
 /// Returns a session of the account's role, named after the account. If the role is deleted, returns
-/// the service, which [`require_names`] rejects.
+/// the service, which is denied everything.
 pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller, Failure> {
     let now = request.kms.env.clock.now().into();
     let session = Session::new(SessionRecord {
@@ -95,13 +109,66 @@ pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller,
     Ok(caller.unwrap_or_else(|| request.service()))
 }
 
-/// Checks that the role of `call` may request a certificate for `names`. Errors:
-/// AccessDeniedException.
-pub(super) fn require_names<'n>(
+/// Checks that the role of `call` may request a certificate for `names` and `key`. An order has no
+/// key yet, and passes if some type of key would. Errors: AccessDeniedException.
+pub(super) fn require_issuing<'n>(
     request: &Request<'_>,
     call: &Call<'_>,
     names: &'n [String],
+    key: Option<KeyType>,
 ) -> Result<(), Failure> {
+    let (requester, arn) = (requester(request, call)?, certificate_arn(request, "*"));
+    let mut refusal = None;
+    for key in key.as_ref().map_or(USUAL_KEYS, std::slice::from_ref) {
+        // ACM User Guide, "Condition keys for ACME certificate requests".
+        let fill = |keys: &mut Keys<'n>| {
+            let names = names.iter().map(|name| name.as_str().into());
+            keys.many("acm:domainnames", names.collect());
+            keys.one("acm:keyalgorithm", key_algorithm(*key));
+            keys.one(ORIGIN_KEY, "ACME");
+            keys.one("acm:validationmethod", "DNS");
+            keys.one("acm:export", "ENABLED");
+            keys.one("acm:certificatetransparencylogging", "DISABLED");
+        };
+        match requester.decide(REQUEST_ACTION, &Thing::Own(&arn, &[]), &fill)? {
+            Verdict::Allowed => return Ok(()),
+            Verdict::Denied(denied) => refusal = refusal.or(Some(denied)),
+        }
+    }
+    let denied = refusal.ok_or(Unreadable)?;
+    Err(requester.refusal(REQUEST_ACTION, Where::Resource(&arn), &denied))
+}
+
+/// Checks that the role of `call` may revoke a certificate. Errors: AccessDeniedException.
+pub(super) fn require_revoking(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    serial: Serial,
+) -> Result<(), Failure> {
+    let requester = requester(request, call)?;
+    let arn = certificate_arn(request, &serial.to_string());
+    let fill = |keys: &mut Keys<'_>| keys.one(ORIGIN_KEY, "ACME");
+    match requester.decide(REVOKE_ACTION, &Thing::Own(&arn, &[]), &fill)? {
+        Verdict::Allowed => Ok(()),
+        Verdict::Denied(denied) => {
+            Err(requester.refusal(REVOKE_ACTION, Where::Resource(&arn), &denied))
+        }
+    }
+}
+
+/// Returns ACM's name for a type of key.
+pub(super) fn key_algorithm(key: KeyType) -> String {
+    match key {
+        KeyType::Rsa(bits) => format!("RSA_{bits}"),
+        KeyType::Ec(Curve::P256) => "EC_prime256v1".to_owned(),
+        KeyType::Ec(Curve::P384) => "EC_secp384r1".to_owned(),
+        KeyType::Ec(_) => "EC_secp521r1".to_owned(),
+        KeyType::Ed25519 => "ED25519".to_owned(),
+    }
+}
+
+/// Errors: AccessDeniedException unless the caller of `call` is a role that trusts the service.
+fn requester<'c>(request: &Request<'_>, call: &'c Call<'c>) -> Result<Requester<'c>, Failure> {
     let requester = Requester::of_call(call)?;
     let is_assumable = match &requester.caller.identity {
         Identity::Role(role, _) => is_trusted(call.kms, request.name(), role)?,
@@ -112,12 +179,14 @@ pub(super) fn require_names<'n>(
             format!("The role of this account is deleted, or does not trust {PRINCIPAL}.");
         return Err(refuse_with(KmsException::AccessDenied, message));
     }
-    let fill = |keys: &mut Keys<'n>| {
-        let names = names.iter().map(|name| name.as_str().into());
-        keys.many("acm:domainnames", names.collect());
+    Ok(requester)
+}
+
+/// Returns the resource that policies see.
+fn certificate_arn(request: &Request<'_>, id: &str) -> String {
+    let name = ResourceName {
+        id: id.to_owned(),
+        ..request.name().clone()
     };
-    match requester.decide(ACTION, &Thing::Own("*", &[]), &fill)? {
-        Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => Err(requester.refusal(ACTION, Where::Nowhere, &denied)),
-    }
+    name.arn("acm", "certificate")
 }
