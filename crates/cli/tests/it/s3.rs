@@ -221,8 +221,10 @@ fn a_gateway_raises_its_limit_on_open_files() {
 #[test]
 fn a_missing_temporary_folder_is_reported_with_its_remedy() {
     let folder = scratch().0;
-    // The paths of sockets in this data folder would be too long.
-    let data = folder.path().join("d".repeat(100));
+    // Others can enter this data folder, so the sockets must go elsewhere.
+    let data = folder.path().join("open");
+    std::fs::create_dir(&data).unwrap();
+    std::fs::set_permissions(&data, Permissions::from_mode(0o755)).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_strongroom"));
     command.args(["dev", "--listen", "127.0.0.1:0", "--data"]);
     let absent = folder.path().join("absent");
