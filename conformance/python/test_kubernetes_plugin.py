@@ -130,8 +130,9 @@ def test_only_configured_keys_decrypt(cluster: Cluster) -> None:
     with cluster.plugin() as plugin:
         old = plugin.encrypt(SEED)
     with cluster.plugin(KEY=new) as plugin:
-        fails(lambda: plugin.decrypt(old), StatusCode.INVALID_ARGUMENT, "IncorrectKeyException")
-    with cluster.plugin(KEY=new, OPTIONS=f"--previous-key {cluster.key}") as plugin:
+        fails(lambda: plugin.decrypt(old), StatusCode.INVALID_ARGUMENT, "--previous-key")
+    in_capitals = cluster.key[:-36] + cluster.key[-36:].upper()
+    with cluster.plugin(KEY=new, OPTIONS=f"--previous-key {in_capitals}") as plugin:
         assert plugin.decrypt(old) == plugin.decrypt(plugin.encrypt(SEED)) == SEED
         assert plugin.key_id() != old["key_id"]
         foreign = cluster.kms.encrypt(KeyId=unrelated, Plaintext=SEED, EncryptionContext={"cluster": "blue"})

@@ -494,10 +494,21 @@ def test_a_header_without_data_is_not_copied(machine: Machine) -> None:
     assert "only a header" in machine.fails('copy volume target --key "$KEY"')
 
 
-def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine) -> None:
+def test_messages_never_reach_standard_output(machine: Machine) -> None:
+    machine.fails("check absent > printed 2>&-")
+    assert not (machine.folder / "printed").read_bytes()
+
+
+def test_readers_report_a_locked_image(machine: Machine) -> None:
+    for command in ("show", "check"):
+        assert "is locked" in machine.run(f"! flock plain strongroom-volume {command} plain")
+
+
+@pytest.mark.parametrize("failure", ["false", "kill -TERM $PPID"])
+def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine, failure: str) -> None:
     machine.encrypted("volume")
     new = machine.kms.create_key()["KeyMetadata"]["Arn"]
-    machine.intercept("cryptsetup", '$real "$@" && [[ $2 != token ]]')
+    machine.intercept("cryptsetup", f'$real "$@" || exit\n[[ $2 != token ]] || {failure}')
     assert "either key" in machine.fails(f"change-key volume --key {new}")
     assert json.loads(machine.run("strongroom-volume show volume"))["key"] == new
 

@@ -199,7 +199,8 @@ def open_volume(device: Path, name: str, key: str | None, wait: bool) -> None:
 
 
 def check(device: Path) -> None:
-    verify_passphrase(*read_passphrase(device))
+    with locked(device, os.O_RDONLY, fcntl.LOCK_SH) as source:
+        verify_passphrase(*read_passphrase(source))
 
 
 def show(device: Path) -> None:
@@ -228,9 +229,10 @@ def change_key(device: Path, key: str) -> None:
         try:
             with uninterrupted():
                 write_token(target, new, volume.keyslots, "--token-id", volume.token_id, "--token-replace")
-        except VolumeError as error:
+        except (VolumeError, KeyboardInterrupt) as error:
             # LUKS2 has two copies of its header, and the first may have been written.
-            raise VolumeError(f"{error}; {device} may be under either key now, and `show` prints which") from None
+            cause = str(error) or "interrupted"
+            raise VolumeError(f"{cause}; {device} may be under either key now, and `show` prints which") from None
 
 
 def add_recovery_key(device: Path) -> None:
@@ -752,7 +754,9 @@ def has_ipc_lock() -> bool:
 
 
 def report(message: str) -> None:
-    print(f"strongroom-volume: {message}", file=sys.stderr)
+    # If standard error is closed, print would use standard output, which may be receiving a recovery key.
+    if sys.stderr:
+        print(f"strongroom-volume: {message}", file=sys.stderr)
 
 
 # Command line

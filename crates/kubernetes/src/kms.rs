@@ -132,8 +132,10 @@ impl Kms {
             let text = format!("KMS did not answer {operation} within {CALL_TIMEOUT:?}");
             return Err(Status::new(Code::Unavailable, text));
         };
-        let failed =
-            |error| Status::new(code_of(&error), format!("KMS {operation} failed: {error}"));
+        let failed = |error| {
+            let text = format!("KMS {operation} failed: {error}{}", remedy_of(&error));
+            Status::new(code_of(&error), text)
+        };
         Ok(serde_json::from_slice(&result.map_err(failed)?).unwrap_or_default())
     }
 
@@ -186,6 +188,15 @@ fn code_of(error: &NotDone) -> Code {
         | "UnrecognizedClientException" => Code::Unauthenticated,
         "ThrottlingException" => Code::ResourceExhausted,
         _ => Code::Unavailable,
+    }
+}
+
+fn remedy_of(error: &NotDone) -> &'static str {
+    match error {
+        NotDone::Refused { code, .. } if code == "IncorrectKeyException" => {
+            " If the key was replaced, add the old one with --previous-key."
+        }
+        _ => "",
     }
 }
 

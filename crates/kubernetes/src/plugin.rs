@@ -45,14 +45,17 @@ impl Plugin {
         plugin
     }
 
-    /// Checks the previous keys once, and then probes the current key. Never returns.
+    /// Never returns. Checks the previous keys once, as soon as the current key is usable.
     pub(crate) async fn keep_probing(&self) {
-        // They do not affect the health, because no Secret may need them any more.
-        for (key, status) in self.kms.unusable_previous_keys().await {
-            tracing::warn!(key, reason = status.message, "a previous key is not usable");
-        }
+        let mut are_previous_keys_checked = false;
         loop {
             let is_healthy = self.health().is_ok();
+            if is_healthy && !std::mem::replace(&mut are_previous_keys_checked, true) {
+                // They do not affect the health, because it may be that no Secret needs them.
+                for (key, status) in self.kms.unusable_previous_keys().await {
+                    tracing::warn!(key, reason = status.message, "a previous key is not usable");
+                }
+            }
             let interval = match is_healthy {
                 true => self.probe_interval,
                 false => self.probe_interval.min(PROBE_RETRY_INTERVAL_MAX),

@@ -64,6 +64,8 @@ fn key_arn(text: &str) -> Result<KeyArn, &'static str> {
     let region = region.ok_or(
         "expected a key ARN, not a key ID or an alias; `strongroom key describe KEY` shows it",
     )?;
+    // The plugin compares it with the ARN in responses.
+    let text = text.to_ascii_lowercase();
     Ok(KeyArn { text, region })
 }
 
