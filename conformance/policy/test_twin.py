@@ -46,6 +46,7 @@ ALLOWED_SHARE_MAX = 0.40
 FORM_SHARE_MIN = 0.0001
 
 
+@pytest.mark.timeout(300 + DECISIONS // 500)
 def test_random_decisions_agree():
     print(f"\nseed {SEED}, {DECISIONS} decisions")
     counts, forms = collections.Counter(), collections.Counter()
