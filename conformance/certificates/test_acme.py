@@ -300,8 +300,10 @@ def test_repeated_requests_do_not_fill_the_audit_log(endpoint: Endpoint, connect
         assert stranger.register(endpoint.credentials[0], encode(bytes(32))).problem == "unauthorized"
     for _ in range(3):
         assert account.post(order.json["authorizations"][0], {"status": "deactivated"}).status == 200
-    events(trail, "UpdateAcmeOrder", 1)
-    time.sleep(LOOKUP_INTERVAL_SECONDS)
+    endpoint.acm.revoke_acme_account(AcmeEndpointArn=endpoint.arn, AccountUrl=account.url)
+    assert account.order(WEB).status == 401
+    events(trail, "AuthenticateAcmeAccount", 1)
+    time.sleep(2 * LOOKUP_INTERVAL_SECONDS)
     # One registration succeeded.
     assert [count(it) for it in ("RequestCertificate", "CreateAcmeAccount", "UpdateAcmeOrder")] == [100, 101, 1]
 
@@ -327,6 +329,12 @@ def test_orders_are_limited(endpoint: Endpoint) -> None:
     assert account.post(str(account.url), {"contact": ["mailto:a@example.com"]}).problem == "rateLimited"
     assert account.post(str(account.url), {"status": "deactivated"}).status == 200
     assert endpoint.account().order(WEB).status == 201
+
+
+def test_large_orders_count_more(endpoint: Endpoint) -> None:
+    account, names = endpoint.account(), [f"{'a' * 60}.{'b' * 60}.{'c' * 60}.{it}.example.org" for it in range(100)]
+    problems = [account.order(*names).problem for _ in range(100)]
+    assert (problems[0], problems[-1]) == ("rejectedIdentifier", "rateLimited")
 
 
 def test_key_change_and_deactivation(endpoint: Endpoint) -> None:

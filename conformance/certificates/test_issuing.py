@@ -252,6 +252,13 @@ def test_a_subordinate_cannot_take_the_name_of_its_issuer(root: Authority) -> No
             root.issue(kind="SubordinateCACertificate_PathLen0_APIPassthrough", ApiPassthrough=passed)
 
 
+def test_long_object_identifiers_are_passed_through(root: Authority) -> None:
+    long = x509.ObjectIdentifier(f"2.25.{2**127 + 1}")
+    requested = [x509.CertificatePolicies([x509.PolicyInformation(long, None)]), x509.ExtendedKeyUsage([long])]
+    issued = extensions(root.issue(csr(*requested), BLANK))
+    assert all(it in issued for it in requested)
+
+
 def test_the_padding_of_a_key_usage_is_cleared(root: Authority) -> None:
     # digitalSignature, with keyCertSign and cRLSign in the unused bits.
     passed = {"Extensions": {"CustomExtensions": [extension("2.5.29.15", "03020786")]}}

@@ -1,10 +1,12 @@
-"""One account's certificates cannot fill the store."""
+"""One account's certificates and ACME orders cannot fill the store."""
 
 import base64
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from authorities import Authority
+from authorities import Authority, Endpoint, refused
 from botocore.exceptions import ClientError
 from cryptography import x509
 from dev_server import client, running
@@ -30,14 +32,37 @@ def fill(authority: Authority) -> int:
     raise AssertionError("the quota was not reached")
 
 
-def test_the_quota_stops_issuing_but_not_revoking(tmp_path: Path) -> None:
-    quotas = tmp_path / "quotas.toml"
+@contextmanager
+def with_one_mib(folder: Path) -> Iterator[str]:
+    quotas = folder / "quotas.toml"
     quotas.write_text("[quotas]\nresources = { certificate_mib = 1 }\n")
-    with running(tmp_path, "--faults", quotas) as endpoint:
+    with running(folder, "--faults", quotas, "--acme", "127.0.0.1:0") as endpoint:
+        yield endpoint
+
+
+def test_orders_count_towards_the_quota(tmp_path: Path) -> None:
+    with with_one_mib(tmp_path) as api:
+        acm, iam, pca = (client(api, it, "111111111111") for it in ("acm", "iam", "acm-pca"))
+        root = Authority.root(pca)
+        endpoint = Endpoint(acm, iam, root)
+        account, names = endpoint.account(), [f"{'a' * 60}.{'b' * 60}.{'c' * 60}.{it}.example.com" for it in range(100)]
+        first, *_, last = (account.order(*names) for _ in range(60))
+        assert (first.status, last.problem) == (201, "rateLimited") and "certificate_mib" in last.json["detail"]
+        assert fill(root) == 0
+        with refused("ServiceQuotaExceeded", "certificate_mib"):
+            for number in range(200):
+                endpoint.approve(f"{number}.example.org", {"ExactDomain": "ENABLED"})
+        acm.delete_acme_endpoint(AcmeEndpointArn=endpoint.arn)
+    with with_one_mib(tmp_path) as api:
+        assert fill(Authority(client(api, "acm-pca", "111111111111"), root.arn)) > 30
+
+
+def test_the_quota_stops_issuing_but_not_revoking(tmp_path: Path) -> None:
+    with with_one_mib(tmp_path) as endpoint:
         root, sibling = (Authority.root(client(endpoint, "acm-pca", "111111111111")) for _ in range(2))
         leaf = root.issue()
         assert (fill(root), fill(sibling)) == (33, 0)
         root.revoke(leaf)
         issue_30_kb(Authority.root(client(endpoint, "acm-pca", "222222222222")))
-    with running(tmp_path, "--faults", quotas) as endpoint:
+    with with_one_mib(tmp_path) as endpoint:
         assert fill(Authority(client(endpoint, "acm-pca", "111111111111"), root.arn)) < 30

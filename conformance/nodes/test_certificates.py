@@ -43,6 +43,16 @@ def test_a_revocation_is_in_every_crl_when_the_call_returns(nodes: Nodes) -> Non
         root.issue()
 
 
+def test_different_crls_have_different_times(nodes: Nodes) -> None:
+    root = Authority.root(nodes.leader().connect("acm-pca"))
+    leaves = [root.issue() for _ in nodes]
+    found = []
+    for leaf, node in zip(leaves, nodes, strict=True):
+        root.revoke(leaf)
+        found.append(root.crl(crls(node)))
+    assert len({crl.last_update_utc for crl in found}) == len(found)
+
+
 def test_acme_through_a_follower_survives_the_leader(nodes: Nodes) -> None:
     leader, (follower, other) = nodes.leader(), nodes.followers()
     root = Authority.root(follower.connect("acm-pca"))

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use der::asn1::{Any, AnyRef, ObjectIdentifier, OctetString};
 use der::oid::AssociatedOid;
 use der::oid::db::rfc5280;
-use der::{Decode, DecodeOwned, Encode};
+use der::{Decode, DecodeOwned, Encode, Tag, Tagged};
 use strongroom_aws::acm_pca as wire;
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::certpolicy::{PolicyInformation, PolicyQualifierInfo};
@@ -164,7 +164,8 @@ fn is_well_formed(extension: &Extension) -> bool {
     match extension.extn_id {
         BasicConstraints::OID => BasicConstraints::from_der(value).is_ok(),
         KeyUsage::OID => KeyUsage::from_der(value).is_ok_and(|it| !it.0.is_empty()),
-        ExtendedKeyUsage::OID => ExtendedKeyUsage::from_der(value).is_ok_and(|it| !it.0.is_empty()),
+        ExtendedKeyUsage::OID => Vec::<AnyRef<'_>>::from_der(value)
+            .is_ok_and(|list| !list.is_empty() && list.iter().all(is_identifier)),
         SubjectAltName::OID => SubjectAltName::from_der(value).is_ok_and(|it| !it.0.is_empty()),
         NameConstraints::OID => NameConstraints::from_der(value).is_ok_and(|it| {
             let mut subtrees = it
@@ -174,15 +175,28 @@ fn is_well_formed(extension: &Extension) -> bool {
                 .peekable();
             subtrees.peek().is_some() && subtrees.all(|list| !list.is_empty())
         }),
-        CertificatePolicies::OID => CertificatePolicies::from_der(value).is_ok_and(|it| {
-            let distinct: BTreeSet<_> = it.0.iter().map(|it| it.policy_identifier).collect();
-            !distinct.is_empty() && distinct.len() == it.0.len()
-        }),
+        CertificatePolicies::OID => leading_identifiers(value)
+            .is_some_and(|list| list.iter().collect::<BTreeSet<_>>().len() == list.len()),
         AuthorityInfoAccessSyntax::OID | SubjectInfoAccessSyntax::OID => {
-            Vec::<AccessDescription>::from_der(value).is_ok_and(|it| !it.is_empty())
+            leading_identifiers(value).is_some()
         }
         _ => AnyRef::from_der(value).is_ok(),
     }
+}
+
+/// Returns the object identifier that each element of a non-empty sequence begins with. They stay
+/// encoded, because [`ObjectIdentifier`] cannot hold all valid ones, such as `2.25.UUID`.
+fn leading_identifiers(der: &[u8]) -> Option<Vec<&[u8]>> {
+    let elements = Vec::<Vec<AnyRef<'_>>>::from_der(der).ok();
+    let identifiers = elements.filter(|list| !list.is_empty())?.into_iter();
+    identifiers
+        .map(|fields| Some(fields.first().copied().filter(is_identifier)?.value()))
+        .collect()
+}
+
+fn is_identifier(field: &AnyRef<'_>) -> bool {
+    // X.690 §8.19.2: the last byte of an arc has its high bit clear.
+    field.tag() == Tag::ObjectIdentifier && field.value().last().is_some_and(|byte| *byte < 0x80)
 }
 
 /// Encodes a key usage again, so that no verifier finds a usage in its padding bits.

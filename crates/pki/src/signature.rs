@@ -120,7 +120,7 @@ impl Unsigned {
     }
 
     /// Returns the size of the content.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.content.len()
     }
 

@@ -231,13 +231,19 @@ impl Kms {
         }
     }
 
-    /// As [`Self::check_room`], but lets an operation that ends access use the reserve of etcd.
-    pub(crate) fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
+    /// As [`Self::check_room`], for a change that ends access. It may use the reserve of etcd.
+    pub(crate) fn check_reserve(&self) -> Result<(), Failure> {
         match self.nodes() {
-            Some(nodes) if op.can_end_access() && self.audit.has_room() => {
-                Ok(nodes.check_reserve()?)
-            }
+            Some(nodes) if self.audit.has_room() => Ok(nodes.check_reserve()?),
             _ => self.check_room(),
+        }
+    }
+
+    /// Errors when there is no room for a change by `op`.
+    pub(crate) fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
+        match op.can_end_access() {
+            true => self.check_reserve(),
+            false => self.check_room(),
         }
     }
 }

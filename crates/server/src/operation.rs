@@ -169,7 +169,7 @@ pub struct Op {
 impl Op {
     /// Returns whether it deletes or disables something, or withdraws a permission.
     pub(crate) fn can_end_access(&self) -> bool {
-        const PREFIXES: [&str; 10] = [
+        const PREFIXES: [&str; 11] = [
             "Deactivate",
             "Delete",
             "Detach",
@@ -179,6 +179,7 @@ impl Op {
             "Revoke",
             "ScheduleKeyDeletion",
             "UpdateAccessKey",
+            "UpdateAcmeAccount",
             "UpdateCertificateAuthority",
         ];
         PREFIXES.iter().any(|prefix| self.name.starts_with(prefix))

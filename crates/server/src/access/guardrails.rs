@@ -62,7 +62,7 @@ pub(crate) async fn change_account(
     operation: &str,
     change: impl FnOnce(&mut AccountRecord),
 ) -> Result<(), Unchanged> {
-    kms.check_room()?;
+    kms.check_reserve()?;
     let _guard = kms.locks.write(PERMISSIONS_LOCK, &account).await;
     let stored = kms.records.account(&account)?;
     let (expect, mut record) = match stored {

@@ -8,8 +8,10 @@ use strongroom_aws::acm as wire;
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
+use strongroom_base::id::AccountId;
 use strongroom_pki::acme::payload;
 
+use super::acm_pca::records::ResourceName;
 use super::acm_pca::{sweep, tags::TAGS_MAX};
 use super::table;
 use crate::failure::Failure;
@@ -17,7 +19,9 @@ use crate::kms::Kms;
 use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::json;
 use crate::threads::locks::LockClass;
-use records::{AccountKeyRecord, AcmeAccountRecord, BindingRecord, DomainRecord, OrderRecord};
+use records::{
+    AccountKeyRecord, AcmeAccountRecord, BindingRecord, DomainRecord, EndpointRecord, OrderRecord,
+};
 use resources::is_orphan;
 
 mod accounts;
@@ -152,20 +156,23 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };
+    sweep::step(kms, |_, it: &EndpointRecord| Ok(Some(it.name.account))).await?;
     sweep::step(kms, |kms, it: &OrderRecord| {
-        Ok(kms.domain_time() > it.expires.into())
+        match kms.domain_time() > it.expires.into() {
+            true => Ok(None),
+            false => owner(kms, &it.endpoint),
+        }
     })
     .await?;
-    sweep::step(kms, |kms, it: &DomainRecord| is_orphan(kms, &it.endpoint)).await?;
-    sweep::step(kms, |kms, it: &BindingRecord| is_orphan(kms, &it.endpoint)).await?;
-    sweep::step(kms, |kms, it: &AcmeAccountRecord| {
-        is_orphan(kms, &it.endpoint)
-    })
-    .await?;
-    sweep::step(kms, |kms, it: &AccountKeyRecord| {
-        is_orphan(kms, &it.endpoint)
-    })
-    .await
+    sweep::step(kms, |kms, it: &DomainRecord| owner(kms, &it.endpoint)).await?;
+    sweep::step(kms, |kms, it: &BindingRecord| owner(kms, &it.endpoint)).await?;
+    sweep::step(kms, |kms, it: &AcmeAccountRecord| owner(kms, &it.endpoint)).await?;
+    sweep::step(kms, |kms, it: &AccountKeyRecord| owner(kms, &it.endpoint)).await
+}
+
+/// Returns the account of `endpoint`, unless the endpoint is deleted.
+fn owner(kms: &Kms, endpoint: &ResourceName) -> Result<Option<AccountId>, Failure> {
+    Ok((!is_orphan(kms, endpoint)?).then_some(endpoint.account))
 }
 
 fn invalid(message: impl Into<String>) -> Refusal {

@@ -25,7 +25,7 @@ pub(super) mod pagination;
 pub(super) mod queries;
 pub(crate) mod records;
 pub(super) mod revocation;
-mod storage_quota;
+pub(super) mod storage_quota;
 pub(super) mod sweep;
 pub(super) mod tags;
 pub(crate) mod timers;

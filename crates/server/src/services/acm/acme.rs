@@ -191,7 +191,7 @@ impl Request<'_> {
             Problem::unauthorized(detail).with_status(401),
         );
         let call = self.call(op, self.service(), Some(&account.id), Vec::new())?;
-        audited(&call, Sender::Account(account), Err(problem.into())).await
+        audited(&call, Sender::Closed(account), Err(problem.into())).await
     }
 
     fn name(&self) -> &ResourceName {

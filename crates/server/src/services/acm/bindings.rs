@@ -113,7 +113,7 @@ impl Operation for CreateAcmeExternalAccountBinding {
                     accounts: None,
                     tags: tags::records(input.tags.as_ref()),
                 };
-                request.commit(Changes::default().insert(&record)).await?;
+                resources::create(&request, &record).await?;
                 record
             }
         };

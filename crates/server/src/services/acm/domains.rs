@@ -99,7 +99,7 @@ impl Operation for CreateAcmeDomainValidation {
         let arn = child_arn(&record.endpoint, DOMAIN, &record.id);
         call.note_resource(arn.clone());
         match resources::child::<DomainRecord>(call.kms, &record.endpoint, &record.id)? {
-            None => request.commit(Changes::default().insert(&record)).await?,
+            None => resources::create(&request, &record).await?,
             Some(earlier)
                 if record.request.is_some() && earlier.record.request == record.request => {}
             Some(_) => {

@@ -121,7 +121,7 @@ impl Operation for CreateAcmeEndpoint {
         let arn = endpoint_arn(earlier.as_ref().unwrap_or(&record.name));
         call.note_resource(arn.clone());
         if earlier.is_none() {
-            request.commit(Changes::default().insert(&record)).await?;
+            resources::create(&request, &record).await?;
         }
         Ok(CreateAcmeEndpointResponse {
             acme_endpoint_arn: Some(arn.into()),

@@ -8,7 +8,7 @@ use strongroom_pki::Template;
 
 use super::invalid;
 use super::records::{BindingRecord, DomainRecord, EndpointRecord};
-use crate::access::authorize::{Entity, Keys, NamedResource, Target};
+use crate::access::authorize::{Authorized, Entity, Keys, NamedResource, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
@@ -17,6 +17,7 @@ use crate::services::acm_pca::issuance::TEMPLATE_KEY;
 use crate::services::acm_pca::pagination::{self, Page};
 use crate::services::acm_pca::queries::Keyed;
 use crate::services::acm_pca::records::ResourceName;
+use crate::services::acm_pca::storage_quota::Charge;
 use crate::storage::records::{Stored, TagRecord};
 use crate::storage::repository::Changes;
 
@@ -122,6 +123,17 @@ pub(super) fn is_orphan(kms: &Kms, endpoint: &ResourceName) -> Result<bool, Fail
         .records
         .keyed::<EndpointRecord>(&endpoint.parts())?
         .is_none())
+}
+
+/// Commits a new resource of the caller. Errors: ServiceQuotaExceededException.
+pub(super) async fn create<O: Operation, R: Keyed>(
+    request: &Authorized<'_, O>,
+    record: &R,
+) -> Result<(), Failure> {
+    let charge = Charge::of(request.caller().account, record);
+    let charge = charge.refused_as(CertificateException::ServiceQuotaExceeded);
+    let commit = request.commit(Changes::default().insert(record));
+    charge.commit(request.kms(), commit).await
 }
 
 /// Reads one page of a list. Errors: ValidationException.

@@ -16,6 +16,7 @@ use strongroom_store::{Cursor, Expect};
 
 use super::queries::scope;
 use super::records::AuthorityRecord;
+use super::storage_quota::Charge;
 use super::{authority, crls, invalid_args, keys, refusal, tags};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::access::resolve::Naming;
@@ -219,8 +220,9 @@ async fn commit(
     Csr::from_der(&record.csr).map_err(|error| invalid_args(error.to_string()))?;
     let response = respond(request, &record);
     request.call().note_key(key);
-    request
-        .commit(changes.insert(&record).insert(&record.name))
+    let commit = request.commit(changes.insert(&record).insert(&record.name));
+    Charge::of(record.name.account, &record)
+        .commit(kms, commit)
         .await?;
     Ok(response)
 }

@@ -195,11 +195,12 @@ async fn build(
     let number = (started << 32) | u128::from(u32::from_be_bytes(kms.env.random_bytes()));
     let number = number.max(previous_number + 1);
     let lifetime = i64::from(settings.days) * DAY_SECONDS;
-    let entries = entries(kms, &record.name.id, lifetime).await?;
+    let mut entries = read_entries(kms, &record.name.id, lifetime).await?;
     // Another node may have signed a CRL earlier in the second of the newest revocation.
     let second = kms.env.clock.now().seconds();
     if kms.nodes().is_some() && entries.iter().any(|entry| entry.revoked_at == second) {
         wait_until_after(kms, second).await;
+        entries = read_entries(kms, &record.name.id, lifetime).await?;
     }
     let now = kms.env.clock.now().seconds();
     let period = Period {
@@ -226,7 +227,11 @@ async fn wait_until_after(kms: &Kms, second: i64) {
 }
 
 /// Reads the revocations. RFC 5280 §3.3: an entry stays for one CRL after its certificate expires.
-async fn entries(kms: &Kms, authority: &str, lifetime: i64) -> Result<Vec<crl::Entry>, Failure> {
+async fn read_entries(
+    kms: &Kms,
+    authority: &str,
+    lifetime: i64,
+) -> Result<Vec<crl::Entry>, Failure> {
     let oldest = kms.domain_time().seconds() - lifetime;
     let mut entries = Vec::new();
     let read = |after: Option<&Cursor>, limit| {

@@ -20,7 +20,8 @@ use super::authority::{self, Authority};
 use super::creation::TOKEN_LIFETIME;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
-use super::{crls, invalid_args, invalid_state, keys, storage_quota};
+use super::storage_quota::Charge;
+use super::{crls, invalid_args, invalid_state, keys};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
@@ -78,7 +79,10 @@ impl Operation for IssueCertificate {
                 if let Some(token) = token {
                     changes = token.save(changes, &certificate);
                 }
-                request.commit(changes.insert(&certificate)).await?;
+                let commit = request.commit(changes.insert(&certificate));
+                Charge::of(call.caller.account, &certificate)
+                    .commit(call.kms, commit)
+                    .await?;
                 certificate
             }
         };
@@ -143,7 +147,6 @@ pub(crate) async fn issue(
         )));
     }
     let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
-    storage_quota::take(kms, record.name.account, unsigned.bytes())?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),
         serial: serial.0,

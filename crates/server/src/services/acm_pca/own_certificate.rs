@@ -15,6 +15,7 @@ use strongroom_pki::validity::rfc3339;
 use strongroom_pki::{Error, Issuer};
 
 use super::records::AuthorityRecord;
+use super::storage_quota::Charge;
 use super::{authorities, authority};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, Unreadable, refuse_with};
@@ -92,10 +93,14 @@ impl Operation for ImportCertificateAuthorityCertificate {
         let path = Issuer::import(&record.own_csr()?, &input.certificate.0, chain)?;
         let issuer = Issuer::of_path(&path)?;
         check_replacement(record, &issuer, kms.env.clock.now().seconds())?;
+        let earlier = Charge::of(record.name.account, record);
         record.expires = Some(Millis(issuer.validity.not_after.saturating_mul(1000)));
         record.path = path.into_iter().map(Into::into).collect();
         record.unused_since = None;
-        authorities::save(&request, authority).await
+        let growth = Charge::of(record.name.account, record).beyond(&earlier);
+        growth
+            .commit(kms, authorities::save(&request, authority))
+            .await
     }
 }
 

@@ -6,9 +6,10 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
 use strongroom_pki::{Serial, crl};
 
+use super::authority;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
-use super::{authority, storage_quota};
+use super::storage_quota::Charge;
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::kms::Kms;
@@ -42,14 +43,20 @@ impl Operation for RevokeCertificate {
             Some(Ok(serial)) => kms.records.certificate(&record.name.id, Serial(serial))?,
             Some(Err(_)) | None => None,
         };
-        let changes = match (found, serial.filter(|_| unrecorded.is_some())) {
-            (Some(certificate), _) => revoke(kms, &record, &certificate, reason)?,
+        match (found, serial.filter(|_| unrecorded.is_some())) {
+            (Some(certificate), _) => {
+                request
+                    .commit(revoke(kms, &record, &certificate, reason)?)
+                    .await?;
+            }
             (None, Some(serial)) => {
                 // Unlike the revocations of recorded certificates, these could fill the store.
                 kms.check_room()?;
-                let changes = add_entry(kms, &record, serial, None, reason)?;
-                storage_quota::take(kms, record.name.account, 0)?;
-                changes
+                let entry = entry(kms, &record, serial, None, reason)?;
+                let commit = request.commit(listing(&entry));
+                Charge::of(record.name.account, &entry)
+                    .commit(kms, commit)
+                    .await?;
             }
             (None, None) if unrecorded.is_some() => {
                 let message = format!(
@@ -66,8 +73,7 @@ impl Operation for RevokeCertificate {
                 );
                 return Err(refuse_with(CertificateException::ResourceNotFound, message));
             }
-        };
-        request.commit(changes).await?;
+        }
         Ok(NoOutput)
     }
 }
@@ -86,17 +92,21 @@ pub(crate) fn revoke(
         return Err(refuse_with(CertificateException::InvalidRequest, message));
     }
     let (serial, expires) = (certificate.serial.to_vec(), Some(certificate.expires));
-    add_entry(kms, authority, serial, expires, reason)
+    Ok(listing(&entry(kms, authority, serial, expires, reason)?))
 }
 
-/// Returns the changes that list `serial` until `expires`, or else until the CA expires.
-fn add_entry(
+fn listing(entry: &RevocationRecord) -> Changes {
+    Changes::default().insert(entry).revising(&entry.authority)
+}
+
+/// Returns a record that lists `serial` until `expires`, or else until the CA expires.
+fn entry(
     kms: &Kms,
     authority: &AuthorityRecord,
     serial: Vec<u8>,
     expires: Option<Millis>,
     reason: RevocationReason,
-) -> Result<Changes, Failure> {
+) -> Result<RevocationRecord, Failure> {
     authority.require_status(kms, &[Active, Disabled, Expired])?;
     let record = RevocationRecord {
         authority: authority.name.id.clone(),
@@ -116,7 +126,5 @@ fn add_entry(
             message,
         ));
     }
-    Ok(Changes::default()
-        .insert(&record)
-        .revising(&record.authority))
+    Ok(record)
 }

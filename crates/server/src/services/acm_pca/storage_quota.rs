@@ -1,96 +1,120 @@
-//! Limits the space that an account's certificates take in the store. The leader adds up what is
-//! issued, and counts the stored records after a takeover and every hour.
+//! Limits the space that an account's CAs, certificates and ACME resources take in the store. The
+//! leader adds each record that it commits, and each pass of the sweep counts a table again.
 
 use std::collections::HashMap;
-use std::ops::ControlFlow;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use strongroom_aws::error::CertificateException;
-use strongroom_base::Instant;
 use strongroom_base::id::AccountId;
-use strongroom_store::Cursor;
+use strongroom_store::Table;
 
-use super::authority::Authority;
 use super::queries::Keyed;
-use super::records::{CertificateRecord, RevocationRecord};
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
-use crate::storage::records::Stored;
-use crate::storage::scan;
 use crate::threads::sharded::locked;
 use crate::usage::quotas;
 
-/// The size of a record and its name, besides a certificate in it.
-const RECORD_BYTES: usize = 200;
-const COUNT_INTERVAL: Duration = Duration::from_secs(60 * 60);
+/// What the store needs for a record besides its content.
+const OVERHEAD_BYTES: usize = 100;
+
+/// The space of one record.
+pub(crate) struct Charge {
+    account: AccountId,
+    table: Table,
+    bytes: usize,
+    exception: CertificateException,
+}
 
 #[derive(Default)]
-struct Usage {
-    bytes: HashMap<AccountId, usize>,
-    /// The leader's term and the time of the last count.
-    counted: Option<(u64, Instant)>,
+struct Usage(Mutex<HashMap<Table, Counts>>);
+
+/// The bytes of each account in one table. Both counts include what was committed since their pass
+/// began.
+#[derive(Default)]
+struct Counts {
+    last_pass: HashMap<AccountId, usize>,
+    current_pass: HashMap<AccountId, usize>,
 }
 
-/// Accounts for a new record that holds `bytes`. Errors: LimitExceededException.
-pub(super) fn take(kms: &Kms, account: AccountId, bytes: usize) -> Result<(), Failure> {
-    let mebibytes = quotas::certificate_mib(kms.quotas().as_deref());
-    let usage = kms.extensions.get::<Mutex<Usage>>();
-    let mut usage = locked(&usage);
-    let used = usage.bytes.entry(account).or_default();
-    let wanted = *used + RECORD_BYTES + bytes;
-    if wanted > mebibytes.saturating_mul(1 << 20) {
-        let message = format!(
-            "The certificates of this account take {mebibytes} MiB, its quota. They are deleted 30 \
-             days after they expire, or with their CA. An operator can raise certificate_mib."
-        );
-        return Err(refuse_with(CertificateException::LimitExceeded, message));
+impl Charge {
+    /// Returns the charge for a new `record` of `account`.
+    pub(crate) fn of<R: Keyed>(account: AccountId, record: &R) -> Self {
+        Self {
+            account,
+            table: R::TABLE,
+            bytes: OVERHEAD_BYTES + record.to_bytes().len(),
+            exception: CertificateException::LimitExceeded,
+        }
     }
-    *used = wanted;
-    Ok(())
+
+    /// Returns the charge for the growth of a record that had the charge `earlier`.
+    pub(super) fn beyond(self, earlier: &Self) -> Self {
+        let bytes = self.bytes.saturating_sub(earlier.bytes);
+        Self { bytes, ..self }
+    }
+
+    /// Replaces LimitExceededException.
+    pub(crate) fn refused_as(self, exception: CertificateException) -> Self {
+        Self { exception, ..self }
+    }
+
+    /// Runs `commit` if the quota has room, and adds the charge if it succeeds. Concurrent calls can
+    /// together exceed the quota.
+    pub(crate) async fn commit<T>(
+        self,
+        kms: &Kms,
+        commit: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        let mebibytes = quotas::certificate_mib(kms.quotas().as_deref());
+        let usage = kms.extensions.get::<Usage>();
+        if self.bytes > 0 && usage.of(self.account) + self.bytes > mebibytes.saturating_mul(1 << 20)
+        {
+            let message = format!(
+                "The CAs, certificates and ACME resources of this account fill its quota of \
+                 {mebibytes} MiB. Delete those that it does not need, or have an operator raise \
+                 certificate_mib."
+            );
+            return Err(refuse_with(self.exception, message));
+        }
+        let output = commit.await?;
+        usage.update(self.table, |counts| {
+            *counts.last_pass.entry(self.account).or_default() += self.bytes;
+        });
+        self.count(kms);
+        Ok(output)
+    }
+
+    /// Adds the charge to the current pass over its table.
+    pub(super) fn count(&self, kms: &Kms) {
+        kms.extensions.get::<Usage>().update(self.table, |counts| {
+            *counts.current_pass.entry(self.account).or_default() += self.bytes;
+        });
+    }
 }
 
-/// On the leader, counts the records of `authorities` if that is due.
-pub(super) async fn count_if_due(kms: &Kms, authorities: &[Authority]) -> Result<(), Failure> {
-    let usage = kms.extensions.get::<Mutex<Usage>>();
-    let term = kms.nodes().map_or(0, |nodes| nodes.term());
-    let now = kms.env.clock.monotonic();
-    let is_recent = |(counted_term, at)| counted_term == term && now.since(at) < COUNT_INTERVAL;
-    if kms.lead().is_none() || locked(&usage).counted.is_some_and(is_recent) {
-        return Ok(());
-    }
-    let before = locked(&usage).bytes.clone();
-    let mut counted = HashMap::<AccountId, usize>::new();
-    for Stored { record, .. } in authorities {
-        let id = record.name.id.as_str();
-        let certificates = size(kms, id, |it: &CertificateRecord| it.der.len()).await?;
-        let revocations = size(kms, id, |_: &RevocationRecord| 0).await?;
-        *counted.entry(record.name.account).or_default() += certificates + revocations;
-    }
-    let mut usage = locked(&usage);
-    // The scan may have missed what was issued meanwhile.
-    for (account, bytes) in &usage.bytes {
-        let earlier = before.get(account).copied().unwrap_or_default();
-        *counted.entry(*account).or_default() += bytes.saturating_sub(earlier);
-    }
-    (usage.bytes, usage.counted) = (counted, Some((term, now)));
-    Ok(())
+pub(super) fn begin_pass(kms: &Kms, table: Table) {
+    let usage = kms.extensions.get::<Usage>();
+    usage.update(table, |counts| counts.current_pass.clear());
 }
 
-async fn size<R: Keyed>(
-    kms: &Kms,
-    authority: &str,
-    content_bytes: fn(&R) -> usize,
-) -> Result<usize, Failure> {
-    let mut bytes = 0;
-    let read = |after: Option<&Cursor>, limit| {
-        kms.records
-            .list_keyed::<R>(&[authority.as_bytes()], after, limit)
-    };
-    let add = |stored: Stored<R>| {
-        bytes += RECORD_BYTES + content_bytes(&stored.record);
-        ControlFlow::Continue(())
-    };
-    scan::each(None, read, add).await?;
-    Ok(bytes)
+pub(super) fn end_pass(kms: &Kms, table: Table) {
+    let usage = kms.extensions.get::<Usage>();
+    usage.update(table, |counts| {
+        counts.last_pass = std::mem::take(&mut counts.current_pass);
+    });
+}
+
+impl Usage {
+    fn of(&self, account: AccountId) -> usize {
+        // During a leader's first pass, the current one is the larger.
+        let in_table = |counts: &Counts| {
+            let (last, current) = (&counts.last_pass, &counts.current_pass);
+            last.get(&account).max(current.get(&account)).copied()
+        };
+        locked(&self.0).values().filter_map(in_table).sum()
+    }
+
+    fn update(&self, table: Table, change: impl FnOnce(&mut Counts)) {
+        change(locked(&self.0).entry(table).or_default());
+    }
 }

@@ -1,13 +1,16 @@
-//! Deletes records that have expired or lost their owner, one page of a table at a time.
+//! Deletes records that have expired or lost their owner, one page of a table at a time. Counts
+//! the others for the storage quota.
 
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
+use strongroom_base::id::AccountId;
 use strongroom_store::{Cursor, Table};
 
 use super::queries::Keyed;
+use super::storage_quota::{self, Charge};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::repository::Changes;
@@ -28,10 +31,11 @@ enum Position {
     PausedUntil(UnixMillis),
 }
 
-/// Examines the next page of `R`'s table. Call it only on the leader.
+/// Examines the next page of `R`'s table. `owner` returns `None` for a record that is to be deleted.
+/// Call it only on the leader.
 pub(crate) async fn step<R: Keyed>(
     kms: &Kms,
-    is_garbage: fn(&Kms, &R) -> Result<bool, Failure>,
+    owner: fn(&Kms, &R) -> Result<Option<AccountId>, Failure>,
 ) -> Result<(), Failure> {
     let (positions, now) = (kms.extensions.get::<Positions>(), kms.domain_time());
     let position = locked(&positions.0).get(&R::TABLE).cloned();
@@ -40,18 +44,26 @@ pub(crate) async fn step<R: Keyed>(
         Some(Position::After(cursor)) => Some(cursor),
         Some(Position::PausedUntil(_)) | None => None,
     };
+    if after.is_none() {
+        storage_quota::begin_pass(kms, R::TABLE);
+    }
     let pause = Position::PausedUntil(now.plus(PAUSE));
     // If the page cannot be read, it is not retried at every tick.
     locked(&positions.0).insert(R::TABLE, pause.clone());
     let page = kms
         .records
         .list_keyed::<R>(&[], after.as_ref(), PAGE_SIZE)?;
+    let is_last_page = page.next.is_none();
     locked(&positions.0).insert(R::TABLE, page.next.map_or(pause, Position::After));
     let mut changes: Option<Changes> = None;
     for stored in page.records {
-        if is_garbage(kms, &stored.record)? {
-            changes = Some(changes.unwrap_or_default().remove(&stored));
+        match owner(kms, &stored.record)? {
+            Some(account) => Charge::of(account, &stored.record).count(kms),
+            None => changes = Some(changes.unwrap_or_default().remove(&stored)),
         }
+    }
+    if is_last_page {
+        storage_quota::end_pass(kms, R::TABLE);
     }
     let Some(changes) = changes else {
         return Ok(());

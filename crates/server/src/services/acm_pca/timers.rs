@@ -5,6 +5,7 @@ use std::sync::{Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_audit::{Record, Resource};
+use strongroom_base::id::AccountId;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_store::{Cursor, StoreError};
 
@@ -12,11 +13,10 @@ use super::authority::Authority;
 use super::records::{
     AuthorityRecord, CertificateRecord, IssueRequestRecord, ResourceName, RevocationRecord,
 };
-use super::{SERVICE, crls, keys, storage_quota, sweep};
+use super::{SERVICE, crls, keys, sweep};
 use crate::audit::server_events::{self, encoded};
 use crate::failure::{Cause, Failure, Unreadable};
 use crate::kms::Kms;
-use crate::storage::records::Millis;
 use crate::storage::scan;
 use crate::threads::sharded::locked;
 
@@ -72,16 +72,25 @@ pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };
+    sweep::step(kms, |_, it: &AuthorityRecord| Ok(Some(it.name.account))).await?;
     sweep::step(kms, |kms, it: &CertificateRecord| {
-        is_obsolete(kms, &it.authority, it.expires)
+        owner(
+            kms,
+            &it.authority,
+            UnixMillis::from(it.expires).plus(RETENTION),
+        )
     })
     .await?;
     sweep::step(kms, |kms, it: &RevocationRecord| {
-        is_obsolete(kms, &it.authority, it.expires)
+        owner(
+            kms,
+            &it.authority,
+            UnixMillis::from(it.expires).plus(RETENTION),
+        )
     })
     .await?;
     sweep::step(kms, |kms, it: &IssueRequestRecord| {
-        Ok(kms.domain_time() > it.expires.into())
+        owner(kms, &it.authority, it.expires.into())
     })
     .await
 }
@@ -92,11 +101,7 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
     };
     let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
     let mut expiries = Expiries::default();
-    let authorities = scan::all(read).await?;
-    if let Err(failure) = storage_quota::count_if_due(kms, &authorities).await {
-        tracing::warn!(%failure, "the stored certificates were not counted");
-    }
-    for authority in authorities {
+    for authority in scan::all(read).await? {
         let record = &authority.record;
         let crl = match crls::current(kms, &authority, crls::SameSecond::Keep).await {
             Ok(crl) => crl.map(|crl| crl.period.not_after),
@@ -139,7 +144,10 @@ async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
     Ok(())
 }
 
-fn is_obsolete(kms: &Kms, authority: &str, expires: Millis) -> Result<bool, Failure> {
-    let is_expired = UnixMillis::from(expires).plus(RETENTION) < kms.domain_time();
-    Ok(is_expired || kms.records.authority_name(authority)?.is_none())
+/// Returns the account of the CA with the id `authority`, unless it is purged or `end` has passed.
+fn owner(kms: &Kms, authority: &str, end: UnixMillis) -> Result<Option<AccountId>, Failure> {
+    if end < kms.domain_time() {
+        return Ok(None);
+    }
+    Ok(kms.records.authority_name(authority)?.map(|it| it.account))
 }

@@ -46,7 +46,7 @@ pub struct Resources {
     /// Custom key stores of one account in one Region, at most 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom_key_stores: Option<usize>,
-    /// The space for the certificates of one account, in MiB.
+    /// The space for the CAs, certificates and ACME resources of one account, in MiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate_mib: Option<usize>,
 }

@@ -15,6 +15,7 @@ use crate::services::acm::records::{
     AccountKeyRecord, AccountStatus, AcmeAccountRecord, BindingRecord,
 };
 use crate::services::acm::resources::child;
+use crate::services::acm_pca::storage_quota::Charge;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 use crate::threads::locks::LockClass;
@@ -62,14 +63,11 @@ pub(super) async fn create(
     binding.record.last_used = Some(account.created);
     let changes = Changes::default().insert(&account).update(&binding);
     let changes = changes.insert(&index_entry(&account, key));
-    commit(
-        request,
-        &CREATE_ACCOUNT,
-        &account,
-        ("keyId", &account.binding),
-        changes,
-    )
-    .await?;
+    let detail = ("keyId", account.binding.as_str());
+    let commit = commit(request, &CREATE_ACCOUNT, &account, detail, changes);
+    Charge::of(account.endpoint.account, &account)
+        .commit(request.kms, commit)
+        .await?;
     Ok(describe(request, &account).created())
 }
 
@@ -95,7 +93,7 @@ pub(super) async fn update(
     }
     if account.record != before {
         if account.record.status == AccountStatus::Valid {
-            quotas::count_change(request.kms, &account.record)?;
+            quotas::count_change(request.kms, &account.record, payload)?;
         }
         let (changes, status) = (Changes::default().update(&account), status(&account.record));
         commit(
@@ -125,7 +123,7 @@ pub(super) async fn change_key(
             Response::from(Error::from(problem)).at(request.account_url(&taken.record.account))
         );
     }
-    quotas::count_change(request.kms, &account.record)?;
+    quotas::count_change(request.kms, &account.record, payload)?;
     let old_index = key_index(request, old_key)?.ok_or(Failure::Conflict)?;
     account.record.key = key.as_json().to_owned();
     let index = index_entry(&account.record, &key);

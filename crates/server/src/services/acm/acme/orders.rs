@@ -22,6 +22,7 @@ use crate::failure::Failure;
 use crate::operation::Op;
 use crate::services::acm::records::{EndpointRecord, OrderRecord};
 use crate::services::acm::{ISSUANCE_LOCK, domains};
+use crate::services::acm_pca::storage_quota::Charge;
 use crate::storage::records::Stored;
 use crate::storage::repository::Changes;
 use crate::storage::scan;
@@ -35,7 +36,7 @@ pub(super) async fn create(
     account: &Account,
     payload: &[u8],
 ) -> Result<Response, Error> {
-    quotas::count_change(request.kms, &account.record)?;
+    quotas::count_change(request.kms, &account.record, payload)?;
     let env = &request.kms.env;
     let order = OrderRecord {
         endpoint: request.name().clone(),
@@ -49,7 +50,9 @@ pub(super) async fn create(
     let call = start(request, &CREATE_ORDER, account, &order)?;
     let created = async {
         authorize(request, &call, &order, None)?;
-        call.commit(env.clock.now(), Changes::default().insert(&order))
+        let commit = call.commit(env.clock.now(), Changes::default().insert(&order));
+        Charge::of(call.caller.account, &order)
+            .commit(request.kms, commit)
             .await?;
         Ok(describe(request, &order).created())
     };
@@ -187,7 +190,10 @@ async fn issue(
         .insert(&certificate)
         .update(&order)
         .if_unchanged(account);
-    call.commit(request.kms.env.clock.now(), changes).await?;
+    let commit = call.commit(request.kms.env.clock.now(), changes);
+    Charge::of(call.caller.account, &certificate)
+        .commit(request.kms, commit)
+        .await?;
     Ok(describe(request, &order.record))
 }
 

@@ -16,6 +16,8 @@ pub(in crate::services::acm) const ACCOUNTS_MAX: usize = 10_000;
 pub(in crate::services::acm) const ACCOUNT_CHANGES_MAX: usize = 1_000;
 /// The same for all accounts of one binding.
 pub(in crate::services::acm) const BINDING_CHANGES_MAX: usize = 10_000;
+/// A change counts once more for each this many bytes of its payload.
+const CHANGE_BYTES: usize = 2048;
 /// The maximum number of one sender's refusals that are audited in an hour.
 const SENDER_REFUSALS_MAX: usize = 100;
 /// The same for all accounts of one binding.
@@ -27,14 +29,17 @@ const HOUR_SECONDS: i64 = 60 * 60;
 #[derive(Clone, Copy)]
 pub(super) enum Sender<'s> {
     Account(&'s AcmeAccountRecord),
+    /// A deactivated or revoked account. Its earlier refusals do not count.
+    Closed(&'s AcmeAccountRecord),
     /// Anyone without an account, counted by the id of the binding or endpoint that they named.
     Anonymous(&'s str),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Counter {
     Changes,
     Refusals,
+    ClosedRefusals,
     AnonymousRefusals,
 }
 
@@ -67,12 +72,16 @@ pub(super) fn count_account(binding: &mut BindingRecord) -> Result<(), Problem> 
 
 /// Counts an order or an update of `account`. An order is finalized, deactivated and revoked at
 /// most once, so those requests need no count. Errors: `rateLimited`.
-pub(super) fn count_change(kms: &Kms, account: &AcmeAccountRecord) -> Result<(), Problem> {
+pub(super) fn count_change(
+    kms: &Kms,
+    account: &AcmeAccountRecord,
+    payload: &[u8],
+) -> Result<(), Problem> {
     let limits = [
         (account.id.as_str(), ACCOUNT_CHANGES_MAX),
         (account.binding.as_str(), BINDING_CHANGES_MAX),
     ];
-    count(kms, Counter::Changes, &limits).map_err(|Reached { limit, seconds_left }| {
+    count(kms, Counter::Changes, &limits, 1 + payload.len() / CHANGE_BYTES).map_err(|Reached { limit, seconds_left }| {
         let subject = match limit {
             ACCOUNT_CHANGES_MAX => "This account has",
             _ => "The accounts of this binding have",
@@ -86,25 +95,23 @@ pub(super) fn count_change(kms: &Kms, account: &AcmeAccountRecord) -> Result<(),
 
 /// Counts a refusal, and returns whether it is audited.
 pub(super) fn count_refusal(kms: &Kms, sender: Sender<'_>) -> bool {
-    let counted = match sender {
-        Sender::Account(account) => {
-            let limits = [
-                (account.id.as_str(), SENDER_REFUSALS_MAX),
-                (account.binding.as_str(), BINDING_REFUSALS_MAX),
-            ];
-            count(kms, Counter::Refusals, &limits)
-        }
-        Sender::Anonymous(id) => count(
-            kms,
-            Counter::AnonymousRefusals,
-            &[(id, SENDER_REFUSALS_MAX)],
-        ),
+    let (counter, id, binding) = match sender {
+        Sender::Account(it) => (Counter::Refusals, it.id.as_str(), Some(&it.binding)),
+        Sender::Closed(it) => (Counter::ClosedRefusals, it.id.as_str(), Some(&it.binding)),
+        Sender::Anonymous(id) => (Counter::AnonymousRefusals, id, None),
     };
-    counted.is_ok()
+    let mut limits = vec![(id, SENDER_REFUSALS_MAX)];
+    limits.extend(binding.map(|id| (id.as_str(), BINDING_REFUSALS_MAX)));
+    count(kms, counter, &limits, 1).is_ok()
 }
 
-/// Increments the count of each id, unless one of them has reached its limit.
-fn count(kms: &Kms, counter: Counter, limits: &[(&str, usize)]) -> Result<(), Reached> {
+/// Adds `amount` to the count of each id, unless one of them has reached its limit.
+fn count(
+    kms: &Kms,
+    counter: Counter,
+    limits: &[(&str, usize)],
+    amount: usize,
+) -> Result<(), Reached> {
     let now = kms.domain_time().seconds();
     let hour = kms.extensions.get::<Mutex<Hour>>();
     let mut hour = locked(&hour);
@@ -122,8 +129,12 @@ fn count(kms: &Kms, counter: Counter, limits: &[(&str, usize)]) -> Result<(), Re
             });
         }
     }
-    for &(id, _) in limits {
-        *hour.counts.entry((counter, id.to_owned())).or_default() += 1;
+    for &(id, limit) in limits {
+        let count = hour.counts.entry((counter, id.to_owned())).or_default();
+        *count += amount;
+        if *count >= limit {
+            tracing::warn!(id, ?counter, "an ACME client has reached an hourly limit");
+        }
     }
     Ok(())
 }
