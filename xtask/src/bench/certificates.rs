@@ -62,35 +62,47 @@ fn issuing(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
     }
 }
 
-/// Times the first download after a revocation, which rebuilds the CRL.
+/// Times the first download after a revocation, which rebuilds the CRL. The two sizes take turns.
 fn crl_growth(lab: &mut Lab, csr: &Path) -> Outcome<Finding> {
     let many = lab.plan().keys;
     let few = many.div_ceil(10);
-    let small = crl_times(lab, "crl-small", csr, few)?;
-    let large = crl_times(lab, "crl-large", csr, many)?;
+    let mut small = Revocations::prepare(lab, "crl-small", csr, few)?;
+    let mut large = Revocations::prepare(lab, "crl-large", csr, many)?;
+    for round in 0..lab.plan().rounds {
+        for subject in [&mut small, &mut large] {
+            let run = Run::new(&output(&mut subject.timing)?);
+            lab.keep(subject.name, round, run.line());
+            subject.runs.push(run);
+        }
+    }
     let what = format!("CRL: time with {many} entries / with {few}");
-    of_base(what, &large, &small, "crl_us", Goal::AtMost(13.0))
+    of_base(what, &large.runs, &small.runs, "crl_us", Goal::AtMost(13.0))
 }
 
-fn crl_times(lab: &mut Lab, name: &str, csr: &Path, entries: u64) -> Outcome<Vec<Run>> {
-    let listener = free_address()?;
-    let server = lab.start(name, &["--crl", &listener])?;
-    let prepared = output(&mut tool(lab, &server, csr, entries))?;
-    let authority = member(&prepared, "authority").ok_or("no CA was created")?;
-    let mut runs = Vec::new();
-    for round in 0..lab.plan().rounds {
+/// A server whose CA has revoked certificates, and the command that times its CRL.
+struct Revocations {
+    name: &'static str,
+    _server: Subject,
+    timing: Command,
+    runs: Vec<Run>,
+}
+
+impl Revocations {
+    fn prepare(lab: &mut Lab, name: &'static str, csr: &Path, entries: u64) -> Outcome<Self> {
+        let listener = free_address()?;
+        let server = lab.start(name, &["--crl", &listener])?;
+        let prepared = output(&mut tool(lab, &server, csr, entries))?;
+        let authority = member(&prepared, "authority").ok_or("no CA was created")?;
         let mut timing = tool(lab, &server, csr, entries);
-        timing.args([
-            "--authority",
-            &authority,
-            "--crl",
-            &format!("http://{listener}"),
-        ]);
-        let run = Run::new(&output(&mut timing)?);
-        lab.keep(name, round, run.line());
-        runs.push(run);
+        timing.args(["--authority", &authority]);
+        timing.args(["--crl", &format!("http://{listener}")]);
+        Ok(Self {
+            name,
+            _server: server,
+            timing,
+            runs: Vec::new(),
+        })
     }
-    Ok(runs)
 }
 
 fn tool(lab: &Lab, server: &Subject, csr: &Path, revoked: u64) -> Command {
