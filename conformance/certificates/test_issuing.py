@@ -194,6 +194,9 @@ def test_bad_parameters_are_refused(root: Authority) -> None:
         (passing(CertificatePolicies=[{"CertPolicyId": "1.2.3.5"}] * 2), "malformed"),
         (custom("2.5.29.32", "0500"), "malformed"),
         (custom("1.3.6.1.5.5.7.1.1", "0500"), "malformed"),
+        (custom("1.3.6.1.5.5.7.1.1", "300c300a06082b06010505073002"), "malformed"),
+        (custom("2.5.29.32", "300a300806032a0304020101"), "malformed"),
+        (custom("2.5.29.37", "300b06092b0601050507038009"), "malformed"),
         (custom("2.5.29.30", "3000"), "malformed"),
         (custom("2.5.29.54", "020100"), "end-entity"),
         (passing(CustomExtensions=[{"ObjectIdentifier": "2.5.29.14", "Value": "BAEA"}]), "already sets"),
@@ -255,6 +258,8 @@ def test_a_subordinate_cannot_take_the_name_of_its_issuer(root: Authority) -> No
 def test_long_object_identifiers_are_passed_through(root: Authority) -> None:
     long = x509.ObjectIdentifier(f"2.25.{2**127 + 1}")
     requested = [x509.CertificatePolicies([x509.PolicyInformation(long, None)]), x509.ExtendedKeyUsage([long])]
+    location = x509.UniformResourceIdentifier("http://example.com/ca")
+    requested.append(x509.AuthorityInformationAccess([x509.AccessDescription(long, location)]))
     issued = extensions(root.issue(csr(*requested), BLANK))
     assert all(it in issued for it in requested)
 

@@ -11,6 +11,7 @@ use der::{Decode, DecodeOwned, Encode, Tag, Tagged};
 use strongroom_aws::acm_pca as wire;
 use x509_cert::ext::Extension;
 use x509_cert::ext::pkix::certpolicy::{PolicyInformation, PolicyQualifierInfo};
+use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{
     AccessDescription, AuthorityInfoAccessSyntax, BasicConstraints, CertificatePolicies,
     ExtendedKeyUsage, InhibitAnyPolicy, KeyUsage, KeyUsages, NameConstraints, PolicyConstraints,
@@ -175,28 +176,43 @@ fn is_well_formed(extension: &Extension) -> bool {
                 .peekable();
             subtrees.peek().is_some() && subtrees.all(|list| !list.is_empty())
         }),
-        CertificatePolicies::OID => leading_identifiers(value)
-            .is_some_and(|list| list.iter().collect::<BTreeSet<_>>().len() == list.len()),
-        AuthorityInfoAccessSyntax::OID | SubjectInfoAccessSyntax::OID => {
-            leading_identifiers(value).is_some()
-        }
+        CertificatePolicies::OID => identified_elements(value).is_some_and(|list| {
+            let distinct: BTreeSet<_> = list.iter().map(|(id, _)| id).collect();
+            distinct.len() == list.len()
+                && list.iter().all(|(_, rest)| {
+                    rest.is_empty() || Vec::<PolicyQualifierInfo>::from_der(rest).is_ok()
+                })
+        }),
+        AuthorityInfoAccessSyntax::OID | SubjectInfoAccessSyntax::OID => identified_elements(value)
+            .is_some_and(|list| {
+                list.iter()
+                    .all(|(_, rest)| GeneralName::from_der(rest).is_ok())
+            }),
         _ => AnyRef::from_der(value).is_ok(),
     }
 }
 
-/// Returns the object identifier that each element of a non-empty sequence begins with. They stay
-/// encoded, because [`ObjectIdentifier`] cannot hold all valid ones, such as `2.25.UUID`.
-fn leading_identifiers(der: &[u8]) -> Option<Vec<&[u8]>> {
-    let elements = Vec::<Vec<AnyRef<'_>>>::from_der(der).ok();
-    let identifiers = elements.filter(|list| !list.is_empty())?.into_iter();
-    identifiers
-        .map(|fields| Some(fields.first().copied().filter(is_identifier)?.value()))
+/// Splits each element of a non-empty sequence into its leading object identifier and the rest. The
+/// identifier stays encoded, because [`ObjectIdentifier`] cannot hold all, such as `2.25.UUID`.
+fn identified_elements<'d>(der: &'d [u8]) -> Option<Vec<(&'d [u8], &'d [u8])>> {
+    let split = |element: AnyRef<'d>| {
+        let (id, rest) = AnyRef::from_der_partial(element.value()).ok()?;
+        (element.tag() == Tag::Sequence && is_identifier(&id)).then_some((id.value(), rest))
+    };
+    let elements = Vec::<AnyRef<'d>>::from_der(der).ok();
+    elements
+        .filter(|list| !list.is_empty())?
+        .into_iter()
+        .map(split)
         .collect()
 }
 
+/// X.690 §8.19.2: only the last byte of an arc has its high bit clear, and no arc is padded.
 fn is_identifier(field: &AnyRef<'_>) -> bool {
-    // X.690 §8.19.2: the last byte of an arc has its high bit clear.
-    field.tag() == Tag::ObjectIdentifier && field.value().last().is_some_and(|byte| *byte < 0x80)
+    let mut arcs = field.value().split_inclusive(|byte| *byte < 0x80);
+    field.tag() == Tag::ObjectIdentifier
+        && matches!(field.value(), [.., ..0x80])
+        && arcs.all(|arc| arc.first() != Some(&0x80))
 }
 
 /// Encodes a key usage again, so that no verifier finds a usage in its padding bits.

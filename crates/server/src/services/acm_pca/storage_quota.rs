@@ -71,8 +71,8 @@ impl Charge {
         {
             let message = format!(
                 "The CAs, certificates and ACME resources of this account fill its quota of \
-                 {mebibytes} MiB. Delete those that it does not need, or have an operator raise \
-                 certificate_mib."
+                 {mebibytes} MiB. An operator can raise certificate_mib. Certificates are deleted \
+                 30 days after they expire or with their CA, and count for another hour."
             );
             return Err(refuse_with(self.exception, message));
         }

@@ -21,9 +21,9 @@ const PAGE_SIZE: usize = 200;
 /// The pause between two passes over a table.
 const PAUSE: Duration = Duration::from_secs(60 * 60);
 
-/// The position of the sweep in each table.
+/// The position of the sweep in each table, and the leader's term in which it was reached.
 #[derive(Default)]
-struct Positions(Mutex<HashMap<Table, Position>>);
+struct Positions(Mutex<HashMap<Table, (u64, Position)>>);
 
 #[derive(Clone)]
 enum Position {
@@ -38,8 +38,10 @@ pub(crate) async fn step<R: Keyed>(
     owner: fn(&Kms, &R) -> Result<Option<AccountId>, Failure>,
 ) -> Result<(), Failure> {
     let (positions, now) = (kms.extensions.get::<Positions>(), kms.domain_time());
+    // A node that leads again starts a new pass, to count what other leaders have stored.
+    let term = kms.nodes().map_or(0, |nodes| nodes.term());
     let position = locked(&positions.0).get(&R::TABLE).cloned();
-    let after = match position {
+    let after = match position.filter(|it| it.0 == term).map(|it| it.1) {
         Some(Position::PausedUntil(end)) if now < end => return Ok(()),
         Some(Position::After(cursor)) => Some(cursor),
         Some(Position::PausedUntil(_)) | None => None,
@@ -49,12 +51,13 @@ pub(crate) async fn step<R: Keyed>(
     }
     let pause = Position::PausedUntil(now.plus(PAUSE));
     // If the page cannot be read, it is not retried at every tick.
-    locked(&positions.0).insert(R::TABLE, pause.clone());
+    locked(&positions.0).insert(R::TABLE, (term, pause.clone()));
     let page = kms
         .records
         .list_keyed::<R>(&[], after.as_ref(), PAGE_SIZE)?;
     let is_last_page = page.next.is_none();
-    locked(&positions.0).insert(R::TABLE, page.next.map_or(pause, Position::After));
+    let next = page.next.map_or(pause, Position::After);
+    locked(&positions.0).insert(R::TABLE, (term, next));
     let mut changes: Option<Changes> = None;
     for stored in page.records {
         match owner(kms, &stored.record)? {

@@ -26,8 +26,8 @@ pub(crate) const KEY_STORES_MAX: usize = 100;
 const AWS_KEY_STORES: usize = 10;
 /// AWS's number of keys of one account in one Region.
 const AWS_KEYS: u32 = 100_000;
-/// The default space for the certificates of one account: a quarter of etcd's default quota.
-pub(super) const CERTIFICATE_MIB: usize = 512;
+/// The default space for the certificates of one account. etcd needs up to three times as much.
+pub(super) const CERTIFICATE_MIB: usize = 256;
 /// Counts are kept of so many accounts and Regions in each shard; beyond, they are made again.
 const KNOWN_MAX: usize = 1024;
 /// How long a count that leaves no room is believed.
