@@ -16,9 +16,9 @@ use crate::validity::{Period, time};
 
 /// A revoked certificate.
 #[derive(Clone, Debug)]
-pub struct Entry {
+pub struct Entry<'e> {
     /// Its serial number, in big-endian order.
-    pub serial: Vec<u8>,
+    pub serial: &'e [u8],
     /// The time of the revocation.
     pub revoked_at: i64,
     /// The reason.
@@ -59,16 +59,15 @@ pub fn serial_number(text: &str) -> Option<Vec<u8>> {
 ///
 /// # Errors
 /// [`Error::Argument`] if a time is not representable.
-pub fn draft(
+pub fn draft<'e>(
     issuer: &Issuer,
     algorithm: SignatureAlgorithm,
     number: u128,
     period: Period,
-    entries: &[Entry],
+    entries: impl Iterator<Item = Entry<'e>>,
 ) -> Result<Unsigned, Error> {
     let revoked = entries
-        .iter()
-        .map(revoked)
+        .map(|entry| revoked(&entry))
         .collect::<der::Result<Vec<_>>>()?;
     let list: TbsCertList = TbsCertList {
         version: Version::V2,
@@ -86,13 +85,13 @@ pub fn draft(
     Ok(Unsigned::new(&list, algorithm)?)
 }
 
-fn revoked(entry: &Entry) -> der::Result<RevokedCert> {
+fn revoked(entry: &Entry<'_>) -> der::Result<RevokedCert> {
     let code = REASONS.iter().find(|(reason, _)| *reason == entry.reason);
     // §5.3.1: the reason "unspecified" is omitted.
     let code = code.filter(|(_, code)| *code != CrlReason::Unspecified);
     let extension = code.map(|(_, code)| non_critical(code)).transpose()?;
     Ok(RevokedCert {
-        serial_number: SerialNumber::new(&entry.serial)?,
+        serial_number: SerialNumber::new(entry.serial)?,
         revocation_date: time(entry.revoked_at)?,
         crl_entry_extensions: extension.map(|extension| vec![extension]),
     })

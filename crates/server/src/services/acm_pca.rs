@@ -17,6 +17,7 @@ use crate::request::each_protocol;
 mod authorities;
 pub(super) mod authority;
 mod creation;
+mod crl_entries;
 pub(crate) mod crls;
 pub(super) mod issuance;
 mod keys;

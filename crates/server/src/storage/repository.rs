@@ -168,7 +168,7 @@ enum Touched {
     #[n(20)]
     Secret(#[n(0)] SecretName),
     #[n(120)]
-    Revision(#[n(0)] String),
+    Revision(#[n(0)] String, #[n(1)] Option<Vec<u8>>),
     #[n(90)]
     KeyStore(#[n(0)] KeyStoreName),
 }
@@ -564,7 +564,7 @@ impl Repository {
             Touched::Bucket(name) => self.buckets.invalidate(name),
             Touched::KeyStore(name) => self.key_stores.invalidate(name),
             Touched::Secret(name) => self.secrets.forget(name),
-            Touched::Revision(group) => self.revisions.increment(group),
+            Touched::Revision(group, member) => self.revisions.increment(group, member.as_deref()),
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
     }
@@ -580,6 +580,12 @@ impl Repository {
     /// Returns a number that grows with every commit that is [`Changes::revising`] `group`.
     pub(crate) fn revision(&self, group: &str) -> u64 {
         self.revisions.get(group)
+    }
+
+    /// Returns the members that changed `group` after the revision `from`, up to and including `to`.
+    /// Returns `None` if this node does not know all of them.
+    pub(crate) fn revised_members(&self, group: &str, from: u64, to: u64) -> Option<Vec<Vec<u8>>> {
+        self.revisions.members(group, from, to)
     }
 
     /// Reads a record, bypassing the caches.
@@ -899,9 +905,9 @@ impl Changes {
         self
     }
 
-    /// Increments the [`Repository::revision`] of `group` on every node.
-    pub(crate) fn revising(self, group: &str) -> Self {
-        self.touching(Touched::Revision(group.to_owned()))
+    /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.
+    pub(crate) fn revising(self, group: &str, member: &[u8]) -> Self {
+        self.touching(Touched::Revision(group.to_owned(), Some(member.to_vec())))
     }
 
     fn touching(mut self, touched: Touched) -> Self {

@@ -2,28 +2,25 @@
 //! records, and keeps it until a revocation, a change of the CA, or half of its lifetime.
 
 use std::collections::HashMap;
-use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use http::uri::Authority as Host;
 use strongroom_aws::acm_pca::{
     Boolean, CrlConfiguration, CrlDistributionPointExtensionConfiguration, CrlType, Integer1To5000,
-    OcspConfiguration, RevocationConfiguration, RevocationReason,
+    OcspConfiguration, RevocationConfiguration,
 };
 use strongroom_aws::error::Refusal;
 use strongroom_base::UnixMillis;
 use strongroom_pki::crl;
 use strongroom_pki::validity::Period;
-use strongroom_store::Cursor;
 
 use super::authority::{self, Authority};
-use super::records::{AuthorityRecord, CrlSettingsRecord, RevocationRecord};
+use super::crl_entries::Entries;
+use super::records::{AuthorityRecord, CrlSettingsRecord};
 use super::{invalid_args, keys};
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
-use crate::storage::records::Stored;
-use crate::storage::scan;
 use crate::threads::sharded::locked;
 
 const DAYS_DEFAULT: u16 = 7;
@@ -59,9 +56,15 @@ pub(super) enum SameSecond {
     Keep,
 }
 
-/// The latest CRL of each CA, by id. A slot is locked during a build.
+/// The slot of each CA, by id. It is locked during a build.
 #[derive(Default)]
-struct Crls(Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Crl>>>>>);
+struct Crls(Mutex<HashMap<String, Arc<tokio::sync::Mutex<Slot>>>>);
+
+#[derive(Default)]
+struct Slot {
+    latest: Option<Crl>,
+    entries: Entries,
+}
 
 /// Converts a RevocationConfiguration. Errors: InvalidArgsException.
 pub(super) fn settings(
@@ -136,7 +139,8 @@ pub(super) async fn current(
     let slot = Arc::clone(locked(&crls.0).entry(record.name.id.clone()).or_default());
     // Read before the wait, so that requests that arrive during one build share the next.
     let inputs = Inputs::of(kms, authority);
-    let mut latest = slot.lock().await;
+    let mut slot = slot.lock().await;
+    let Slot { latest, entries } = &mut *slot;
     let now = kms.env.clock.now().seconds();
     if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
         return Ok(latest.clone());
@@ -151,7 +155,7 @@ pub(super) async fn current(
         }
     }
     let previous_number = latest.as_ref().map_or(0, |crl| crl.number);
-    match build(kms, authority, settings, previous_number).await {
+    match build(kms, authority, settings, entries, previous_number).await {
         Ok(crl) => *latest = Some(crl),
         Err(Failure::Refused(_)) if latest.as_ref().is_some_and(|it| now < it.period.not_after) => {
         }
@@ -185,6 +189,7 @@ async fn build(
     kms: &Kms,
     authority: &Authority,
     settings: &CrlSettingsRecord,
+    entries: &mut Entries,
     previous_number: u128,
 ) -> Result<Crl, Failure> {
     let record = &authority.record;
@@ -195,12 +200,12 @@ async fn build(
     let number = (started << 32) | u128::from(u32::from_be_bytes(kms.env.random_bytes()));
     let number = number.max(previous_number + 1);
     let lifetime = i64::from(settings.days) * DAY_SECONDS;
-    let mut entries = read_entries(kms, &record.name.id, lifetime).await?;
+    entries.update(kms, authority, lifetime).await?;
     // Another node may have signed a CRL earlier in the second of the newest revocation.
     let second = kms.env.clock.now().seconds();
     if kms.nodes().is_some() && entries.iter().any(|entry| entry.revoked_at == second) {
         wait_until_after(kms, second).await;
-        entries = read_entries(kms, &record.name.id, lifetime).await?;
+        entries.update(kms, authority, lifetime).await?;
     }
     let now = kms.env.clock.now().seconds();
     let period = Period {
@@ -208,11 +213,13 @@ async fn build(
         not_after: now + lifetime,
     };
     let (issuer, algorithm) = (record.issuer()?, record.default_algorithm()?);
+    let lent = std::mem::take(entries);
     let encoding = tokio::task::spawn_blocking(move || {
-        let unsigned = crl::draft(&issuer, algorithm, number, period, &entries).ok()?;
-        Some((unsigned.digest(), unsigned))
+        let unsigned = crl::draft(&issuer, algorithm, number, period, lent.iter()).ok()?;
+        Some((unsigned.digest(), unsigned, lent))
     });
-    let (digest, unsigned) = encoding.await.ok().flatten().ok_or(Unreadable)?;
+    let (digest, unsigned, returned) = encoding.await.ok().flatten().ok_or(Unreadable)?;
+    *entries = returned;
     let signature = keys::sign_digest(kms, &key, algorithm, &digest).await?;
     Ok(Crl {
         der: unsigned.with_signature(&signature)?.into(),
@@ -224,33 +231,6 @@ async fn build(
 
 async fn wait_until_after(kms: &Kms, second: i64) {
     tokio::time::sleep(UnixMillis((second + 1) * 1000).since(kms.env.clock.now())).await;
-}
-
-/// Reads the revocations. RFC 5280 §3.3: an entry stays for one CRL after its certificate expires.
-async fn read_entries(
-    kms: &Kms,
-    authority: &str,
-    lifetime: i64,
-) -> Result<Vec<crl::Entry>, Failure> {
-    let oldest = kms.domain_time().seconds() - lifetime;
-    let mut entries = Vec::new();
-    let read = |after: Option<&Cursor>, limit| {
-        kms.records
-            .list_keyed(&[authority.as_bytes()], after, limit)
-    };
-    let take = |Stored { record, .. }: Stored<RevocationRecord>| {
-        if UnixMillis::from(record.expires).seconds() >= oldest {
-            entries.push(crl::Entry {
-                serial: record.serial,
-                revoked_at: UnixMillis::from(record.revoked).seconds(),
-                reason: RevocationReason::named(&record.reason)
-                    .unwrap_or(RevocationReason::Unspecified),
-            });
-        }
-        ControlFlow::Continue(())
-    };
-    scan::each(None, read, take).await?;
-    Ok(entries)
 }
 
 fn enabled_settings(crl: &CrlConfiguration) -> Result<CrlSettingsRecord, Refusal> {

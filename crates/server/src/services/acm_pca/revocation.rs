@@ -96,7 +96,9 @@ pub(crate) fn revoke(
 }
 
 fn listing(entry: &RevocationRecord) -> Changes {
-    Changes::default().insert(entry).revising(&entry.authority)
+    Changes::default()
+        .insert(entry)
+        .revising(&entry.authority, &entry.serial)
 }
 
 /// Returns a record that lists `serial` until `expires`, or else until the CA expires.
