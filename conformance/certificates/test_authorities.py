@@ -314,6 +314,21 @@ def test_expired_records_and_deleted_authorities_go_away(tmp_path: Path) -> None
         assert is_stored(long)
 
 
+def test_a_long_lived_crl_drops_an_entry_30_days_after_it_expires(tmp_path: Path) -> None:
+    [port] = free_ports(1)
+    crls, settings = f"http://127.0.0.1:{port}", {"Enabled": True, "CustomCname": "a.example", "ExpirationInDays": 365}
+    with running(tmp_path, "--crl", f"127.0.0.1:{port}") as endpoint:
+        root = Authority.root(
+            client(endpoint, "acm-pca", "test"), RevocationConfiguration={"CrlConfiguration": settings}
+        )
+        short, long = root.issue(Validity=days(1)), root.issue(Validity=days(99))
+        root.revoke(short)
+        assert root.revoked(crls) == {short.serial_number}
+        advance(endpoint, 32)
+        root.revoke(long)
+        assert root.revoked(crls) == {long.serial_number}
+
+
 def test_csr_extensions_and_an_omitted_distribution_point(pca: Client, crls: str) -> None:
     access = {"AccessMethod": {"AccessMethodType": "CA_REPOSITORY"}, "AccessLocation": {"DnsName": "a.example"}}
     usage = {"KeyAgreement": True, "EncipherOnly": True, "DecipherOnly": True}

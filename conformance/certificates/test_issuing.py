@@ -196,6 +196,7 @@ def test_bad_parameters_are_refused(root: Authority) -> None:
         (custom("1.3.6.1.5.5.7.1.1", "0500"), "malformed"),
         (custom("1.3.6.1.5.5.7.1.1", "300c300a06082b06010505073002"), "malformed"),
         (custom("2.5.29.32", "300a300806032a0304020101"), "malformed"),
+        (custom("2.5.29.32", "3009300706032a03043000"), "malformed"),
         (custom("2.5.29.37", "300b06092b0601050507038009"), "malformed"),
         (custom("2.5.29.30", "3000"), "malformed"),
         (custom("2.5.29.54", "020100"), "end-entity"),

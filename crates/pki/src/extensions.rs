@@ -179,9 +179,9 @@ fn is_well_formed(extension: &Extension) -> bool {
         CertificatePolicies::OID => identified_elements(value).is_some_and(|list| {
             let distinct: BTreeSet<_> = list.iter().map(|(id, _)| id).collect();
             distinct.len() == list.len()
-                && list.iter().all(|(_, rest)| {
-                    rest.is_empty() || Vec::<PolicyQualifierInfo>::from_der(rest).is_ok()
-                })
+                && list
+                    .iter()
+                    .all(|(_, rest)| rest.is_empty() || are_qualifiers(rest))
         }),
         AuthorityInfoAccessSyntax::OID | SubjectInfoAccessSyntax::OID => identified_elements(value)
             .is_some_and(|list| {
@@ -205,6 +205,10 @@ fn identified_elements<'d>(der: &'d [u8]) -> Option<Vec<(&'d [u8], &'d [u8])>> {
         .into_iter()
         .map(split)
         .collect()
+}
+
+fn are_qualifiers(der: &[u8]) -> bool {
+    Vec::<PolicyQualifierInfo>::from_der(der).is_ok_and(|list| !list.is_empty())
 }
 
 /// X.690 §8.19.2: only the last byte of an arc has its high bit clear, and no arc is padded.

@@ -137,7 +137,8 @@ fn set_up(
     Ok(())
 }
 
-/// Creates a role that may request the allowed names through `endpoint` and revoke them. Returns its ARN.
+/// Creates a role that may request the allowed names through `endpoint`, and revoke certificates.
+/// Returns its ARN.
 fn create_role(
     customer: &mut Customer,
     arguments: &Arguments,

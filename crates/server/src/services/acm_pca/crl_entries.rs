@@ -10,7 +10,7 @@ use strongroom_pki::crl::Entry;
 use strongroom_store::Cursor;
 
 use super::authority::Authority;
-use super::records::RevocationRecord;
+use super::records::{RETENTION, RevocationRecord};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::Stored;
@@ -63,8 +63,9 @@ impl Entries {
                 scan::each(None, read, take).await?;
             }
         }
-        // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires.
-        let oldest = kms.domain_time().seconds() - lifetime;
+        // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires, but no longer
+        // than its record.
+        let oldest = kms.domain_time().seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
         self.by_serial.retain(|_, it| it.expires >= oldest);
         self.read = Some((authority.version, revision));
         Ok(())

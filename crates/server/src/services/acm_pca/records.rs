@@ -1,11 +1,16 @@
 //! The stored form of certificate authorities, certificates and revocations. Certificates and
 //! requests are in DER.
 
+use std::time::Duration;
+
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, KeyId, Region};
 
 use crate::storage::records::{Millis, TagRecord, records, text};
+
+/// How long a certificate and its revocation are kept after it expires.
+pub(super) const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The full name of a CA or an ACME endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

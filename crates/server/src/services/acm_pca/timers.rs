@@ -11,7 +11,8 @@ use strongroom_store::{Cursor, StoreError};
 
 use super::authority::Authority;
 use super::records::{
-    AuthorityRecord, CertificateRecord, IssueRequestRecord, ResourceName, RevocationRecord,
+    AuthorityRecord, CertificateRecord, IssueRequestRecord, RETENTION, ResourceName,
+    RevocationRecord,
 };
 use super::{SERVICE, crls, keys, sweep};
 use crate::audit::server_events::{self, encoded};
@@ -20,8 +21,6 @@ use crate::kms::Kms;
 use crate::storage::scan;
 use crate::threads::sharded::locked;
 
-/// How long a certificate and its revocation are kept after it expires.
-const RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// The shortest pause between two rounds over all CAs.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The longest pause.

@@ -81,7 +81,9 @@ pub(super) fn count_change(
         (account.id.as_str(), ACCOUNT_CHANGES_MAX),
         (account.binding.as_str(), BINDING_CHANGES_MAX),
     ];
-    count(kms, Counter::Changes, &limits, 1 + payload.len() / CHANGE_BYTES).map_err(|Reached { limit, seconds_left }| {
+    let amount = 1 + payload.len() / CHANGE_BYTES;
+    count(kms, Counter::Changes, &limits, amount).map_err(|reached| {
+        let (limit, seconds_left) = (reached.limit, reached.seconds_left);
         let subject = match limit {
             ACCOUNT_CHANGES_MAX => "This account has",
             _ => "The accounts of this binding have",
