@@ -63,8 +63,8 @@ impl Entries {
                 scan::each(None, read, take).await?;
             }
         }
-        // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires, but no longer
-        // than its record.
+        // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires. The sweep
+        // deletes its record after RETENTION, which caps that time.
         let oldest = kms.domain_time().seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
         self.by_serial.retain(|_, it| it.expires >= oldest);
         self.read = Some((authority.version, revision));

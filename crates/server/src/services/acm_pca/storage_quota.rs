@@ -14,7 +14,7 @@ use crate::kms::Kms;
 use crate::threads::sharded::locked;
 use crate::usage::quotas;
 
-/// What the store needs for a record besides its content.
+/// The estimated size of a record's name, version and authentication tag.
 const OVERHEAD_BYTES: usize = 100;
 
 /// The space of one record.
