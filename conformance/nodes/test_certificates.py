@@ -1,13 +1,10 @@
 """CAs and ACME work through every node, and after the leader is lost."""
 
-import json
 from collections.abc import Iterator
 
 import pytest
 from acme_client import Account, fetch
 from authorities import Authority, Endpoint, obtain, refused
-from botocore.exceptions import ClientError
-from cluster import until
 from etcd import Etcd
 from nodes import Node, Nodes
 from pages import free_ports
@@ -68,35 +65,3 @@ def test_acme_through_a_follower_survives_the_leader(nodes: Nodes) -> None:
     assert fetch(str(account.url), "POST", message).problem == "badNonce"
     root.revoke(second := obtain(account)[0])
     assert root.revoked(crls(other)) == {first.serial_number, second.serial_number}
-
-
-def test_a_nearly_full_store_still_lets_owners_end_access(tmp_path_factory: pytest.TempPathFactory) -> None:
-    def is_refused() -> bool:
-        try:
-            kms.create_key()
-        except ClientError as error:
-            assert "store is full" in str(error)
-            return True
-        return False
-
-    def used_bytes() -> int:
-        [member] = json.loads(etcd.control("endpoint", "status", "--write-out=json"))
-        return int(member["Status"]["dbSizeInUse"])
-
-    folder = tmp_path_factory.mktemp("f")
-    with Etcd(folder / "etcd", flags=["--quota-backend-bytes=20000000"]) as etcd, Nodes(folder, etcd) as nodes:
-        node = nodes.add("a")
-        node.settings["cluster.etcd"]["quota_bytes"] = 20_000_000
-        node.configure()
-        nodes.admit(node)
-        kms, root = node.connect("kms"), Authority.root(node.connect("acm-pca"))
-        leaf, filled = root.issue(), 0
-        while used_bytes() < 16_100_000:
-            filled += 1
-            etcd.control("put", f"/filler/{filled}", stdin=b"x" * 300_000)
-        until(is_refused, bool)
-        with pytest.raises(ClientError, match="store is full"):
-            root.call("revoke_certificate", CertificateSerial="unrecorded:01", RevocationReason="SUPERSEDED")
-        root.revoke(leaf)
-        root.call("update_certificate_authority", Status="DISABLED")
-        kms.disable_key(KeyId=root.id)

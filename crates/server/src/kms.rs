@@ -26,6 +26,7 @@ use crate::operation::Op;
 use crate::state::{AccountRule, State};
 use crate::storage::records::Strictness;
 use crate::storage::timers::Timers;
+use crate::storage_priority::StoragePriority;
 use crate::threads::extensions::Extensions;
 use crate::threads::locks::LockTable;
 use crate::usage::last_use::LastUses;
@@ -241,9 +242,10 @@ impl Kms {
 
     /// Errors when there is no room for a change by `op`.
     pub(crate) fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
-        match op.can_end_access() {
-            true => self.check_reserve(),
-            false => self.check_room(),
+        match StoragePriority::of(op) {
+            StoragePriority::Ordinary => self.check_room(),
+            StoragePriority::Withdrawal => self.check_reserve(),
+            StoragePriority::Cancellation => Ok(()),
         }
     }
 }

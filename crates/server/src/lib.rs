@@ -25,6 +25,7 @@ pub mod server;
 pub mod services;
 pub mod state;
 mod storage;
+mod storage_priority;
 pub mod threads;
 pub mod usage;
 pub mod xks_proxy;

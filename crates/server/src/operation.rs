@@ -166,26 +166,6 @@ pub struct Op {
     pub number: usize,
 }
 
-impl Op {
-    /// Returns whether it deletes or disables something, or withdraws a permission.
-    pub(crate) fn can_end_access(&self) -> bool {
-        const PREFIXES: [&str; 11] = [
-            "Deactivate",
-            "Delete",
-            "Detach",
-            "Disable",
-            "Remove",
-            "Retire",
-            "Revoke",
-            "ScheduleKeyDeletion",
-            "UpdateAccessKey",
-            "UpdateAcmeAccount",
-            "UpdateCertificateAuthority",
-        ];
-        PREFIXES.iter().any(|prefix| self.name.starts_with(prefix))
-    }
-}
-
 /// What the audit records of an answer (CloudTrail User Guide, responseElements).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
