@@ -4,6 +4,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
+use strongroom_aws::acm_pca::KeyAlgorithm;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::text::Where;
@@ -158,13 +159,14 @@ pub(super) fn require_revoking(
 
 /// Returns ACM's name for a type of key.
 pub(super) fn key_algorithm(key: KeyType) -> String {
-    match key {
-        KeyType::Rsa(bits) => format!("RSA_{bits}"),
-        KeyType::Ec(Curve::P256) => "EC_prime256v1".to_owned(),
-        KeyType::Ec(Curve::P384) => "EC_secp384r1".to_owned(),
-        KeyType::Ec(_) => "EC_secp521r1".to_owned(),
-        KeyType::Ed25519 => "ED25519".to_owned(),
-    }
+    let algorithm = match key {
+        KeyType::Rsa(bits) => return format!("RSA_{bits}"),
+        KeyType::Ed25519 => return "ED25519".to_owned(),
+        KeyType::Ec(Curve::P256) => KeyAlgorithm::EcPrime256v1,
+        KeyType::Ec(Curve::P384) => KeyAlgorithm::EcSecp384r1,
+        KeyType::Ec(_) => KeyAlgorithm::EcSecp521r1,
+    };
+    algorithm.as_str().to_owned()
 }
 
 /// Errors: AccessDeniedException unless the caller of `call` is a role that trusts the service.
