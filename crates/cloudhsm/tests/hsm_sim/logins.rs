@@ -158,3 +158,20 @@ fn context_specific_logins_count_wrong_passwords() {
     }
     assert_eq!(attempt(PASSWORD), (Err(ErrorCode::PinLocked), 5));
 }
+
+#[test]
+fn a_correct_password_is_counted_once_when_another_hsm_commits_first() {
+    let mut cluster = Cluster::with_users(1);
+    let [right, wrong] = [0, 1].map(|hsm| cluster.connect_to(hsm, &[]));
+    for _ in 0..api::ATTEMPTS_MAX - 2 {
+        let attempt = cluster.request(&wrong, &login("alice", WRONG));
+        assert_eq!(attempt, Err(ErrorCode::PinIncorrect));
+    }
+    right.send(&login("alice", PASSWORD));
+    cluster.commit(0);
+    while cluster.hsm(0).run_queued_job() {}
+    // The last attempt is counted before the correct one has reset the counter.
+    wrong.send(&login("alice", WRONG));
+    cluster.commit(1);
+    assert_eq!(cluster.wait(&right).unwrap().err(), None);
+}

@@ -194,6 +194,11 @@ fn a_new_user_inherits_nothing_from_a_deleted_one() {
     let admin = harness.client();
     admin.log_in(Role::Admin, "admin", PASSWORD).unwrap();
     let bob = harness.application("bob");
+    let for_bob = Template::new()
+        .flag(cka::TOKEN, true)
+        .bytes(cka::SHARE_WITH, b"bob");
+    let shared = generate_aes(&harness.application("alice"), for_bob).handle;
+    assert!(bob.call(&GetObject { object: shared }).is_ok());
     let role = Role::CryptoUser;
     admin.call(&DeleteUser { role, name: b"bob" }).unwrap();
     let (name, password) = (b"carol".as_slice(), PASSWORD);
@@ -205,6 +210,8 @@ fn a_new_user_inherits_nothing_from_a_deleted_one() {
         })
         .unwrap();
     let carol = harness.application("carol");
+    let inherited = carol.call(&GetObject { object: shared });
+    assert_eq!(error_code(inherited), ErrorCode::ObjectHandleInvalid);
     let key = generate_aes(&carol, Template::new().flag(cka::TOKEN, true)).handle;
     let seen = bob.call(&GetObject { object: key });
     assert_eq!(error_code(seen), ErrorCode::ObjectHandleInvalid);
