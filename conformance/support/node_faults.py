@@ -69,7 +69,10 @@ def isolate_follower(workload: Workload) -> None:
 def isolate_leader(workload: Workload) -> None:
     """The leader's last transactions reach etcd after another node has taken over."""
     leader = workload.nodes.leader()
+    # The first change postpones the leader's next pulse, so that a change is the transaction that is held back.
+    workload.attempt_change(leader)
     with partition(leader.etcd_relays + leader.link_relays):
+        workload.attempt_change(leader)
         _go_on(workload)
 
 

@@ -93,6 +93,12 @@ class Workload:
 
         threading.Thread(target=change_once, daemon=True).start()
 
+    def attempt_change(self, node: Node) -> None:
+        """Sends one change directly to `node`, and waits a few seconds at most for its outcome."""
+        with contextlib.suppress(BotoCoreError, ClientError):
+            update = self._as_root[node.name].update_key_description
+            self._change(update, KeyId=self._keys[0], Description=str(next(self._numbers)))
+
     def check(self) -> dict[str, Any]:
         """Reads everything back, stops the nodes, and fails on any violation. Returns the figures of the run."""
         history = self.history

@@ -1,8 +1,15 @@
 """A TCP relay on loopback that simulates a network partition."""
 
 import contextlib
+import select
 import socket
 import threading
+import time
+
+CHUNK_BYTES = 1 << 16
+# Held data is replayed this much faster than it was sent. If it arrived all at once, a server would see each late
+# request together with its cancellation, and might never execute it.
+REPLAY_SPEED = 10
 
 
 class Relay(contextlib.AbstractContextManager["Relay"]):
@@ -43,9 +50,30 @@ class Relay(contextlib.AbstractContextManager["Relay"]):
     def _forward(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
-                self._is_whole.wait()
+            while data := source.recv(CHUNK_BYTES):
+                held = [] if self._is_whole.is_set() else self._hold(source)
                 sink.sendall(data)
+                for seconds, late in held:
+                    time.sleep(seconds / REPLAY_SPEED)
+                    sink.sendall(late)
         self._is_whole.wait()
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_WR)
+
+    def _hold(self, source: socket.socket) -> list[tuple[float, bytes]]:
+        """Reads until the relay heals. Returns each chunk with the seconds since the previous one."""
+        held, previous = [], time.monotonic()
+        poll = select.poll()
+        poll.register(source, select.POLLIN)
+        while not self._is_whole.is_set():
+            if not poll.poll(50):
+                continue
+            data = b""
+            with contextlib.suppress(ConnectionError):
+                data = source.recv(CHUNK_BYTES)
+            now = time.monotonic()
+            held.append((now - previous, data))
+            previous = now
+            if not data:
+                self._is_whole.wait()
+        return held
