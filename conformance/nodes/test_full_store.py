@@ -52,7 +52,7 @@ def new_key(node: Node) -> str:
 def test_owners_can_end_access(nodes: Nodes) -> None:
     [node] = nodes
     kms, root = node.connect("kms"), Authority.root(node.connect("acm-pca"))
-    leaf, key = root.issue(), new_key(node)
+    leaf = root.issue()
     fill(nodes.etcd, 84)
     until(lambda: is_refused(kms.create_key), bool)
     with pytest.raises(ClientError, match="store is full"):
@@ -60,7 +60,10 @@ def test_owners_can_end_access(nodes: Nodes) -> None:
     root.revoke(leaf)
     root.call("update_certificate_authority", Status="DISABLED")
     kms.disable_key(KeyId=root.id)
-    kms.untag_resource(KeyId=key, TagKeys=["team"])
+    # Calls that end no access cannot use up the reserve.
+    assert is_refused(lambda: root.call("update_certificate_authority", Status="DISABLED"))
+    assert is_refused(lambda: root.call("update_certificate_authority", Status="ACTIVE"))
+    assert is_refused(lambda: root.call("untag_certificate_authority", Tags=[{"Key": "absent"}]))
 
 
 def test_owners_can_cancel_deletions(nodes: Nodes) -> None:

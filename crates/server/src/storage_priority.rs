@@ -22,7 +22,6 @@ const WITHDRAWING_VERBS: &[&str] = &[
     "Remove",
     "Retire",
     "Revoke",
-    "Untag",
 ];
 
 /// Other operations that end access.
@@ -77,7 +76,8 @@ mod tests {
     #[test]
     fn a_change_with_a_new_verb_needs_a_decision() {
         let ordinary = "Add Associate Attach CancelRotate Change Connect Copy Create Enable Import \
-            Initialize Issue Modify Put Replicate Resync Rotate Set Start Stop Tag Update Upload";
+            Initialize Issue Modify Put Replicate Resync Rotate Set Start Stop Tag Untag Update \
+            Upload";
         for op in operations().filter(|op| op.audit == AuditClass::Mutation) {
             let is_known = ordinary.split(' ').any(|verb| op.name.starts_with(verb));
             let has_priority = StoragePriority::of(op) != StoragePriority::Ordinary;

@@ -32,6 +32,7 @@ const ORDER: &[&str] = &[
     "nodes",
     "failure",
     "operation",
+    "storage_priority",
     "storage",
     "state",
     "audit",

@@ -106,6 +106,10 @@ impl Operation for UpdateCertificateAuthority {
             authority::find(request.call(), input.certificate_authority_arn.as_str())?;
         let record = &mut authority.record;
         record.require_status(request.kms(), &[Active, Disabled])?;
+        // Only disabling may use the store's reserve, so repeated calls cannot exhaust it.
+        if record.is_disabled || input.status != Some(Disabled) {
+            request.kms().check_room()?;
+        }
         if let Some(revocation) = &input.revocation_configuration {
             record.crl = crls::settings(Some(revocation))?;
         }
