@@ -27,7 +27,8 @@ fn chosen() -> &'static Target {
 
 fuzz_target!(
     init: {
-        TARGET.get_or_init(chosen);
+        // A target sets itself up during its first input, which must not use up the time limit.
+        (TARGET.get_or_init(chosen).run)(&[]);
     },
     |data: &[u8]| {
         (TARGET.get_or_init(chosen).run)(data);

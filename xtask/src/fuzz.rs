@@ -11,13 +11,14 @@ use crate::counts::{Counts, Proof};
 use crate::lanes;
 use crate::options::Options;
 use crate::run::{build_with_flags, cargo, root, run_and_keep, run_beside, target};
+use crate::server::empty;
 
 /// How long a target runs when nobody says, in seconds.
 const SECONDS: u64 = 60;
 /// How long it runs when everything is proven.
 const PROOF_SECONDS: u64 = 20;
-/// The longest that the canary may stay unfound. Guided by coverage it takes about a second.
-const CANARY_SECONDS: u64 = 60;
+/// The longest that the canary may stay unfound. The search is random, and can take half a million inputs.
+const CANARY_SECONDS: u64 = 300;
 /// The longest input in bytes: every reader is past its interesting limits there.
 const INPUT_BYTES_MAX: u64 = 8 * 1024;
 /// The longest that one input may take, in seconds, on a machine that does other things too.
@@ -25,9 +26,15 @@ const INPUT_SECONDS_MAX: u64 = 20;
 /// The most memory that a target may take, in MiB.
 const MEMORY_MIB_MAX: u64 = 2048;
 
+/// The folder in `target/fuzz` of the corpus that is kept between runs.
+const KEPT_CORPUS: &str = "corpus";
+/// The folder of the corpus of `prove`, which starts from the seeds alone.
+const PROOF_CORPUS: &str = "proof-corpus";
+
 const CANARY: &str = "canary";
 const VARIABLE: &str = "STRONGROOM_FUZZ_TARGET";
 const EXECUTED: &str = "stat::number_of_executed_units:";
+const CORPUS_FILES: &str = "INFO: seed corpus: files:";
 
 /// A counter at every edge, and every comparison told to libFuzzer: what cargo-fuzz sets, less the sanitizers, which a stable
 /// compiler does not have.
@@ -39,6 +46,13 @@ const FLAGS: &[&str] = &[
     "-Cllvm-args=-sanitizer-coverage-trace-compares",
 ];
 
+/// The time limit and the corpus folder of each target.
+#[derive(Clone, Copy)]
+struct Run {
+    seconds: u64,
+    corpus: &'static str,
+}
+
 /// Runs the target named first in `words`, or all; `--seconds N` each.
 pub(crate) fn fuzz(words: &[&str]) -> Outcome<()> {
     let (name, words) = match words {
@@ -47,7 +61,13 @@ pub(crate) fn fuzz(words: &[&str]) -> Outcome<()> {
     };
     let options = Options::read(words, &["--seconds"])?;
     let seconds = options.number("--seconds")?.unwrap_or(SECONDS);
-    let Proof { tests, counts } = run_targets(name, seconds)?;
+    let Proof { tests, counts } = run_targets(
+        name,
+        Run {
+            seconds,
+            corpus: KEPT_CORPUS,
+        },
+    )?;
     println!("{counts}");
     match tests.failed {
         0 => Ok(()),
@@ -57,10 +77,16 @@ pub(crate) fn fuzz(words: &[&str]) -> Outcome<()> {
 
 /// Runs every target for as long as a proof takes.
 pub(crate) fn run_all() -> Outcome<Proof> {
-    run_targets(None, PROOF_SECONDS)
+    // Replaying the corpus of earlier runs could take all of that time.
+    empty(&target()?.join("fuzz").join(PROOF_CORPUS))?;
+    let run = Run {
+        seconds: PROOF_SECONDS,
+        corpus: PROOF_CORPUS,
+    };
+    run_targets(None, run)
 }
 
-fn run_targets(only: Option<&str>, seconds: u64) -> Outcome<Proof> {
+fn run_targets(only: Option<&str>, run: Run) -> Outcome<Proof> {
     let known = targets()?;
     let chosen: Vec<&String> = known
         .iter()
@@ -71,12 +97,12 @@ fn run_targets(only: Option<&str>, seconds: u64) -> Outcome<Proof> {
     }
     let fuzzer = build()?;
     find_canary(&fuzzer)?;
-    let run = |_, name: &String| {
-        let (inputs, panicked) = run_target(&fuzzer, name, seconds)?;
+    let run_one = |_, name: &String| {
+        let (inputs, panicked) = run_target(&fuzzer, name, run)?;
         proof(name, inputs, panicked)
     };
     let mut all = Proof::default();
-    for proof in lanes::run_beside_each_other(chosen, run)? {
+    for proof in lanes::run_beside_each_other(chosen, run_one)? {
         all.add(proof?);
     }
     Ok(all)
@@ -105,7 +131,14 @@ fn build() -> Outcome<PathBuf> {
 
 /// A fuzzer that does not find the canary finds nothing else: then its silence must not pass for a result.
 fn find_canary(fuzzer: &Path) -> Outcome<()> {
-    let mut command = started(fuzzer, CANARY, CANARY_SECONDS)?;
+    let mut command = started(
+        fuzzer,
+        CANARY,
+        Run {
+            seconds: CANARY_SECONDS,
+            corpus: KEPT_CORPUS,
+        },
+    )?;
     let (printed, succeeded) = run_and_keep(&mut command)?;
     match !succeeded && printed.contains("the canary is found") {
         true => Ok(()),
@@ -127,8 +160,8 @@ fn proof(name: &str, inputs: u64, panicked: bool) -> Outcome<Proof> {
 }
 
 /// Runs a target, and returns how many inputs it tried and whether it panicked.
-fn run_target(fuzzer: &Path, name: &str, seconds: u64) -> Outcome<(u64, bool)> {
-    let mut command = started(fuzzer, name, seconds)?;
+fn run_target(fuzzer: &Path, name: &str, run: Run) -> Outcome<(u64, bool)> {
+    let mut command = started(fuzzer, name, run)?;
     // Comparisons that come closer count as progress: what one reader compares, it has few of.
     command.arg("-use_value_profile=1");
     let dictionary = root()
@@ -140,13 +173,20 @@ fn run_target(fuzzer: &Path, name: &str, seconds: u64) -> Outcome<(u64, bool)> {
     }
     command.arg(root().join("fuzz").join("seeds").join(name));
     let (printed, succeeded) = run_beside(&mut command)?;
-    Ok((executed(&printed)?, !succeeded))
+    let inputs = executed(&printed).map_err(|reason| format!("{name}: {reason}"))?;
+    if succeeded && !has_mutated(&printed, inputs) {
+        return Err(format!(
+            "{name} spent its time on its corpus and tried no new input: \
+             raise --seconds, or make the target faster"
+        ));
+    }
+    Ok((inputs, !succeeded))
 }
 
-/// The fuzzer with a corpus that is kept between runs, and a place for inputs that fail.
-fn started(fuzzer: &Path, name: &str, seconds: u64) -> Outcome<Command> {
+/// The fuzzer with a corpus, and a place for inputs that fail.
+fn started(fuzzer: &Path, name: &str, Run { seconds, corpus }: Run) -> Outcome<Command> {
     let place = target()?.join("fuzz");
-    let corpus = folder(place.join("corpus").join(name))?;
+    let corpus = folder(place.join(corpus).join(name))?;
     let failed = folder(place.join("failed").join(name))?;
     let mut command = Command::new(fuzzer);
     command.current_dir(root()).env(VARIABLE, name);
@@ -171,17 +211,34 @@ fn folder(path: PathBuf) -> Outcome<PathBuf> {
 
 /// How many inputs were tried; a target that does not say so has not run.
 fn executed(printed: &str) -> Outcome<u64> {
-    let mut lines = printed.lines();
-    let number = lines.find_map(|line| line.trim().strip_prefix(EXECUTED)?.trim().parse().ok());
-    match number {
+    match number_after(printed, EXECUTED) {
         Some(number) if number > 0 => Ok(number),
         _ => Err("the fuzzer tried no input".to_owned()),
     }
 }
 
+/// Returns whether `inputs` is more than the corpus and the empty input, which libFuzzer runs first.
+fn has_mutated(printed: &str, inputs: u64) -> bool {
+    number_after(printed, CORPUS_FILES).is_some_and(|files| inputs > files + 1)
+}
+
+fn number_after(printed: &str, label: &str) -> Option<u64> {
+    let mut lines = printed.lines();
+    let rest = lines.find_map(|line| line.trim().strip_prefix(label))?;
+    rest.split_whitespace().next()?.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{executed, proof};
+    use super::{executed, has_mutated, proof};
+
+    #[test]
+    fn replaying_the_corpus_is_not_fuzzing() {
+        let printed = "INFO: seed corpus: files: 8 min: 11b max: 55b total: 252b rss: 104Mb";
+        assert!(!has_mutated(printed, 9));
+        assert!(has_mutated(printed, 10));
+        assert!(!has_mutated("", 10));
+    }
 
     #[test]
     fn inputs_are_counted() {
