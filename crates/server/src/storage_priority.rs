@@ -30,8 +30,6 @@ const WITHDRAWALS: &[&str] = &[
     "UpdateAccessKey",
     "UpdateAcmeAccount",
     "UpdateCertificateAuthority",
-    "UpdateSSHPublicKey",
-    "UpdateSigningCertificate",
 ];
 
 /// How much free space a change needs.
