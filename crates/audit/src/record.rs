@@ -221,6 +221,11 @@ impl Record {
         let id = record.map(|record| record.event_id);
         id.or_else(|| third_format::event_id_in(bytes))
     }
+
+    /// Returns the time in the bytes of a record. It is faster than decoding the whole record.
+    pub fn time_in(bytes: &[u8]) -> Option<UnixMillis> {
+        third_format::time_in(bytes).or_else(|| Some(Self::decode(bytes).ok()?.time))
+    }
 }
 
 impl Outcome {

@@ -361,6 +361,14 @@ fn the_event_id_is_found_in_what_cannot_be_read() {
     assert_eq!(Record::event_id_in(&[2, 0xa0]), None);
 }
 
+#[test]
+fn the_time_is_read_without_the_rest_of_the_record() {
+    let mut bytes = record().encode().unwrap();
+    bytes.pop();
+    assert_eq!(Record::time_in(&bytes), Some(record().time));
+    assert_eq!(Record::time_in(&bytes[..20]), None);
+}
+
 /// Texts that look as if they had a shorter form.
 #[test]
 fn texts_come_back_letter_by_letter() {

@@ -315,6 +315,16 @@ pub(super) fn event_id_in(payload: &[u8]) -> Option<String> {
     Some(uuid_text(event_id))
 }
 
+/// Returns the time in a record of this format.
+pub(super) fn time_in(payload: &[u8]) -> Option<UnixMillis> {
+    let (_, mut rest) = split(payload)?;
+    let (_account, _region) = (items::take(&mut rest)?, items::take(&mut rest)?);
+    match items::take(&mut rest)? {
+        Item::Integer(millis) => Some(UnixMillis(millis)),
+        _ => None,
+    }
+}
+
 type Ids<'b> = (u16, &'b [u8; 16], Option<&'b [u8; 16]>);
 
 /// Takes what comes before the items: flags, the event's id and the request's.

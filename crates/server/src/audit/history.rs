@@ -9,14 +9,17 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
 use tokio::sync::Semaphore;
 
+mod cursor;
 mod known;
 mod matching;
-mod place;
 mod rate;
 mod scan;
+mod selection;
 
+#[cfg(test)]
+pub(crate) use cursor::Place;
+pub(crate) use cursor::{Cursor, digest};
 use known::Known;
-pub(crate) use place::{Place, digest};
 use rate::Rates;
 pub(crate) use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 pub(crate) use scan::{Found, Page};
@@ -98,13 +101,13 @@ impl Lookups {
         }
     }
 
-    /// At most `limit` events that `query` asks for, newest first, from the log in `folder`: those before `before`,
+    /// At most `limit` events that `query` asks for, newest first, from the log in `folder`: those of `cursor`,
     /// or the newest. Errors: [`NotRead`].
     pub(crate) async fn read(
         &self,
         folder: PathBuf,
         query: Query,
-        before: Option<Place>,
+        cursor: Option<Cursor>,
         limit: usize,
     ) -> Result<Page, NotRead> {
         let _place = self.wait(query.account)?;
@@ -114,7 +117,7 @@ impl Lookups {
         let reading = tokio::task::spawn_blocking(move || {
             // Nobody else has it: it is this one's turn.
             let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-            let page = scan::page(&mut known, &folder, &query, before, limit);
+            let page = scan::page(&mut known, &folder, &query, cursor, limit);
             // Whoever asked may be gone; the turn is over only when the reading is.
             drop(turn);
             page

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use strongroom_aws::error::Exception;
 
-pub(super) use events::{Places, events};
+pub(super) use events::{Cursors, events};
 pub(super) use metrics::{samples, series};
 pub(super) use uses::{access_key_use, key_use};
 

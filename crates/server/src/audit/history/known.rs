@@ -6,8 +6,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Empty, Seek, SeekFrom};
 use std::path::Path;
 
-use strongroom_audit::log::Mark;
-use strongroom_audit::{Frame, LogError, LogReader};
+use strongroom_audit::log::{Header, Mark};
+use strongroom_audit::{Frame, LogError, LogReader, Record};
+use strongroom_base::UnixMillis;
 
 /// The most segments that are remembered, of up to 2 MB each.
 const SEGMENTS_MAX: usize = 4;
@@ -30,8 +31,10 @@ pub(super) struct Segment {
     is_over: bool,
     /// Where it looked damaged the last time.
     damaged: Option<u64>,
-    /// Where each part begins.
-    parts: Vec<Mark>,
+    /// Where each part begins, and the value of `newest` there.
+    parts: Vec<(Mark, UnixMillis)>,
+    /// The latest time of any record so far. The header's time stands for earlier segments.
+    newest: UnixMillis,
     /// The hashes of all records, in their order.
     hashes: Vec<u64>,
 }
@@ -42,6 +45,8 @@ pub(super) struct StoredRecord {
     pub(super) number: usize,
     /// Bytes from the start of the segment.
     pub(super) offset: u64,
+    /// The latest time of any record before it.
+    pub(super) newest_before: UnixMillis,
     /// What it holds.
     pub(super) payload: Vec<u8>,
 }
@@ -79,6 +84,7 @@ impl Segment {
             is_over: false,
             damaged: None,
             parts: Vec::new(),
+            newest: UnixMillis(0),
             hashes: Vec::new(),
         }
     }
@@ -94,11 +100,16 @@ impl Segment {
             match reader.next() {
                 Some(Ok(frame)) if frame.is_record() => {
                     if self.hashes.len().is_multiple_of(PART_RECORDS) {
-                        self.parts.push(mark);
+                        self.parts.push((mark, self.newest));
                     }
+                    self.newest = newer(self.newest, &frame.payload);
                     self.hashes.push(hasher.hash_one(&frame.payload));
                 }
-                Some(Ok(_)) => {}
+                Some(Ok(frame)) => {
+                    if let Some(header) = Header::from_bytes(&frame.payload) {
+                        self.newest = UnixMillis(header.time);
+                    }
+                }
                 // A torn end may be one that is being written now.
                 None | Some(Err(LogError::Torn { .. })) => break,
                 // What is being written may look so, too: it is damage when it is seen there again.
@@ -121,24 +132,28 @@ impl Segment {
 
     /// How many parts have records before `offset`.
     pub(super) fn parts_before(&self, offset: u64) -> usize {
-        self.parts.partition_point(|part| part.offset() < offset)
+        self.parts
+            .partition_point(|(mark, _)| mark.offset() < offset)
     }
 
     /// The records of a part, oldest first.
     pub(super) fn part(&self, path: &Path, index: usize) -> io::Result<Vec<StoredRecord>> {
-        let Some(mark) = self.parts.get(index) else {
+        let Some(&(mark, mut newest)) = self.parts.get(index) else {
             return Ok(Vec::new());
         };
         let first = index.saturating_mul(PART_RECORDS);
         let count = self.hashes.len().saturating_sub(first).min(PART_RECORDS);
-        let frames = self.open(path, *mark)?.filter(is_record_or_error);
+        let frames = self.open(path, mark)?.filter(is_record_or_error);
         let stored = |(number, frame): (usize, Result<Frame, LogError>)| {
             let Frame {
                 offset, payload, ..
             } = frame.map_err(io::Error::other)?;
+            let newest_before = newest;
+            newest = newer(newest, &payload);
             Ok(StoredRecord {
                 number,
                 offset,
+                newest_before,
                 payload,
             })
         };
@@ -151,6 +166,10 @@ impl Segment {
         let hash = rest.next();
         hash.is_some_and(|hash| rest.any(|other| other == hash))
     }
+}
+
+fn newer(time: UnixMillis, record: &[u8]) -> UnixMillis {
+    Record::time_in(record).map_or(time, |other| other.max(time))
 }
 
 fn is_record_or_error(frame: &Result<Frame, LogError>) -> bool {

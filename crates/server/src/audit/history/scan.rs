@@ -10,14 +10,14 @@ use strongroom_audit::cloudtrail::{Event, events};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 
+use super::Query;
+use super::cursor::{Cursor, Place, Rank};
 use super::known::{Known, Segment, StoredRecord};
-use super::{Place, Query};
+use super::selection::Selection;
 use crate::audit::log::segments;
 
 /// The most records that one look-up reads; the part in which it is reached is read to its end.
 const RECORDS_MAX: usize = 262_144;
-/// The most bytes of stored records on one page, but for the last of them: as events they take several times as much.
-const PAGE_BYTES_MAX: usize = 1 << 20;
 /// What a segment that is passed over counts as, in records: opening it and reading its first record.
 const PASSED_OVER: usize = 64;
 /// How much later than a later one a record may have been appended: changes wait in the outbox.
@@ -53,13 +53,10 @@ pub(crate) struct Found {
     /// CloudTrailEvent.
     #[n(8)]
     pub json: String,
-    /// Where its record begins.
-    #[n(9)]
-    pub place: Place,
 }
 
 impl Found {
-    fn of(event: &Event<'_>, place: Place) -> Self {
+    fn of(event: &Event<'_>) -> Self {
         let resources = event.named_resources().into_iter();
         Self {
             id: event.id.clone(),
@@ -73,7 +70,6 @@ impl Found {
                 .map(|named| (named.kind.map(str::to_owned), named.name))
                 .collect(),
             json: event.json(),
-            place,
         }
     }
 }
@@ -81,52 +77,47 @@ impl Found {
 /// Part of what was asked for.
 #[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Page {
-    /// Newest first; perhaps nothing although there is more.
+    /// Newest first, each with the cursor that starts at it. It can be empty although there is more.
     #[n(0)]
-    pub found: Vec<Found>,
+    pub found: Vec<(Found, Cursor)>,
     /// Where it goes on, if it does.
     #[n(1)]
-    pub next: Option<Place>,
+    pub next: Option<Cursor>,
 }
 
-/// At most `limit` events that `query` asks for, newest first, before `before`. Errors: a folder or segment that cannot
+/// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
 /// be read.
 pub(super) fn page(
     known: &mut Known,
     folder: &Path,
     query: &Query,
-    before: Option<Place>,
+    cursor: Option<Cursor>,
     limit: usize,
 ) -> io::Result<Page> {
+    let before = cursor.map(|cursor| cursor.before);
     let mut scan = Scan {
         known,
         query,
         before,
-        limit,
         budget: RECORDS_MAX,
-        bytes: PAGE_BYTES_MAX,
         newer: None,
-        page: Page::default(),
+        selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
     };
     let mut segments = segments(folder)?;
+    segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
+    let mut unread = None;
     while let Some((number, path)) = segments.pop() {
-        if before.is_some_and(|before| number > before.segment) {
-            continue;
-        }
-        if !scan.wants_more() {
-            scan.page.next = scan.page.next.or(Some(after(number)));
-            break;
-        }
         match scan.look_at(number, &path)? {
             Ahead::More => {}
-            Ahead::Full | Ahead::Nothing => break,
+            Ahead::Nothing => break,
+            Ahead::Unread(place) => {
+                unread = Some(place);
+                break;
+            }
         }
     }
-    // Records are appended about in the order of their times.
-    scan.page
-        .found
-        .sort_by_key(|found| std::cmp::Reverse(found.time));
-    Ok(scan.page)
+    let (found, next) = scan.selection.finish(unread);
+    Ok(Page { found, next })
 }
 
 /// What follows a segment: all of it is still to be read.
@@ -141,8 +132,8 @@ fn after(segment: u64) -> Place {
 enum Ahead {
     /// More.
     More,
-    /// More, but the page is full.
-    Full,
+    /// The records before this place, which are left for the next page.
+    Unread(Place),
     /// Nothing that is asked for.
     Nothing,
 }
@@ -151,21 +142,17 @@ struct Scan<'q> {
     known: &'q mut Known,
     query: &'q Query,
     before: Option<Place>,
-    limit: usize,
     budget: usize,
-    /// What is left of [`PAGE_BYTES_MAX`].
-    bytes: usize,
     /// The segment that was read before this one.
     newer: Option<u64>,
-    page: Page,
+    selection: Selection<Found>,
 }
 
 impl Scan<'_> {
-    fn wants_more(&self) -> bool {
-        self.page.found.len() < self.limit && self.budget > 0 && self.bytes > 0
-    }
-
     fn look_at(&mut self, number: u64, path: &Path) -> io::Result<Ahead> {
+        if self.budget == 0 {
+            return Ok(Ahead::Unread(after(number)));
+        }
         let Some(began) = beginning(path)? else {
             self.spend(PASSED_OVER);
             return Ok(Ahead::More);
@@ -181,38 +168,41 @@ impl Scan<'_> {
         self.newer = Some(number);
         let ahead = ahead?;
         let is_last = began.plus(DISORDER_MAX) < self.query.start;
-        Ok(if is_last && !matches!(ahead, Ahead::Full) {
+        Ok(if is_last && matches!(ahead, Ahead::More) {
             Ahead::Nothing
         } else {
             ahead
         })
     }
 
-    /// Shows what of the segment is asked for, newest first, as long as there is room on the page.
+    /// Scans a segment backwards until the page is complete or the budget is spent.
     fn read(&mut self, number: u64, path: &Path, segment: &Segment) -> io::Result<Ahead> {
         let before = self.before.filter(|before| before.segment == number);
         let mut end = before.unwrap_or(after(number));
         for index in (0..segment.parts_before(end.offset)).rev() {
-            if !self.wants_more() {
-                self.page.next = Some(end);
-                return Ok(Ahead::Full);
+            if self.budget == 0 {
+                return Ok(Ahead::Unread(end));
             }
             let mut part = segment.part(path, index)?;
-            self.spend(part.len());
             part.retain(|stored| stored.offset < end.offset);
+            self.spend(part.len());
             while let Some(stored) = part.pop() {
-                if !self.show(number, segment, &stored) {
-                    self.page.next = Some(end);
-                    return Ok(Ahead::Full);
+                if !self.offer(number, segment, &stored) {
+                    return Ok(Ahead::Unread(end));
                 }
                 end.offset = stored.offset;
+                // The rest of a part is at hand, and may show that no further page is needed.
+                let may_stop = self.selection.has_overflowed() || part.is_empty() && index > 0;
+                if may_stop && self.selection.is_complete(end, stored.newest_before) {
+                    return Ok(Ahead::Unread(end));
+                }
             }
         }
         Ok(Ahead::More)
     }
 
-    /// Shows what a record tells, if it is asked for. Nothing is shown twice. Tells whether there was room for it.
-    fn show(&mut self, number: u64, segment: &Segment, stored: &StoredRecord) -> bool {
+    /// Offers the event of a record to the page, if it matches. Returns false if the scan must stop before it.
+    fn offer(&mut self, number: u64, segment: &Segment, stored: &StoredRecord) -> bool {
         // Whoever cannot read it passes it over.
         let Ok(record) = Record::decode(&stored.payload) else {
             return true;
@@ -222,28 +212,20 @@ impl Scan<'_> {
         let Some(event) = events.find(|event| self.query.asks_for(event)) else {
             return true;
         };
-        if self.comes_again(segment, stored.number) {
-            return true;
-        }
-        let bytes = stored.payload.len();
-        // One always has room, however long it is.
-        let has_room = self.page.found.is_empty() || bytes <= self.bytes;
-        if !has_room || self.page.found.len() >= self.limit {
-            return false;
-        }
-        self.bytes = self.bytes.saturating_sub(bytes);
-        let place = Place {
-            segment: number,
-            offset: stored.offset,
+        let rank = Rank {
+            time: event.time().into(),
+            place: Place {
+                segment: number,
+                offset: stored.offset,
+            },
         };
-        self.page.found.push(Found::of(&event, place));
-        true
-    }
-
-    /// Whether a record stands in the log again, and was or will be shown there.
-    fn comes_again(&self, segment: &Segment, number: usize) -> bool {
-        let newer = self.newer;
-        segment.comes_again(number) || newer.is_some_and(|it| self.known.has(it, segment, number))
+        let (known, newer) = (&*self.known, self.newer);
+        self.selection.offer(rank, stored.payload.len(), || {
+            // A record that is in the log twice is returned from its later place.
+            let is_duplicate = segment.comes_again(stored.number)
+                || newer.is_some_and(|newer| known.has(newer, segment, stored.number));
+            (!is_duplicate).then(|| Found::of(&event))
+        })
     }
 
     fn spend(&mut self, records: usize) {

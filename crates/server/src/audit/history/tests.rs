@@ -3,13 +3,17 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_audit::log::{Chain, Checkpoint, checkpoint_key_id};
 use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Value};
 use strongroom_base::Instant;
 use strongroom_base::id::uuid_of_hash;
 
+use super::cursor::{Rank, Returned};
 use super::known::PART_RECORDS;
 use super::rate::Rates;
+use super::selection::SORTED_MAX;
 use super::*;
 
 const ACCOUNT: &str = "111122223333";
@@ -129,12 +133,15 @@ fn everything() -> Query {
 }
 
 /// A page for somebody who remembers nothing.
-fn page(folder: &Path, query: &Query, before: Option<Place>, limit: usize) -> io::Result<Page> {
-    scan::page(&mut Known::default(), folder, query, before, limit)
+fn page(folder: &Path, query: &Query, cursor: Option<Cursor>, limit: usize) -> io::Result<Page> {
+    scan::page(&mut Known::default(), folder, query, cursor, limit)
 }
 
 fn names(page: &Page) -> Vec<&str> {
-    page.found.iter().map(|found| found.name.as_str()).collect()
+    page.found
+        .iter()
+        .map(|(found, _)| found.name.as_str())
+        .collect()
 }
 
 /// All pages of a query, by the names on each.
@@ -243,12 +250,126 @@ fn tokens_are_bound_to_their_query() {
         segment: 7,
         offset: u64::MAX,
     };
-    let token = place.token(b"query");
-    assert_eq!(Place::of_token(&token, b"query"), Some(place));
-    assert_eq!(Place::of_token(&token, b"another"), None);
+    let time = UnixMillis(5).into();
+    let returned = Some(Returned {
+        from: place,
+        down_to: Rank { time, place },
+    });
+    let cursor = Cursor {
+        before: place,
+        returned,
+    };
+    let token = cursor.token(b"query").unwrap();
+    assert_eq!(Cursor::of_token(&token, b"query"), Some(cursor));
+    assert_eq!(Cursor::of_token(&token, b"another"), None);
     for other in ["", "A", "====", &token[1..], &format!("{token}AA")] {
-        assert_eq!(Place::of_token(other, b"query"), None, "{other}");
+        assert_eq!(Cursor::of_token(other, b"query"), None, "{other}");
     }
+}
+
+#[test]
+fn tokens_of_version_0_2_are_accepted() {
+    let (segment, offset) = (7_u64, 300_u64);
+    let place = [segment.to_be_bytes(), offset.to_be_bytes()].concat();
+    let token = URL_SAFE_NO_PAD.encode([&[1][..], &digest(b"query"), &place].concat());
+    let cursor = Cursor::at(Place { segment, offset });
+    assert_eq!(Cursor::of_token(&token, b"query"), Some(cursor));
+}
+
+/// Returns a log with records at the times of `segments`, named by their position. `header` gives
+/// the time of a header, from the latest time before it.
+fn log_at(segments: &[&[i64]], header: impl Fn(i64) -> i64) -> Log {
+    let (mut log, mut position, mut newest) = (Log::new(), 0, 0);
+    for (segment, times) in (1..).zip(segments) {
+        let mut bytes = log.chain.header(segment, header(newest));
+        for time in *times {
+            let record = Record {
+                event_id: format!("00000000-0000-4000-8000-{position:012}"),
+                operation: position.to_string(),
+                time: UnixMillis(*time),
+                ..record(1)
+            };
+            bytes.extend(log.chain.append(&record.encode().unwrap()).unwrap());
+            (position, newest) = (position + 1, newest.max(*time));
+        }
+        log.write(segment, &bytes);
+    }
+    log
+}
+
+/// Returns the positions of all events of a [`log_at`]. Like a cluster, it uses only the first
+/// `used` events of each page.
+fn positions(log: &Log, limit: usize, used: usize) -> Vec<usize> {
+    let (mut known, mut all, mut cursor) = (Known::default(), Vec::new(), None);
+    loop {
+        let page = scan::page(&mut known, log.path(), &everything(), cursor, limit).unwrap();
+        assert!(page.found.len() <= limit);
+        let names = names(&page).into_iter().take(used);
+        all.extend(names.map(|name| name.parse::<usize>().unwrap()));
+        let next = page
+            .found
+            .get(used)
+            .map(|(_, cursor)| *cursor)
+            .or(page.next);
+        if next.is_none() {
+            return all;
+        }
+        assert_ne!(next, cursor);
+        cursor = next;
+    }
+}
+
+fn newest_first(times: &[i64]) -> Vec<usize> {
+    let mut positions: Vec<_> = (0..times.len()).collect();
+    positions.sort_by_key(|position| std::cmp::Reverse((times[*position], *position)));
+    positions
+}
+
+/// Returns every sequence of five times from 1 to 3.
+fn all_orders() -> impl Iterator<Item = Vec<i64>> {
+    (0..3_i64.pow(5)).map(|code| (0..5).map(|it| code / 3_i64.pow(it) % 3 + 1).collect())
+}
+
+#[test]
+fn delayed_records_are_sorted_across_pages_and_segments() {
+    for times in all_orders() {
+        let log = log_at(&[&times[..2], &times[2..]], |newest| newest);
+        for (limit, used) in [(1, 1), (2, 2), (3, 1), (3, 2)] {
+            let found = positions(&log, limit, used);
+            assert_eq!(found, newest_first(&times), "{times:?} {limit} {used}");
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_was_set_back_hides_no_event() {
+    for times in all_orders() {
+        let log = log_at(&[&times[..1], &times[1..2], &times[2..]], |_| 0);
+        for (limit, used) in [(1, 1), (2, 2), (3, 1)] {
+            let mut found = positions(&log, limit, used);
+            found.sort_unstable();
+            assert_eq!(found, [0, 1, 2, 3, 4], "{times:?} {limit} {used}");
+        }
+    }
+}
+
+#[test]
+fn delayed_records_are_sorted_across_parts() {
+    let mut times: Vec<i64> = (10..).take(2 * PART_RECORDS).collect();
+    times.extend([20, 1500, 3000]);
+    let log = log_at(&[&times], |newest| newest);
+    assert_eq!(positions(&log, 500, 500), newest_first(&times));
+}
+
+#[test]
+fn a_record_that_is_too_late_to_sort_is_returned_once() {
+    let mut times: Vec<i64> = (10..).take(SORTED_MAX + 100).collect();
+    times.push(1);
+    let mut found = positions(&log_at(&[&times], |newest| newest), 3000, 3000);
+    let late = found.iter().position(|it| *it == times.len() - 1).unwrap();
+    assert_eq!(late, SORTED_MAX - 1);
+    found.remove(late);
+    assert_eq!(found, Vec::from_iter((0..times.len() - 1).rev()));
 }
 
 #[test]
@@ -320,7 +441,7 @@ fn pages_go_through_all_parts_of_a_segment() {
 fn whoever_goes_on_reads_a_part_of_the_segment_only() {
     let mut log = long_log();
     let mut known = Known::default();
-    let mut next = |before: Option<Place>| {
+    let mut next = |before: Option<Cursor>| {
         let page = scan::page(&mut known, log.path(), &everything(), before, 50).unwrap();
         assert_eq!(page.found.len(), 50);
         page.next
@@ -332,7 +453,7 @@ fn whoever_goes_on_reads_a_part_of_the_segment_only() {
     bytes[1024..third].fill(0);
     fs::write(log.segment(1), bytes).unwrap();
     let second = next(first);
-    assert_eq!(next(second).map(|place| place.segment), Some(1));
+    assert_eq!(next(second).map(|cursor| cursor.before.segment), Some(1));
     next(None);
     // What was appended since is found all the same.
     log.append(1, 7..=7);

@@ -14,14 +14,14 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 
 use crate::access::authorize::{Authorized, Operation, Target};
-use crate::audit::history::{Found, NotRead, Page, Place, Query};
+use crate::audit::history::{Cursor, Found, NotRead, Page, Query};
 use crate::audit::recorded;
 use crate::call::Call;
 use crate::failure::{Cause, Failure, refuse_with};
 use crate::nodes::Nodes;
 use crate::operation::Input;
 use crate::request::{self, Running, json};
-use crate::services::gathering::{self, Places};
+use crate::services::gathering::{self, Cursors};
 use crate::threads::aside::aside;
 
 /// How far back events are shown (CloudTrail User Guide, "Working with CloudTrail event history").
@@ -94,7 +94,7 @@ impl Operation for LookupEvents {
         if let Some(nodes) = call.kms.nodes() {
             return of_all_nodes(call, input, nodes).await;
         }
-        let before = place(call, input)?;
+        let cursor = cursor(call, input)?;
         // There are no Insights events.
         if input.event_category == Some(EventCategory::Insight) {
             return Ok(answer(call, input, Page::default()));
@@ -102,7 +102,7 @@ impl Operation for LookupEvents {
         // Events are long texts.
         aside().await;
         let folder = call.kms.audit.folder().to_owned();
-        let page = lookups.read(folder, query(call, input), before, limit(input));
+        let page = lookups.read(folder, query(call, input), cursor, limit(input));
         Ok(answer(call, input, page.await.map_err(not_read)?))
     }
 }
@@ -113,15 +113,15 @@ async fn of_all_nodes(
     nodes: &Arc<Nodes>,
 ) -> Result<LookupEventsResponse, Failure> {
     let asked = asked(call, input);
-    let places = match &input.next_token {
-        Some(token) => Places::of_token(token.as_str(), &asked).ok_or_else(invalid_token)?,
-        None => Places::start(nodes),
+    let cursors = match &input.next_token {
+        Some(token) => Cursors::of_token(token.as_str(), &asked).ok_or_else(invalid_token)?,
+        None => Cursors::start(nodes),
     };
     if input.event_category == Some(EventCategory::Insight) {
         return Ok(answer(call, input, Page::default()));
     }
     aside().await;
-    let page = gathering::events(nodes, query(call, input), places, limit(input)).await;
+    let page = gathering::events(nodes, query(call, input), cursors, limit(input)).await;
     let (found, next) = page.map_err(not_read)?;
     Ok(LookupEventsResponse {
         events: Some(EventsList(found.into_iter().map(shown).collect())),
@@ -184,12 +184,12 @@ fn limit(input: &LookupEventsRequest) -> usize {
 }
 
 /// Where this page begins. Errors: InvalidNextTokenException.
-fn place(call: &Call<'_>, input: &LookupEventsRequest) -> Result<Option<Place>, Refusal> {
+fn cursor(call: &Call<'_>, input: &LookupEventsRequest) -> Result<Option<Cursor>, Refusal> {
     let Some(token) = &input.next_token else {
         return Ok(None);
     };
-    match Place::of_token(token.as_str(), &asked(call, input)) {
-        Some(place) => Ok(Some(place)),
+    match Cursor::of_token(token.as_str(), &asked(call, input)) {
+        Some(cursor) => Ok(Some(cursor)),
         None => Err(invalid_token()),
     }
 }
@@ -220,9 +220,10 @@ fn not_read(why: NotRead) -> Failure {
 }
 
 fn answer(call: &Call<'_>, input: &LookupEventsRequest, page: Page) -> LookupEventsResponse {
-    let token = page.next.map(|next| next.token(&asked(call, input)));
+    let token = page.next.and_then(|next| next.token(&asked(call, input)));
+    let events = page.found.into_iter().map(|(found, _)| shown(found));
     LookupEventsResponse {
-        events: Some(EventsList(page.found.into_iter().map(shown).collect())),
+        events: Some(EventsList(events.collect())),
         next_token: token.map(NextToken::from),
     }
 }

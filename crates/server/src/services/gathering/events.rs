@@ -1,7 +1,6 @@
 //! LookupEvents over the audit logs of all nodes. A page merges the newest events of each log, and
-//! its token holds a place in each log that has more.
+//! its token holds a cursor in each log that has more.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use tokio::task::JoinSet;
 
-use crate::audit::history::{Found, NotRead, Page, Place, Query, digest};
+use crate::audit::history::{Cursor, Found, NotRead, Page, Query, digest};
 use crate::kms::Kms;
 use crate::nodes::{MemberState, Message, NodeId, Nodes};
 use crate::storage::records::{Millis, text};
@@ -26,7 +25,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// Where a look-up continues in each log that has more; `None` for its end.
 #[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
-pub(in crate::services) struct Places(#[n(0)] BTreeMap<NodeId, Option<Place>>);
+pub(in crate::services) struct Cursors(#[n(0)] BTreeMap<NodeId, Option<Cursor>>);
 
 /// Asks a node for a page of its own log.
 #[derive(Clone, Encode, Decode)]
@@ -42,7 +41,7 @@ struct Read {
     #[n(4)]
     end: Millis,
     #[n(5)]
-    before: Option<Place>,
+    cursor: Option<Cursor>,
     #[n(6)]
     limit: usize,
 }
@@ -52,7 +51,7 @@ impl Message for Read {
     type Reply = Option<Page>;
 }
 
-impl Places {
+impl Cursors {
     /// Returns the ends of the logs of all present nodes.
     pub(in crate::services) fn start(nodes: &Nodes) -> Self {
         Self(present(nodes).into_iter().map(|id| (id, None)).collect())
@@ -60,17 +59,17 @@ impl Places {
 
     /// Returns the token for the query that `asked` describes, unless every log is exhausted.
     pub(in crate::services) fn token(&self, asked: &[u8]) -> Option<String> {
-        let places = minicbor::to_vec(self).ok().filter(|_| !self.0.is_empty())?;
-        Some(URL_SAFE_NO_PAD.encode([&[FORMAT][..], &digest(asked), &places].concat()))
+        let cursors = minicbor::to_vec(self).ok().filter(|_| !self.0.is_empty())?;
+        Some(URL_SAFE_NO_PAD.encode([&[FORMAT][..], &digest(asked), &cursors].concat()))
     }
 
-    /// Returns the places of a token that was given for the query that `asked` describes.
+    /// Returns the cursors of a token that was given for the query that `asked` describes.
     pub(in crate::services) fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
         let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-        let places = bytes
+        let cursors = bytes
             .strip_prefix(&[FORMAT])?
             .strip_prefix(&digest(asked))?;
-        minicbor::decode(places).ok()
+        minicbor::decode(cursors).ok()
     }
 }
 
@@ -89,35 +88,35 @@ pub(super) fn register(kms: &Arc<Kms>) {
         };
         let folder = kms.audit.folder().to_owned();
         kms.lookups
-            .read(folder, query, read.before, read.limit)
+            .read(folder, query, read.cursor, read.limit)
             .await
             .ok()
     });
 }
 
-/// Returns at most `limit` events from `places` on, newest first, and where the rest is. Fails if a
+/// Returns at most `limit` events from `cursors` on, newest first, and where the rest is. Fails if a
 /// present node does not answer; the log of an absent one is passed over.
 pub(in crate::services) async fn events(
     nodes: &Arc<Nodes>,
     query: Query,
-    places: Places,
+    cursors: Cursors,
     limit: usize,
-) -> Result<(Vec<Found>, Places), NotRead> {
+) -> Result<(Vec<Found>, Cursors), NotRead> {
     let read = Read {
         account: query.account,
         region: query.region,
         attribute: (query.attribute).map(|(key, value)| (key.as_str().to_owned(), value)),
         start: query.start.into(),
         end: query.end.into(),
-        before: None,
+        cursor: None,
         limit,
     };
     let (mut reading, present) = (JoinSet::new(), present(nodes));
-    for (id, before) in places.0.into_iter().filter(|(id, _)| present.contains(id)) {
+    for (id, cursor) in cursors.0.into_iter().filter(|(id, _)| present.contains(id)) {
         let (nodes, read) = (
             Arc::clone(nodes),
             Read {
-                before,
+                cursor,
                 ..read.clone()
             },
         );
@@ -133,19 +132,15 @@ fn present(nodes: &Nodes) -> Vec<NodeId> {
     present.map(|member| member.id).collect()
 }
 
-/// Takes events from the front of each page, in the order of its log, for as long as it is known
-/// which log has the newest.
-fn merge(pages: BTreeMap<NodeId, Page>, limit: usize) -> (Vec<Found>, Places) {
-    let queue = |(id, mut page): (NodeId, Page)| {
-        page.found.sort_by_key(|found| Reverse(found.place));
-        (id, VecDeque::from(page.found), page.next)
-    };
+/// Takes events from the front of each page, for as long as it is known which log has the newest.
+fn merge(pages: BTreeMap<NodeId, Page>, limit: usize) -> (Vec<Found>, Cursors) {
+    let queue = |(id, page): (NodeId, Page)| (id, VecDeque::from(page.found), page.next);
     let mut logs: Vec<_> = pages.into_iter().map(queue).collect();
     let mut merged = Vec::<Found>::new();
     while merged.len() < limit && !logs.iter().any(|it| it.1.is_empty() && it.2.is_some()) {
         let fronts = logs.iter_mut().map(|(_, found, _)| found);
-        let newest = fronts.max_by_key(|found| found.front().map(|front| front.time));
-        let Some(found) = newest.and_then(VecDeque::pop_front) else {
+        let newest = fronts.max_by_key(|found| found.front().map(|(front, _)| front.time));
+        let Some((found, _)) = newest.and_then(VecDeque::pop_front) else {
             break;
         };
         // The leader may repeat a record that a removed node had already written.
@@ -153,15 +148,11 @@ fn merge(pages: BTreeMap<NodeId, Page>, limit: usize) -> (Vec<Found>, Places) {
             merged.push(found);
         }
     }
-    merged.sort_by_key(|found| Reverse(found.time));
-    let places = logs.into_iter().filter_map(|(id, found, next)| {
-        let after_front = found.front().map(|front| Place {
-            offset: front.place.offset + 1,
-            ..front.place
-        });
-        Some((id, Some(after_front.or(next)?)))
+    let cursors = logs.into_iter().filter_map(|(id, found, next)| {
+        let at_front = found.front().map(|(_, cursor)| *cursor);
+        Some((id, Some(at_front.or(next)?)))
     });
-    (merged, Places(places.collect()))
+    (merged, Cursors(cursors.collect()))
 }
 
 #[cfg(test)]
@@ -169,46 +160,46 @@ mod tests {
     use strongroom_base::UnixMillis;
 
     use super::*;
+    use crate::audit::history::Place;
 
-    /// Reads at most `limit` of the events at the times `log` that precede `before`.
-    fn read(log: &[i64], before: Option<Place>, limit: usize) -> Page {
-        let events = (0..).zip(log).map(|(offset, time)| Found {
+    /// Reads at most `limit` of the events at the times `log`, which is sorted.
+    fn read(log: &[i64], cursor: Option<Cursor>, limit: usize) -> Page {
+        let event = |time: i64| Found {
             id: time.to_string(),
             name: String::new(),
             source: String::new(),
-            time: UnixMillis(*time),
+            time: UnixMillis(time),
             is_read_only: true,
             access_key_id: None,
             username: None,
             resources: Vec::new(),
             json: String::new(),
-            place: Place { segment: 1, offset },
-        });
-        let mut found: Vec<_> = events
-            .filter(|it| before.is_none_or(|end| it.place < end))
+        };
+        let mut found: Vec<_> = (1..)
+            .zip(log)
+            .map(|(offset, time)| (event(*time), Cursor::at(Place { segment: 1, offset })))
+            .filter(|(_, at)| cursor.is_none_or(|cursor| at.before <= cursor.before))
             .collect();
-        let found_last = found.split_off(found.len().saturating_sub(limit));
-        let next = found_last.first().filter(|_| !found.is_empty());
-        Page {
-            next: next.map(|first| first.place),
-            found: found_last,
-        }
+        found.reverse();
+        let next = found.get(limit).map(|(_, cursor)| *cursor);
+        found.truncate(limit);
+        Page { found, next }
     }
 
     #[test]
     fn pages_of_any_size_show_each_event_once_and_newest_first() {
         let logs: [&[i64]; 3] = [&[1, 4, 5, 6, 10], &[2, 3, 7, 8, 9, 11], &[]];
         for (limit, read_max) in [(1, 1), (2, 2), (3, 1), (4, 3), (50, 50)] {
-            let mut places = Places((1..=3).map(|id| (id, None)).collect());
+            let mut cursors = Cursors((1..=3).map(|id| (id, None)).collect());
             let mut times = Vec::new();
-            while let Some(token) = places.token(b"query") {
-                assert_eq!(Places::of_token(&token, b"another"), None);
-                let open = Places::of_token(&token, b"query").unwrap().0.into_iter();
+            while let Some(token) = cursors.token(b"query") {
+                assert_eq!(Cursors::of_token(&token, b"another"), None);
+                let open = Cursors::of_token(&token, b"query").unwrap().0.into_iter();
                 let pages = open.map(|(id, at)| (id, read(logs[id as usize - 1], at, read_max)));
                 let (found, next) = merge(pages.collect(), limit);
                 assert!(found.len() <= limit);
                 times.extend(found.iter().map(|found| found.time.0));
-                places = next;
+                cursors = next;
             }
             assert_eq!(times, Vec::from_iter((1..=11).rev()), "limit {limit}");
         }

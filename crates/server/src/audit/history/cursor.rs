@@ -1,0 +1,112 @@
+//! The position at which a lookup continues, and its encoding in NextToken. A token is bound to its
+//! query. It is not secret and grants nothing: a forged one returns only the caller's own events.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use minicbor::{Decode, Encode};
+use strongroom_crypto::digest::sha256;
+
+use crate::storage::records::Millis;
+
+/// The format of tokens. Format 2 is that of a cluster.
+const FORMAT: u8 = 3;
+/// The format of version 0.2: a segment and an offset, big endian.
+const PLACE_FORMAT: u8 = 1;
+const DIGEST_BYTES: usize = 16;
+
+/// A position in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub(crate) struct Place {
+    /// The number of the segment.
+    #[n(0)]
+    pub segment: u64,
+    /// Bytes from its start.
+    #[n(1)]
+    pub offset: u64,
+}
+
+impl Place {
+    /// Returns the first position after this one.
+    pub(super) fn successor(self) -> Self {
+        let offset = self.offset.saturating_add(1);
+        Self { offset, ..self }
+    }
+}
+
+/// The sort key of an event. Lookups return events in descending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub(crate) struct Rank {
+    #[n(0)]
+    pub time: Millis,
+    #[n(1)]
+    pub place: Place,
+}
+
+/// The events that a lookup has not yet returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Cursor {
+    /// They precede this position.
+    #[n(0)]
+    pub before: Place,
+    /// The exceptions, where the log is not in the order of time.
+    #[n(1)]
+    pub returned: Option<Returned>,
+}
+
+/// The events that a lookup has returned although they precede its cursor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Returned {
+    /// None of them precedes this position.
+    #[n(0)]
+    pub from: Place,
+    /// From there on, they are exactly the events of this rank or higher.
+    #[n(1)]
+    pub down_to: Rank,
+}
+
+impl Cursor {
+    /// Returns the cursor of all events that precede `before`.
+    pub(crate) fn at(before: Place) -> Self {
+        let returned = None;
+        Self { before, returned }
+    }
+
+    /// Returns the token for the query that `asked` describes.
+    pub(crate) fn token(self, asked: &[u8]) -> Option<String> {
+        let cursor = minicbor::to_vec(self).ok()?;
+        Some(URL_SAFE_NO_PAD.encode([&[FORMAT][..], &digest(asked), &cursor].concat()))
+    }
+
+    /// Decodes a token, unless it is malformed or belongs to another query than `asked`.
+    pub(crate) fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
+        let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+        let (format, rest) = bytes.split_first()?;
+        let rest = rest.strip_prefix(&digest(asked))?;
+        match *format {
+            FORMAT => {
+                let mut decoder = minicbor::Decoder::new(rest);
+                let cursor = decoder.decode().ok();
+                cursor.filter(|_| decoder.position() == rest.len())
+            }
+            PLACE_FORMAT => {
+                let (segment, offset) = rest.split_first_chunk()?;
+                Some(Self::at(Place {
+                    segment: u64::from_be_bytes(*segment),
+                    offset: u64::from_be_bytes(offset.try_into().ok()?),
+                }))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Ties a token to the query that `asked` describes.
+pub(crate) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
+    let whole = sha256(&[b"strongroom lookup v1\0", asked]);
+    let mut digest = [0; DIGEST_BYTES];
+    digest
+        .iter_mut()
+        .zip(whole)
+        .for_each(|(to, from)| *to = from);
+    digest
+}
