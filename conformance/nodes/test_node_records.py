@@ -137,7 +137,7 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     started = trails.start_logging(Name="all")["ResponseMetadata"]["RequestId"]
     key = leader.connect("kms").create_key()["KeyMetadata"]["KeyId"]
     last = encrypt(leader, key)
-    other.command("node", "remove", leader.name)
+    assert "Warning" not in other.command("node", "remove", leader.name)
     assert [delivered(nodes.folder / "trails")[request] for request in (started, last)] == [1, 1]
     others = [node for node in nodes if node is not leader]
     until(lambda: "".join(node.command("audit", "list") for node in others), lambda log: "RemoveNode" in log)
@@ -148,3 +148,10 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     assert "was removed" in leader.command("move", "--to", "sqlite", status=1)
     other.stop()
     assert "are running" in other.command("move", "--to", "sqlite", "--abandon-etcd", status=1)
+
+
+def test_removing_a_stopped_node_warns_of_undelivered_events(nodes: Nodes) -> None:
+    grow(nodes)
+    leader, [stopped, _] = nodes.leader(), nodes.followers()
+    stopped.stop()
+    assert "trails may lack its latest events" in leader.command("node", "remove", stopped.name)

@@ -2,6 +2,7 @@
 //! endpoint; all of it to a syslog receiver. It changes nothing of the log, and forgets nothing it could not hand over.
 
 mod digests;
+mod drain;
 mod encryption;
 pub mod folder;
 mod logs;
@@ -14,12 +15,12 @@ mod steps;
 mod stream;
 pub mod syslog;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use crate::failure::Failure;
 use crate::kms::Kms;
+pub(crate) use drain::drain;
 use sink::Sink;
 use syslog::SyslogSink;
 
@@ -47,21 +48,6 @@ pub(crate) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     let files = rounds::run(kms.clone(), Arc::clone(&delivery), log.clone());
     let messages = stream::run(kms, delivery, log);
     tokio::join!(files, messages);
-}
-
-/// Delivers what the trails want of the folder `log`, without waiting for their intervals.
-pub(crate) async fn deliver_now(
-    kms: &Arc<Kms>,
-    delivery: &Delivery,
-    log: &Path,
-) -> Result<(), Failure> {
-    let Some(sink) = delivery.sink.as_deref() else {
-        return Ok(());
-    };
-    let mut rounds = rounds::Rounds::default();
-    rounds
-        .round(&Arc::downgrade(kms), delivery, sink, log)
-        .await
 }
 
 /// How long to wait after failures: longer after each, and never for good.

@@ -76,7 +76,8 @@ fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
 
 fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     let name = name.trim().to_owned();
-    let Answer::Done = server.ask(&Question::RemoveNode { name: name.clone() })? else {
+    let answer = server.ask(&Question::RemoveNode { name: name.clone() })?;
+    let Answer::RemovedNode { is_drained } = answer else {
         return Err(unexpected());
     };
     writeln!(
@@ -85,6 +86,13 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
          If you do not trust its machine, revoke its access to etcd, run `{}` and retire the old epoch.",
         server.command("domain rotate")
     )?;
+    if !is_drained {
+        writeln!(
+            Standard,
+            "Warning: {name} did not confirm the delivery of its audit log, so trails may lack its latest events. \
+             Read them on its machine with `strongroom audit list`."
+        )?;
+    }
     Ok(())
 }
 

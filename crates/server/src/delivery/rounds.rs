@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use strongroom_base::Instant;
 use strongroom_base::id::Region;
+use tokio::sync::Mutex;
 
 use super::progress::{self, Course, Next};
 use super::sink::Sink;
@@ -37,6 +38,11 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     }
 }
 
+/// Held for a trail's turn. A node that is being removed also delivers outside the rounds, and two
+/// tasks must not write the same file.
+#[derive(Default)]
+struct Delivering(Mutex<()>);
+
 /// When each trail has its turn.
 #[derive(Default)]
 pub(super) struct Rounds {
@@ -56,8 +62,10 @@ struct Turn {
 pub(super) enum Delivered {
     /// Everything there was.
     All,
-    /// There is more, or soon will be.
+    /// There will soon be more.
     NotYet,
+    /// There is more than one turn delivers.
+    Partly,
     /// The sink failed.
     Failed,
 }
@@ -124,7 +132,7 @@ impl Rounds {
                 interval
             }
             // Changed meanwhile: what it is now is looked at next.
-            Ok(Delivered::NotYet) | Err(Failure::Conflict) => TICK,
+            Ok(Delivered::NotYet | Delivered::Partly) | Err(Failure::Conflict) => TICK,
             Ok(Delivered::Failed) => turn.pause.after_failure(),
             Err(failure) => {
                 tracing::warn!(
@@ -138,7 +146,7 @@ impl Rounds {
     }
 }
 
-fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
+pub(super) fn trails(kms: &Kms) -> Result<HashMap<TrailName, u64>, Failure> {
     let (mut trails, mut after) = (HashMap::new(), None);
     loop {
         let page = kms.records.list_all_trails(after.as_ref(), PAGE)?;
@@ -158,6 +166,10 @@ pub(super) async fn deliver(
     sink: &dyn Sink,
     name: &TrailName,
 ) -> Result<Delivered, Failure> {
+    let Some(delivering) = kms.upgrade().map(|kms| kms.extensions.get::<Delivering>()) else {
+        return Ok(Delivered::All);
+    };
+    let _turn = delivering.0.lock().await;
     let mut delivered = deliver_region(kms, course, sink, name, &name.home).await?;
     // Listed now: the home Region may have found others.
     for region in other_regions(kms, name)? {
@@ -224,5 +236,5 @@ async fn deliver_region(
             return Ok(Delivered::All);
         }
     }
-    Ok(Delivered::NotYet)
+    Ok(Delivered::Partly)
 }

@@ -547,6 +547,54 @@ async fn rounds_go_at_the_pace_of_each_trail() {
     assert_eq!(pauses, [1, 2, 4, 8]);
 }
 
+fn delivery_to(sink: Arc<dyn Sink>) -> Delivery {
+    Delivery {
+        sink: Some(sink),
+        syslog: None,
+        interval: HOUR,
+        digest_interval: HOUR,
+    }
+}
+
+#[tokio::test]
+async fn a_drain_completes_beside_a_round() {
+    let bench = Bench::with_late_commits().await;
+    let (kms, log) = (Arc::downgrade(&bench.kms), bench.log());
+    let bucket = Arc::new(Bucket::default());
+    let delivery = delivery_to(Arc::clone(&bucket) as _);
+    let mut record = trail(&bench);
+    record.validates_logs = false;
+    put(&bench, &record).await;
+    call(&bench, "us-east-1", "ListKeys").await;
+    let mut rounds = Rounds::default();
+    let draining = async {
+        assert!(super::drain(&bench.kms, &delivery, &log).await.unwrap());
+        assert_eq!(bucket.events("us-east-1"), ["ListKeys"]);
+    };
+    let (round, ()) = tokio::join!(rounds.round(&kms, &delivery, &*bucket, &log), draining);
+    round.unwrap();
+}
+
+#[tokio::test]
+async fn a_drain_survives_a_conflict_and_reports_a_failing_sink() {
+    let bench = Bench::with_late_commits().await;
+    let bucket = Arc::new(Bucket::default());
+    let (delivery, log) = (delivery_to(Arc::clone(&bucket) as _), bench.log());
+    let drain = async || super::drain(&bench.kms, &delivery, &log).await.unwrap();
+    let mut record = trail(&bench);
+    record.validates_logs = false;
+    put(&bench, &record).await;
+    call(&bench, "us-east-1", "ListKeys").await;
+    // The drain reads the trail before this change is committed.
+    let ((), is_drained) = tokio::join!(put(&bench, &record), drain());
+    assert!(is_drained);
+    assert_eq!(bucket.events("us-east-1"), ["ListKeys"]);
+
+    *bucket.failing.lock().unwrap() = Some("NoSuchBucket");
+    call(&bench, "us-east-1", "ListKeys").await;
+    assert!(!drain().await);
+}
+
 #[test]
 fn pauses_grow_to_a_limit() {
     let mut pause = Pause::default();

@@ -273,6 +273,11 @@ pub enum Answer {
         /// The nodes that did not answer, each with the cause.
         unreached: Vec<String>,
     },
+    /// A node was removed, or an invitation withdrawn.
+    RemovedNode {
+        /// False if the node did not confirm the delivery of its audit log.
+        is_drained: bool,
+    },
     /// Done.
     Done,
     /// Not done, and why.
@@ -568,7 +573,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         }
         Question::RemoveNode { name } => {
             let removed = nodes::remove(server, &name, asking).await;
-            removed.map_or_else(refused, |()| Answer::Done)
+            removed.map_or_else(refused, |is_drained| Answer::RemovedNode { is_drained })
         }
         Question::ResumeNode => {
             (nodes::resume(server).await).map_or_else(refused, |()| Answer::Done)

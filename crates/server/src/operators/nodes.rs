@@ -72,19 +72,21 @@ pub(super) async fn invite(server: &Server) -> Result<String, String> {
     serde_json::to_string_pretty(&invitation).map_err(|error| error.to_string())
 }
 
-/// Removes the node `name`, on the leader, for an operator at the node `asking`.
-pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Result<(), String> {
+/// Removes the node `name`, on the leader, for an operator at the node `asking`. Returns whether
+/// it has delivered its audit log.
+pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Result<bool, String> {
     let (kms, nodes) = open(server)?;
     let members = nodes.members();
-    if let Some(member) = members.iter().find(|it| it.name == name && it.id != asking) {
-        // A node that does not answer has what it did not deliver in its audit log.
-        let _drained = nodes.ask(member.id, &Drain, DRAIN_TIMEOUT).await;
-    }
+    let is_drained = match members.iter().find(|it| it.name == name && it.id != asking) {
+        Some(member) => (nodes.ask(member.id, &Drain, DRAIN_TIMEOUT).await).unwrap_or(false),
+        None => true,
+    };
     // Not in this node's log, since this may be the node that is removed.
     let audit = record(&kms, "RemoveNode", name)
         .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
     let removed = nodes.remove(name, asking, audit.map_err(|it| it.to_string())?);
-    removed.await.map_err(|it| it.to_string())
+    removed.await.map_err(|it| it.to_string())?;
+    Ok(is_drained)
 }
 
 /// Lets this node serve although the others have not confirmed etcd's history.

@@ -25,13 +25,14 @@ use crate::{audit, delivery};
 /// How long the removal of a node waits for it to deliver its audit log.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Asks a node that is about to be removed to store and deliver what only it has.
+/// Asks a node that is about to be removed to store and deliver what only it has. The reply
+/// tells whether it succeeded.
 #[derive(Encode, Decode)]
 pub(crate) struct Drain;
 
 impl Message for Drain {
     const KIND: &'static str = "drain";
-    type Reply = ();
+    type Reply = bool;
 }
 
 /// Why `anchor accept` is refused on a node.
@@ -181,16 +182,17 @@ impl Server {
         }
     }
 
-    async fn drain(&self) {
-        let Some(kms) = self.kms() else { return };
-        let mut drained = timers::settle(&kms).await;
-        if let Some(delivery) = &self.delivery {
-            let log = audit_folder(self.folder.path());
-            drained = drained.and(delivery::deliver_now(&kms, delivery, &log).await);
-        }
-        if let Err(failure) = drained {
+    async fn drain(&self) -> bool {
+        let Some(kms) = self.kms() else { return false };
+        let settled = timers::settle(&kms).await;
+        let delivered = match &self.delivery {
+            Some(it) => delivery::drain(&kms, it, &audit_folder(self.folder.path())).await,
+            None => Ok(true),
+        };
+        settled.and(delivered).unwrap_or_else(|failure| {
             tracing::warn!(%failure, "not all of the audit log was delivered before the removal");
-        }
+            false
+        })
     }
 
     /// Does what a single server does when it is unsealed, once this node leads.
