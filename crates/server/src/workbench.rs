@@ -113,20 +113,26 @@ impl TurnedClock {
 /// A store whose commits happen once everyone else waits, as those of a busy writer thread do: on a runtime
 /// of one thread, all who decide at one time decide on the same records.
 #[derive(Default)]
-struct Late(Arc<Memory>);
+struct Late {
+    memory: Arc<Memory>,
+    is_full: Arc<AtomicBool>,
+}
 
 impl Engine for Late {
     fn get(&self, key: &[u8]) -> Result<Option<Entry>, StoreError> {
-        self.0.get(key)
+        self.memory.get(key)
     }
 
     fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Result<Page, StoreError> {
-        self.0.scan(prefix, after, limit)
+        self.memory.scan(prefix, after, limit)
     }
 
     fn commit(&self, commit: Commit) -> Pending {
+        if self.is_full.load(Ordering::Relaxed) {
+            return Pending::ready(Err(StoreError::Full));
+        }
         let (sender, receiver) = oneshot::channel();
-        let memory = Arc::clone(&self.0);
+        let memory = Arc::clone(&self.memory);
         tokio::spawn(async move {
             let _ = sender.send(memory.commit(commit).await);
         });
@@ -134,19 +140,19 @@ impl Engine for Late {
     }
 
     fn health(&self) -> Health {
-        self.0.health()
+        self.memory.health()
     }
 
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
-        self.0.measure(key)
+        self.memory.measure(key)
     }
 
     fn fasten(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.0.fasten(anchor, statement)
+        self.memory.fasten(anchor, statement)
     }
 
     fn restate(&self) -> Pending {
-        self.0.restate()
+        self.memory.restate()
     }
 }
 
@@ -158,6 +164,13 @@ impl Bench {
     /// A bench on which calls made at one time conflict.
     pub(crate) async fn with_late_commits() -> Self {
         Self::on(Arc::new(Late::default())).await
+    }
+
+    /// Returns a bench, and a switch that makes its store refuse commits for lack of space.
+    pub(crate) async fn with_fillable_store() -> (Self, Arc<AtomicBool>) {
+        let store = Late::default();
+        let is_full = Arc::clone(&store.is_full);
+        (Self::on(Arc::new(store)).await, is_full)
     }
 
     /// A bench on this store.

@@ -68,7 +68,16 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
     for backup in &all {
         let record = &backup.record;
         if let Some(deleted) = record.purge_at {
-            if UnixMillis::from(deleted) <= now && !restoring.contains(&record.content.id) {
+            if UnixMillis::from(deleted) > now || restoring.contains(&record.content.id) {
+                continue;
+            }
+            if let Some(deadline) = kms.extended_deadline(deleted) {
+                kms.records.commit(set_deadline(backup, deadline)).await?;
+                tracing::warn!(
+                    backup = record.id,
+                    "deletion postponed because the store was full"
+                );
+            } else {
                 let remaining = references.entry(record.content.id).or_default();
                 *remaining = remaining.saturating_sub(1);
                 purge(kms, backup, *remaining).await?;

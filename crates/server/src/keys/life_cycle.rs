@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use strongroom_base::UnixMillis;
 use strongroom_hsm_api::key::State as TokenState;
 use strongroom_store::Expect;
 
@@ -50,6 +49,5 @@ pub(crate) fn end_of_window(state: &State, days: u32) -> Millis {
 pub(crate) fn is_being_deleted(state: &State, key: &Key) -> bool {
     let due = key.record.next_due();
     let due = due.filter(|(_, kind)| *kind == TimerKind::Deletion);
-    !state.records.timers.is_incomplete()
-        && due.is_some_and(|(due, _)| UnixMillis::from(due) <= state.domain_time())
+    !state.records.timers.is_incomplete() && due.is_some_and(|(due, _)| state.is_window_over(due))
 }

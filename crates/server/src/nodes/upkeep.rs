@@ -62,6 +62,11 @@ impl Nodes {
         self.check_usage(RESERVE_PERCENT_MAX)
     }
 
+    /// Returns whether etcd has reached its quota, and refuses every change.
+    pub(crate) fn is_full(&self) -> bool {
+        self.check_usage(100).is_err()
+    }
+
     fn check_usage(&self, percent_max: u64) -> Result<(), StoreError> {
         match self.usage() {
             Some(usage) if usage.used_bytes >= usage.quota_bytes / 100 * percent_max => {

@@ -24,7 +24,7 @@ use crate::services::cloudhsm::crypto_user;
 use crate::services::kms::key_stores;
 use crate::services::{acm, acm_pca, cloudwatch, s3, secretsmanager};
 use crate::storage::key::{Key, KeyName};
-use crate::storage::records::{KeyRecord, KeyState, TimerKind};
+use crate::storage::records::{KeyRecord, KeyState, Millis, TimerKind};
 use crate::storage::repository::{AliasName, Changes};
 use crate::usage::last_use;
 use crate::usage::series;
@@ -51,6 +51,8 @@ pub async fn run(kms: Weak<Kms>) {
 }
 
 async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
+    // On every node, because another may lead when there is room again.
+    kms.note_full_store();
     if !kms.is_current() {
         return;
     }
@@ -160,10 +162,22 @@ async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
         return Ok(());
     }
     match kind {
-        TimerKind::Deletion => delete(kms, &key).await,
+        TimerKind::Deletion => match kms.extended_deadline(due) {
+            Some(deadline) => postpone_deletion(kms, &key, deadline).await,
+            None => delete(kms, &key).await,
+        },
         TimerKind::Rotation => rotation::rotate_by_plan(kms, &key).await,
         TimerKind::Expiry => imports::expire(kms, &key).await,
     }
+}
+
+async fn postpone_deletion(kms: &Kms, key: &Key, deadline: Millis) -> Result<(), Failure> {
+    let mut record = key.record.clone();
+    record.deletion = Some(deadline);
+    let changes = kms.records.change_key(Changes::default(), key, &record)?;
+    kms.records.commit(changes).await?;
+    tracing::warn!(key = %key.arn, "deletion postponed because the store was full");
+    Ok(())
 }
 
 async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {

@@ -22,6 +22,7 @@ mod trails;
 pub(crate) mod views;
 
 use std::hash::Hash;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use minicbor::{Decode, Encode};
@@ -108,6 +109,8 @@ pub struct Repository {
     nodes: OnceLock<Arc<Nodes>>,
     /// Whether no commit goes through any more.
     closed: RwLock<bool>,
+    /// Whether a commit was refused for lack of space since [`Repository::take_is_full`].
+    was_full: AtomicBool,
     changing: Changing,
     keys: Cache<KeyName, Key>,
     policies: Cache<KeyName, CompiledPolicy>,
@@ -181,6 +184,7 @@ impl Repository {
             store,
             nodes: OnceLock::new(),
             closed: RwLock::default(),
+            was_full: AtomicBool::new(false),
             changing: Changing::default(),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MAX, metrics),
             policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MAX, metrics),
@@ -494,6 +498,9 @@ impl Repository {
             Err(_) => CommitResult::Failed,
         };
         self.metrics.note_commit(result, begun.elapsed());
+        if let Err(StoreError::Full | StoreError::SharedFull) = outcome {
+            self.was_full.store(true, Ordering::Relaxed);
+        }
         // Even when the outcome is an error: what was committed is what the next read finds.
         for touched in &changes.touched {
             self.forget(touched);
@@ -513,6 +520,11 @@ impl Repository {
                 Err(Failure::Conflict)
             }
         }
+    }
+
+    /// Returns whether etcd is full, or a commit was refused for lack of space since the last call.
+    pub(crate) fn take_is_full(&self) -> bool {
+        self.was_full.swap(false, Ordering::Relaxed) || self.nodes().is_some_and(|it| it.is_full())
     }
 
     /// How many changes there were, for [`Repository::have_changed_since`].

@@ -1,3 +1,5 @@
+use std::sync::atomic::Ordering;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -59,6 +61,29 @@ async fn an_expired_backup_can_be_restored_for_a_week() {
     check(&bench, 6, &["READY", "READY"]).await;
     check(&bench, 1, &["PENDING_DELETION", "READY"]).await;
     check(&bench, 7, &["READY"]).await;
+}
+
+#[tokio::test]
+async fn a_full_store_extends_the_recovery_window_by_a_day() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    let name = store_cluster(&bench, &[]).await;
+    fill(&bench, &[1; 16]).await;
+    let mut inputs = Vec::new();
+    for _ in 0..2 {
+        let id = backups::create(&bench.kms, &name).await.unwrap();
+        let input = json!({"BackupId": id});
+        call(&bench, HOME, "DeleteBackup", input.clone()).await;
+        inputs.push(input);
+    }
+    bench.kms.record_domain_time().await.unwrap();
+    is_full.store(true, Ordering::Relaxed);
+    bench.run(DAY * 10).await;
+    enforce(&bench.kms).await.unwrap_err();
+    is_full.store(false, Ordering::Relaxed);
+    call(&bench, HOME, "RestoreBackup", inputs.remove(0)).await;
+    enforce(&bench.kms).await.unwrap();
+    assert_eq!(bench.kms.records.all_hsm_backups().unwrap().len(), 2);
+    check(&bench, 1, &["READY"]).await;
 }
 
 #[tokio::test]

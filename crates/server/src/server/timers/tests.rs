@@ -1,3 +1,4 @@
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -85,6 +86,31 @@ async fn a_key_is_deleted_when_its_days_are_over_and_not_before() {
     key.check_waits(&bench).await;
     bench.run(SECOND).await;
     key.check_gone(&bench).await;
+}
+
+#[tokio::test]
+async fn a_full_store_extends_the_waiting_period_by_a_day() {
+    for is_cancelled in [false, true] {
+        let (mut bench, is_full) = Bench::with_fillable_store().await;
+        let key = Doomed::make(&bench).await;
+        key.schedule(&bench, 7).await;
+        bench.kms.record_domain_time().await.unwrap();
+        is_full.store(true, Ordering::Relaxed);
+        bench.run(DAY * 10).await;
+        is_full.store(false, Ordering::Relaxed);
+        bench.run(Duration::ZERO).await;
+        bench.restart().await;
+        bench.run(DAY - SECOND).await;
+        key.check_waits(&bench).await;
+        if is_cancelled {
+            key.cancel(&bench).await;
+            bench.run(DAY).await;
+            assert_eq!(key.state(&bench).await, Ok(json!("Disabled")));
+        } else {
+            bench.run(SECOND).await;
+            key.check_gone(&bench).await;
+        }
+    }
 }
 
 #[tokio::test]

@@ -156,7 +156,7 @@ impl AuthorityRecord {
 
     pub(super) fn is_purgeable(&self, kms: &Kms) -> bool {
         self.restorable_until
-            .is_some_and(|end| UnixMillis::from(end) <= kms.domain_time())
+            .is_some_and(|end| kms.is_window_over(end))
     }
 
     pub(super) fn configuration(&self) -> Result<CertificateAuthorityConfiguration, Failure> {

@@ -18,6 +18,7 @@ use super::{SERVICE, crls, keys, sweep};
 use crate::audit::server_events::{self, encoded};
 use crate::failure::{Cause, Failure, Unreadable};
 use crate::kms::Kms;
+use crate::storage::repository::Changes;
 use crate::storage::scan;
 use crate::threads::sharded::locked;
 
@@ -110,22 +111,40 @@ async fn round(kms: &Kms) -> Result<Expiries, Failure> {
         let is_in_use = !record.is_disabled && record.restorable_until.is_none();
         let end = record.expires.filter(|_| is_in_use).map(UnixMillis::from);
         expiries.authority = earlier(expiries.authority, end.map(UnixMillis::seconds));
-        if record.is_purgeable(kms) {
-            match purge(kms, &authority).await {
-                // The next round tries again.
-                Ok(()) | Err(Failure::Conflict) => {}
-                Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
-            }
+        match end_restoration_period(kms, &authority).await {
+            // The next round tries again.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
         }
     }
     Ok(expiries)
 }
 
-/// Deletes a CA whose restoration period is over. The sweep deletes its certificates.
-async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+/// On the leader, purges a CA whose restoration period is over, unless a full store has extended it.
+async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+    let end = authority.record.restorable_until;
+    let Some(end) = end.filter(|end| UnixMillis::from(*end) <= kms.domain_time()) else {
+        return Ok(());
+    };
     let Some(_lead) = kms.lead() else {
         return Ok(());
     };
+    let Some(deadline) = kms.extended_deadline(end) else {
+        return purge(kms, authority).await;
+    };
+    let mut extended = authority.clone();
+    extended.record.restorable_until = Some(deadline);
+    let changes = Changes::default().update(&extended);
+    kms.records.commit(changes).await?;
+    tracing::warn!(
+        ca = extended.record.arn(),
+        "deletion postponed because the store was full"
+    );
+    Ok(())
+}
+
+/// Deletes a CA. The sweep deletes its certificates.
+async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
     let (name, arn) = (&authority.record.name, authority.record.arn());
     let index = kms.records.keyed::<ResourceName>(&[name.id.as_bytes()])?;
     let (operation, region) = ("DeleteCertificateAuthority", name.region.clone());
@@ -149,4 +168,51 @@ fn owner(kms: &Kms, authority: &str, end: UnixMillis) -> Result<Option<AccountId
         return Ok(None);
     }
     Ok(kms.records.authority_name(authority)?.map(|it| it.account))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::Ordering;
+
+    use serde_json::{Value, json};
+
+    use super::{SERVICE, round};
+    use crate::workbench::{Bench, DAY};
+
+    async fn call(bench: &Bench, operation: &str, input: Value) -> Result<Value, &'static str> {
+        let root = bench.root();
+        let call = bench.json_with(&root, "us-east-1", &SERVICE, operation, &input);
+        let result = Box::pin(call).await;
+        result.map_err(|refusal| refusal.exception.name())
+    }
+
+    #[tokio::test]
+    async fn a_full_store_extends_the_restoration_period_by_a_day() {
+        let (mut bench, is_full) = Bench::with_fillable_store().await;
+        let input = json!({
+            "CertificateAuthorityType": "ROOT",
+            "CertificateAuthorityConfiguration": {
+                "KeyAlgorithm": "EC_prime256v1",
+                "SigningAlgorithm": "SHA256WITHECDSA",
+                "Subject": {"CommonName": "root"},
+            },
+        });
+        let ca = call(&bench, "CreateCertificateAuthority", input).await;
+        let ca = ca.unwrap();
+        let deleted = call(&bench, "DeleteCertificateAuthority", ca.clone()).await;
+        deleted.unwrap();
+        bench.kms.record_domain_time().await.unwrap();
+        bench.clock.run(DAY * 40);
+        for full in [true, false] {
+            is_full.store(full, Ordering::Relaxed);
+            round(&bench.kms).await.unwrap();
+        }
+        bench.restart().await;
+        for expected in [None, Some("ResourceNotFoundException")] {
+            round(&bench.kms).await.unwrap();
+            let described = call(&bench, "DescribeCertificateAuthority", ca.clone()).await;
+            assert_eq!(described.err(), expected);
+            bench.clock.run(DAY);
+        }
+    }
 }

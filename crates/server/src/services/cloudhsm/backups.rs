@@ -9,7 +9,6 @@ use strongroom_aws::cloudhsm::{
 };
 use strongroom_aws::error::Refusal;
 use strongroom_aws::text::cloudhsm as text;
-use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_policy::Grammar;
 use strongroom_store::Expect;
@@ -273,7 +272,7 @@ impl Operation for RestoreBackup {
         let stored = backup(request.call(), request.input().backup_id.as_str())?;
         require(&stored.record, BackupState::PendingDeletion)?;
         // After the recovery window, its parts may already be gone.
-        if stored.record.purge_at.map(UnixMillis::from) <= Some(request.kms().domain_time()) {
+        if (stored.record.purge_at).is_none_or(|end| request.kms().is_window_over(end)) {
             return Err(not_found("Backup", &stored.record.id));
         }
         let now = request.kms().later_time();

@@ -78,7 +78,18 @@ async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     else {
         return Ok(());
     };
-    if secret.record.deletion.is_some() {
+    if let Some(mut deletion) = secret.record.deletion.clone()
+        && let Some(deadline) = kms.extended_deadline(deletion.due)
+    {
+        let mut draft = Draft::of(&secret);
+        deletion.due = deadline;
+        draft.record.deletion = Some(deletion);
+        save_for_timer(kms, draft).await?;
+        tracing::warn!(
+            secret = secret.arn,
+            "deletion postponed because the store was full"
+        );
+    } else if secret.record.deletion.is_some() {
         let changes = kms
             .records
             .change_secret(Changes::default(), Some(&secret), None)?;

@@ -1,4 +1,6 @@
 use serde_json::{Value, json};
+use std::sync::atomic::Ordering;
+
 use strongroom_store::Table;
 
 use super::{describe, put, read, stored_values};
@@ -138,4 +140,30 @@ async fn a_forced_deletion_in_another_region_does_not_report_success() {
         result.unwrap_err().exception.name(),
         "ResourceNotFoundException"
     );
+}
+
+#[tokio::test]
+async fn a_full_store_extends_the_recovery_window_by_a_day() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    for name in ["s", "other"] {
+        bench.create_secret(name, "one").await;
+        let delete = json!({"SecretId": name, "RecoveryWindowInDays": 7});
+        bench.secrets("DeleteSecret", delete).await.unwrap();
+    }
+    bench.kms.record_domain_time().await.unwrap();
+    bench.clock.run(10 * DAY);
+    for full in [true, false] {
+        is_full.store(full, Ordering::Relaxed);
+        timers::run_due(&bench.kms).await.unwrap();
+    }
+    let restore = async |name| {
+        bench
+            .secrets("RestoreSecret", json!({"SecretId": name}))
+            .await
+    };
+    restore("s").await.unwrap();
+    bench.clock.run(DAY);
+    timers::run_due(&bench.kms).await.unwrap();
+    assert_eq!(read(&bench, "AWSCURRENT").await.unwrap(), "one");
+    assert_eq!(restore("other").await, Err("ResourceNotFoundException"));
 }
