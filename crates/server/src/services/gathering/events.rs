@@ -69,7 +69,9 @@ impl Cursors {
         let cursors = bytes
             .strip_prefix(&[FORMAT])?
             .strip_prefix(&digest(asked))?;
-        minicbor::decode(cursors).ok()
+        let mut decoder = minicbor::Decoder::new(cursors);
+        let decoded = decoder.decode().ok();
+        decoded.filter(|_| decoder.position() == cursors.len())
     }
 }
 
@@ -112,7 +114,9 @@ pub(in crate::services) async fn events(
         limit,
     };
     let (mut reading, present) = (JoinSet::new(), present(nodes));
-    for (id, cursor) in cursors.0.into_iter().filter(|(id, _)| present.contains(id)) {
+    let (asked, absent): (Vec<_>, _) =
+        (cursors.0.into_iter()).partition(|(id, _)| present.contains(id));
+    for (id, cursor) in asked {
         let (nodes, read) = (
             Arc::clone(nodes),
             Read {
@@ -123,7 +127,12 @@ pub(in crate::services) async fn events(
         reading.spawn(async move { Some((id, nodes.ask(id, &read, READ_TIMEOUT).await.ok()??)) });
     }
     let pages: Option<_> = reading.join_all().await.into_iter().collect();
-    Ok(merge(pages.ok_or(NotRead::TooMany)?, limit))
+    let (found, mut next) = merge(pages.ok_or(NotRead::TooMany)?, limit);
+    if !next.0.is_empty() {
+        // A node that is restarting may be back for a later page.
+        next.0.extend(absent);
+    }
+    Ok((found, next))
 }
 
 fn present(nodes: &Nodes) -> Vec<NodeId> {
@@ -194,6 +203,7 @@ mod tests {
             let mut times = Vec::new();
             while let Some(token) = cursors.token(b"query") {
                 assert_eq!(Cursors::of_token(&token, b"another"), None);
+                assert_eq!(Cursors::of_token(&format!("{token}AAAA"), b"query"), None);
                 let open = Cursors::of_token(&token, b"query").unwrap().0.into_iter();
                 let pages = open.map(|(id, at)| (id, read(logs[id as usize - 1], at, read_max)));
                 let (found, next) = merge(pages.collect(), limit);
