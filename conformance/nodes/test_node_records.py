@@ -2,14 +2,17 @@
 
 import base64
 import collections
+import contextlib
 import datetime
 import gzip
 import json
 import pathlib
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from botocore.exceptions import ClientError
 from cluster import until
 from etcd import Etcd
 from nodes import Node, Nodes
@@ -148,6 +151,24 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     assert "was removed" in leader.command("move", "--to", "sqlite", status=1)
     other.stop()
     assert "are running" in other.command("move", "--to", "sqlite", "--abandon-etcd", status=1)
+
+
+def test_calls_during_a_removal_are_refused_or_delivered(nodes: Nodes) -> None:
+    grow(nodes)
+    leader, [removed, _] = nodes.leader(), nodes.followers()
+    trails = leader.connect("cloudtrail")
+    trails.create_trail(Name="all", S3BucketName="audit")
+    trails.start_logging(Name="all")
+    key = leader.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+    kms, answered = removed.connect("kms"), [encrypt(removed, key)]
+    with ThreadPoolExecutor() as pool:
+        removal = pool.submit(leader.command, "node", "remove", removed.name)
+        while not removal.done():
+            with contextlib.suppress(ClientError):
+                answered.append(kms.encrypt(KeyId=key, Plaintext=b"x")["ResponseMetadata"]["RequestId"])
+    assert "Warning" not in removal.result()
+    counts = delivered(nodes.folder / "trails")
+    assert {counts[request] for request in answered} == {1}
 
 
 def test_removing_a_stopped_node_warns_of_undelivered_events(nodes: Nodes) -> None:

@@ -33,11 +33,13 @@ use crate::usage::last_use::LastUses;
 use crate::usage::quotas::Quotas;
 use crate::usage::series::Measurements;
 
+mod deletion_grace;
 mod hooks;
 mod rotation_functions;
 mod webhooks;
 mod xks_endpoints;
 
+use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use rotation_functions::{FunctionOptions, RotationFunctions};
 pub(crate) use webhooks::DeliveryError;
@@ -109,6 +111,7 @@ pub struct Kms {
     pub(crate) lookups: Lookups,
     pub(crate) last_uses: LastUses,
     pub(crate) measurements: Measurements,
+    deletion_grace: DeletionGrace,
 }
 
 impl Deref for Kms {
@@ -150,6 +153,7 @@ impl Kms {
 
     fn over(state: State, settings: Settings, audit: Arc<AuditLog>) -> Self {
         Timers::load(&state.records);
+        let grace_file = audit.folder().with_file_name(deletion_grace::FILE);
         Self {
             settings,
             signers: Signers::since(UnixMillis(0)),
@@ -163,6 +167,7 @@ impl Kms {
             lookups: Lookups::default(),
             last_uses: LastUses::default(),
             measurements: Measurements::default(),
+            deletion_grace: DeletionGrace::open(grace_file),
             state,
         }
     }

@@ -2,6 +2,7 @@
 //! lease, and a change returns only when every other node has it or has lost its lease. See
 //! `docs/design/cluster.md`.
 
+mod draining;
 mod election;
 pub mod files;
 mod leases;
@@ -18,7 +19,7 @@ mod witnesses;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -110,6 +111,8 @@ pub struct Nodes {
     /// Whether etcd was last found not to continue the copy.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
+    /// How many guards of [`Nodes::refuse_calls`] exist.
+    drains: AtomicUsize,
     tasks: Mutex<Option<AbortHandle>>,
 }
 
@@ -213,6 +216,7 @@ impl Nodes {
             last_confirmed: Mutex::default(),
             is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
+            drains: AtomicUsize::new(0),
             tasks: Mutex::default(),
         }))
     }

@@ -181,7 +181,7 @@ pub async fn answer(server: &Server, request: Request) -> Reply {
         // Boxed, so that it does not enlarge the future of every API call.
         return Box::pin(answer_gateway(kms.as_deref(), &request, request_id)).await;
     }
-    if kms.as_ref().is_some_and(|kms| !kms.is_current()) {
+    if kms.as_ref().is_some_and(|kms| !kms.accepts_calls()) {
         return forwarding::refuse(server, &request, request_id);
     }
     let (form, answer) = answer_with(kms.as_deref(), &request, &request_id).await;

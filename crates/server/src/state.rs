@@ -1,7 +1,6 @@
 //! What everything may use while the domain is unsealed: clock and randomness, the records, the key process, domain time and
 //! counters. It knows no operation, no caller and no policy; who needs more is given more.
 
-mod deletion_grace;
 mod domain_time;
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -16,12 +15,10 @@ use crate::failure::Failure;
 use crate::key_process::KeyProcess;
 use crate::metrics::Metrics;
 use crate::nodes::{Lead, Nodes};
-use crate::storage::records::{ClockRecord, Millis};
+use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::queue::Queue;
-use crate::threads::sharded::locked;
 
-use deletion_grace::DeletionGrace;
 use domain_time::{DomainTime, Recorded};
 
 /// How many RSA key pairs may be on their way at one time: the key process makes one after another, and never waits for the next.
@@ -59,7 +56,6 @@ pub struct State {
     /// Those who have an RSA key pair made.
     pub(crate) rsa_pairs: Queue,
     domain_time: Mutex<DomainTime>,
-    deletion_grace: Mutex<DeletionGrace>,
     making_tokens: RwLock<()>,
 }
 
@@ -85,7 +81,6 @@ impl State {
             metrics,
             rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
             domain_time: Mutex::new(domain_time),
-            deletion_grace: Mutex::default(),
             making_tokens: RwLock::new(()),
         }
     }
@@ -102,7 +97,6 @@ impl State {
             metrics: Arc::clone(&self.metrics),
             rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
             domain_time: Mutex::new(self.domain_clock().clone()),
-            deletion_grace: Mutex::default(),
             making_tokens: RwLock::new(()),
         }
     }
@@ -138,6 +132,11 @@ impl State {
         self.nodes().is_none_or(|nodes| nodes.check_lease())
     }
 
+    /// Returns whether new calls are served: always, except on a node that has no lease or is being removed.
+    pub(crate) fn accepts_calls(&self) -> bool {
+        self.nodes().is_none_or(|nodes| nodes.accepts_calls())
+    }
+
     /// Whether there is such an account.
     pub(crate) fn account_exists(&self, id: &AccountId) -> Result<bool, Failure> {
         match self.accounts {
@@ -166,29 +165,6 @@ impl State {
     /// while one of them is held back, or was set back, the other would make it shorter.
     pub(crate) fn later_time(&self) -> UnixMillis {
         self.domain_time().max(self.env.clock.now())
-    }
-
-    /// Starts or prolongs the grace period of deletions if the store is full.
-    pub(crate) fn note_full_store(&self) {
-        // Locked first, so that nobody decides between the two steps.
-        let mut grace = locked(&self.deletion_grace);
-        if self.records.take_is_full() {
-            let (now, recorded) = (self.domain_time(), self.records.clock().ok().flatten());
-            grace.note_full(recorded.map_or(now, |it| it.record.time.into()), now);
-        }
-    }
-
-    /// Returns the later end of a waiting period that a full store has extended beyond `deadline`.
-    pub(crate) fn extended_deadline(&self, deadline: Millis) -> Option<Millis> {
-        self.note_full_store();
-        let extension = locked(&self.deletion_grace).extension(deadline.into(), self.domain_time());
-        extension.map(Millis::from)
-    }
-
-    /// Returns whether a deletion that was scheduled for `deadline` can no longer be cancelled.
-    pub(crate) fn is_window_over(&self, deadline: Millis) -> bool {
-        UnixMillis::from(deadline) <= self.domain_time()
-            && self.extended_deadline(deadline).is_none()
     }
 
     /// Has domain time be `time`, unless it is later already.

@@ -128,7 +128,7 @@ impl Engine for Late {
     }
 
     fn commit(&self, commit: Commit) -> Pending {
-        if self.is_full.load(Ordering::Relaxed) {
+        if self.is_full() {
             return Pending::ready(Err(StoreError::Full));
         }
         let (sender, receiver) = oneshot::channel();
@@ -141,6 +141,10 @@ impl Engine for Late {
 
     fn health(&self) -> Health {
         self.memory.health()
+    }
+
+    fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
     }
 
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {

@@ -143,7 +143,7 @@ impl Authenticated {
     /// Executes the request and writes its audit record.
     pub(crate) async fn answer(&self, server: &Server, request_id: &str) -> Outcome {
         let outcome = match server.kms() {
-            Some(kms) if kms.is_current() => self.answer_open(&kms, request_id).await,
+            Some(kms) if kms.accepts_calls() => self.answer_open(&kms, request_id).await,
             Some(_) => Err(errors::no_lease()),
             None => Err(errors::sealed()),
         };

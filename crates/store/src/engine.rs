@@ -306,6 +306,11 @@ pub trait Engine: Send + Sync {
     /// What the engine can still promise.
     fn health(&self) -> Health;
 
+    /// Returns whether the disk has too little free space for any commit.
+    fn is_full(&self) -> bool {
+        false
+    }
+
     /// What the store holds, its root under `key`. Blocks: the first time an HMAC for each row, or as long as it takes to
     /// read what was noted of them when the store was closed; later until the commit under way has ended. One engine is measured under one key.
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError>;

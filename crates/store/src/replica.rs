@@ -342,6 +342,10 @@ impl Engine for Replica {
         self.copy.health()
     }
 
+    fn is_full(&self) -> bool {
+        self.copy.is_full()
+    }
+
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
         self.copy.measure(key)
     }

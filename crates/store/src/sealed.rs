@@ -415,6 +415,11 @@ impl SealedStore {
         self.engine.health()
     }
 
+    /// Returns whether the disk has too little free space for any commit.
+    pub fn is_full(&self) -> bool {
+        self.engine.is_full()
+    }
+
     /// Seals `value` for others to keep: format (1) ‖ salt (24) ‖ AES-256-GCM(KBKDF(seal key, label of
     /// values, salt), zero nonce, value) ‖ tag, associated data: `purpose`. No two are the same.
     pub fn seal_value(&self, purpose: &[u8], value: &[u8]) -> Vec<u8> {

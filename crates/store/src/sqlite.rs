@@ -82,6 +82,7 @@ pub struct Sqlite {
     readers: Readers,
     shared: Arc<Shared>,
     writable: bool,
+    free_bytes_reserve: u64,
     queue: Option<SyncSender<Request>>,
     writer: Option<JoinHandle<()>>,
     _lock: Arc<Lock>,
@@ -238,6 +239,7 @@ impl Sqlite {
             readers,
             shared,
             writable: opened.writable,
+            free_bytes_reserve: options.free_bytes_reserve,
             queue: Some(queue),
             writer: Some(writer),
             _lock: folder.share_lock(),
@@ -344,6 +346,11 @@ impl Engine for Sqlite {
             writable: self.writable,
             surveyed: self.shared.is_surveyed.load(Ordering::Relaxed),
         }
+    }
+
+    fn is_full(&self) -> bool {
+        let disk = rustix::fs::statvfs(&self.shared.folder);
+        disk.is_ok_and(|it| it.f_bavail.saturating_mul(it.f_frsize) < self.free_bytes_reserve)
     }
 
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {

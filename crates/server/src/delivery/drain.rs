@@ -47,7 +47,12 @@ async fn drain_trail(
 ) -> bool {
     for _ in 0..TURNS_MAX {
         match rounds::deliver(&Arc::downgrade(kms), course, sink, name).await {
-            Ok(Delivered::All | Delivered::NotYet) => return true,
+            Ok(Delivered::All) => return true,
+            // A stopped trail waits only for its end. Another waits for a digest, before its events.
+            Ok(Delivered::NotYet) => {
+                let trail = kms.records.trail(name);
+                return trail.is_ok_and(|it| it.is_none_or(|it| !it.record.is_logging));
+            }
             // All nodes record their progress in the trail's record, so conflicts are normal.
             Ok(Delivered::Partly) | Err(Failure::Conflict) => {}
             Ok(Delivered::Failed) => return false,

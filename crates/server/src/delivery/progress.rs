@@ -35,6 +35,8 @@ pub(super) enum Next {
     Nothing,
     /// Nothing yet, but soon: the trail was stopped, and its end waits.
     Soon,
+    /// The log is damaged or cannot be read.
+    Unreadable,
     /// Something was noted; ask again.
     Again,
     /// This is to be put, and then to be marked as done.
@@ -253,7 +255,8 @@ impl At<'_> {
         logs::select_own(self.kms, self.course.log, trail, delivery).await?;
         match steps::object(&self.trail.record, &self.delivery.record, &batch) {
             Some((object, file)) => {
-                let ends_turn = self.trail.record.is_logging && !batch.is_full;
+                let has_more = batch.is_full || batch.ends_at_damage;
+                let ends_turn = self.trail.record.is_logging && !has_more;
                 let mut put = self.put_log(object, file, batch.to);
                 put.ends_turn = ends_turn;
                 Ok(Next::Put(put))
@@ -286,7 +289,7 @@ impl At<'_> {
         if self.has_new_regions(batch)? {
             return self.begin_others(batch).await;
         }
-        if is_far {
+        if is_far || batch.ends_at_damage {
             return self.pass_over(batch).await;
         }
         if self.trail.record.is_logging {
@@ -443,7 +446,7 @@ impl At<'_> {
         if delivery != self.delivery.record {
             self.write(Changes::default(), &delivery).await?;
         }
-        Ok(Next::Nothing)
+        Ok(Next::Unreadable)
     }
 
     async fn write(&self, changes: Changes, delivery: &TrailDeliveryRecord) -> Result<(), Failure> {

@@ -50,6 +50,15 @@ impl From<io::Error> for Unread {
     }
 }
 
+/// Where reading stopped.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stop {
+    /// Where the rest begins.
+    pub(super) at: Position,
+    /// Whether the rest begins with a damaged frame.
+    pub(super) is_damaged: bool,
+}
+
 /// Gives the records behind `from` to `take` in turn, until it breaks or `to` or the end is reached; returns where
 /// the rest begins. A record that made `take` break belongs to the rest.
 pub(super) fn read(
@@ -57,7 +66,8 @@ pub(super) fn read(
     from: Position,
     to: Option<Position>,
     mut take: impl FnMut(Record) -> ControlFlow<()>,
-) -> Result<Position, Unread> {
+) -> Result<Stop, Unread> {
+    let stop = |at, is_damaged| Ok(Stop { at, is_damaged });
     let mut at = from;
     let is_past = |at: Position| to.is_some_and(|to| at >= to);
     // Listed before it is read: only the last of these can still grow.
@@ -75,7 +85,7 @@ pub(super) fn read(
                 None | Some(Err(LogError::Torn { .. })) => break,
                 Some(Err(LogError::Read(error))) => return Err(error.into()),
                 // What is intact before it goes first; the next time begins here.
-                Some(Err(LogError::Damaged { .. })) if at > from => return Ok(at),
+                Some(Err(LogError::Damaged { .. })) if at > from => return stop(at, true),
                 Some(Err(LogError::Damaged { offset, .. })) => {
                     let segment = number;
                     return Err(Unread::Damaged(Position { segment, offset }));
@@ -87,18 +97,18 @@ pub(super) fn read(
             }
             at.offset = frame.offset;
             if is_past(at) {
-                return Ok(at);
+                return stop(at, false);
             }
             if let Some(record) = record(&frame.payload)
                 && take(record).is_break()
             {
-                return Ok(at);
+                return stop(at, false);
             }
             // Behind its first byte is behind it: no other frame begins before the next one.
             at.offset = frame.offset.saturating_add(1);
         }
     }
-    Ok(at)
+    stop(at, false)
 }
 
 /// A place before everything that happened since `time`: the first segment that was written to since a little before

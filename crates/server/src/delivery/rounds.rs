@@ -66,7 +66,7 @@ pub(super) enum Delivered {
     NotYet,
     /// There is more than one turn delivers.
     Partly,
-    /// The sink failed.
+    /// The sink failed, or the log cannot be read.
     Failed,
 }
 
@@ -213,6 +213,7 @@ async fn deliver_region(
         let put = match next {
             Next::Nothing => return Ok(Delivered::All),
             Next::Soon => return Ok(Delivered::NotYet),
+            Next::Unreadable => return Ok(Delivered::Failed),
             Next::Again => continue,
             Next::Put(put) => put,
         };

@@ -13,7 +13,7 @@ use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_crypto::digest::sha256;
 
-use super::reader::{self, Unread};
+use super::reader::{self, Stop, Unread};
 use super::sink::Object;
 use crate::services::cloudtrail::encryption::{PRINCIPAL, TRAIL_ARN};
 use crate::storage::records::{
@@ -40,6 +40,8 @@ pub(super) struct Batch {
     pub(super) content: Option<String>,
     /// Whether the file reached its size limit, so that more events may be waiting.
     pub(super) is_full: bool,
+    /// Whether the log is damaged at `to`.
+    pub(super) ends_at_damage: bool,
     newest: UnixMillis,
     oldest: UnixMillis,
     /// Other Regions with events that the trail wants, at most [`REGIONS_MAX`].
@@ -141,8 +143,8 @@ pub(super) fn collect(
     to: Option<Position>,
 ) -> Result<Batch, Unread> {
     let mut collecting = Collecting::default();
-    let to = reader::read(log, from, to, |record| collecting.take(wanted, &record))?;
-    Ok(collecting.finish(to))
+    let stop = reader::read(log, from, to, |record| collecting.take(wanted, &record))?;
+    Ok(collecting.finish(stop))
 }
 
 #[derive(Default)]
@@ -192,7 +194,7 @@ impl Collecting {
         self.times = Some((oldest.min(event.time()), newest.max(event.time())));
     }
 
-    fn finish(mut self, to: Position) -> Batch {
+    fn finish(mut self, stop: Stop) -> Batch {
         let (oldest, newest) = self.times.unwrap_or((UnixMillis(0), UnixMillis(0)));
         let is_full = self.is_full();
         let content = self.times.map(|_| {
@@ -200,7 +202,8 @@ impl Collecting {
             self.content
         });
         Batch {
-            to,
+            to: stop.at,
+            ends_at_damage: stop.is_damaged,
             content,
             is_full,
             newest,

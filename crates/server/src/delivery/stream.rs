@@ -199,7 +199,7 @@ fn collect(log: &Path, from: Position) -> Result<Batch, Unread> {
         }
         ControlFlow::Continue(())
     };
-    let to = reader::read(log, from, None, take)?;
+    let to = reader::read(log, from, None, take)?.at;
     Ok(Batch { events, to })
 }
 

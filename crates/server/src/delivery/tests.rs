@@ -226,6 +226,7 @@ async fn drain_with_crash(
         let next = progress::next(&bench.kms, &course, &name, &record.home);
         let put = match next.await.unwrap() {
             Next::Nothing | Next::Soon => return,
+            Next::Unreadable => panic!("the log cannot be read"),
             Next::Again => continue,
             Next::Put(put) => put,
         };
@@ -595,6 +596,30 @@ async fn a_drain_survives_a_conflict_and_reports_a_failing_sink() {
     assert!(!drain().await);
 }
 
+#[tokio::test]
+async fn a_drain_reports_a_damaged_log_after_wanted_or_unwanted_events() {
+    for (region, expected) in [("us-east-1", 1), ("eu-west-1", 0)] {
+        let (bench, bucket) = (bench().await, Arc::new(Bucket::default()));
+        let (delivery, log) = (delivery_to(Arc::clone(&bucket) as _), bench.log());
+        let mut record = trail(&bench);
+        record.validates_logs = false;
+        put(&bench, &record).await;
+        call(&bench, region, "ListKeys").await;
+        let (_, path) = audit::log::segments(&log).unwrap().pop().unwrap();
+        let intact = std::fs::read(&path).unwrap().len();
+        for _ in 0..3 {
+            call(&bench, "us-east-1", "ListKeys").await;
+        }
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[intact + 10] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        assert!(!super::drain(&bench.kms, &delivery, &log).await.unwrap());
+        assert_eq!(bucket.events("us-east-1").len(), expected);
+        let error = delivery_of(&bench, &record).error;
+        assert_eq!(error.as_deref(), Some("AuditLogDamaged"));
+    }
+}
+
 #[test]
 fn pauses_grow_to_a_limit() {
     let mut pause = Pause::default();
@@ -676,7 +701,7 @@ async fn the_log_is_read_from_any_place_to_any_place() {
             ids.push(record.event_id);
             ControlFlow::Continue(())
         });
-        (ids, at.unwrap())
+        (ids, at.unwrap().at)
     };
     let (all, end) = read(beginning, None, usize::MAX);
     assert_eq!(all.len(), 5);

@@ -124,7 +124,8 @@ async fn schedule_deletion(kms: &Kms, backup: &Backup) -> Result<(), Failure> {
 async fn purge(kms: &Kms, backup: &Backup, copies: usize) -> Result<(), Failure> {
     // INVARIANT: a backup that may lack parts cannot be restored, whatever the clock does. This
     // commit also fails if RestoreBackup came first.
-    kms.records.commit(set_deadline(backup, Millis(0))).await?;
+    let begun = set_deadline(backup, Millis::DELETION_BEGUN);
+    kms.records.commit(begun).await?;
     if copies == 0 {
         backups::delete_parts(kms, &backup.record.content.id).await?;
     }

@@ -6,10 +6,8 @@ use strongroom_hsm_api::key::State as TokenState;
 use strongroom_store::Expect;
 
 use crate::state::State;
-use crate::storage::key::{Key, KeyName};
-use crate::storage::records::{
-    KeyRecord, KeyState, MaterialOwnerRecord, Millis, PolicyRecord, TimerKind,
-};
+use crate::storage::key::KeyName;
+use crate::storage::records::{KeyRecord, KeyState, MaterialOwnerRecord, Millis, PolicyRecord};
 use crate::storage::repository::Changes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -43,11 +41,4 @@ pub(crate) fn token_state(state: KeyState) -> TokenState {
 /// When a window of so many days is over that begins now.
 pub(crate) fn end_of_window(state: &State, days: u32) -> Millis {
     state.later_time().plus(DAY * days).into()
-}
-
-/// Whether the deletion of `key` has begun, or may begin at any moment.
-pub(crate) fn is_being_deleted(state: &State, key: &Key) -> bool {
-    let due = key.record.next_due();
-    let due = due.filter(|(_, kind)| *kind == TimerKind::Deletion);
-    !state.records.timers.is_incomplete() && due.is_some_and(|(due, _)| state.is_window_over(due))
 }

@@ -32,7 +32,8 @@ impl Message for Forwarded {
 pub(crate) fn register(server: &Server) {
     server.handle(
         |server, _, Forwarded(forward, base_url): Forwarded| async move {
-            let (kms, request_id) = (server.kms()?, uuid(&*server.env.random));
+            let kms = server.kms().filter(|kms| kms.accepts_calls())?;
+            let request_id = uuid(&*server.env.random);
             answer_as_leader(&kms, &forward.into_request()?, &base_url, &request_id).await
         },
     );
@@ -42,7 +43,7 @@ pub(crate) fn register(server: &Server) {
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
     let response = match server.kms() {
-        Some(kms) if !kms.is_current() => unavailable(text::NO_LEASE),
+        Some(kms) if !kms.accepts_calls() => unavailable(text::NO_LEASE),
         Some(kms) => answer_open(&kms, request, &request_id).await,
         None => unavailable(text::SEALED),
     };

@@ -14,7 +14,7 @@ use crate::services::s3::messages;
 pub(crate) async fn answer(server: &Server, request: Request) -> Response<String> {
     let kms = server.kms();
     let unavailable = match &kms {
-        Some(kms) if kms.is_current() => {
+        Some(kms) if kms.accepts_calls() => {
             let head = head(&request);
             return response(messages::read_bucket(kms, head, request.body.to_vec()).await);
         }

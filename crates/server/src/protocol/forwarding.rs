@@ -124,7 +124,7 @@ impl Forward {
 /// Has `server` answer the requests that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, forward: Forward| async move {
-        let kms = server.kms()?;
+        let kms = server.kms().filter(|kms| kms.accepts_calls())?;
         let _lead = kms.lead()?;
         let request_id = uuid(&*server.env.random);
         let (form, answer) = answer_with(Some(&kms), &forward.into_request()?, &request_id).await;

@@ -35,7 +35,7 @@ const UNSUPPORTED_HEADERS: [&str; 2] = ["x-vault-namespace", "x-vault-wrap-ttl"]
 pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
     let request_id = uuid(&*server.env.random);
     let result = match server.kms() {
-        Some(kms) if !kms.is_current() => Err(Error::Unavailable(text::NO_LEASE)),
+        Some(kms) if !kms.accepts_calls() => Err(Error::Unavailable(text::NO_LEASE)),
         Some(kms) => answer_open(&kms, request, &request_id).await,
         None => Err(Error::Unavailable("Vault is sealed")),
     };

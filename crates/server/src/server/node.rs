@@ -24,6 +24,10 @@ use crate::{audit, delivery};
 
 /// How long the removal of a node waits for it to deliver its audit log.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a node that is being removed waits for the calls that it has accepted.
+const RUNNING_CALLS_TIME: Duration = Duration::from_secs(1);
+/// How long after its delivery it serves again, if the removal did not follow.
+const REMOVAL_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// Asks a node that is about to be removed to store and deliver what only it has. The reply
 /// tells whether it succeeded.
@@ -184,11 +188,17 @@ impl Server {
 
     async fn drain(&self) -> bool {
         let Some(kms) = self.kms() else { return false };
+        let draining = kms.nodes().map(Nodes::refuse_calls);
+        tokio::time::sleep(RUNNING_CALLS_TIME).await;
         let settled = timers::settle(&kms).await;
         let delivered = match &self.delivery {
             Some(it) => delivery::drain(&kms, it, &audit_folder(self.folder.path())).await,
             None => Ok(true),
         };
+        tokio::spawn(async move {
+            tokio::time::sleep(REMOVAL_TIME_MAX).await;
+            drop(draining);
+        });
         settled.and(delivered).unwrap_or_else(|failure| {
             tracing::warn!(%failure, "not all of the audit log was delivered before the removal");
             false

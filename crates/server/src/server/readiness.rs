@@ -56,7 +56,7 @@ pub(crate) async fn obstacles(server: &Server) -> Vec<Obstacle> {
     if is_stuck(&server.audit_status()) {
         found.push(Obstacle::AuditLog);
     }
-    if server.kms().is_some_and(|kms| !kms.is_current()) {
+    if server.kms().is_some_and(|kms| !kms.accepts_calls()) {
         found.push(Obstacle::Cluster);
     }
     found

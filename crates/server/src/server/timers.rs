@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strongroom_audit::Value;
 use strongroom_base::UnixMillis;
-use strongroom_store::{Expect, StoreError};
+use strongroom_store::StoreError;
 
 use crate::access::grants;
 use crate::audit;
@@ -52,7 +52,7 @@ pub async fn run(kms: Weak<Kms>) {
 
 async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
     // On every node, because another may lead when there is room again.
-    kms.note_full_store();
+    kms.observe_deletion_grace();
     if !kms.is_current() {
         return;
     }
@@ -187,7 +187,9 @@ async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
     // next tick.
     while let Some(part) = remove_some(kms, &key.name)? {
         // Each writes the key, too: who decided to cancel before it was due decides again, and not on half a key.
-        let part = part.put_key(Expect::At(key.version), &key.record);
+        let mut record = key.record.clone();
+        record.deletion = Some(Millis::DELETION_BEGUN);
+        let part = kms.records.change_key(part, &key, &record)?;
         kms.records.commit(part).await?;
         key = kms.records.key(&key.name)?.ok_or(Failure::Conflict)?;
     }

@@ -606,6 +606,11 @@ pub struct KeyUsageRecord {
 #[cbor(transparent)]
 pub struct Millis(#[n(0)] pub i64);
 
+impl Millis {
+    /// The deadline of a resource that may be partly deleted. It has passed whatever the clock does.
+    pub(crate) const DELETION_BEGUN: Self = Self(0);
+}
+
 impl From<UnixMillis> for Millis {
     fn from(time: UnixMillis) -> Self {
         Self(time.0)

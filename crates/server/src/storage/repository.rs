@@ -22,7 +22,6 @@ mod trails;
 pub(crate) mod views;
 
 use std::hash::Hash;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use minicbor::{Decode, Encode};
@@ -109,8 +108,6 @@ pub struct Repository {
     nodes: OnceLock<Arc<Nodes>>,
     /// Whether no commit goes through any more.
     closed: RwLock<bool>,
-    /// Whether a commit was refused for lack of space since [`Repository::take_is_full`].
-    was_full: AtomicBool,
     changing: Changing,
     keys: Cache<KeyName, Key>,
     policies: Cache<KeyName, CompiledPolicy>,
@@ -184,7 +181,6 @@ impl Repository {
             store,
             nodes: OnceLock::new(),
             closed: RwLock::default(),
-            was_full: AtomicBool::new(false),
             changing: Changing::default(),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MAX, metrics),
             policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MAX, metrics),
@@ -214,6 +210,11 @@ impl Repository {
     /// What the store can still promise.
     pub fn health(&self) -> Health {
         self.store.health()
+    }
+
+    /// Returns whether the disk or etcd is too full for any commit.
+    pub(crate) fn is_full(&self) -> bool {
+        self.store.is_full() || self.nodes().is_some_and(|nodes| nodes.is_full())
     }
 
     /// The key, unless there is none.
@@ -498,9 +499,6 @@ impl Repository {
             Err(_) => CommitResult::Failed,
         };
         self.metrics.note_commit(result, begun.elapsed());
-        if let Err(StoreError::Full | StoreError::SharedFull) = outcome {
-            self.was_full.store(true, Ordering::Relaxed);
-        }
         // Even when the outcome is an error: what was committed is what the next read finds.
         for touched in &changes.touched {
             self.forget(touched);
@@ -520,11 +518,6 @@ impl Repository {
                 Err(Failure::Conflict)
             }
         }
-    }
-
-    /// Returns whether etcd is full, or a commit was refused for lack of space since the last call.
-    pub(crate) fn take_is_full(&self) -> bool {
-        self.was_full.swap(false, Ordering::Relaxed) || self.nodes().is_some_and(|it| it.is_full())
     }
 
     /// How many changes there were, for [`Repository::have_changed_since`].

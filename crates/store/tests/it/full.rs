@@ -87,8 +87,11 @@ fn changes_are_refused_before_they_start_when_the_reserve_is_touched() {
     ] {
         assert_eq!(commit(&store, [write]), Err(StoreError::Full));
     }
+    assert!(store.is_full());
     must(&store, []);
     assert_eq!(store.get(b"k").unwrap().unwrap().value, b"v");
+    drop(store);
+    assert!(!open(folder.path()).is_full());
 }
 
 #[test]

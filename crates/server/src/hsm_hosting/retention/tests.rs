@@ -75,7 +75,6 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
         call(&bench, HOME, "DeleteBackup", input.clone()).await;
         inputs.push(input);
     }
-    bench.kms.record_domain_time().await.unwrap();
     is_full.store(true, Ordering::Relaxed);
     bench.run(DAY * 10).await;
     enforce(&bench.kms).await.unwrap_err();

@@ -27,7 +27,8 @@ impl Message for Write {
 /// Has `server` answer the writes that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, Write(forward): Write| async move {
-        let (kms, request) = (server.kms()?, forward.into_request()?);
+        let kms = server.kms().filter(|kms| kms.accepts_calls())?;
+        let request = forward.into_request()?;
         let _lead = kms.lead()?;
         let request_id = uuid(&*server.env.random);
         let result = answer_open(&kms, &request, &request_id).await;

@@ -94,12 +94,11 @@ async fn a_full_store_extends_the_waiting_period_by_a_day() {
         let (mut bench, is_full) = Bench::with_fillable_store().await;
         let key = Doomed::make(&bench).await;
         key.schedule(&bench, 7).await;
-        bench.kms.record_domain_time().await.unwrap();
         is_full.store(true, Ordering::Relaxed);
         bench.run(DAY * 10).await;
         is_full.store(false, Ordering::Relaxed);
-        bench.run(Duration::ZERO).await;
         bench.restart().await;
+        bench.run(Duration::ZERO).await;
         bench.run(DAY - SECOND).await;
         key.check_waits(&bench).await;
         if is_cancelled {
@@ -111,6 +110,24 @@ async fn a_full_store_extends_the_waiting_period_by_a_day() {
             key.check_gone(&bench).await;
         }
     }
+}
+
+#[tokio::test]
+async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    let key = Doomed::make(&bench).await;
+    key.schedule(&bench, 7).await;
+    // The store fills while the removal of the alias is being committed.
+    let fill = async { is_full.store(true, Ordering::Relaxed) };
+    tokio::join!(biased; bench.run(DAY * 7), fill);
+    bench.run(SECOND).await;
+    key.check_waits(&bench).await;
+    is_full.store(false, Ordering::Relaxed);
+    let input = json!({"KeyId": key.id});
+    let cancelled = bench.call("CancelKeyDeletion", &input).await;
+    assert_eq!(cancelled, Err("NotFoundException"));
+    bench.run(SECOND).await;
+    key.check_gone(&bench).await;
 }
 
 #[tokio::test]

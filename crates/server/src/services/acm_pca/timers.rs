@@ -201,7 +201,6 @@ mod tests {
         let ca = ca.unwrap();
         let deleted = call(&bench, "DeleteCertificateAuthority", ca.clone()).await;
         deleted.unwrap();
-        bench.kms.record_domain_time().await.unwrap();
         bench.clock.run(DAY * 40);
         for full in [true, false] {
             is_full.store(full, Ordering::Relaxed);

@@ -11,10 +11,10 @@ use super::state::with_state;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::recorded;
 use crate::failure::{Failure, refuse_with};
-use crate::keys::life_cycle::{end_of_window, is_being_deleted};
+use crate::keys::life_cycle::end_of_window;
 use crate::kms::Kms;
 use crate::storage::key::{CHANGEABLE, Key, wire_date, wire_state};
-use crate::storage::records::{KeyRecord, KeyState};
+use crate::storage::records::{KeyRecord, KeyState, TimerKind};
 use crate::storage::repository::Changes;
 
 const WINDOW_DAYS_MIN: i32 = 7;
@@ -119,6 +119,13 @@ impl Operation for CancelKeyDeletion {
             key_id: Some(key.arn.as_str().into()),
         })
     }
+}
+
+/// Returns whether the deletion of `key` has begun, or may begin at any moment.
+fn is_being_deleted(kms: &Kms, key: &Key) -> bool {
+    let due = key.record.next_due();
+    let due = due.filter(|(_, kind)| *kind == TimerKind::Deletion);
+    !kms.records.timers.is_incomplete() && due.is_some_and(|(due, _)| kms.is_window_over(due))
 }
 
 #[cfg(test)]

@@ -78,7 +78,7 @@ async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     else {
         return Ok(());
     };
-    if let Some(mut deletion) = secret.record.deletion.clone()
+    if let Some(mut deletion) = secret.record.deletion
         && let Some(deadline) = kms.extended_deadline(deletion.due)
     {
         let mut draft = Draft::of(&secret);

@@ -194,7 +194,6 @@ impl Repository {
             metrics: _,
             store: _,
             nodes: _,
-            was_full: _,
             closed: _,
             changing: _,
             default_policies: _,

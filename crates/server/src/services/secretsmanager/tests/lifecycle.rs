@@ -150,7 +150,6 @@ async fn a_full_store_extends_the_recovery_window_by_a_day() {
         let delete = json!({"SecretId": name, "RecoveryWindowInDays": 7});
         bench.secrets("DeleteSecret", delete).await.unwrap();
     }
-    bench.kms.record_domain_time().await.unwrap();
     bench.clock.run(10 * DAY);
     for full in [true, false] {
         is_full.store(full, Ordering::Relaxed);
