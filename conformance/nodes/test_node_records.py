@@ -9,7 +9,7 @@ import json
 import pathlib
 import subprocess
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 
 import pytest
 from botocore.exceptions import ClientError
@@ -169,6 +169,23 @@ def test_calls_during_a_removal_are_refused_or_delivered(nodes: Nodes) -> None:
     assert "Warning" not in removal.result()
     counts = delivered(nodes.folder / "trails")
     assert {counts[request] for request in answered} == {1}
+
+
+def test_a_removal_waits_for_slow_calls_or_warns(nodes: Nodes) -> None:
+    grow(nodes)
+    leader, [removed, _] = nodes.leader(), nodes.followers()
+    trails = leader.connect("cloudtrail")
+    trails.create_trail(Name="all", S3BucketName="audit")
+    trails.start_logging(Name="all")
+    key = leader.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+    kms = removed.connect("kms")
+    with ThreadPoolExecutor() as pool:
+        calls = [pool.submit(kms.generate_data_key_pair, KeyId=key, KeyPairSpec="RSA_4096") for _ in range(3)]
+        next(as_completed(calls)).result()
+        printed = leader.command("node", "remove", removed.name)
+    answered = [call.result()["ResponseMetadata"]["RequestId"] for call in calls if not call.exception()]
+    counts = delivered(nodes.folder / "trails")
+    assert "Warning" in printed or {counts[request] for request in answered} == {1}
 
 
 def test_removing_a_stopped_node_warns_of_undelivered_events(nodes: Nodes) -> None:

@@ -113,6 +113,7 @@ pub struct Nodes {
     is_leaving: AtomicBool,
     /// How many guards of [`Nodes::refuse_calls`] exist.
     drains: AtomicUsize,
+    running_calls: AtomicUsize,
     tasks: Mutex<Option<AbortHandle>>,
 }
 
@@ -217,6 +218,7 @@ impl Nodes {
             is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             drains: AtomicUsize::new(0),
+            running_calls: AtomicUsize::new(0),
             tasks: Mutex::default(),
         }))
     }

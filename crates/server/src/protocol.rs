@@ -213,6 +213,9 @@ async fn answer_gateway(kms: Option<&Kms>, request: &Request, request_id: String
     let refuse = |text| messages::refusal(&s3::Error::new(s3::Code::ServiceUnavailable, text));
     let (status, body) = match kms {
         Some(kms) if !kms.is_current() => refuse(text::NO_LEASE),
+        Some(kms) if !kms.accepts_calls() && messages::begins_request(request.uri.path()) => {
+            refuse(text::NO_LEASE)
+        }
         Some(kms) => {
             let head = (request.uri.path(), &request.headers);
             messages::handle(kms, head, &request.body).await

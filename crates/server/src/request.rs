@@ -49,6 +49,7 @@ pub type Run = for<'r> fn(&'r Call<'r>) -> Running<'r>;
 /// Answers `call`, whose operation `run` carries out. Its audit record is written before anyone learns the outcome.
 pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
     let arrived = Instant::now();
+    let _running = call.kms.nodes().map(|nodes| nodes.count_call());
     let result = match admit(call) {
         Ok(()) => run(call).await,
         Err(failure) => Err(failure),

@@ -129,7 +129,7 @@ pub const REQUEST_TIMEOUT: &str = "The request was not received in time.";
 
 /// OWN, ServiceUnavailableException, from a node of a cluster.
 pub const NO_LEASE: &str =
-    "This node has lost contact with its cluster and cannot serve. Retry the request.";
+    "This node has lost contact with its cluster, or is being removed. Retry the request.";
 
 /// OWN, ServiceUnavailableException, from a node of a cluster.
 pub const NO_LEADER: &str =

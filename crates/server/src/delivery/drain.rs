@@ -55,7 +55,7 @@ async fn drain_trail(
             }
             // All nodes record their progress in the trail's record, so conflicts are normal.
             Ok(Delivered::Partly) | Err(Failure::Conflict) => {}
-            Ok(Delivered::Failed) => return false,
+            Ok(Delivered::Unreadable | Delivered::Failed) => return false,
             Err(failure) => {
                 tracing::warn!(%failure, trail = name.arn(), "a trail could not be delivered");
                 return false;

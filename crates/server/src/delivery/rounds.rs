@@ -64,9 +64,11 @@ pub(super) enum Delivered {
     All,
     /// There will soon be more.
     NotYet,
+    /// Everything up to where the log is damaged or cannot be read.
+    Unreadable,
     /// There is more than one turn delivers.
     Partly,
-    /// The sink failed, or the log cannot be read.
+    /// The sink failed.
     Failed,
 }
 
@@ -127,7 +129,7 @@ impl Rounds {
         let turn = self.turns.entry(name).or_default();
         turn.version = version;
         let wait = match delivered {
-            Ok(Delivered::All) => {
+            Ok(Delivered::All | Delivered::Unreadable) => {
                 turn.pause.reset();
                 interval
             }
@@ -213,7 +215,7 @@ async fn deliver_region(
         let put = match next {
             Next::Nothing => return Ok(Delivered::All),
             Next::Soon => return Ok(Delivered::NotYet),
-            Next::Unreadable => return Ok(Delivered::Failed),
+            Next::Unreadable => return Ok(Delivered::Unreadable),
             Next::Again => continue,
             Next::Put(put) => put,
         };

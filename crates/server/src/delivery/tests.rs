@@ -597,12 +597,17 @@ async fn a_drain_survives_a_conflict_and_reports_a_failing_sink() {
 }
 
 #[tokio::test]
-async fn a_drain_reports_a_damaged_log_after_wanted_or_unwanted_events() {
-    for (region, expected) in [("us-east-1", 1), ("eu-west-1", 0)] {
+async fn a_drain_delivers_what_precedes_damage_and_reports_it() {
+    for (region, is_multi_region, expected) in [
+        ("us-east-1", false, 1),
+        ("eu-west-1", false, 0),
+        ("eu-west-1", true, 1),
+    ] {
         let (bench, bucket) = (bench().await, Arc::new(Bucket::default()));
         let (delivery, log) = (delivery_to(Arc::clone(&bucket) as _), bench.log());
         let mut record = trail(&bench);
         record.validates_logs = false;
+        record.is_multi_region = is_multi_region;
         put(&bench, &record).await;
         call(&bench, region, "ListKeys").await;
         let (_, path) = audit::log::segments(&log).unwrap().pop().unwrap();
@@ -614,7 +619,7 @@ async fn a_drain_reports_a_damaged_log_after_wanted_or_unwanted_events() {
         bytes[intact + 10] ^= 1;
         std::fs::write(&path, bytes).unwrap();
         assert!(!super::drain(&bench.kms, &delivery, &log).await.unwrap());
-        assert_eq!(bucket.events("us-east-1").len(), expected);
+        assert_eq!(bucket.events(region).len(), expected);
         let error = delivery_of(&bench, &record).error;
         assert_eq!(error.as_deref(), Some("AuditLogDamaged"));
     }

@@ -24,9 +24,7 @@ use crate::{audit, delivery};
 
 /// How long the removal of a node waits for it to deliver its audit log.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a node that is being removed waits for the calls that it has accepted.
-const RUNNING_CALLS_TIME: Duration = Duration::from_secs(1);
-/// How long after its delivery it serves again, if the removal did not follow.
+/// How long after its delivery a node serves again, if the removal did not follow.
 const REMOVAL_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// Asks a node that is about to be removed to store and deliver what only it has. The reply
@@ -187,9 +185,11 @@ impl Server {
     }
 
     async fn drain(&self) -> bool {
-        let Some(kms) = self.kms() else { return false };
-        let draining = kms.nodes().map(Nodes::refuse_calls);
-        tokio::time::sleep(RUNNING_CALLS_TIME).await;
+        let (Some(kms), Some(nodes)) = (self.kms(), self.nodes()) else {
+            return false;
+        };
+        let draining = nodes.refuse_calls();
+        let is_idle = nodes.wait_for_running_calls().await;
         let settled = timers::settle(&kms).await;
         let delivered = match &self.delivery {
             Some(it) => delivery::drain(&kms, it, &audit_folder(self.folder.path())).await,
@@ -199,10 +199,11 @@ impl Server {
             tokio::time::sleep(REMOVAL_TIME_MAX).await;
             drop(draining);
         });
-        settled.and(delivered).unwrap_or_else(|failure| {
+        let is_delivered = settled.and(delivered).unwrap_or_else(|failure| {
             tracing::warn!(%failure, "not all of the audit log was delivered before the removal");
             false
-        })
+        });
+        is_idle && is_delivered
     }
 
     /// Does what a single server does when it is unsealed, once this node leads.

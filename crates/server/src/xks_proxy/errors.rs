@@ -33,7 +33,8 @@ pub(super) fn sealed() -> ErrorResponse {
 }
 
 pub(super) fn no_lease() -> ErrorResponse {
-    let message = "This node has lost contact with its cluster. Try another node.";
+    let message =
+        "This node has lost contact with its cluster, or is being removed. Try another node.";
     ErrorResponse::new(ErrorName::DependencyTimeout, message)
 }
 

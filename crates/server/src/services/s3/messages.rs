@@ -58,12 +58,17 @@ impl nodes::Message for ChangeBucket {
 pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
     owned_keys::serve(kms);
     kms.handle(|kms, ChangeBucket { path, body }| async move {
-        let _lead = kms.lead()?;
+        let _lead = kms.lead().filter(|_| kms.accepts_calls())?;
         let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
         // As for any change, a retry must not be answered before all nodes have its result.
         kms.nodes()?.settle().await;
         Some(serde_json::to_string(&reply).unwrap_or_default())
     });
+}
+
+/// Returns whether the message posted to `path` begins an S3 request that has an audit record.
+pub(crate) fn begins_request(path: &str) -> bool {
+    [AdmitAll::PATH, BucketRequest::PATH, DryRun::PATH].contains(&path)
 }
 
 /// Handles the message posted to `path`, and returns the status and body of the reply.
