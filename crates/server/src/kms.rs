@@ -33,7 +33,7 @@ use crate::usage::last_use::LastUses;
 use crate::usage::quotas::Quotas;
 use crate::usage::series::Measurements;
 
-mod deletion_grace;
+pub(crate) mod deletion_grace;
 mod hooks;
 mod rotation_functions;
 mod webhooks;

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_store::Expect;
 
@@ -75,6 +76,7 @@ pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
                 kms.records.commit(set_deadline(backup, deadline)).await?;
                 tracing::warn!(
                     backup = record.id,
+                    until = iso8601(deadline.into()),
                     "deletion postponed because the store was full"
                 );
             } else {

@@ -1,8 +1,9 @@
 //! A full store refuses the calls that cancel a deletion. No scheduled deletion therefore begins
 //! while the store is full, or within a day after it.
 
-use std::fs;
-use std::io::{self, ErrorKind};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -14,7 +15,9 @@ use crate::storage::records::Millis;
 use crate::threads::sharded::locked;
 
 /// The file in the data folder that keeps the [`Phase`] across a restart.
-pub(super) const FILE: &str = "deletion-grace";
+pub(crate) const FILE: &str = "deletion-grace";
+/// The largest size of that file.
+pub(crate) const BYTES_MAX: u64 = 64;
 /// How long a deletion can be cancelled once the store has room again.
 const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -31,33 +34,45 @@ enum Phase {
 /// Whether this server's store is full, or recently was.
 pub(super) struct DeletionGrace {
     file: PathBuf,
-    phase: Mutex<Phase>,
+    phases: Mutex<Phases>,
+}
+
+struct Phases {
+    current: Phase,
+    saved: Phase,
 }
 
 impl DeletionGrace {
     pub(super) fn open(file: PathBuf) -> Self {
         let parse = |text: String| text.strip_suffix('\n')?.parse().ok().map(UnixMillis);
-        let phase = Mutex::new(match fs::read_to_string(&file) {
+        let saved = match fs::read_to_string(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => Phase::Normal,
             read => read.ok().and_then(parse).map_or(Phase::Full, Phase::Until),
-        });
-        Self { file, phase }
+        };
+        let current = saved;
+        let phases = Mutex::new(Phases { current, saved });
+        Self { file, phases }
     }
 
-    /// Notes whether the store is full at `now`. Returns the earliest time for a deletion, if that
-    /// is later.
-    fn observe(&self, is_full: bool, now: UnixMillis) -> Option<UnixMillis> {
-        let (mut phase, latest) = (locked(&self.phase), now.plus(GRACE));
-        let next = match *phase {
+    /// Notes whether the store is full at the domain time `now`, and returns the end of the grace
+    /// period if one is running. A new period counts from `start`.
+    fn observe(&self, is_full: bool, now: UnixMillis, start: UnixMillis) -> Option<UnixMillis> {
+        let (mut phases, latest) = (locked(&self.phases), start.plus(GRACE));
+        let next = match phases.current {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
             unchanged => unchanged,
         };
-        if std::mem::replace(&mut *phase, next) != next
-            && let Err(error) = self.save(next)
-        {
-            tracing::warn!(%error, "the grace period of deletions may not survive a restart");
+        let has_changed = std::mem::replace(&mut phases.current, next) != next;
+        if phases.saved != next {
+            match self.save(next) {
+                Ok(()) => phases.saved = next,
+                Err(error) if has_changed => {
+                    tracing::warn!(%error, "{FILE} cannot be updated; retrying");
+                }
+                Err(_) => {}
+            }
         }
         match next {
             Phase::Normal => None,
@@ -67,19 +82,39 @@ impl DeletionGrace {
     }
 
     fn save(&self, phase: Phase) -> io::Result<()> {
-        match phase {
-            Phase::Normal => fs::remove_file(&self.file),
-            Phase::Full => fs::write(&self.file, ""),
-            Phase::Until(end) => fs::write(&self.file, format!("{}\n", end.0)),
-        }
+        let content = match phase {
+            Phase::Normal => {
+                return fs::remove_file(&self.file).or_else(|error| match error.kind() {
+                    ErrorKind::NotFound => Ok(()),
+                    _ => Err(error),
+                });
+            }
+            Phase::Full => String::new(),
+            Phase::Until(end) => format!("{}\n", end.0),
+        };
+        let mut options = File::options();
+        options.write(true).create(true).truncate(true).mode(0o600);
+        let mut file = options.open(&self.file)?;
+        file.write_all(content.as_bytes())?;
+        file.sync_all()
     }
 }
 
 impl Kms {
     /// Checks whether the store is full, and returns the end of the grace period if one is running.
     pub(crate) fn observe_deletion_grace(&self) -> Option<UnixMillis> {
-        let is_full = self.records.is_full() || !self.audit.has_room();
-        self.deletion_grace.observe(is_full, self.domain_time())
+        self.update_deletion_grace(self.records.is_full() || !self.audit.has_room())
+    }
+
+    /// Starts a grace period, because the store may have been full without this server's knowledge.
+    pub(crate) fn start_deletion_grace(&self) {
+        self.update_deletion_grace(true);
+    }
+
+    fn update_deletion_grace(&self, is_full: bool) -> Option<UnixMillis> {
+        // Domain time lags after a restart, because a full store could not record it.
+        let (now, start) = (self.domain_time(), self.later_time());
+        self.deletion_grace.observe(is_full, now, start)
     }
 
     /// Returns the later date of a deletion that is due at `deadline`, if a full store postpones it.
@@ -116,9 +151,21 @@ mod tests {
                 if restarts {
                     grace = DeletionGrace::open(file.clone());
                 }
-                assert_eq!(grace.observe(is_full, hour(now)), end.map(hour), "{now}");
+                let observed = grace.observe(is_full, hour(now), hour(now));
+                assert_eq!(observed, end.map(hour), "{now}");
                 assert_eq!(file.exists(), end.is_some());
             }
         }
+    }
+
+    #[test]
+    fn a_failed_save_is_retried() {
+        let parent = tempfile::tempdir().unwrap();
+        let (folder, now) = (parent.path().join("late"), UnixMillis(1));
+        let grace = DeletionGrace::open(folder.join(FILE));
+        grace.observe(true, now, now);
+        fs::create_dir(&folder).unwrap();
+        grace.observe(true, now, now);
+        assert!(folder.join(FILE).exists());
     }
 }

@@ -18,6 +18,7 @@ use strongroom_store::Head;
 
 use crate::audit::keys::PUBLIC_KEYS_FOLDER;
 use crate::hsm_hosting::roster;
+use crate::kms::deletion_grace;
 use crate::server::AUDIT_FOLDER;
 use crate::server::domain::SEAL_FILE;
 
@@ -59,6 +60,8 @@ pub enum Part {
     Seal,
     /// The list of HSMs that are unsealed with the server.
     HsmRoster,
+    /// The note that a full store postpones deletions.
+    DeletionGrace,
     /// A public key of the audit log.
     PublicKey,
     /// The segment of the audit log with this number.
@@ -73,6 +76,9 @@ impl Part {
         }
         if name == roster::FILE {
             return Some(Self::HsmRoster);
+        }
+        if name == deletion_grace::FILE {
+            return Some(Self::DeletionGrace);
         }
         let name = name.strip_prefix(AUDIT_FOLDER)?.strip_prefix('/')?;
         let key = name.strip_prefix(PUBLIC_KEYS_FOLDER);

@@ -95,6 +95,8 @@ pub(super) async fn resume(server: &Server) -> Result<(), String> {
     if !nodes.resume_alone() {
         return Err("this node is not waiting for other nodes; see `strongroom status`".to_owned());
     }
+    // Only the nodes that are gone may know that etcd was full.
+    kms.start_deletion_grace();
     audit(&kms, "ResumeNode", &nodes.status().name).await?;
     nodes.wait_until_serving().await
 }

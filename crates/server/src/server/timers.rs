@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_audit::Value;
+use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
 use strongroom_store::StoreError;
 
@@ -176,7 +177,7 @@ async fn postpone_deletion(kms: &Kms, key: &Key, deadline: Millis) -> Result<(),
     record.deletion = Some(deadline);
     let changes = kms.records.change_key(Changes::default(), key, &record)?;
     kms.records.commit(changes).await?;
-    tracing::warn!(key = %key.arn, "deletion postponed because the store was full");
+    tracing::warn!(key = %key.arn, until = iso8601(deadline.into()), "deletion postponed because the store was full");
     Ok(())
 }
 

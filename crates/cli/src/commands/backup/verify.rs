@@ -43,7 +43,7 @@ fn verify_server(file: &Path) -> Result<(), Failed> {
             let verified = log.segment(number, file.content.as_slice(), &mut |_| {});
             fault = verified.err();
         }
-        Part::Segment(_) | Part::Seal | Part::HsmRoster => {}
+        Part::Segment(_) | Part::Seal | Part::HsmRoster | Part::DeletionGrace => {}
     });
     let summary = read.map_err(|error| format!("{}: {error}", file.display()))?;
     let bytes = input.into_inner().bytes();

@@ -18,6 +18,7 @@ use super::{Part, Summary, domain_of, segment_name};
 use crate::audit::keys::PUBLIC_KEYS_FOLDER;
 use crate::audit::log::segments;
 use crate::hsm_hosting::roster;
+use crate::kms::deletion_grace;
 use crate::server::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 use crate::server::{AUDIT_FOLDER, audit_folder};
 
@@ -43,6 +44,7 @@ pub struct Beside {
 struct Files {
     seal: Vec<u8>,
     hsm_roster: Option<Vec<u8>>,
+    deletion_grace: Option<Vec<u8>>,
     public_keys: Vec<(String, PathBuf)>,
     segments: Vec<Segment>,
     disk: Disk,
@@ -194,6 +196,7 @@ impl Beside {
         let Files {
             seal,
             hsm_roster,
+            deletion_grace,
             public_keys,
             segments,
             disk,
@@ -207,6 +210,9 @@ impl Beside {
         put(SEAL_FILE, seal)?;
         if let Some(content) = hsm_roster {
             put(roster::FILE, content)?;
+        }
+        if let Some(content) = deletion_grace {
+            put(deletion_grace::FILE, content)?;
         }
         for (name, path) in public_keys {
             let content = read_part(path, u64::MAX)?;
@@ -237,7 +243,11 @@ impl Files {
         let keys = log.join(PUBLIC_KEYS_FOLDER);
         Ok(Self {
             seal,
-            hsm_roster: read_roster(data)?,
+            hsm_roster: read_optional(data.join(roster::FILE), roster::BYTES_MAX)?,
+            deletion_grace: read_optional(
+                data.join(deletion_grace::FILE),
+                deletion_grace::BYTES_MAX,
+            )?,
             public_keys: find_public_keys(&keys).map_err(|error| NotMade::File(keys, error))?,
             segments: find_segments(&log).map_err(|error| NotMade::File(log, error))?,
             disk: Disk::of(data).map_err(|error| NotMade::File(data.to_owned(), error))?,
@@ -245,9 +255,8 @@ impl Files {
     }
 }
 
-fn read_roster(data: &Path) -> Result<Option<Vec<u8>>, NotMade> {
-    let path = data.join(roster::FILE);
-    read_file(&path, roster::BYTES_MAX).map_err(|error| NotMade::File(path, error))
+fn read_optional(path: PathBuf, bytes_max: u64) -> Result<Option<Vec<u8>>, NotMade> {
+    read_file(&path, bytes_max).map_err(|error| NotMade::File(path, error))
 }
 
 fn read_seal(data: &Path) -> Result<Vec<u8>, NotMade> {

@@ -72,6 +72,7 @@ fn a_folder_comes_back_with_what_opens_its_domain_and_nothing_else() {
     let torn = [frame(), frame()[..20].to_vec()].concat();
     let data = folder(&[
         ("hsm.seal", &seal),
+        ("deletion-grace", b""),
         (KEY, b"public"),
         ("audit/000000000000.log", &torn),
         (SEGMENT, &torn),
@@ -88,6 +89,7 @@ fn a_folder_comes_back_with_what_opens_its_domain_and_nothing_else() {
 
     let found = |name: &str| fs::read(restored.path().join(name)).ok();
     assert_eq!(found("hsm.seal"), Some(seal));
+    assert_eq!(found("deletion-grace"), Some(Vec::new()));
     assert_eq!(found(KEY), Some(b"public".to_vec()));
     assert_eq!(found("audit/000000000000.log"), Some(torn));
     // What was being written when the backup began is no part of it.

@@ -113,6 +113,25 @@ async fn a_full_store_extends_the_waiting_period_by_a_day() {
 }
 
 #[tokio::test]
+async fn the_grace_period_is_whole_although_domain_time_lags() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    let key = Doomed::make(&bench).await;
+    key.schedule(&bench, 7).await;
+    bench.clock.jump(DAY * 10);
+    is_full.store(true, Ordering::Relaxed);
+    bench.run(SECOND).await;
+    bench.run(DAY / 2).await;
+    is_full.store(false, Ordering::Relaxed);
+    bench.run(Duration::ZERO).await;
+    // Domain time catches up meanwhile.
+    for _ in 0..23 {
+        bench.run(DAY / 24).await;
+    }
+    assert!(!bench.kms.is_time_held());
+    key.cancel(&bench).await;
+}
+
+#[tokio::test]
 async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let key = Doomed::make(&bench).await;

@@ -5,6 +5,7 @@ use std::sync::{Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_audit::{Record, Resource};
+use strongroom_aws::time::iso8601;
 use strongroom_base::id::AccountId;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_store::{Cursor, StoreError};
@@ -138,6 +139,7 @@ async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), 
     kms.records.commit(changes).await?;
     tracing::warn!(
         ca = extended.record.arn(),
+        until = iso8601(deadline.into()),
         "deletion postponed because the store was full"
     );
     Ok(())

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
 use super::{accesses, invocations, replication, runs};
+use strongroom_aws::time::iso8601;
+
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::repository::Changes;
@@ -87,6 +89,7 @@ async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
         save_for_timer(kms, draft).await?;
         tracing::warn!(
             secret = secret.arn,
+            until = iso8601(deadline.into()),
             "deletion postponed because the store was full"
         );
     } else if secret.record.deletion.is_some() {
