@@ -62,7 +62,9 @@ impl DeletionGrace {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
-            unchanged => unchanged,
+            // The end may have been computed from a wall clock that was ahead.
+            Phase::Until(end) => Phase::Until(end.min(latest)),
+            Phase::Normal => Phase::Normal,
         };
         let has_changed = std::mem::replace(&mut phases.current, next) != next;
         if phases.saved != next {
@@ -77,7 +79,7 @@ impl DeletionGrace {
         match next {
             Phase::Normal => None,
             Phase::Full => Some(latest),
-            Phase::Until(end) => Some(end.min(latest)),
+            Phase::Until(end) => Some(end),
         }
     }
 
@@ -134,9 +136,12 @@ impl Kms {
 mod tests {
     use super::*;
 
+    fn hour(number: i64) -> UnixMillis {
+        UnixMillis(number * 3_600_000)
+    }
+
     #[test]
     fn the_grace_period_ends_a_day_after_there_is_room_with_or_without_restarts() {
-        let hour = |number: i64| UnixMillis(number * 3_600_000);
         for restarts in [false, true] {
             let folder = tempfile::tempdir().unwrap();
             let file = folder.path().join(FILE);
@@ -156,6 +161,16 @@ mod tests {
                 assert_eq!(file.exists(), end.is_some());
             }
         }
+    }
+
+    #[test]
+    fn a_corrected_clock_shortens_the_grace_period_to_a_day() {
+        let folder = tempfile::tempdir().unwrap();
+        let grace = DeletionGrace::open(folder.path().join(FILE));
+        grace.observe(true, hour(1), hour(9000));
+        assert_eq!(grace.observe(false, hour(2), hour(9001)), Some(hour(9025)));
+        assert_eq!(grace.observe(false, hour(3), hour(3)), Some(hour(27)));
+        assert_eq!(grace.observe(false, hour(27), hour(27)), None);
     }
 
     #[test]

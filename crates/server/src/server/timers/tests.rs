@@ -118,11 +118,11 @@ async fn the_grace_period_is_whole_although_domain_time_lags() {
     let key = Doomed::make(&bench).await;
     key.schedule(&bench, 7).await;
     bench.clock.jump(DAY * 10);
-    is_full.store(true, Ordering::Relaxed);
-    bench.run(SECOND).await;
-    bench.run(DAY / 2).await;
-    is_full.store(false, Ordering::Relaxed);
-    bench.run(Duration::ZERO).await;
+    for full in [true, false] {
+        is_full.store(full, Ordering::Relaxed);
+        bench.run(DAY / 4).await;
+        bench.kms.observe_deletion_grace();
+    }
     // Domain time catches up meanwhile.
     for _ in 0..23 {
         bench.run(DAY / 24).await;
