@@ -62,9 +62,10 @@ impl DeletionGrace {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
-            // The end may have been computed from a wall clock that was ahead.
-            Phase::Until(end) => Phase::Until(end.min(latest)),
-            Phase::Normal => Phase::Normal,
+            // The end came from a wall clock that was far ahead. If it is this clock that is more than
+            // a day behind instead, its correction holds domain time for a day.
+            Phase::Until(end) if end > latest.plus(GRACE) => Phase::Until(latest),
+            unchanged => unchanged,
         };
         let has_changed = std::mem::replace(&mut phases.current, next) != next;
         if phases.saved != next {
@@ -171,6 +172,16 @@ mod tests {
         assert_eq!(grace.observe(false, hour(2), hour(9001)), Some(hour(9025)));
         assert_eq!(grace.observe(false, hour(3), hour(3)), Some(hour(27)));
         assert_eq!(grace.observe(false, hour(27), hour(27)), None);
+    }
+
+    #[test]
+    fn a_clock_that_is_hours_behind_does_not_shorten_the_grace_period() {
+        let folder = tempfile::tempdir().unwrap();
+        let grace = DeletionGrace::open(folder.path().join(FILE));
+        grace.observe(true, hour(1), hour(23));
+        for wall in [23, 1, 24] {
+            assert_eq!(grace.observe(false, hour(1), hour(wall)), Some(hour(47)));
+        }
     }
 
     #[test]
