@@ -153,13 +153,18 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     assert "are running" in other.command("move", "--to", "sqlite", "--abandon-etcd", status=1)
 
 
+def audited_key(node: Node) -> str:
+    """Starts a trail, and returns the ID of a new key."""
+    trails = node.connect("cloudtrail")
+    trails.create_trail(Name="all", S3BucketName="audit")
+    trails.start_logging(Name="all")
+    return str(node.connect("kms").create_key()["KeyMetadata"]["KeyId"])
+
+
 def test_calls_during_a_removal_are_refused_or_delivered(nodes: Nodes) -> None:
     grow(nodes)
     leader, [removed, _] = nodes.leader(), nodes.followers()
-    trails = leader.connect("cloudtrail")
-    trails.create_trail(Name="all", S3BucketName="audit")
-    trails.start_logging(Name="all")
-    key = leader.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+    key = audited_key(leader)
     kms, answered = removed.connect("kms"), [encrypt(removed, key)]
     with ThreadPoolExecutor() as pool:
         removal = pool.submit(leader.command, "node", "remove", removed.name)
@@ -174,10 +179,7 @@ def test_calls_during_a_removal_are_refused_or_delivered(nodes: Nodes) -> None:
 def test_a_removal_waits_for_slow_calls_or_warns(nodes: Nodes) -> None:
     grow(nodes)
     leader, [removed, _] = nodes.leader(), nodes.followers()
-    trails = leader.connect("cloudtrail")
-    trails.create_trail(Name="all", S3BucketName="audit")
-    trails.start_logging(Name="all")
-    key = leader.connect("kms").create_key()["KeyMetadata"]["KeyId"]
+    key = audited_key(leader)
     kms = removed.connect("kms")
     with ThreadPoolExecutor() as pool:
         calls = [pool.submit(kms.generate_data_key_pair, KeyId=key, KeyPairSpec="RSA_4096") for _ in range(3)]

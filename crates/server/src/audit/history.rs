@@ -18,7 +18,7 @@ mod selection;
 
 #[cfg(test)]
 pub(crate) use cursor::Place;
-pub(crate) use cursor::{Cursor, digest};
+pub(crate) use cursor::{Cursor, decode_token, encode_token};
 use known::Known;
 use rate::Rates;
 pub(crate) use rate::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};

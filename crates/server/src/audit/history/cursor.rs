@@ -73,35 +73,47 @@ impl Cursor {
 
     /// Returns the token for the query that `asked` describes.
     pub(crate) fn token(self, asked: &[u8]) -> Option<String> {
-        let cursor = minicbor::to_vec(self).ok()?;
-        Some(URL_SAFE_NO_PAD.encode([&[FORMAT][..], &digest(asked), &cursor].concat()))
+        encode_token(FORMAT, asked, &self)
     }
 
     /// Decodes a token, unless it is malformed or belongs to another query than `asked`.
     pub(crate) fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
-        let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-        let (format, rest) = bytes.split_first()?;
-        let rest = rest.strip_prefix(&digest(asked))?;
-        match *format {
-            FORMAT => {
-                let mut decoder = minicbor::Decoder::new(rest);
-                let cursor = decoder.decode().ok();
-                cursor.filter(|_| decoder.position() == rest.len())
-            }
-            PLACE_FORMAT => {
-                let (segment, offset) = rest.split_first_chunk()?;
-                Some(Self::at(Place {
-                    segment: u64::from_be_bytes(*segment),
-                    offset: u64::from_be_bytes(offset.try_into().ok()?),
-                }))
-            }
-            _ => None,
-        }
+        decode_token(FORMAT, asked, token).or_else(|| {
+            let payload = token_payload(PLACE_FORMAT, asked, token)?;
+            let (segment, offset) = payload.split_first_chunk()?;
+            Some(Self::at(Place {
+                segment: u64::from_be_bytes(*segment),
+                offset: u64::from_be_bytes(offset.try_into().ok()?),
+            }))
+        })
     }
 }
 
+/// Returns the token that carries `value` for the query that `asked` describes.
+pub(crate) fn encode_token(format: u8, asked: &[u8], value: &impl Encode<()>) -> Option<String> {
+    let payload = minicbor::to_vec(value).ok()?;
+    Some(URL_SAFE_NO_PAD.encode([&[format][..], &digest(asked), &payload].concat()))
+}
+
+/// Reverses [`encode_token`]. Returns `None` for another format or query, and for trailing bytes.
+pub(crate) fn decode_token<T>(format: u8, asked: &[u8], token: &str) -> Option<T>
+where
+    T: for<'b> Decode<'b, ()>,
+{
+    let payload = token_payload(format, asked, token)?;
+    let mut decoder = minicbor::Decoder::new(&payload);
+    let value = decoder.decode().ok()?;
+    (decoder.position() == payload.len()).then_some(value)
+}
+
+fn token_payload(format: u8, asked: &[u8], token: &str) -> Option<Vec<u8>> {
+    let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+    let rest = bytes.strip_prefix(&[format])?;
+    Some(rest.strip_prefix(&digest(asked))?.to_vec())
+}
+
 /// Ties a token to the query that `asked` describes.
-pub(crate) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
+pub(super) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
     let whole = sha256(&[b"strongroom lookup v1\0", asked]);
     let mut digest = [0; DIGEST_BYTES];
     digest

@@ -30,7 +30,7 @@ struct Deferred {
 /// A page under construction.
 pub(super) struct Selection<T> {
     limit: usize,
-    /// What earlier pages have returned.
+    /// The events of earlier pages that this scan meets again.
     returned: Option<Returned>,
     /// In descending order of rank.
     selected: Vec<Selected<T>>,

@@ -10,7 +10,7 @@ use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Value};
 use strongroom_base::Instant;
 use strongroom_base::id::uuid_of_hash;
 
-use super::cursor::{Rank, Returned};
+use super::cursor::{Rank, Returned, digest};
 use super::known::PART_RECORDS;
 use super::rate::Rates;
 use super::selection::SORTED_MAX;

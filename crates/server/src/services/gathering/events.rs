@@ -5,14 +5,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use tokio::task::JoinSet;
 
-use crate::audit::history::{Cursor, Found, NotRead, Page, Query, digest};
+use crate::audit::history::{Cursor, Found, NotRead, Page, Query, decode_token, encode_token};
 use crate::kms::Kms;
 use crate::nodes::{MemberState, Message, NodeId, Nodes};
 use crate::storage::records::{Millis, text};
@@ -59,19 +57,12 @@ impl Cursors {
 
     /// Returns the token for the query that `asked` describes, unless every log is exhausted.
     pub(in crate::services) fn token(&self, asked: &[u8]) -> Option<String> {
-        let cursors = minicbor::to_vec(self).ok().filter(|_| !self.0.is_empty())?;
-        Some(URL_SAFE_NO_PAD.encode([&[FORMAT][..], &digest(asked), &cursors].concat()))
+        encode_token(FORMAT, asked, self).filter(|_| !self.0.is_empty())
     }
 
     /// Returns the cursors of a token that was given for the query that `asked` describes.
     pub(in crate::services) fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
-        let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-        let cursors = bytes
-            .strip_prefix(&[FORMAT])?
-            .strip_prefix(&digest(asked))?;
-        let mut decoder = minicbor::Decoder::new(cursors);
-        let decoded = decoder.decode().ok();
-        decoded.filter(|_| decoder.position() == cursors.len())
+        decode_token(FORMAT, asked, token)
     }
 }
 
