@@ -5,6 +5,7 @@ import os
 import pathlib
 import subprocess
 from collections.abc import Iterator
+from typing import Any
 
 import boto3
 import buckets
@@ -93,3 +94,28 @@ def test_a_disk_that_fills_during_an_upload_loses_nothing(server: Server) -> Non
     (server.disk / "filler").unlink()
     s3.put_object(**put, Body=bytes(OBJECT_BYTES))
     assert s3.head_object(**put)["ContentLength"] == OBJECT_BYTES
+
+
+def test_every_service_reports_a_full_disk_under_its_own_name(server: Server) -> None:
+    cluster = {"HsmType": "hsm2m.medium", "SubnetIds": ["subnet-01234567"]}
+    calls: list[tuple[str, str, dict[str, Any], str]] = [
+        ("kms", "create_key", {}, "KMSInternalException"),
+        ("iam", "create_user", {"UserName": "dave"}, "ServiceFailure"),
+        ("s3", "put_bucket_tagging", {"Bucket": "small", "Tagging": {"TagSet": []}}, "InternalError"),
+        ("cloudtrail", "create_trail", {"Name": "all", "S3BucketName": "small"}, "InternalFailure"),
+        ("cloudwatch", "delete_alarms", {"AlarmNames": ["a"]}, "InternalServiceError"),
+        ("cloudhsmv2", "create_cluster", cluster, "CloudHsmInternalFailureException"),
+        ("secretsmanager", "create_secret", {"Name": "s"}, "InternalServiceError"),
+    ]
+    options = Config(retries={"total_max_attempts": 1})
+    clients = {name: boto3.client(name, endpoint_url=server.endpoint, config=options) for name, *_ in calls}
+    clients["s3"].create_bucket(Bucket="small")
+    server.fill()
+    # The audit log has room, but the store's reserve does not.
+    filler = server.disk / "filler"
+    os.truncate(filler, filler.stat().st_size - (4 << 20))
+    for name, operation, arguments, code in calls:
+        buckets.refused(getattr(clients[name], operation), 500, code, ".* disk is full.*", **arguments)
+    events = clients["cloudtrail"].lookup_events()["Events"]
+    [event] = [json.loads(event["CloudTrailEvent"]) for event in events if event["EventName"] == "CreateUser"]
+    assert event["errorCode"] == "ServiceFailureException"

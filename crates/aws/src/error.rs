@@ -467,6 +467,9 @@ impl Refusal {
             Exception::Kms(KmsException::Throttling) => {
                 (QueryException::Throttling, text::RATE_EXCEEDED)
             }
+            Exception::Kms(KmsException::KmsInternal) if !message.is_empty() => {
+                (QueryException::InternalFailure, message)
+            }
             Exception::Kms(_)
             | Exception::CloudTrail(_)
             | Exception::CloudHsm(_)

@@ -54,8 +54,8 @@ pub enum QueryError {
     },
     /// The operation refuses, or failed.
     Refused(Refusal),
-    /// The server is sealed.
-    Unavailable,
+    /// The server is sealed, or the node has no lease or no leader. The text says which.
+    Unavailable(String),
 }
 
 impl QueryError {
@@ -72,7 +72,7 @@ impl QueryError {
                 let (exception, _) = refusal.query();
                 (exception.name(), exception.status())
             }
-            Self::Unavailable => ("ServiceUnavailable", 503),
+            Self::Unavailable(_) => ("ServiceUnavailable", 503),
         };
         CommonError { code, status }
     }
@@ -86,7 +86,7 @@ impl QueryError {
             Self::NotForm(NotForm::TooManyParameters) => text::too_many_parameters(PARAMETERS_MAX),
             Self::InvalidAction { action, version } => text::unknown_action(action, version),
             Self::Refused(refusal) => refusal.query().1.to_owned(),
-            Self::Unavailable => text::SEALED.to_owned(),
+            Self::Unavailable(message) => message.clone(),
         }
     }
 

@@ -24,15 +24,16 @@ pub enum Failure {
     /// The key process refused a token, perhaps because it was replaced meanwhile: it is tried again from
     /// the start, and a token that stays refused is damaged.
     Stale(CallError),
-    /// The client is told nothing of the cause.
+    /// The client is told only the kind of the cause.
     Internal(Cause),
 }
 
-/// The bytes are not a record of the expected kind, or of a newer version.
+/// Stored bytes are not a record of the expected kind, or of a newer version. Every other fault has
+/// its own [`Cause`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable;
 
-/// What went wrong inside.
+/// What went wrong inside. The texts of the variants go to the log, and never to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The store could not be read or written.
@@ -41,6 +42,16 @@ pub enum Cause {
     KeyProcess(CallError),
     /// A record opened but could not be read.
     Unreadable,
+    /// Stored records contradict each other, as in "a user's group is missing".
+    Inconsistent(&'static str),
+    /// A task panicked or was cancelled. The text names its work, as in "hashing a password".
+    Task(&'static str),
+    /// Something that the server built, as in "a CRL", cannot be encoded or read back.
+    Encoding(&'static str),
+    /// The code broke one of its own rules, as in "a rotation has no key".
+    Invariant(&'static str),
+    /// The key process or an HSM sent something impossible, as in "an empty signature".
+    Reply(&'static str),
     /// The audit record could not be written.
     Audit,
     /// The audit record could not be made.
@@ -60,6 +71,15 @@ impl Failure {
     /// Returns whether the change may have taken effect all the same.
     pub(crate) fn is_uncertain(&self) -> bool {
         matches!(self, Self::Internal(Cause::Store(StoreError::Uncertain)))
+    }
+
+    /// Returns whether a concurrent commit can cause this failure. Related records are read one at
+    /// a time, so a commit between two reads looks like corruption.
+    pub(crate) fn may_be_torn_read(&self) -> bool {
+        matches!(
+            self,
+            Self::Internal(Cause::Unreadable | Cause::Inconsistent(_))
+        )
     }
 
     /// What the client is told.
@@ -92,10 +112,20 @@ impl Cause {
             | Self::KeyProcess(CallError::Overloaded | CallError::Refused(Code::Busy)) => {
                 Refusal::new(KmsException::Throttling, text::THROTTLED)
             }
-            Self::Store(StoreError::Damaged) | Self::Unreadable => internal(text::STORE_DAMAGED),
+            Self::Store(StoreError::Damaged) | Self::Unreadable | Self::Inconsistent(_) => {
+                internal(text::STORE_DAMAGED)
+            }
+            Self::Task(_) => internal(text::TASK_FAILED),
+            Self::Encoding(_) => internal(text::ENCODING_FAILED),
+            Self::Invariant(_) => internal(text::DEFECT),
+            Self::Reply(_) => internal(text::INVALID_REPLY),
+            Self::KeyProcess(CallError::Ended(_) | CallError::Lost) => {
+                internal(text::KEY_PROCESS_UNAVAILABLE)
+            }
             Self::Store(StoreError::TooLarge | StoreError::Closed | StoreError::Unanchored)
-            | Self::KeyProcess(_) => internal(text::INTERNAL),
-            Self::Audit | Self::Record(_) | Self::Log(_) => internal(text::AUDIT_UNAVAILABLE),
+            | Self::KeyProcess(CallError::Refused(_)) => internal(text::INTERNAL),
+            Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
+            Self::Log(_) => internal(text::AUDIT_UNREADABLE),
         }
     }
 }
@@ -120,6 +150,11 @@ impl fmt::Display for Cause {
             Self::Unreadable => {
                 out.write_str("a record is damaged or was written by a newer version")
             }
+            Self::Inconsistent(fault) => write!(out, "stored records are inconsistent: {fault}"),
+            Self::Task(work) => write!(out, "a task ended unexpectedly while {work}"),
+            Self::Encoding(value) => write!(out, "{value} cannot be encoded; report this bug"),
+            Self::Invariant(fault) => write!(out, "{fault}; report this bug"),
+            Self::Reply(reply) => write!(out, "the key process or an HSM sent {reply}"),
             Self::Audit => out.write_str("the audit log cannot be written; check its disk"),
             Self::Record(error) => write!(out, "the audit record cannot be encoded: {error}"),
             Self::Log(kind) => write!(out, "the audit log cannot be read: {kind}"),
@@ -131,6 +166,12 @@ impl fmt::Display for Cause {
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
+    }
+}
+
+impl From<Cause> for Failure {
+    fn from(cause: Cause) -> Self {
+        Self::Internal(cause)
     }
 }
 
@@ -173,6 +214,23 @@ impl<T> From<&Result<T, Failure>> for CallResult {
     }
 }
 
+/// Logs what the client is not told. Refusals are the client's affair, and their texts may repeat what it sent.
+pub(crate) fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
+    let cause = match failure {
+        Failure::Refused(_) => return,
+        Failure::Conflict | Failure::Long => Cause::Contention,
+        Failure::Stale(error) => Cause::KeyProcess(*error),
+        Failure::Internal(cause) => *cause,
+    };
+    // Metrics and the audit log report throttled calls, and a line for each would add to the load.
+    // A request without an operation has no audit record, so the log is its only trace.
+    if cause.is_overload() && !operation.is_empty() {
+        tracing::debug!(request_id, operation, %cause, "request throttled");
+    } else {
+        tracing::error!(request_id, operation, %cause, "request failed");
+    }
+}
+
 /// A refusal without text, as a failure.
 pub(crate) fn refuse(exception: impl Into<Exception>) -> Failure {
     Refusal::bare(exception).into()
@@ -184,4 +242,4 @@ pub(crate) fn refuse_with(exception: impl Into<Exception>, message: impl Into<St
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::error::{Exception, QueryException, Refusal};
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
 use strongroom_aws::shape::{NotShape, OperationModel};
@@ -70,11 +70,24 @@ pub struct JsonForm {
 pub enum ErrorForm {
     /// By the exception's name.
     Plain,
-    /// As `Plain`, with this name for internal errors.
+    /// As `Plain`, with this name for internal errors, also in Query and in audit records.
     PlainWith(&'static str),
     /// By the name of its shape, which this function knows, with the code that Query has for it in a header (Smithy 2.0,
     /// "aws.protocols#awsQueryCompatible").
     QueryCompatible(fn(QueryException) -> String),
+}
+
+impl ErrorForm {
+    /// Returns the name under which the service reports `exception`.
+    pub(crate) fn name(self, exception: Exception) -> &'static str {
+        match self {
+            Self::PlainWith(name) if exception.status() == 500 => name,
+            Self::QueryCompatible(_) if exception.status() == 500 => {
+                QueryException::InternalServiceError.name()
+            }
+            Self::Plain | Self::PlainWith(_) | Self::QueryCompatible(_) => exception.name(),
+        }
+    }
 }
 
 /// Where a service is.

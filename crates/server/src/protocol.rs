@@ -21,7 +21,7 @@ use http::{HeaderMap, HeaderName, Method, StatusCode, Uri};
 use strongroom_audit::Tls;
 use strongroom_aws::cbor;
 use strongroom_aws::cloudwatch;
-use strongroom_aws::error::{self, Exception, KmsException, Origin, Refusal};
+use strongroom_aws::error::{self, Exception, KmsException, Origin, QueryException, Refusal};
 use strongroom_aws::json::{self, Json, NotJson};
 use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
 use strongroom_aws::query::{self, Form, NotForm};
@@ -32,7 +32,7 @@ use strongroom_aws::xml::{self, QueryError};
 use strongroom_base::id::uuid;
 
 use crate::call::{Call, Source};
-use crate::failure::{Cause, Failure};
+use crate::failure::{Failure, log_failure};
 use crate::kms::Kms;
 use crate::metrics::Rejection;
 use crate::operation::{ErrorForm, Input, Service as AwsService};
@@ -377,23 +377,6 @@ fn note(server: &Server, unanswered: &Unanswered, request_id: &str) {
     }
 }
 
-/// Logs what the client is not told. Refusals are the client's affair, and their texts may repeat what it sent.
-pub(crate) fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
-    let cause = match failure {
-        Failure::Refused(_) => return,
-        Failure::Conflict | Failure::Long => Cause::Contention,
-        Failure::Stale(error) => Cause::KeyProcess(*error),
-        Failure::Internal(cause) => *cause,
-    };
-    // Metrics and the audit log report throttled calls, and a line for each would add to the load.
-    // A request without an operation has no audit record, so the log is its only trace.
-    if cause.is_overload() && !operation.is_empty() {
-        tracing::debug!(request_id, operation, %cause, "request throttled");
-    } else {
-        tracing::error!(request_id, operation, %cause, "request failed");
-    }
-}
-
 impl From<AuthFailure> for Unanswered {
     fn from(failure: AuthFailure) -> Self {
         Self::Unauthenticated(failure)
@@ -653,7 +636,7 @@ impl Protocol {
         let (status, body) = match (self, service.errors) {
             (Self::Query, _) => query_error(service, unanswered, &request_id),
             (Self::Json | Self::Cbor, ErrorForm::QueryCompatible(name_of)) => {
-                let error = query_compatible::Error::of(unanswered, name_of);
+                let error = query_compatible::Error::of(service, unanswered, name_of);
                 headers.push(error.header());
                 (error.status(), error.body(self))
             }
@@ -730,7 +713,7 @@ impl PlainError {
 }
 
 fn query_error(service: &AwsService, unanswered: &Unanswered, request_id: &str) -> (u16, Vec<u8>) {
-    let error = in_query(unanswered);
+    let error = in_query(service, unanswered);
     (
         error.code().status,
         error
@@ -739,7 +722,14 @@ fn query_error(service: &AwsService, unanswered: &Unanswered, request_id: &str) 
     )
 }
 
-fn in_query(unanswered: &Unanswered) -> QueryError {
+fn in_query(service: &AwsService, unanswered: &Unanswered) -> QueryError {
+    let refused = |mut refusal: Refusal| {
+        if refusal.exception == KmsException::KmsInternal.into() {
+            let own = QueryException::named(service.errors.name(refusal.exception));
+            refusal.exception = own.unwrap_or(QueryException::InternalFailure).into();
+        }
+        QueryError::Refused(refusal)
+    };
     match unanswered {
         Unanswered::Unauthenticated(failure) => QueryError::Auth(failure.clone()),
         Unanswered::NotForm(error) => QueryError::NotForm(*error),
@@ -749,10 +739,14 @@ fn in_query(unanswered: &Unanswered) -> QueryError {
         },
         Unanswered::Refused(refusal)
         | Unanswered::CallRefused(refusal)
-        | Unanswered::CallDenied(refusal, _) => QueryError::Refused(refusal.clone()),
-        Unanswered::Failed(failure) => QueryError::Refused(failure.refusal()),
-        Unanswered::Common(..) | Unanswered::Lost | Unanswered::ForLeader => {
-            QueryError::Unavailable
+        | Unanswered::CallDenied(refusal, _) => refused(refusal.clone()),
+        Unanswered::Failed(failure) => refused(failure.refusal()),
+        Unanswered::Common(_, message) => QueryError::Unavailable(message.clone()),
+        Unanswered::Lost | Unanswered::ForLeader => {
+            QueryError::Unavailable(text::NO_LEADER.to_owned())
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

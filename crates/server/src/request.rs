@@ -91,8 +91,8 @@ pub(crate) async fn settled<T>(
         let seen = records.changes();
         match decide() {
             Err(Failure::Long) => aside().await,
-            Err(Failure::Internal(Cause::Unreadable)) if records.have_changed_since(seen).await => {
-            }
+            Err(failure)
+                if failure.may_be_torn_read() && records.have_changed_since(seen).await => {}
             decided => return decided,
         }
     }
@@ -230,7 +230,7 @@ pub(crate) async fn record(
         Err(failure) => {
             let refusal = failure.refusal();
             Outcome::Exception {
-                code: refusal.exception.name().to_owned(),
+                code: call.op.service.errors.name(refusal.exception).to_owned(),
                 message: recorded::message(&call.input, refusal.message.unwrap_or_default()),
             }
         }

@@ -11,7 +11,7 @@ pub(crate) fn run(data: &[u8]) {
     let refusal = Refusal::new(QueryException::MalformedInput, message);
     let body = QueryError::Refused(refusal).body(IAM, message);
     let outside = elements(&body);
-    let plain = QueryError::Unavailable.body(IAM, "");
+    let plain = QueryError::Unavailable("sealed".to_owned()).body(IAM, "");
     assert_eq!(outside, elements(&plain), "{body}");
     let start = body.find("<RequestId>").unwrap() + "<RequestId>".len();
     let end = body.rfind("</RequestId>").unwrap();

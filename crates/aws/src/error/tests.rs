@@ -65,6 +65,10 @@ fn the_query_protocol_tells_its_own_and_what_is_common() {
         ),
         (
             Refusal::new(KmsException::KmsInternal, text::DISK_FULL),
+            (QueryException::InternalFailure, text::DISK_FULL),
+        ),
+        (
+            Refusal::new(KmsException::NotFound, "no"),
             (QueryException::InternalFailure, text::INTERNAL_FAILURE),
         ),
     ] {

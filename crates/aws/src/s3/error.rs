@@ -147,6 +147,9 @@ impl Error {
     pub fn from_kms(exception: &str, message: impl Into<String>) -> Self {
         match exception {
             "AccessDeniedException" => Self::new(Code::AccessDenied, message),
+            // SDKs retry these two, but no error with status 400.
+            "KMSInternalException" => Self::new(Code::InternalError, message),
+            "ServiceUnavailableException" => Self::new(Code::ServiceUnavailable, message),
             _ => Self {
                 exception: Some(exception.to_owned()),
                 ..Self::new(Code::Kms, message)

@@ -89,6 +89,27 @@ pub const DISK_FULL: &str =
 /// OWN, KMSInternalException: a record does not open or cannot be read.
 pub const STORE_DAMAGED: &str = "The request failed because stored data is damaged.";
 
+/// OWN, KMSInternalException.
+pub const TASK_FAILED: &str =
+    "The request failed because a task of the server ended unexpectedly. It can be retried.";
+
+/// OWN, KMSInternalException.
+pub const ENCODING_FAILED: &str = "The request failed because the server could not encode its result. The server log has the cause.";
+
+/// OWN, KMSInternalException.
+pub const DEFECT: &str =
+    "The request failed because of a defect in the server. The server log has the cause.";
+
+/// OWN, KMSInternalException.
+pub const INVALID_REPLY: &str = "The request failed because the key process or an HSM sent an invalid reply. It can be retried.";
+
+/// OWN, KMSInternalException.
+pub const KEY_PROCESS_UNAVAILABLE: &str =
+    "The request failed because the key process did not answer. It can be retried.";
+
+/// OWN, KMSInternalException.
+pub const AUDIT_UNREADABLE: &str = "The request failed because the audit log could not be read.";
+
 /// OWN, KMSInternalException: a call that leaves no trace must not succeed.
 pub const AUDIT_UNAVAILABLE: &str =
     "The request failed because its audit record could not be written.";

@@ -9,7 +9,7 @@ use strongroom_hsm_api::ciphertext;
 use strongroom_hsm_api::key::MaterialId;
 use strongroom_policy::{Arn, ArnParts};
 
-use crate::failure::{Failure, Unreadable, refuse};
+use crate::failure::{Cause, Failure, refuse};
 use crate::identity::Caller;
 use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, Stored};
@@ -130,7 +130,9 @@ pub(crate) fn alias(
         id: alias.record.target.clone(),
     };
     // An alias is gone before its key, so a target that is missing is damage, or the alias changed meanwhile.
-    let key = records.key(&target)?.ok_or(Unreadable)?;
+    let key = records
+        .key(&target)?
+        .ok_or(Cause::Inconsistent("an alias's key is missing"))?;
     Ok((alias, key))
 }
 

@@ -9,6 +9,8 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
 use tokio::sync::Semaphore;
 
+use crate::failure::Cause;
+
 mod cursor;
 mod known;
 mod matching;
@@ -50,7 +52,7 @@ pub(crate) enum NotRead {
     /// The account asks too often, or too many wait.
     TooMany,
     /// The log cannot be read.
-    Unreadable,
+    Failed(Cause),
 }
 
 /// The look-ups of an open service: one reads at a time.
@@ -112,7 +114,8 @@ impl Lookups {
     ) -> Result<Page, NotRead> {
         let _place = self.wait(query.account)?;
         let turn = Arc::clone(&self.turn).acquire_owned().await;
-        let turn = turn.map_err(|_| NotRead::Unreadable)?;
+        let turn =
+            turn.map_err(|_| NotRead::Failed(Cause::Invariant("the queue of look-ups is closed")))?;
         let known = Arc::clone(&self.known);
         let reading = tokio::task::spawn_blocking(move || {
             // Nobody else has it: it is this one's turn.
@@ -122,8 +125,10 @@ impl Lookups {
             drop(turn);
             page
         });
-        let read = reading.await.map_err(|_| NotRead::Unreadable)?;
-        read.map_err(|_| NotRead::Unreadable)
+        let read = reading
+            .await
+            .map_err(|_| NotRead::Failed(Cause::Task("searching the audit log")))?;
+        read.map_err(|error| NotRead::Failed(Cause::Log(error.kind())))
     }
 
     fn wait(&self, account: AccountId) -> Result<Waiting<'_>, NotRead> {

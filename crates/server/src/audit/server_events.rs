@@ -5,7 +5,7 @@ use strongroom_base::Env;
 use strongroom_base::id::{AccountId, Region, uuid};
 use strongroom_hsm_api::anchor::Position;
 
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::key_process::anchor::Mismatch;
 use crate::storage::key::Key;
 use crate::storage::repository::Changes;
@@ -45,27 +45,23 @@ pub(crate) fn put_synchronized(env: &Env, changes: Changes, key: &Key) -> Result
 }
 
 /// The record of an operator's `operation` on `account`.
-pub(crate) fn of_account(
-    env: &Env,
-    operation: &str,
-    account: &AccountId,
-) -> Result<Record, Unreadable> {
-    let region = HOME_REGION.parse().map_err(|_| Unreadable)?;
+pub(crate) fn of_account(env: &Env, operation: &str, account: &AccountId) -> Result<Record, Cause> {
+    let region = HOME_REGION
+        .parse()
+        .map_err(|_| Cause::Invariant("the home Region is invalid"))?;
     Ok(event(env, OPERATORS, operation, account, region))
 }
 
 /// Returns the record of an `operation` that belongs to no account.
-pub(crate) fn of_server(env: &Env, operation: &str) -> Result<Record, Unreadable> {
-    let account = "000000000000".parse().map_err(|_| Unreadable)?;
+pub(crate) fn of_server(env: &Env, operation: &str) -> Result<Record, Cause> {
+    let account = "000000000000"
+        .parse()
+        .map_err(|_| Cause::Invariant("the server's account ID is invalid"))?;
     of_account(env, operation, &account)
 }
 
 /// The record of an operator's going on with a store that does not fit its anchor.
-pub(crate) fn of_rollback(
-    env: &Env,
-    mismatch: &Mismatch,
-    reason: &str,
-) -> Result<Record, Unreadable> {
+pub(crate) fn of_rollback(env: &Env, mismatch: &Mismatch, reason: &str) -> Result<Record, Cause> {
     let tell = |position: Option<Position>| match position {
         Some(position) => format!("{}:{}", position.epoch, position.sequence),
         None => String::new(),

@@ -47,7 +47,7 @@ pub(super) async fn select_own(
             let (log, started) = (log.to_owned(), trail.started.unwrap_or(trail.created));
             let find = move || reader::place_of(&log, UnixMillis::from(started));
             let found = tokio::task::spawn_blocking(find).await;
-            let found = found.map_err(|_| Failure::Internal(Cause::Audit))?;
+            let found = found.map_err(|_| Cause::Task("searching the audit log"))?;
             let position = found.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
             (position, None, None)
         }

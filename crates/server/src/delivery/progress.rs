@@ -524,5 +524,5 @@ pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Failure> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|_| Failure::Internal(Cause::Audit))
+    done.map_err(|_| Cause::Task("delivering the audit log").into())
 }

@@ -13,11 +13,11 @@ use crate::audit::log::Durability;
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
 use crate::development::{ControlRequest, Development, clock, faults, reset};
-use crate::failure::{Cause, Failure};
+use crate::failure::{Cause, Failure, log_failure};
 use crate::identity::{Caller, Identity};
 use crate::kms::Kms;
 use crate::protocol::{
-    self, Reply, ReplyForm, Request, Unanswered, authenticate, log_failure, sealed, unavailable,
+    self, Reply, ReplyForm, Request, Unanswered, authenticate, sealed, unavailable,
 };
 use crate::request::Running;
 use crate::server::Server;

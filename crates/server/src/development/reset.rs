@@ -21,6 +21,6 @@ fn failure(error: StartError) -> Failure {
     match error {
         StartError::Records(failure) => failure,
         StartError::Seed(error) => invalid(error).into(),
-        _ => Failure::Internal(Cause::KeyProcess(CallError::Lost)),
+        _ => Cause::Task("resetting the server").into(),
     }
 }

@@ -327,7 +327,8 @@ impl<'k> Root<'k> {
         chosen: Option<Chosen>,
     ) -> Result<(), Failure> {
         let text = input.to_string();
-        let input = json::parse(text.as_bytes()).map_err(|_| unreadable())?;
+        let input = json::parse(text.as_bytes())
+            .map_err(|_| Cause::Encoding("the input of a seed's call"))?;
         let input = Input::Json(input);
         self.call(service, operation, input, chosen).await
     }
@@ -354,7 +355,8 @@ impl<'k> Root<'k> {
         input: Input<'_>,
         chosen: Option<Chosen>,
     ) -> Result<(), Failure> {
-        let Row { op, run } = services::find(service, operation).ok_or_else(unreadable)?;
+        let Row { op, run } = services::find(service, operation)
+            .ok_or(Cause::Invariant("a seed calls an unknown operation"))?;
         let request_id = uuid(&*self.kms.env.random);
         let source = Source {
             address: std::net::Ipv4Addr::LOCALHOST.into(),
@@ -372,8 +374,4 @@ impl<'k> Root<'k> {
         // Not as a request: a seed is neither throttled nor counted. What it makes is told of with the change.
         run(&call).await.map(drop)
     }
-}
-
-fn unreadable() -> Failure {
-    Failure::Internal(Cause::Unreadable)
 }

@@ -1,8 +1,54 @@
+use std::io::ErrorKind;
+
 use strongroom_hsm_api::Code;
 use strongroom_store::StoreError;
 
 use super::{Cause, Failure};
 use crate::key_process::CallError;
+
+/// Internal causes, each with words that every protocol must pass on to its client.
+pub(crate) const CAUSES: &[(Cause, &str)] = &[
+    (Cause::Store(StoreError::Full), "disk is full"),
+    (Cause::Store(StoreError::SharedFull), "store is full"),
+    (
+        Cause::Store(StoreError::NotLeader),
+        "cannot make changes now",
+    ),
+    (
+        Cause::Store(StoreError::Uncertain),
+        "may or may not have taken effect",
+    ),
+    (Cause::Audit, "audit record could not be written"),
+    (
+        Cause::Log(ErrorKind::NotFound),
+        "audit log could not be read",
+    ),
+    (
+        Cause::KeyProcess(CallError::Lost),
+        "key process did not answer",
+    ),
+    (Cause::Unreadable, "stored data is damaged"),
+    (Cause::Inconsistent("PLACE"), "stored data is damaged"),
+    (Cause::Task("PLACE"), "ended unexpectedly"),
+    (Cause::Encoding("PLACE"), "could not encode"),
+    (Cause::Invariant("PLACE"), "a defect in the server"),
+    (Cause::Reply("PLACE"), "sent an invalid reply"),
+];
+
+#[test]
+fn the_place_of_a_fault_is_logged_and_not_sent() {
+    for cause in [
+        Cause::Inconsistent,
+        Cause::Task,
+        Cause::Encoding,
+        Cause::Invariant,
+        Cause::Reply,
+    ] {
+        let failure = Failure::from(cause("PLACE"));
+        assert!(failure.to_string().contains("PLACE"), "{failure}");
+        assert!(!failure.refusal().message.unwrap().contains("PLACE"));
+    }
+}
 
 #[test]
 fn what_passes_is_throttled_and_what_does_not_is_internal() {

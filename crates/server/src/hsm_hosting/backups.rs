@@ -13,7 +13,7 @@ use strongroom_store::Expect;
 use super::events;
 use super::lifecycle::{cluster, commit};
 use crate::audit::server_events::encoded;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::services::cloudhsm::ids::{self, IdKind};
 use crate::services::cloudhsm::queries::ResourceName;
@@ -225,12 +225,12 @@ async fn put_part(
 /// Copies a backup into a new cluster, after deleting the records of any interrupted attempt.
 pub(super) async fn restore(kms: &Kms, record: &HsmClusterRecord) -> Result<(), Failure> {
     let Some(content) = &record.restoring else {
-        return Err(Unreadable.into());
+        return Err(Cause::Invariant("a cluster without a source backup is restored").into());
     };
     delete_records(kms, &record.storage_id).await?;
     for part in 0..content.parts {
         let stored = kms.records.hsm_backup_part(&content.id, part)?;
-        let stored = stored.ok_or(Unreadable)?;
+        let stored = stored.ok_or(Cause::Inconsistent("a part of an HSM backup is missing"))?;
         for batch in stored.record.records.chunks(PAGE_SIZE) {
             let changes = batch.iter().fold(Changes::default(), |changes, entry| {
                 changes.put_hsm_record(&record.storage_id, Expect::Absent, entry)

@@ -5,7 +5,7 @@ use strongroom_base::{Env, UnixMillis};
 use strongroom_hsm_api::control::Event;
 
 use crate::audit::server_events;
-use crate::failure::Unreadable;
+use crate::failure::Cause;
 use crate::services::cloudhsm::SERVICE;
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::services::cloudhsm::records::{HsmBackupRecord, HsmClusterRecord};
@@ -16,7 +16,7 @@ pub(super) fn of_hsm(
     env: &Env,
     (cluster, hsm): (&HsmClusterRecord, &str),
     event: &Event,
-) -> Result<Record, Unreadable> {
+) -> Result<Record, Cause> {
     let (sequence, object) = (event.sequence.to_string(), event.object.to_string());
     let response = event.outcome.to_string();
     let details = [
@@ -30,7 +30,9 @@ pub(super) fn of_hsm(
     ];
     let details = Value::texts(details.into_iter().filter(|(_, text)| !text.is_empty()));
     Ok(Record {
-        time: UnixMillis(i64::try_from(event.time).map_err(|_| Unreadable)?),
+        time: UnixMillis(
+            i64::try_from(event.time).map_err(|_| Cause::Reply("an event with an invalid time"))?,
+        ),
         ..record(
             env,
             &event.operation,

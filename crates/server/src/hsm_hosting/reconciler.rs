@@ -20,7 +20,7 @@ use super::supervisor::{Supervisor, record_failure};
 use super::{
     DEVELOPMENT, HostContext, Hosting, HsmError, backups, distributed, relay, retention, roster,
 };
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::services::cloudhsm::placement::local_clusters;
 use crate::services::cloudhsm::queries::ResourceName;
@@ -436,9 +436,9 @@ impl RunningCluster {
 /// Returns the name of the built-in cluster, which no account owns. Creates the cluster if it is
 /// missing or was zeroized.
 async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
-    let unreadable = |_| Failure::from(crate::failure::Unreadable);
-    let account: AccountId = "000000000000".parse().map_err(unreadable)?;
-    let region: Region = "us-east-1".parse().map_err(unreadable)?;
+    let invalid = |_| Cause::Invariant("the built-in cluster's name is invalid");
+    let account: AccountId = "000000000000".parse().map_err(invalid)?;
+    let region: Region = "us-east-1".parse().map_err(invalid)?;
     let name = ResourceName {
         account,
         region,

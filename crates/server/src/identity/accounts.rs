@@ -18,7 +18,7 @@ use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{DeriveSigningKey, GenerateSecret, VerifyLink};
 use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
 
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::{Caller, Session};
 use crate::key_process::{CallError, KeyProcess};
 use crate::keys::chosen::ChosenAccessKey;
@@ -476,8 +476,9 @@ pub(crate) struct NewSecret {
     pub token: Vec<u8>,
 }
 
-fn text(secret: &Secret<Vec<u8>>) -> Result<Secret<String>, Unreadable> {
-    let text = str::from_utf8(secret.expose()).map_err(|_| Unreadable)?;
+fn text(secret: &Secret<Vec<u8>>) -> Result<Secret<String>, Cause> {
+    let text = str::from_utf8(secret.expose())
+        .map_err(|_| Cause::Reply("a secret access key that is not text"))?;
     Ok(Secret::new(text.to_owned()))
 }
 

@@ -7,7 +7,7 @@ use strongroom_base::id::AccountId;
 use strongroom_policy::CompiledPolicy;
 
 use super::{AwsManagedPolicy, Caller, ManagedPolicy, policy_arn};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure, Unreadable};
 use crate::storage::records::PolicyReference;
 use crate::storage::repository::{EntityName, Repository};
 
@@ -55,17 +55,22 @@ impl Managed {
     }
 
     /// The version in force, compiled.
-    pub(super) fn compiled(&self) -> Result<&Arc<CompiledPolicy>, Unreadable> {
+    pub(super) fn compiled(&self) -> Result<&Arc<CompiledPolicy>, Cause> {
         match self {
             Self::Customer(policy) => Ok(&policy.policy),
-            Self::Aws(policy) => policy.compiled().ok_or(Unreadable),
+            Self::Aws(policy) => policy
+                .compiled()
+                .ok_or(Cause::Invariant("an AWS managed policy does not compile")),
         }
     }
 
     /// The document of the version in force.
-    pub(super) fn document(&self) -> Result<&str, Unreadable> {
+    pub(super) fn document(&self) -> Result<&str, Cause> {
         match self {
-            Self::Customer(policy) => policy.record.document().ok_or(Unreadable),
+            Self::Customer(policy) => policy
+                .record
+                .document()
+                .ok_or(Cause::Inconsistent("a policy has no default version")),
             Self::Aws(policy) => Ok(policy.document),
         }
     }
@@ -125,7 +130,7 @@ pub(crate) fn account_policy(
     reference: &PolicyReference,
 ) -> Result<Managed, Failure> {
     let found = managed_in(records, caller.account, reference)?;
-    found.ok_or_else(|| Unreadable.into())
+    found.ok_or_else(|| Cause::Inconsistent("an attached policy is missing").into())
 }
 
 /// The ARN of what a record of the caller's account refers to.

@@ -8,7 +8,7 @@ use strongroom_policy::CompiledPolicy;
 
 use super::managed::managed_in;
 use super::{Caller, Group, Guardrail, Identity, Role, Session, User};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::storage::records::{PoliciesRecord, PolicyReference};
 use crate::storage::repository::Repository;
 
@@ -209,7 +209,10 @@ impl<'r> Reader<'r> {
         for group in &user.record.group_ids {
             // A group with users in it cannot be deleted, so one that is missing is damage, or the user left it
             // since the caller was looked up: either way not everything is known that denies.
-            let group = self.records.group_with_id(group)?.ok_or(Unreadable)?;
+            let group = self
+                .records
+                .group_with_id(group)?
+                .ok_or(Cause::Inconsistent("a user's group is missing"))?;
             self.group(&group, &mut policies.identity)?;
         }
         Ok(policies)
@@ -298,7 +301,7 @@ impl<'r> Reader<'r> {
         holder: &Holder,
     ) -> Result<P, Failure> {
         let found = self.find(reference, holder)?;
-        found.ok_or_else(|| Unreadable.into())
+        found.ok_or_else(|| Cause::Inconsistent("an attached policy is missing").into())
     }
 
     fn find<P: for<'f> From<Found<'f>>>(

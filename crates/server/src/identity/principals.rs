@@ -4,7 +4,7 @@
 use strongroom_base::id::AccountId;
 use strongroom_policy::{Arn, IdentityKind, Policy, Principal, is_aws_service};
 
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::state::State;
 use crate::storage::records::{Entity, EntityKind};
 use crate::storage::repository::{EntityName, Repository};
@@ -60,7 +60,9 @@ pub(crate) fn bind_or_name(
         None
     });
     match obstacle {
-        None => Ok(Ok(stored.map_err(|_| Unreadable)?)),
+        None => Ok(Ok(stored.map_err(|_| {
+            Cause::Invariant("a policy is invalid with the IDs of its principals")
+        })?)),
         Some(Ok(absent)) => Ok(Err(absent)),
         Some(Err(failure)) => Err(failure),
     }
@@ -196,7 +198,9 @@ pub(crate) fn show(
     });
     match failed {
         Some(failure) => Err(failure),
-        None => Ok(shown.map_err(|_| Unreadable)?),
+        None => Ok(shown.map_err(|_| {
+            Cause::Invariant("a policy is invalid with the ARNs of its principals")
+        })?),
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strongroom_base::id::Region;
 use strongroom_hsm_api::command::Replicate;
 
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::keys::life_cycle::token_state;
 use crate::state::State;
 use crate::storage::key::Key;
@@ -55,7 +55,9 @@ pub(crate) fn related(records: &Repository, key: &Arc<Key>) -> Result<Vec<Arc<Ke
                 return Ok(Arc::clone(key));
             }
             let name = key.name.in_region(region);
-            Ok(records.key(&name)?.ok_or(Unreadable)?)
+            Ok(records
+                .key(&name)?
+                .ok_or(Cause::Inconsistent("a related multi-Region key is missing"))?)
         })
         .collect()
 }

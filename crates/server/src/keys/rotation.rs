@@ -10,7 +10,7 @@ use strongroom_hsm_api::key::MaterialId;
 
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::keys::material;
 use crate::keys::multi_region::{put_related, related, replicate};
 use crate::state::State;
@@ -36,10 +36,15 @@ pub(crate) async fn rotate(
     let mut rotated = match key.record.origin {
         KeyOrigin::AwsKms => with_new_material(state, &keys).await?,
         KeyOrigin::External => with_pending_material(&keys)?,
-        KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
+        KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => {
+            return Err(Cause::Invariant("a key in a custom key store is rotated").into());
+        }
     };
     for record in &mut rotated {
-        let current = record.materials.last_mut().ok_or(Unreadable)?;
+        let current = record
+            .materials
+            .last_mut()
+            .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark {
             date: now.into(),
             kind,
@@ -55,7 +60,10 @@ pub(crate) async fn rotate(
         keys.iter().zip(&rotated),
     )?;
     for (key, record) in keys.iter().zip(&rotated) {
-        let current = record.materials.last().ok_or(Unreadable)?;
+        let current = record
+            .materials
+            .last()
+            .ok_or(Cause::Invariant("a rotated key has no material"))?;
         if key.material(&current.id).is_none() {
             let owner = MaterialOwnerRecord::of(record);
             changes = changes.put_material_owner(&record.region, &current.id, &owner);
@@ -146,7 +154,9 @@ impl MaterialOwnerRecord {
 
 /// The records of `keys`, the primary first, with material that the key process makes now.
 async fn with_new_material(state: &State, keys: &[Arc<Key>]) -> Result<Vec<KeyRecord>, Failure> {
-    let primary = keys.first().ok_or(Unreadable)?;
+    let primary = keys
+        .first()
+        .ok_or(Cause::Invariant("a rotation has no key"))?;
     let made = material::generate(state, &primary.record).await?;
     let mut rotated = Vec::with_capacity(keys.len());
     for key in keys {
@@ -166,7 +176,9 @@ fn with_pending_material(keys: &[Arc<Key>]) -> Result<Vec<KeyRecord>, Failure> {
     let with_it = |key: &Arc<Key>| {
         let mut record = key.record.clone();
         let pending = record.materials.last_mut().filter(|one| one.is_pending());
-        pending.ok_or(Unreadable)?.role = MaterialRole::Permanent;
+        pending
+            .ok_or(Cause::Inconsistent("a related key has no pending material"))?
+            .role = MaterialRole::Permanent;
         Ok(record)
     };
     keys.iter().map(with_it).collect()

@@ -8,7 +8,7 @@ use strongroom_audit::{Record, Value};
 
 use crate::audit::log::Durability;
 use crate::audit::server_events::{self, encoded};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::nodes::files::Invitation;
 use crate::nodes::{Message, NodeId, Nodes};
@@ -128,11 +128,9 @@ pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
 }
 
 fn record(kms: &Kms, operation: &str, node: &str) -> Result<Record, Failure> {
-    // Nodes belong to no account.
-    let account = "000000000000".parse().map_err(|_| Unreadable)?;
     Ok(Record {
         details: Some(Value::texts([("node", node)])),
-        ..server_events::of_account(&kms.env, operation, &account)?
+        ..server_events::of_server(&kms.env, operation)?
     })
 }
 

@@ -1,7 +1,6 @@
 //! Who sends a request, and which Region it calls: known by a signature in its headers or its URL, by the socket that it came
 //! through, or not at all. No caller is made here of what nobody proved.
 
-use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::json::Json;
 use strongroom_aws::query::{Form, NotForm};
 use strongroom_aws::s3;
@@ -12,6 +11,7 @@ use strongroom_base::id::Region;
 use strongroom_crypto::digest::sha256;
 
 use super::{Channel, Request, Unanswered, service_headers};
+use crate::failure::Cause;
 use crate::identity::Caller;
 use crate::identity::accounts::Unverified;
 use crate::kms::Kms;
@@ -121,7 +121,7 @@ impl<'r> Sent<'r> {
         let role = form.get("RoleArn").unwrap_or_default();
         let account = role.split(':').nth(4).unwrap_or_default();
         let account = account.parse().or_else(|_| NO_ACCOUNT.parse());
-        let account = account.map_err(|_| internal())?;
+        let account = account.map_err(|_| internal("the placeholder account ID is invalid"))?;
         Ok((Caller::web_identity(account, "", None), region))
     }
 
@@ -158,7 +158,9 @@ impl<'r> Sent<'r> {
             return Err(AuthFailure::Incomplete(text::NOT_FORWARDED.to_owned()).into());
         }
         let region = self.region_of_key(&forward.regions);
-        let region = region.ok_or_else(internal)?.clone();
+        let region = region
+            .ok_or_else(|| internal("a forward session has no Region"))?
+            .clone();
         Ok((forward.caller.clone(), region))
     }
 
@@ -199,9 +201,11 @@ impl<'r> Sent<'r> {
 }
 
 fn home_region() -> Result<Region, Unanswered> {
-    HOME_REGION.parse().map_err(|_| internal())
+    HOME_REGION
+        .parse()
+        .map_err(|_| internal("the home Region is invalid"))
 }
 
-fn internal() -> Unanswered {
-    Unanswered::Refused(Refusal::bare(KmsException::KmsInternal))
+fn internal(invariant: &'static str) -> Unanswered {
+    Unanswered::Failed(Cause::Invariant(invariant).into())
 }

@@ -4,8 +4,10 @@
 use strongroom_aws::cbor;
 use strongroom_aws::error::{self, Exception, KmsException, Origin, QueryException, Refusal};
 use strongroom_aws::sigv4::CommonError;
+use strongroom_aws::xml::QueryError;
 
 use super::{Protocol, Unanswered, in_query};
+use crate::operation::Service;
 
 pub(super) const HEADER: &str = "x-amzn-query-error";
 
@@ -20,18 +22,23 @@ pub(super) struct Error {
 
 impl Error {
     /// `name_of` knows the names of shapes.
-    pub(super) fn of(unanswered: &Unanswered, name_of: fn(QueryException) -> String) -> Self {
+    pub(super) fn of(
+        service: &Service,
+        unanswered: &Unanswered,
+        name_of: fn(QueryException) -> String,
+    ) -> Self {
         if let Some((exception, message)) = of_protocol(unanswered) {
             return Self::without_query(exception, message);
         }
-        let in_query = in_query(unanswered);
+        let in_query = in_query(service, unanswered);
         let query = in_query.code();
         let id = match unanswered {
             Unanswered::Unauthenticated(failure) => failure.json().code.to_owned(),
             Unanswered::Common(error, _) => error.code.to_owned(),
-            other => {
-                refusal(other).map_or(query.code.to_owned(), |refusal| name_of(refusal.query().0))
-            }
+            _ => match &in_query {
+                QueryError::Refused(refusal) => name_of(refusal.query().0),
+                _ => query.code.to_owned(),
+            },
         };
         let message = in_query.message();
         Self { id, query, message }

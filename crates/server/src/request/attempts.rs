@@ -56,9 +56,8 @@ impl<'r> Attempts<'r> {
     /// Fails if `failure` is permanent or no attempts are left.
     pub(super) async fn retry(&mut self, failure: Failure) -> Result<(), Failure> {
         let kms = self.call.kms;
-        // Related records are read one at a time, so a concurrent commit can look like corruption.
-        let is_torn_read = matches!(failure, Failure::Internal(Cause::Unreadable))
-            && kms.records.have_changed_since(self.changes_seen).await;
+        let is_torn_read =
+            failure.may_be_torn_read() && kms.records.have_changed_since(self.changes_seen).await;
         match failure {
             Failure::Conflict => {
                 self.cause = Cause::Contention;
@@ -69,7 +68,7 @@ impl<'r> Attempts<'r> {
             }
             Failure::Long => aside().await,
             Failure::Stale(error) => self.cause = Cause::KeyProcess(error),
-            Failure::Internal(_) if is_torn_read => self.cause = Cause::Unreadable,
+            Failure::Internal(cause) if is_torn_read => self.cause = cause,
             permanent => return Err(permanent),
         }
         if self.count == ATTEMPTS_MAX {

@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 use crate::audit::log::Durability;
 use crate::audit::server_events;
 use crate::audit::server_events::encoded;
-use crate::failure::{Cause, Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::key_process::anchor::AnchorFile;
 use crate::key_process::{Answer, CallError, Client};
 use crate::kms::Kms;
@@ -380,10 +380,7 @@ async fn commit_change(
 
 /// Tells the audit log of an operator's `operation` on the domain; the record is durable when this returns.
 pub(super) async fn write_audit_record(kms: &Kms, operation: &str) -> Result<(), DomainError> {
-    // The domain belongs to no account.
-    let account = "000000000000".parse();
-    let account = account.map_err(|_| Failure::from(Unreadable))?;
-    let record = server_events::of_account(&kms.env, operation, &account).map_err(Failure::from)?;
+    let record = server_events::of_server(&kms.env, operation).map_err(Failure::from)?;
     let appended = kms
         .audit
         .append(encoded(&record)?, Durability::Synced)

@@ -59,7 +59,7 @@ pub(crate) static SERVICE: Service = Service {
     query: None,
     cbor: Some(wire::TARGET_PREFIX),
     refuse_input: NotShape::json,
-    errors: ErrorForm::Plain,
+    errors: ErrorForm::PlainWith("CloudHsmInternalFailureException"),
     place: Place::Regions,
     changes_rights: false,
     serves_user_sessions: true,

@@ -43,7 +43,7 @@ pub(crate) static SERVICE: Service = Service {
     query: None,
     cbor: None,
     refuse_input: NotShape::json,
-    errors: ErrorForm::Plain,
+    errors: ErrorForm::PlainWith("InternalFailure"),
     place: Place::Regions,
     changes_rights: false,
     serves_user_sessions: true,

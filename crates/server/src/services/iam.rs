@@ -57,7 +57,7 @@ pub(crate) static SERVICE: Service = Service {
     query: Some(xml::IAM),
     cbor: None,
     refuse_input: wire::refuse_input,
-    errors: ErrorForm::Plain,
+    errors: ErrorForm::PlainWith("ServiceFailure"),
     place: Place::Home,
     changes_rights: true,
     serves_user_sessions: false,

@@ -42,7 +42,7 @@ pub(crate) static SERVICE: Service = Service {
     query: None,
     cbor: None,
     refuse_input,
-    errors: ErrorForm::Plain,
+    errors: ErrorForm::PlainWith("InternalError"),
     place: Place::Regions,
     changes_rights: false,
     serves_user_sessions: true,

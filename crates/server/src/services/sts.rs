@@ -37,7 +37,7 @@ pub(crate) static SERVICE: Service = Service {
     query: Some(xml::STS),
     cbor: None,
     refuse_input: NotShape::query,
-    errors: ErrorForm::Plain,
+    errors: ErrorForm::PlainWith("InternalFailure"),
     place: Place::Endpoints,
     changes_rights: false,
     serves_user_sessions: true,

@@ -10,7 +10,7 @@ use strongroom_base::id::{AccountId, KeyId, Region};
 use strongroom_base::{UnixMillis, hex};
 use strongroom_hsm_api::key::MaterialId;
 
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::storage::records::{
     KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, MaterialRecord, MaterialRole, Millis,
     TimerKind,
@@ -200,8 +200,16 @@ impl Key {
         let material = self
             .current_material()
             .filter(|_| self.record.key_store.is_none());
-        let material = material.ok_or(Unreadable)?;
-        Ok((&material.id, material.token.as_deref().ok_or(Unreadable)?))
+        let material = material.ok_or(Cause::Invariant(
+            "a key without material of its own is used",
+        ))?;
+        Ok((
+            &material.id,
+            material
+                .token
+                .as_deref()
+                .ok_or(Cause::Inconsistent("an enabled key has no token"))?,
+        ))
     }
 
     /// Whether the key is a replica of a key in another Region.

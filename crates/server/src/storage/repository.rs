@@ -33,7 +33,7 @@ use strongroom_store::{
 };
 use tokio::time::Instant;
 
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::metrics::{CacheName, CommitResult, Metrics};
 use crate::nodes::{NodeId, Nodes};
 use crate::storage::buckets::Bucket;
@@ -269,7 +269,11 @@ impl Repository {
                 })
             }
             PolicyKind::AwsManaged => cached(&self.policies, &key.name, || {
-                let service = key.record.managed_for.as_ref().ok_or(Unreadable)?;
+                let service = key
+                    .record
+                    .managed_for
+                    .as_ref()
+                    .ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
                 let document = managed_keys::policy(service, &key.name);
                 Ok(Some(compile(&document, Grammar::Key)?))
             }),
@@ -283,7 +287,7 @@ impl Repository {
             }
         };
         // The key's record and its policy are written together.
-        found?.ok_or_else(|| Unreadable.into())
+        found?.ok_or_else(|| Cause::Inconsistent("a key's policy is missing").into())
     }
 
     /// The account, unless there is none.

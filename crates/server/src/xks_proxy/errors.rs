@@ -5,6 +5,7 @@ use strongroom_aws::sigv4::AuthFailure;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_xks::{ErrorName, ErrorResponse};
 
+use crate::failure::Failure;
 use crate::metrics::CallResult;
 use crate::services::cloudhsm::crypto_user::UserError;
 
@@ -44,9 +45,9 @@ pub(super) fn no_hsm() -> ErrorResponse {
     ErrorResponse::new(ErrorName::DependencyTimeout, message)
 }
 
-pub(super) fn internal() -> ErrorResponse {
-    let message = "The proxy failed. Its log has the cause.";
-    ErrorResponse::new(ErrorName::Internal, message)
+pub(super) fn internal(failure: &Failure) -> ErrorResponse {
+    let message = failure.refusal().message.unwrap_or_default();
+    ErrorResponse::new(ErrorName::Internal, &message)
 }
 
 pub(super) fn key_not_found() -> ErrorResponse {
@@ -123,3 +124,6 @@ pub(super) fn result(error: Option<&ErrorResponse>) -> CallResult {
         ) => CallResult::ClientError,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -96,7 +96,7 @@ impl Login {
 fn find_cluster(kms: &Kms, id: &str) -> Result<ResourceName, ErrorResponse> {
     let clusters = kms.records.all_hsm_clusters().map_err(|failure| {
         tracing::error!(%failure, "the XKS proxy cannot read the CloudHSM clusters");
-        errors::internal()
+        errors::internal(&failure)
     })?;
     let found = clusters.iter().find(|cluster| cluster.record.id == id);
     let name = found.map(|cluster| ResourceName::of_cluster(&cluster.record));

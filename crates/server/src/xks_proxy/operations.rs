@@ -12,6 +12,7 @@ use strongroom_xks::{
 
 use super::login::Login;
 use super::{Outcome, errors};
+use crate::failure::Cause;
 use crate::kms::Kms;
 
 const KEY_BYTES: u64 = 32;
@@ -252,5 +253,5 @@ fn key_spec(key: Attributes<'_>) -> &'static str {
 
 fn wrong_result() -> ErrorResponse {
     tracing::error!("an HSM returned a ciphertext to the XKS proxy that does not decrypt");
-    errors::internal()
+    errors::internal(&Cause::Reply("a ciphertext that does not decrypt").into())
 }

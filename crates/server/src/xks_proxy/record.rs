@@ -9,7 +9,7 @@ use super::{Authenticated, errors};
 use crate::access::strictness;
 use crate::audit::log::Durability;
 use crate::audit::server_events;
-use crate::failure::{Cause, Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::services::cloudhsm::queries::ResourceName;
 use crate::storage::records::Strictness;
@@ -33,7 +33,7 @@ impl Event<'_> {
     pub(super) async fn write(&self, kms: &Kms) -> Result<(), ErrorResponse> {
         self.append(kms).await.map_err(|failure| {
             tracing::error!(%failure, "the XKS proxy cannot write an audit record");
-            errors::internal()
+            errors::internal(&failure)
         })
     }
 
@@ -50,7 +50,7 @@ impl Event<'_> {
 
     /// The record belongs to the account and Region of the cluster. The KMS key is not one of its
     /// resources: an account of this server with the same number would get a copy of the event.
-    fn record(&self, kms: &Kms) -> Result<Record, Unreadable> {
+    fn record(&self, kms: &Kms) -> Result<Record, Cause> {
         let (request, env) = (self.request, &kms.env);
         let operation = request.operation.name();
         let base = match self.cluster {

@@ -17,7 +17,7 @@ use super::conditions::{Keys, RequestContext};
 use super::denial;
 use crate::access::grants;
 use crate::call::{Call, Source};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::{Caller, CallerPolicies, Identity, Named, compile, policies_of};
 use crate::kms::Kms;
 use crate::storage::buckets::Bucket;
@@ -401,12 +401,14 @@ impl<'r> Requester<'r> {
 }
 
 /// A policy whose only statement has no action, and so never matches.
-fn compiled_nobody() -> Result<&'static CompiledPolicy, Unreadable> {
+fn compiled_nobody() -> Result<&'static CompiledPolicy, Cause> {
     static NOBODY: LazyLock<Option<CompiledPolicy>> = LazyLock::new(|| {
         let document = r#"{"Statement":{"Effect":"Deny","Principal":"*"}}"#;
         compile(document, Grammar::Key).ok()
     });
-    NOBODY.as_ref().ok_or(Unreadable)
+    NOBODY
+        .as_ref()
+        .ok_or(Cause::Invariant("the empty policy does not compile"))
 }
 
 fn compiled(policies: &[Named]) -> Vec<&CompiledPolicy> {

@@ -8,7 +8,7 @@ use strongroom_base::id::Region;
 use zeroize::Zeroizing;
 
 use crate::call::{Call, Source};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::operation::Input;
@@ -33,7 +33,8 @@ impl Client<'_> {
         run: Option<Run>,
         members: Vec<(&'static str, Json<'_>)>,
     ) -> Result<Zeroizing<Vec<u8>>, Failure> {
-        let row = services::find(&secretsmanager::SERVICE, operation).ok_or(Unreadable)?;
+        let row = services::find(&secretsmanager::SERVICE, operation)
+            .ok_or(Cause::Invariant("Secrets Manager lacks an operation"))?;
         let members = members
             .into_iter()
             .map(|(name, value)| (name.into(), value));

@@ -4,8 +4,7 @@ use http::StatusCode;
 use serde_json::json;
 use strongroom_aws::error::{Exception, KmsException, SecretsException};
 
-use crate::failure::{Failure, Unreadable};
-use crate::protocol::log_failure;
+use crate::failure::{Cause, Failure, log_failure};
 
 /// Why a request fails.
 #[derive(Debug)]
@@ -70,8 +69,8 @@ impl From<Failure> for Error {
     }
 }
 
-impl From<Unreadable> for Error {
-    fn from(error: Unreadable) -> Self {
+impl From<Cause> for Error {
+    fn from(error: Cause) -> Self {
         Self::Call(error.into())
     }
 }

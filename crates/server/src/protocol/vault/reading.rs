@@ -6,7 +6,7 @@ use strongroom_aws::json::{self, Json};
 
 use super::client::{Client, string, text, write_json};
 use super::error::Error;
-use crate::failure::Unreadable;
+use crate::failure::Cause;
 
 /// The maximum number of pages of ListSecrets in one list, of 100 secrets each.
 const PAGES_MAX: usize = 1_000;
@@ -29,7 +29,8 @@ pub(super) async fn read(
         input.push(("VersionId", Json::String(id.into())));
     }
     let response = client.call("GetSecretValue", None, input).await?;
-    let response = json::parse(&response).map_err(|_| Unreadable)?;
+    let response =
+        json::parse(&response).map_err(|_| Cause::Encoding("the response of GetSecretValue"))?;
     let data =
         string(&response, "SecretString").and_then(|value| json::parse(value.as_bytes()).ok());
     let data = data.ok_or(Error::Invalid(
@@ -90,9 +91,10 @@ async fn list_page(
     ];
     input.extend(token.as_deref().map(|token| ("NextToken", text(token))));
     let response = client.call("ListSecrets", None, input).await?;
-    let response = json::parse(&response).map_err(|_| Unreadable)?;
+    let response =
+        json::parse(&response).map_err(|_| Cause::Encoding("the response of ListSecrets"))?;
     let Some(Json::Array(secrets)) = response.get("SecretList") else {
-        return Err(Unreadable.into());
+        return Err(Cause::Encoding("the response of ListSecrets").into());
     };
     let paths = secrets
         .iter()

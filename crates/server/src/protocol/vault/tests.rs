@@ -1,7 +1,8 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerToken;
 
-use super::answer_open;
+use super::{Error, answer_open};
+use crate::failure::tests::CAUSES;
 use crate::protocol::{Channel, Peer, Request};
 use crate::services::iam;
 use crate::workbench::Bench;
@@ -171,5 +172,15 @@ async fn what_is_not_supported_is_refused() {
         ),
     ] {
         assert_eq!(client.send(line, body).await, Err(status), "{line}");
+    }
+}
+
+#[test]
+fn internal_errors_name_their_cause() {
+    for (cause, words) in CAUSES {
+        let (status, body) = Error::from(*cause).response("1");
+        let body = String::from_utf8(body).unwrap();
+        assert_eq!(status, 500);
+        assert!(body.contains(words), "{body}");
     }
 }

@@ -7,14 +7,15 @@ use zeroize::Zeroizing;
 
 use super::client::{Client, text, write_json};
 use super::error::Error;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::request;
 use crate::services::secretsmanager::{CheckAndSet, EXPECTED_NUMBER, KEEP_VERSIONS_TAG};
 
 /// Stores the `data` of `body` as the new current version.
 pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
     let (value, expected) = parse(body)?;
-    let value = str::from_utf8(&value).map_err(|_| Unreadable)?;
+    let value =
+        str::from_utf8(&value).map_err(|_| Cause::Encoding("the data of a Vault secret"))?;
     let may_create = expected.is_none_or(|number| number == 0);
     let response = match may_create && client.peek(name)?.is_none() {
         true => match create(client, name, value).await {
@@ -27,7 +28,8 @@ pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Resul
         false => put(client, name, value, expected).await,
     };
     let response = response?;
-    let response = json::parse(&response).map_err(|_| Unreadable)?;
+    let response =
+        json::parse(&response).map_err(|_| Cause::Encoding("the response to a Vault write"))?;
     Ok(client.respond(|out| client.write_metadata(name, &response, out))?)
 }
 

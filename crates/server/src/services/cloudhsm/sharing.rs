@@ -5,7 +5,7 @@ use strongroom_policy::{Grammar, Policy, Principal};
 use strongroom_store::Expect;
 
 use super::records::HsmBackupRecord;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure, Unreadable};
 use crate::identity::{self, Bound};
 use crate::kms::Kms;
 use crate::storage::records::Stored;
@@ -36,7 +36,13 @@ pub(super) fn attach(
     if let Some(failure) = failed {
         return Err(failure);
     }
-    backup.policy = Some(bound.map_err(|_| Unreadable)?.to_pretty());
+    backup.policy = Some(
+        bound
+            .map_err(|_| {
+                Cause::Invariant("a backup's policy is invalid with the IDs of its principals")
+            })?
+            .to_pretty(),
+    );
     backup.written_policy = Some(document.to_owned());
     Ok(absent)
 }

@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 
 use crate::access::resolve::{Naming, Reference};
 use crate::call::{Call, Source, Via};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::operation::Input;
@@ -70,7 +70,8 @@ pub(crate) async fn generate_data_key(
     key_id: &str,
     context: &Context,
 ) -> Result<GeneratedKey, Failure> {
-    let row = services::find(&services::kms::SERVICE, "GenerateDataKey").ok_or(Unreadable)?;
+    let row = services::find(&services::kms::SERVICE, "GenerateDataKey")
+        .ok_or(Cause::Invariant("KMS has no GenerateDataKey"))?;
     let pairs = context
         .iter()
         .map(|(key, value)| (key.as_str().into(), Json::String(value.as_str().into())));
@@ -84,7 +85,7 @@ pub(crate) async fn generate_data_key(
     let request_id = uuid(&*kms.env.random);
     let call = Call::new(kms, &row.op, caller, region, &request_id, source, input);
     let body = Zeroizing::new(request::answer(&call, row.run).await?);
-    Ok(parse_response(&body).ok_or(Unreadable)?)
+    Ok(parse_response(&body).ok_or(Cause::Encoding("the data key of a trail"))?)
 }
 
 fn parse_response(body: &[u8]) -> Option<GeneratedKey> {

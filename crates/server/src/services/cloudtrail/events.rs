@@ -17,7 +17,7 @@ use crate::access::authorize::{Authorized, Operation, Target};
 use crate::audit::history::{Cursor, Found, NotRead, Page, Query};
 use crate::audit::recorded;
 use crate::call::Call;
-use crate::failure::{Cause, Failure, refuse_with};
+use crate::failure::{Failure, refuse_with};
 use crate::nodes::Nodes;
 use crate::operation::Input;
 use crate::request::{self, Running, json};
@@ -215,7 +215,7 @@ fn asked(call: &Call<'_>, input: &LookupEventsRequest) -> Vec<u8> {
 fn not_read(why: NotRead) -> Failure {
     match why {
         NotRead::TooMany => refuse_with(CloudTrailException::Throttling, text::RATE_EXCEEDED),
-        NotRead::Unreadable => Failure::Internal(Cause::Audit),
+        NotRead::Failed(cause) => cause.into(),
     }
 }
 

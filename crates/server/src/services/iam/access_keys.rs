@@ -22,7 +22,7 @@ use super::{in_turn, over_quota, pages};
 use crate::access::authorize::{Authorized, Entity, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::access_key_ids;
 use crate::identity::accounts::{LONG_TERM_PREFIX, new_secret, take_secret};
 use crate::services::gathering;
@@ -78,7 +78,11 @@ fn absent(id: &AccessKeyIdType) -> Failure {
 fn keys_of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<AccessKeyRecord>, Failure> {
     let mut keys = Vec::with_capacity(user.access_keys.len());
     for id in &user.access_keys {
-        let key = call.kms.records.access_key(id)?.ok_or(Unreadable)?;
+        let key = call
+            .kms
+            .records
+            .access_key(id)?
+            .ok_or(Cause::Inconsistent("a user's access key is missing"))?;
         keys.push(key.record.clone());
     }
     Ok(keys)

@@ -14,7 +14,7 @@ use strongroom_store::Expect;
 use super::{SERVICE, in_turn};
 use crate::access::authorize::{Authorized, Operation, Target};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, Unreadable, refuse_with};
 use crate::request::query;
 use crate::services::table;
 use crate::storage::records::{AccountSettingsRecord, PasswordPolicyRecord};
@@ -69,7 +69,10 @@ impl Operation for CreateAccountAlias {
         let (expect, mut settings) = settings(call)?;
         let mut changes = Changes::default().create_account_alias(alias, account);
         if let Some(old) = settings.alias.replace(alias.to_owned()) {
-            let version = records.account_alias(&old)?.ok_or(Unreadable)?.version;
+            let version = records
+                .account_alias(&old)?
+                .ok_or(Cause::Inconsistent("an account's alias is missing"))?
+                .version;
             changes = changes.delete_account_alias(&old, version);
         }
         request
@@ -100,7 +103,9 @@ impl Operation for DeleteAccountAlias {
             return Err(refuse_with(QueryException::NoSuchEntity, text));
         }
         let known = call.kms.records.account_alias(alias)?;
-        let version = known.ok_or(Unreadable)?.version;
+        let version = known
+            .ok_or(Cause::Inconsistent("an account's alias is missing"))?
+            .version;
         let changes = Changes::default().delete_account_alias(alias, version);
         request
             .commit(changes.put_account_settings(&call.caller.account, expect, &settings))

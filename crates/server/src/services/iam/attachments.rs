@@ -14,7 +14,7 @@ use super::subjects::{Bounded, Holder, Subject};
 use super::{in_turn, managed_policies, over_quota, pages};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::{Managed, account_policy, managed_with_arn};
 use crate::storage::records::{ManagedPolicyRecord, PoliciesRecord, PolicyReference};
 use crate::storage::repository::{Changes, EntityRecord};
@@ -274,11 +274,15 @@ fn recounted(
     let of_it = |uses: &&Use<'_>| uses.policy() == reference;
     for one in gained.iter().filter(of_it) {
         let count = one.count(&mut policy);
-        *count = count.checked_add(1).ok_or(Unreadable)?;
+        *count = count
+            .checked_add(1)
+            .ok_or(Cause::Inconsistent("a policy's count of uses is wrong"))?;
     }
     for one in lost.iter().filter(of_it) {
         let count = one.count(&mut policy);
-        *count = count.checked_sub(1).ok_or(Unreadable)?;
+        *count = count
+            .checked_sub(1)
+            .ok_or(Cause::Inconsistent("a policy's count of uses is wrong"))?;
     }
     Ok(changes.replace_entity(known.version, &policy))
 }

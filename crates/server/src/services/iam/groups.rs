@@ -19,7 +19,7 @@ use super::{
 use crate::access::authorize::{Authorized, Entity, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::group_arn;
 use crate::storage::records::{GroupRecord, PoliciesRecord, Stored, UserRecord};
 use crate::storage::repository::Changes;
@@ -209,7 +209,8 @@ impl Operation for AddUserToGroup {
         }
         joined.push(group.record.entity.id.clone());
         let users = group.record.users.checked_add(1);
-        group.record.users = users.ok_or(Unreadable)?;
+        group.record.users =
+            users.ok_or(Cause::Inconsistent("a group's count of users is wrong"))?;
         request.commit(both(&group, &user)).await?;
         Ok(NoOutput)
     }
@@ -243,7 +244,8 @@ impl Operation for RemoveUserFromGroup {
         };
         joined.remove(known);
         let users = group.record.users.checked_sub(1);
-        group.record.users = users.ok_or(Unreadable)?;
+        group.record.users =
+            users.ok_or(Cause::Inconsistent("a group's count of users is wrong"))?;
         request.commit(both(&group, &user)).await?;
         Ok(NoOutput)
     }

@@ -27,7 +27,7 @@ use super::{
 use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::iam_arn;
 use crate::request::query;
 use crate::services::table;
@@ -122,7 +122,11 @@ fn listed(call: &Call<'_>, profile: &InstanceProfileRecord) -> Result<InstancePr
     let entity = &profile.entity;
     let role = match &profile.role {
         Some(id) => {
-            let role = call.kms.records.role_with_id(id)?.ok_or(Unreadable)?;
+            let role = call
+                .kms
+                .records
+                .role_with_id(id)?
+                .ok_or(Cause::Inconsistent("an instance profile's role is missing"))?;
             vec![roles::shown_in_profile(call, &role.record)?]
         }
         None => Vec::new(),

@@ -6,7 +6,7 @@ use strongroom_aws::text::iam::mfa_devices as text;
 
 use super::SERVICE;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::second_factors;
 use crate::request::query;
 use crate::services::table;
@@ -44,7 +44,11 @@ fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<MfaDeviceRecord>, F
     for held in held {
         let name = held.name;
         let device = records.mfa_device(&DeviceName { account, name })?;
-        devices.push(device.ok_or(Unreadable)?.record);
+        devices.push(
+            device
+                .ok_or(Cause::Inconsistent("a user's MFA device is missing"))?
+                .record,
+        );
     }
     Ok(devices)
 }

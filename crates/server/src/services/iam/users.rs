@@ -22,7 +22,7 @@ use super::{
 use crate::access::authorize::{Authorized, Entity, Keys, Operation, Target};
 use crate::audit::recorded;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::{Identity, reference_arn, root_arn, user_arn};
 use crate::storage::records::{PoliciesRecord, PolicyReference, Stored, UserRecord};
 use crate::storage::repository::Changes;
@@ -301,7 +301,12 @@ impl Operation for ListGroupsForUser {
         let user = UserRecord::get(call, input.user_name.as_str())?.record;
         let mut joined = Vec::with_capacity(user.group_ids.len());
         for id in &user.group_ids {
-            joined.push(call.kms.records.group_with_id(id)?.ok_or(Unreadable)?);
+            joined.push(
+                call.kms
+                    .records
+                    .group_with_id(id)?
+                    .ok_or(Cause::Inconsistent("a user's group is missing"))?,
+            );
         }
         let page = pages::of_list(input, joined, |group| {
             group.record.entity.name.to_ascii_lowercase()

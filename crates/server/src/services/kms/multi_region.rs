@@ -16,7 +16,7 @@ use super::{policies, tags};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::server_events::encoded;
 use crate::audit::{recorded, server_events};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::keys::life_cycle::creation;
 use crate::keys::multi_region::{self, related};
 use crate::keys::regions;
@@ -118,7 +118,9 @@ fn blank_replica(
             KeyOrigin::AwsKms => KeyState::Enabled,
             // KMS developer guide, importing into multi-Region keys: material is not replicated.
             KeyOrigin::External => KeyState::PendingImport,
-            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
+            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => {
+                return Err(Cause::Invariant("a key in a custom key store is replicated").into());
+            }
         },
         deletion: None,
         tags: tags::records(input.tags.as_ref()),
@@ -196,7 +198,9 @@ async fn materials(
         replicated.push(match record.origin {
             KeyOrigin::AwsKms => multi_region::replicate(request.kms(), material, record).await?,
             KeyOrigin::External => still_to_import(material),
-            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => return Err(Unreadable.into()),
+            KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => {
+                return Err(Cause::Invariant("a key in a custom key store is replicated").into());
+            }
         });
     }
     Ok(replicated)

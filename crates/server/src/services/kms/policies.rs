@@ -13,7 +13,7 @@ use strongroom_policy::{
 use strongroom_store::Expect;
 
 use crate::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing, Verdict};
-use crate::failure::{Failure, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::{bind, show};
 use crate::kms::Kms;
 use crate::services::kms::paging;
@@ -108,12 +108,13 @@ pub(crate) fn document(kms: &Kms, key: &Key) -> Result<String, Failure> {
         (None, PolicyKind::Default) => Ok(default_document(&key.name)),
         (None, PolicyKind::AwsManaged) => {
             let service = key.record.managed_for.as_ref();
-            let service = service.ok_or(crate::failure::Unreadable)?;
+            let service =
+                service.ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
             Ok(managed_keys::policy(service, &key.name))
         }
         // The key's record and its policy are written together.
         (None, PolicyKind::EquivalentToDefault | PolicyKind::Custom) => {
-            Err(crate::failure::Unreadable.into())
+            Err(Cause::Inconsistent("a key's policy is missing").into())
         }
     }
 }

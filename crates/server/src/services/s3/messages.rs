@@ -17,17 +17,19 @@ use strongroom_aws::s3::operation::{Executor, Level};
 use strongroom_aws::s3::wire::{self, Response};
 use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
 use strongroom_aws::sigv4::s3::Chunks;
-use strongroom_aws::text::s3 as text;
+use strongroom_aws::text::{NO_LEADER, s3 as text};
 use strongroom_base::hex;
 use strongroom_base::id::uuid;
 use strongroom_crypto::digest::sha256;
+use strongroom_store::StoreError;
 use zeroize::Zeroize;
 
 use super::admission::{admit, find, region_of, to_gateway_bucket};
 use super::authentication::Authentication;
-use super::errors::s3_error;
+use super::errors::{call_error, s3_error};
 use super::{SERVICE, cors, events, object_store, owned_keys};
 use crate::call::Call;
+use crate::failure::Cause;
 use crate::identity::Caller;
 use crate::kms::Kms;
 use crate::nodes;
@@ -117,7 +119,8 @@ fn decode<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
 }
 
 fn encode<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
-    serde_json::to_vec(reply).map_err(|_| Code::InternalError.into())
+    serde_json::to_vec(reply)
+        .map_err(|_| s3_error(&Cause::Encoding("a reply to the gateway").into()))
 }
 
 async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
@@ -192,8 +195,8 @@ async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, E
     let (path, body) = (path.to_owned(), body.to_vec());
     match nodes.ask_leader(&ChangeBucket { path, body }).await {
         Ok(reply) => Ok(reply.into_bytes()),
-        Err(nodes::LinkError::NotSent(_)) => Err(Code::ServiceUnavailable.into()),
-        Err(nodes::LinkError::Lost) => Err(Code::InternalError.into()),
+        Err(nodes::LinkError::NotSent(_)) => Err(Error::new(Code::ServiceUnavailable, NO_LEADER)),
+        Err(nodes::LinkError::Lost) => Err(s3_error(&StoreError::Uncertain.into())),
     }
 }
 
@@ -308,7 +311,7 @@ async fn execute(
     call.is_dry_run = path == DryRun::PATH;
     let result = request::answer(&call, known.run).await;
     let output = result.map_err(|failure| {
-        let error = s3_error(&failure);
+        let error = call_error(&failure, request_id, name);
         match &request.address.bucket {
             Some(bucket) => error.with("BucketName", bucket),
             None => error,

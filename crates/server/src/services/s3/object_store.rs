@@ -14,7 +14,7 @@ use super::admission::to_gateway_bucket;
 use super::errors::s3_error;
 use crate::access::guardrails::Unchanged;
 use crate::audit::server_events;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::nodes::Nodes;
 use crate::storage::records::{BucketRecord, Millis, Stored, records};
@@ -130,16 +130,10 @@ pub(crate) async fn forget(kms: &Kms) -> Result<(), Unchanged> {
         replaced: Some(kms.env.clock.now().into()),
         ..ObjectStoreRecord::default()
     };
-    let event = audit_event(kms).map_err(Failure::from)?;
+    let event = server_events::of_server(&kms.env, "ForgetObjectStore").map_err(Failure::from)?;
     let encoded = server_events::encoded(&event)?;
     let changes = put(read(kms)?.as_ref(), &record).put_outbox(&event.event_id, &encoded);
     Ok(kms.records.commit(changes).await?)
-}
-
-fn audit_event(kms: &Kms) -> Result<strongroom_audit::Record, Unreadable> {
-    // The store belongs to no account.
-    let account = "000000000000".parse().map_err(|_| Unreadable)?;
-    server_events::of_account(&kms.env, "ForgetObjectStore", &account)
 }
 
 /// Returns the record. If it names no store and there are no buckets to prove one, `name` is first

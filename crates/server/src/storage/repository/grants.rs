@@ -10,7 +10,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::{Changes, Listed, Repository, Touched, cached, key_components, key_store_name};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::storage::key::KeyName;
 use crate::storage::records::{
     GrantCountRecord, GrantId, GrantParty, GrantRecord, GrantReference, GrantTerms,
@@ -205,7 +205,7 @@ impl Repository {
             self.granted(key, grantee).map(Some)
         })?;
         // The look-up always finds something, be it no grant at all.
-        match &*granted.ok_or(Unreadable)? {
+        match &*granted.ok_or(Cause::Invariant("the cache of grants has no entry"))? {
             Granted::All(grants) => {
                 let _ = grants.iter().try_for_each(|(id, terms)| look(id, terms));
                 Ok(())
@@ -320,9 +320,16 @@ impl Repository {
         key: &KeyName,
         grants: &[GrantRecord],
     ) -> Result<Changes, Failure> {
-        let count = self.grant_count(key)?.ok_or(Unreadable)?;
-        let gone = u32::try_from(grants.len()).map_err(|_| Unreadable)?;
-        let left = count.record.grants.checked_sub(gone).ok_or(Unreadable)?;
+        let count = self
+            .grant_count(key)?
+            .ok_or(Cause::Inconsistent("a key's count of grants is missing"))?;
+        let gone = u32::try_from(grants.len())
+            .map_err(|_| Cause::Invariant("too many grants are removed at once"))?;
+        let left = count
+            .record
+            .grants
+            .checked_sub(gone)
+            .ok_or(Cause::Inconsistent("a key's count of grants is wrong"))?;
         let expect = Expect::At(count.version);
         let mut changes = changes.put_grant_count(key, expect, GrantCountRecord { grants: left });
         for grant in grants {

@@ -10,7 +10,7 @@ use strongroom_store::{Cursor, Expect, Name, Table};
 use super::counts::Change;
 use super::policy_uses::AwsPolicyUses;
 use super::{Changes, Listed, Repository, Touched, cached};
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::metrics::{CacheName, Metrics};
 use crate::storage::cache::Cache;
 use crate::storage::entities::{Group, Guardrail, ManagedPolicy, Role, User};
@@ -288,7 +288,7 @@ impl Repository {
             Guardrail::load(document.as_deref()).map(Some)
         })?;
         // The look-up always finds something, be it no limit at all.
-        found.ok_or_else(|| crate::failure::Unreadable.into())
+        found.ok_or_else(|| Cause::Invariant("the cache of guardrails has no entry").into())
     }
 
     /// How strict the audit of an account is.
@@ -443,7 +443,7 @@ impl Repository {
     /// The version of what is kept of a unique id, which a rename or deletion must rely on.
     pub(crate) fn reference_version(&self, id: &str) -> Result<u64, Failure> {
         let found = self.read::<EntityReference>(&id_store_name(id))?;
-        let found = found.ok_or(crate::failure::Unreadable)?;
+        let found = found.ok_or(Cause::Inconsistent("an entity's ID is not in the index"))?;
         Ok(found.version)
     }
 }

@@ -11,7 +11,7 @@ use super::views::secret_timers::SecretTimers;
 use super::views::tags::SecretTags;
 use super::views::{Current, Views};
 use super::{Changes, Listed, Repository, Touched};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure, Unreadable};
 use crate::metrics::{CacheName, Metrics};
 use crate::storage::cache::Cache;
 use crate::storage::records::secrets::{
@@ -117,7 +117,11 @@ impl Repository {
             return Ok(Arc::clone(value));
         }
         let stored = self.read::<SecretValueRecord>(&value_store_name(id))?;
-        let value = Arc::new(stored.ok_or(Unreadable)?.record);
+        let value = Arc::new(
+            stored
+                .ok_or(Cause::Inconsistent("a secret's value is missing"))?
+                .record,
+        );
         if current == Some(id) && value.ciphertext.len() <= CACHED_VALUE_BYTES_MAX {
             secret.current.get_or_init(|| Arc::clone(&value));
         }
@@ -176,7 +180,10 @@ impl Repository {
         new: Option<&SecretRecord>,
     ) -> Result<Changes, Failure> {
         let old_record = old.map(|old| &old.record);
-        let name = new.or(old_record).ok_or(Unreadable)?.full_name();
+        let name = new
+            .or(old_record)
+            .ok_or(Cause::Invariant("a change names no secret"))?
+            .full_name();
         let row = store_name(Table::Secrets, &name);
         let changes = match (old, new) {
             (Some(old), Some(new)) => changes.put(row, Expect::At(old.version), new),

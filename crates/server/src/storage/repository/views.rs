@@ -16,7 +16,7 @@ use strongroom_store::Cursor;
 use tokio::sync::{OwnedMappedMutexGuard, OwnedMutexGuard};
 
 use super::Repository;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::storage::scan::{self, Listed, RECORDS_AT_ONCE};
 use crate::threads::aside::aside;
 use crate::threads::sharded::locked;
@@ -107,7 +107,8 @@ impl<V: View> Views<V> {
             (Some(view), Some(changed)) => update(records, scope, view, changed).await?,
             _ => build(records, scope).await?,
         });
-        OwnedMutexGuard::try_map(guard, Option::as_mut).map_err(|_| Unreadable.into())
+        OwnedMutexGuard::try_map(guard, Option::as_mut)
+            .map_err(|_| Cause::Invariant("a view was not built").into())
     }
 
     fn slot(&self, scope: &V::Scope) -> Arc<Slot<V>> {

@@ -9,7 +9,7 @@ use strongroom_aws::iam::{
 };
 
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::{group_arn, role_arn, user_arn};
 use crate::services::iam::instance_profiles::ByRole;
 use crate::services::iam::listing::Item;
@@ -90,7 +90,11 @@ fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<UserDetail, Failure> {
 fn group_names(call: &Call<'_>, user: &UserRecord) -> Result<GroupNameListType, Failure> {
     let mut names = Vec::with_capacity(user.group_ids.len());
     for id in &user.group_ids {
-        let group = call.kms.records.group_with_id(id)?.ok_or(Unreadable)?;
+        let group = call
+            .kms
+            .records
+            .group_with_id(id)?
+            .ok_or(Cause::Inconsistent("a user's group is missing"))?;
         names.push(group.record.entity.name.as_str().into());
     }
     Ok(GroupNameListType(names))

@@ -158,15 +158,18 @@ async fn hashing<T: Send + 'static>(
     static TURNS: Semaphore = Semaphore::const_new(HASHING_MAX);
     let crowded = |_| Failure::Internal(Cause::Contention);
     let place = PLACES.try_acquire().map_err(crowded)?;
-    let turn = TURNS.acquire().await.map_err(|_| Unreadable)?;
+    let turn = TURNS
+        .acquire()
+        .await
+        .map_err(|_| Cause::Invariant("the queue of password hashes is closed"))?;
     let done = tokio::task::spawn_blocking(move || {
         let done = work();
         // Whoever asked may be gone; the turn is over only when the work is.
         drop((turn, place));
         done
     });
+    let done = done.await.map_err(|_| Cause::Task("hashing a password"))?;
     // Only a stored hash can have costs that are out of bounds.
-    let done = done.await.map_err(|_| Unreadable)?;
     done.map_err(|_| Unreadable.into())
 }
 

@@ -22,7 +22,7 @@ use super::formats::{ClusterCiphertext, ProxyCiphertext};
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{find, require_available_in, require_state, store_of};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse, refuse_with};
+use crate::failure::{Cause, Failure, refuse, refuse_with};
 use crate::key_process::CallError;
 use crate::services::cloudhsm::crypto_user::UserError;
 use crate::services::kms::cryptography::{carried_out, refusal};
@@ -63,7 +63,9 @@ impl<'k> StoreKey<'k> {
         };
         let store = store_of(call.kms, key, link)?;
         require_available_in(key, &store)?;
-        let material = key.current_material().ok_or(Unreadable)?;
+        let material = key
+            .current_material()
+            .ok_or(Cause::Inconsistent("a key has no material"))?;
         call.note_material(key, &material.id);
         Ok(Some(Self {
             call,
@@ -172,7 +174,7 @@ impl<'k> StoreKey<'k> {
     }
 
     /// Also audits the store, under the name `side` if the call has two keys.
-    fn engine(&self, side: &str) -> Result<Engine<'_>, Unreadable> {
+    fn engine(&self, side: &str) -> Result<Engine<'_>, Cause> {
         let (call, store) = (self.call, &*self.store);
         let name = match call.op.name {
             "ReEncrypt" => side,
@@ -197,7 +199,9 @@ impl<'k> StoreKey<'k> {
                 },
                 token,
             )),
-            _ => Err(Unreadable),
+            _ => Err(Cause::Inconsistent(
+                "a key does not fit the type of its custom key store",
+            )),
         }
     }
 

@@ -8,7 +8,7 @@ use strongroom_aws::text;
 
 use crate::access::authorize::{Authorized, Operation};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::kms::Kms;
 use crate::request::lock_and_reauthorize;
 use crate::storage::key::Key;
@@ -56,7 +56,10 @@ pub(super) fn store_of(
     link: &KeyStoreLink,
 ) -> Result<Arc<KeyStore>, Failure> {
     let name = KeyStoreName::of_key(&key.record, link);
-    Ok(kms.records.key_store(&name)?.ok_or(Unreadable)?)
+    Ok(kms
+        .records
+        .key_store(&name)?
+        .ok_or(Cause::Inconsistent("a key's custom key store is missing"))?)
 }
 
 /// Errors: CustomKeyStoreInvalidStateException.

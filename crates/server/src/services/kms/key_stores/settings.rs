@@ -13,7 +13,7 @@ use super::cluster::{active_cluster, require_redundancy};
 use super::proxy::{self, ProxyError};
 use super::rules::{require_absent, require_state, required};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::services::cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord};
 use crate::storage::records::SecretText;
 use crate::storage::records::key_stores::{
@@ -176,8 +176,11 @@ async fn update_for_cluster(
     Ok(())
 }
 
-fn identity(active: &HsmClusterRecord) -> Result<&HsmIdentityRecord, Unreadable> {
-    active.identity.as_ref().ok_or(Unreadable)
+fn identity(active: &HsmClusterRecord) -> Result<&HsmIdentityRecord, Cause> {
+    active
+        .identity
+        .as_ref()
+        .ok_or(Cause::Inconsistent("an active cluster has no certificate"))
 }
 
 fn create_for_proxy(
