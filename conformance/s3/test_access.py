@@ -31,6 +31,21 @@ def test_a_public_object_opens_unless_it_takes_a_key(s3: Client, account: str, b
     refused(anonymous().get_object, 403, "AccessDenied", Bucket=bucket, Key="of s3")
 
 
+def test_no_policy_lets_anonymous_callers_copy_or_start_uploads(s3: Client, bucket: str) -> None:
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=OPEN)
+    s3.put_bucket_policy(Bucket=bucket, Policy=everybody(bucket, "s3:*"))
+    nobody, target, source = anonymous(), {"Bucket": bucket, "Key": "new"}, f"{bucket}/old"
+    nobody.put_object(Bucket=bucket, Key="old", Body=b"x")
+    refused(nobody.create_multipart_upload, 403, "AccessDenied", "Anonymous users cannot initiate .*", **target)
+    assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
+    text = "Anonymous users cannot copy .*"
+    refused(nobody.copy_object, 403, "AccessDenied", text, **target, CopySource=source)
+    part = target | {"UploadId": s3.create_multipart_upload(**target)["UploadId"], "PartNumber": 1}
+    refused(nobody.upload_part_copy, 403, "AccessDenied", text, **part, CopySource=source)
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["old"]
+    nobody.upload_part(**part, Body=b"x")
+
+
 def test_users_need_a_policy(s3: Client, account: str, bucket: str) -> None:
     s3.put_object(Bucket=bucket, Key="a/1", Body=b"x")
     s3.put_object(Bucket=bucket, Key="b/1", Body=b"x")

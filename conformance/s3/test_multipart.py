@@ -1,10 +1,13 @@
 """Objects that come in parts."""
 
+import base64
 import hashlib
 import io
 import os
+import zlib
 
 import buckets
+import pytest
 from buckets import Client, read, refused
 
 MIB = 1 << 20
@@ -104,3 +107,46 @@ def test_an_upload_is_encrypted_as_it_began(s3: Client, account: str, bucket: st
     done = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     assert (done["ServerSideEncryption"], done["SSEKMSKeyId"]) == ("aws:kms", key)
     assert read(s3, bucket, "k") == b"x"
+
+
+def checksum(algorithm: str, content: bytes) -> dict[str, str]:
+    digest = zlib.crc32(content).to_bytes(4) if algorithm == "CRC32" else hashlib.new(algorithm, content).digest()
+    return {f"Checksum{algorithm}": base64.b64encode(digest).decode()}
+
+
+@pytest.mark.parametrize("is_chosen", [False, True])
+@pytest.mark.parametrize(("algorithm", "other"), [("CRC32", "SHA1"), ("SHA256", "CRC32"), ("SHA512", "SHA256")])
+def test_listed_part_checksums_are_verified(
+    s3: Client, bucket: str, algorithm: str, other: str, is_chosen: bool
+) -> None:
+    upload = begin(s3, bucket, "k", **({"ChecksumAlgorithm": algorithm} if is_chosen else {}))
+    etag = s3.upload_part(**upload, PartNumber=1, Body=b"part", **checksum(algorithm, b"part"))["ETag"]
+    part = {"PartNumber": 1, "ETag": etag}
+    for wrong in (checksum(algorithm, b"else"), checksum(other, b"else"), {"ChecksumCRC64NVME": "AAAAAAAAAAA="}):
+        parts = {"Parts": [part | wrong]}
+        error = refused(s3.complete_multipart_upload, 400, "InvalidPart", **upload, MultipartUpload=parts)
+        assert error["PartNumber"] == "1"
+    refused(s3.get_object, 404, "NoSuchKey", Bucket=bucket, Key="k")
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part | checksum(algorithm, b"part")]})
+    assert read(s3, bucket, "k", ChecksumMode="ENABLED") == b"part"
+
+
+def test_a_copied_part_has_no_checksum_of_the_client(s3: Client, bucket: str) -> None:
+    s3.put_object(Bucket=bucket, Key="source", Body=b"part")
+    upload = begin(s3, bucket, "k")
+    result = s3.upload_part_copy(**upload, PartNumber=1, CopySource=f"{bucket}/source")["CopyPartResult"]
+    part = {"PartNumber": 1, "ETag": result["ETag"]}
+    wrong = {"Parts": [part | checksum("CRC32", b"else")]}
+    refused(s3.complete_multipart_upload, 400, "InvalidPart", **upload, MultipartUpload=wrong)
+    right = {"Parts": [part | {"ChecksumCRC64NVME": result["ChecksumCRC64NVME"]}]}
+    s3.complete_multipart_upload(**upload, MultipartUpload=right)
+
+
+def test_a_repeated_completion_must_list_the_same_parts(s3: Client, bucket: str) -> None:
+    upload = begin(s3, bucket, "k", ChecksumAlgorithm="CRC32")
+    etag = s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]
+    part = {"PartNumber": 1, "ETag": etag} | checksum("CRC32", b"part")
+    for _ in range(2):
+        s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    for other in ({"ETag": hashlib.md5(b"else").hexdigest()}, checksum("CRC32", b"else")):
+        refused(s3.complete_multipart_upload, 404, "NoSuchUpload", **upload, MultipartUpload={"Parts": [part | other]})

@@ -142,3 +142,11 @@ def test_a_part_is_read_with_its_checksum(s3: Client, bucket: str) -> None:
     s3.upload_fileobj(io.BytesIO(bytes(8 << 20) + b"end"), bucket, "k", ExtraArgs={"ChecksumAlgorithm": "SHA256"})
     part = s3.get_object(Bucket=bucket, Key="k", PartNumber=2, ChecksumMode="ENABLED")
     assert base64.b64decode(part["ChecksumSHA256"]) == hashlib.sha256(b"end").digest()
+
+
+def test_the_digest_of_an_empty_document_is_verified(s3: Client, bucket: str) -> None:
+    s3.put_object(Bucket=bucket, Key="k", Body=b"")
+    request = {"Bucket": bucket, "Key": "k", "ACL": "bucket-owner-full-control"}
+    empty, other = (base64.b64encode(hashlib.md5(content).digest()).decode() for content in (b"", b"lost"))
+    refused(s3.put_object_acl, 400, "BadDigest", **request, ContentMD5=other)
+    s3.put_object_acl(**request, ContentMD5=empty)

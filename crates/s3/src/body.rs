@@ -54,6 +54,8 @@ pub(crate) struct Verified {
     pub(crate) md5: Option<[u8; 16]>,
     /// The checksum to store with the object.
     pub(crate) checksum: Checksum,
+    /// The checksum that the client sent, if it has another algorithm.
+    pub(crate) client_checksum: Option<Checksum>,
 }
 
 impl Content {
@@ -144,11 +146,15 @@ impl Content {
         // As an ETag, the MD5 would let anyone who can list the bucket test guesses of the content.
         let md5 = md5.filter(|_| self.declared.needs_md5);
         let checksum = self.checksum.finish();
-        let computed = self.client_checksum.map(Hasher::finish);
-        let computed = computed.as_ref().unwrap_or(&checksum);
+        let client_checksum = self.client_checksum.map(Hasher::finish);
+        let computed = client_checksum.as_ref().unwrap_or(&checksum);
         match self.declared.checksum.or_else(|| self.source.trailer()) {
-            Some(client_checksum) if client_checksum != *computed => Err(mismatch(computed)),
-            _ => Ok(Verified { md5, checksum }),
+            Some(claimed) if claimed != *computed => Err(mismatch(computed)),
+            _ => Ok(Verified {
+                md5,
+                checksum,
+                client_checksum,
+            }),
         }
     }
 }

@@ -38,6 +38,11 @@ pub(crate) async fn read(
     if request.header("content-length").as_deref().unwrap_or("0") == "0"
         && request.header("transfer-encoding").is_none()
     {
+        if matches!(request.route.method, "PUT" | "POST") {
+            // Digests of other content mean that the document was lost on its way.
+            let declared = Declared::without_body(request)?;
+            Content::from_request(body, declared, &gateway.service)?.finish()?;
+        }
         return Ok(Document {
             bytes: Bytes::new(),
             _permit: None,

@@ -20,6 +20,7 @@ pub(crate) struct Sealing {
     sealer: Option<Sealer>,
     data: Bytes,
     verified: Option<Verified>,
+    keeps_client_checksum: bool,
 }
 
 impl Sealing {
@@ -32,7 +33,13 @@ impl Sealing {
             sealer: Some(sealer),
             data: Bytes::new(),
             verified: None,
+            keeps_client_checksum: false,
         }
+    }
+
+    /// Stores a second checksum: the client's, or the first again if the client sent no other.
+    pub(crate) fn keep_client_checksum(&mut self) {
+        self.keeps_client_checksum = true;
     }
 
     /// Returns the content's checksum, once it has been verified.
@@ -66,21 +73,28 @@ impl SealedStream for Sealing {
 
     fn summary(&mut self) -> Summary {
         let md5 = self.verified.as_ref().and_then(|verified| verified.md5);
-        let checksum = self.checksum();
         Summary {
             // Except for SSE-S3, the ETag is random and reveals nothing about the content.
             etag: hex::encode(&md5.unwrap_or_else(|| self.env.id())),
-            checksum: checksum.map_or_else(Vec::new, |checksum| {
-                seal_checksum(&self.env, &self.key, checksum)
+            checksum: self.verified.as_ref().map_or_else(Vec::new, |verified| {
+                let first = &verified.checksum;
+                let second = verified.client_checksum.as_ref().unwrap_or(first);
+                match self.keeps_client_checksum {
+                    true => seal_checksums(&self.env, &self.key, &[first, second]),
+                    false => seal_checksums(&self.env, &self.key, &[first]),
+                }
             }),
         }
     }
 }
 
-/// Encrypts a checksum for storage. In cleartext, it would let anyone with access to the store test
+/// Encrypts checksums for storage. In cleartext, they would let anyone with access to the store test
 /// guesses of the content.
-fn seal_checksum(env: &Env, key: &ContentKey, checksum: &Checksum) -> Vec<u8> {
-    let mut plaintext = vec![checksum.algorithm.number()];
-    plaintext.extend_from_slice(&checksum.value);
+fn seal_checksums(env: &Env, key: &ContentKey, checksums: &[&Checksum]) -> Vec<u8> {
+    let mut plaintext = Vec::new();
+    for checksum in checksums {
+        plaintext.push(checksum.algorithm.number());
+        plaintext.extend_from_slice(&checksum.value);
+    }
     seal_bytes(key, Piece::Checksum, &env.random_bytes(), &plaintext)
 }

@@ -137,6 +137,13 @@ pub fn public_policy_blocked(caller: &str, arn: &str) -> String {
 /// OWN
 pub const NO_CHUNKS: &str = "Bucket operations do not accept chunked bodies.";
 
+/// OBS
+pub const ANONYMOUS_UPLOAD: &str =
+    "Anonymous users cannot initiate multipart uploads.  Please authenticate.";
+
+/// OBS
+pub const ANONYMOUS_COPY: &str = "Anonymous users cannot copy objects.  Please authenticate.";
+
 /// A request to a gateway whose store is not the one that the cluster has recorded.
 pub const OTHER_STORE: &str = "This gateway does not use the object store of its cluster. Use \
     another gateway, and have an operator check the --store or --folder option of this one.";

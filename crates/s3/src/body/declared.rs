@@ -116,6 +116,20 @@ impl Declared {
         })
     }
 
+    /// Parses the digests of a request without a body.
+    pub(crate) fn without_body(request: &Request) -> Result<Self, Error> {
+        let md5 = request.header("content-md5").map(|text| md5(&text));
+        let checksum = match request.route.operation {
+            Operation::CompleteMultipartUpload => None,
+            _ => checksum(request)?,
+        };
+        Ok(Self {
+            md5: md5.transpose()?,
+            checksum,
+            ..Self::with_length(0, Algorithm::Crc32)
+        })
+    }
+
     /// Parses the fields of a form upload. The caller sets the length.
     pub(crate) fn from_form(request: &Request) -> Result<Self, Error> {
         let checksum = checksum(request)?;

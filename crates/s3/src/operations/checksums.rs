@@ -28,17 +28,29 @@ pub(super) fn open_checksum(
     key: &ContentKey,
     sealed: &[u8],
 ) -> Result<Option<Checksum>, StoreError> {
+    Ok(open_checksums(key, sealed)?.into_iter().next())
+}
+
+/// Decrypts a sealed checksum, and the client's checksum that may follow it.
+pub(super) fn open_checksums(key: &ContentKey, sealed: &[u8]) -> Result<Vec<Checksum>, StoreError> {
     if sealed.is_empty() {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let corrupt = || StoreError::Corrupt("a checksum");
     let plaintext = open_bytes(key, Piece::Checksum, sealed)?;
-    let (number, value) = plaintext.split_first().ok_or_else(corrupt)?;
-    let algorithm = Algorithm::from_number(*number).ok_or_else(corrupt)?;
-    Ok(Some(Checksum {
-        algorithm,
-        value: value.to_vec(),
-    }))
+    let (mut checksums, mut rest) = (Vec::new(), &plaintext[..]);
+    while let Some((number, values)) = rest.split_first() {
+        let algorithm = Algorithm::from_number(*number).ok_or_else(corrupt)?;
+        let (value, next) = values
+            .split_at_checked(algorithm.bytes())
+            .ok_or_else(corrupt)?;
+        checksums.push(Checksum {
+            algorithm,
+            value: value.to_vec(),
+        });
+        rest = next;
+    }
+    Ok(checksums)
 }
 
 pub(super) fn add_object_checksum(

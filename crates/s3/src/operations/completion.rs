@@ -7,7 +7,7 @@ use strongroom_aws::s3::{Code, Error};
 use strongroom_base::hex;
 use strongroom_crypto::legacy_digest::Md5;
 
-use super::checksums::{open_checksum, upload_checksums};
+use super::checksums::{open_checksums, upload_checksums};
 use super::conditions;
 use super::elements::{set_once, unquoted};
 use super::parts::{self, OpenUpload};
@@ -89,7 +89,7 @@ pub(super) async fn complete(
         new_object,
         parts: &selected,
         tail,
-        etag: etag(gateway, &open, &selected),
+        etag: etag(gateway, &open.envelope, &listed),
     };
     let written = gateway
         .store
@@ -123,10 +123,12 @@ async fn replay(
     let opened = Opened::read(&stored, key.await?)
         .await
         .map_err(to_client_error)?;
-    let index = opened.index.filter(|index| {
-        let numbers = index.parts.iter().map(|part| part.number);
-        numbers.eq(listed.iter().map(|part| part.number))
-    });
+    // A random ETag says nothing about the parts.
+    let has_etags =
+        !needs_md5(gateway, &envelope) || stored.etag == etag(gateway, &envelope, listed);
+    let index = opened
+        .index
+        .filter(|index| has_etags && is_index_of(index, listed));
     let written = WriteResult {
         etag: stored.etag,
         version: Some(stored.version).filter(|_| admitted.bucket.versioning != Versioning::Never),
@@ -216,11 +218,7 @@ fn select_parts(listed: &[ListedPart], stored: Vec<StoredPart>) -> Result<Vec<St
         let selected = listed.iter().map(|listed| {
             let part = stored.find(|part| part.number >= listed.number);
             let part = part.filter(|it| it.number == listed.number && it.etag == listed.etag);
-            part.ok_or_else(|| {
-                Error::from(Code::InvalidPart)
-                    .with("PartNumber", listed.number.to_string())
-                    .with("ETag", &listed.etag)
-            })
+            part.ok_or_else(|| invalid_part(listed))
         });
         let selected: Vec<StoredPart> = selected.collect::<Result<_, _>>()?;
         return check_lengths(&selected).map(|()| selected);
@@ -272,17 +270,41 @@ fn part_checksum(
     part: &StoredPart,
 ) -> Result<Vec<u8>, StoreError> {
     let (algorithm, _) = upload_checksums(&open.upload);
-    let stored = open_checksum(&open.key, &part.checksum)?;
-    let stored = stored.filter(|stored| stored.algorithm == algorithm);
-    let is_wrong = |claimed: &Checksum| match claimed.algorithm == algorithm {
-        true => stored.as_ref().is_some_and(|stored| stored != claimed),
-        // SDKs add a checksum to each part even if the upload chose none. UploadPart verified it.
-        false => open.upload.checksums.0 != 0,
+    let stored = open_checksums(&open.key, &part.checksum)?;
+    let own = stored
+        .first()
+        .filter(|stored| stored.algorithm == algorithm);
+    // Parts from earlier releases lack the client's checksum, which UploadPart verified.
+    let is_unknown = |claimed: &Checksum| match claimed.algorithm == algorithm {
+        true => own.is_none(),
+        false => open.upload.checksums.0 == 0 && stored.len() < 2,
     };
-    match listed.checksums.iter().any(is_wrong) {
-        true => Err(StoreError::NoSuchPart),
-        false => Ok(stored.map_or_else(Vec::new, |stored| stored.value)),
+    let is_right = |claimed: &Checksum| stored.contains(claimed) || is_unknown(claimed);
+    match listed.checksums.iter().all(is_right) {
+        true => Ok(own.map_or_else(Vec::new, |own| own.value.clone())),
+        false => Err(StoreError::Client(invalid_part(listed))),
     }
+}
+
+fn invalid_part(listed: &ListedPart) -> Error {
+    Error::from(Code::InvalidPart)
+        .with("PartNumber", listed.number.to_string())
+        .with("ETag", &listed.etag)
+}
+
+/// Returns whether the numbers and checksums of `listed` agree with those that `index` retains.
+fn is_index_of(index: &Index, listed: &[ListedPart]) -> bool {
+    let algorithm = index
+        .checksum
+        .as_ref()
+        .map(|whole| whole.checksum.algorithm);
+    let agrees = |(part, listed): (&Part, &ListedPart)| {
+        let is_right = |claimed: &Checksum| {
+            Some(claimed.algorithm) != algorithm || claimed.value == part.checksum
+        };
+        part.number == listed.number && listed.checksums.iter().all(is_right)
+    };
+    index.parts.len() == listed.len() && index.parts.iter().zip(listed).all(agrees)
 }
 
 /// Checks the object's size and checksum against the request headers.
@@ -336,11 +358,11 @@ fn check_checksum(index: &Index, algorithm: Algorithm, claimed: &str) -> Result<
 
 /// Returns the MD5 of the parts' MD5s, followed by the part count (S3 API,
 /// CompleteMultipartUpload). The digest is random if the part ETags are not MD5s.
-fn etag(gateway: &Gateway, open: &OpenUpload, parts: &[StoredPart]) -> String {
+fn etag(gateway: &Gateway, envelope: &Envelope, parts: &[ListedPart]) -> String {
     let mut digest = Md5::new();
     let digests = parts.iter().map(|part| hex::decode(&part.etag));
     digests.flatten().for_each(|md5| digest.update(&md5));
-    let digest = match needs_md5(gateway, &open.envelope) {
+    let digest = match needs_md5(gateway, envelope) {
         true => digest.finish(),
         false => gateway.env.id(),
     };

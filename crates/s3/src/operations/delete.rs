@@ -5,6 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use strongroom_aws::s3::admission::{Admitted, Bucket, Deletion, Details};
 use strongroom_aws::s3::{Code, Error};
+use strongroom_aws::text::{STORE_DAMAGED, TASK_FAILED};
 use strongroom_base::hex;
 use tokio::task::JoinSet;
 
@@ -189,8 +190,13 @@ async fn delete_all(
     objects: &[ObjectToDelete],
     refused: &[usize],
 ) -> Vec<Result<DeleteResult, Error>> {
-    let mut outcomes: Vec<Result<DeleteResult, Error>> = Vec::new();
-    outcomes.resize_with(objects.len(), || Err(Code::AccessDenied.into()));
+    // Each task that ends normally replaces its entry.
+    let unfinished = |index| match refused.contains(&index) {
+        true => Err(Code::AccessDenied.into()),
+        false => Err(Error::new(Code::InternalError, TASK_FAILED)),
+    };
+    let mut outcomes: Vec<Result<DeleteResult, Error>> =
+        (0..objects.len()).map(unfinished).collect();
     let mut running = JoinSet::new();
     let mut record = |done: Option<Result<(usize, Result<DeleteResult, Error>), _>>| {
         if let Some(Ok((index, outcome))) = done
@@ -240,7 +246,11 @@ async fn delete(
         StoreError::NoSuchObject => Code::NoSuchKey.into(),
         error => {
             tracing::error!(%error, "an object could not be deleted");
-            Code::InternalError.into()
+            match error {
+                StoreError::Full => Error::new(Code::InternalError, "The object store is full."),
+                StoreError::Corrupt(_) => Error::new(Code::InternalError, STORE_DAMAGED),
+                _ => Code::InternalError.into(),
+            }
         }
     })
 }

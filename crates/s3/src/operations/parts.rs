@@ -150,6 +150,10 @@ async fn store(
 ) -> Result<(StoredPart, Sealing), Error> {
     let length = content.length();
     let mut stream = Sealing::new(&gateway.env, &open.key, Piece::Part(number), content);
+    if open.upload.checksums.0 == 0 {
+        // SDKs send a checksum even if the upload chose no algorithm, and repeat it on completion.
+        stream.keep_client_checksum();
+    }
     let put = gateway
         .store
         .put_part(&open.upload, number, length, &mut stream);

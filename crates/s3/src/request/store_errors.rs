@@ -1,6 +1,7 @@
 //! Maps the errors of a store to the S3 errors that clients receive.
 
 use strongroom_aws::s3::{Code, Error};
+use strongroom_aws::text::STORE_DAMAGED;
 
 use super::Request;
 use crate::store::{StoreError, replaced};
@@ -45,7 +46,7 @@ impl Request {
             StoreError::Corrupt(item) => {
                 let (bucket, key) = (&self.bucket, &self.key);
                 tracing::error!(item, bucket, key, "stored data is damaged");
-                Code::InternalError.into()
+                Error::new(Code::InternalError, STORE_DAMAGED)
             }
             StoreError::Denied => {
                 tracing::error!(

@@ -8,6 +8,7 @@ use strongroom_aws::s3::admission::{
 };
 use strongroom_aws::s3::input::Acl;
 use strongroom_aws::s3::{Code, Error, Operation, Request};
+use strongroom_aws::text::s3 as text;
 use strongroom_base::id::Region;
 use strongroom_policy::ArnParts;
 
@@ -155,6 +156,7 @@ async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
         form.check_policy(kms.env.clock.now().seconds())?;
     }
     check_buckets(request)?;
+    check_anonymous(request)?;
     let allowed = settled(&kms.records, || decision::decide(request)).await;
     let allowed = allowed.map_err(|failure| s3_error(&failure))?;
     if parsed.route.operation.starts_object() && parsed.input.acl == Acl::Other {
@@ -181,6 +183,17 @@ async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
         has_key_access,
         is_audited: events::begin(request)?,
     })
+}
+
+/// Refuses the operations that no policy can allow an anonymous caller.
+fn check_anonymous(request: &ObjectRequest<'_>) -> Result<(), Error> {
+    let message = match request.parsed.route.operation {
+        _ if request.auth.caller.is_some() => return Ok(()),
+        Operation::CreateMultipartUpload => text::ANONYMOUS_UPLOAD,
+        Operation::CopyObject | Operation::UploadPartCopy => text::ANONYMOUS_COPY,
+        _ => return Ok(()),
+    };
+    Err(Error::new(Code::AccessDenied, message))
 }
 
 /// Checks that the buckets exist and have the owners that the client expects.
