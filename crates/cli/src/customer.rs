@@ -24,6 +24,8 @@ pub(crate) use settings::{credentials_of_environment, region_of_environment};
 
 /// The pages that one list is read in, at most.
 const PAGES_MAX: usize = 10_000;
+/// The names of the token of the next page in a response and in a request of KMS.
+const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
 
 /// Where the KMS API is, and whose certificates are trusted. Credentials come from the environment alone.
 #[derive(clap::Args)]
@@ -127,7 +129,13 @@ impl Customer {
     pub(crate) fn try_call(&mut self, operation: &str, input: &Value) -> Result<Value, NotDone> {
         let output = self.send(operation, input)?;
         // Operations without output answer with nothing.
-        Ok(serde_json::from_slice(&output).unwrap_or_default())
+        if output.trim_ascii().is_empty() {
+            return Ok(Value::Null);
+        }
+        serde_json::from_slice(&output).map_err(|_| NotDone::Refused {
+            code: "InvalidResponse".to_owned(),
+            message: "the endpoint did not respond with JSON; check its URL".to_owned(),
+        })
     }
 
     /// Calls an operation of a Query API with `form`, and discards its output.
@@ -141,7 +149,19 @@ impl Customer {
 
     /// All that the pages of a list have under `member`.
     pub(crate) fn list(&mut self, asked: &Asked<'_>, member: &str) -> Result<Vec<Value>, Failed> {
-        self.list_pages(asked, member, json!({}), ["NextMarker", "Marker"])
+        self.list_pages(asked, member, json!({}), MARKERS)
+    }
+
+    /// As [`Customer::list`], but a list that the caller may not see is empty.
+    pub(crate) fn list_if_allowed(
+        &mut self,
+        asked: &Asked<'_>,
+        member: &str,
+    ) -> Result<Vec<Value>, Failed> {
+        match self.try_list(asked.operation, member, json!({}), MARKERS) {
+            Err(NotDone::Refused { code, .. }) if code == "AccessDeniedException" => Ok(Vec::new()),
+            listed => listed.map_err(|error| self.explained(&error, asked)),
+        }
     }
 
     /// As [`Customer::list`], with an input, and with the names that the token of the next page
@@ -150,12 +170,23 @@ impl Customer {
         &mut self,
         asked: &Asked<'_>,
         member: &str,
+        input: Value,
+        tokens: [&str; 2],
+    ) -> Result<Vec<Value>, Failed> {
+        let listed = self.try_list(asked.operation, member, input, tokens);
+        listed.map_err(|error| self.explained(&error, asked))
+    }
+
+    fn try_list(
+        &mut self,
+        operation: &str,
+        member: &str,
         mut input: Value,
         [returned, sent]: [&str; 2],
-    ) -> Result<Vec<Value>, Failed> {
+    ) -> Result<Vec<Value>, NotDone> {
         let mut found = Vec::new();
         for _ in 0..PAGES_MAX {
-            let mut page = self.call(asked, &input)?;
+            let mut page = self.try_call(operation, &input)?;
             if let Some(Value::Array(items)) = page.get_mut(member).map(Value::take) {
                 found.extend(items);
             }
@@ -169,7 +200,10 @@ impl Customer {
                 _ => return Ok(found),
             };
         }
-        Err(format!("{} does not come to an end", asked.operation).into())
+        Err(NotDone::Refused {
+            code: "InvalidResponse".to_owned(),
+            message: format!("{operation} does not come to an end"),
+        })
     }
 
     fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, NotDone> {

@@ -79,6 +79,11 @@ pub(super) fn list(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
     customer.list(&Asked::of("ListAliases"), "Aliases")
 }
 
+/// Returns the aliases of the Region, or none if the caller may not list them.
+pub(super) fn list_if_allowed(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
+    customer.list_if_allowed(&Asked::of("ListAliases"), "Aliases")
+}
+
 /// Names `key`.
 pub(super) fn create(customer: &mut Customer, name: &str, key: &str) -> Result<(), Failed> {
     let input = json!({ "AliasName": full_name(name), "TargetKeyId": key });

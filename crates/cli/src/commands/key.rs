@@ -72,11 +72,12 @@ struct Create {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::List { api, json } => {
-            let keys = list(&mut api.open()?)?;
+            let (keys, failure) = list(&mut api.open()?)?;
             match json {
                 true => writeln!(Standard, "{:#}", Value::from(keys))?,
                 false => output::print(&rows(&keys))?,
             }
+            failure.map_or(Ok(()), Err)?;
         }
         Action::Create(arguments) => {
             let key = create(arguments)?;
@@ -95,18 +96,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Every key with its metadata, as far as the caller may see it, and its aliases.
-fn list(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
+/// Every key with its metadata, as far as the caller may see it, and its aliases. A key that
+/// cannot be described does not hide the others: the first such failure is returned with the list.
+fn list(customer: &mut Customer) -> Result<(Vec<Value>, Option<Failed>), Failed> {
     let aliases = alias::list(customer)?;
     let mut names = names_by_key(&aliases);
     let keys = customer.list(&Asked::of("ListKeys"), "Keys")?;
-    let mut found = Vec::with_capacity(keys.len());
+    let (mut found, mut failure) = (Vec::with_capacity(keys.len()), None);
     for key in keys {
         let id = text(&key, "KeyId");
         let described = match customer.try_call("DescribeKey", &json!({ "KeyId": id })) {
             Ok(output) => metadata(output),
-            // To list keys is one right, to see each another.
-            Err(NotDone::Refused { .. }) => json!({ "KeyId": id, "Arn": text(&key, "KeyArn") }),
+            Err(NotDone::Refused { code, message }) => {
+                // To list keys is one right, to see each another. A key may also be gone by now.
+                if !matches!(&*code, "AccessDeniedException" | "NotFoundException") {
+                    let cause =
+                        format!("the list is incomplete: DescribeKey of {id}: {code}: {message}");
+                    failure.get_or_insert_with(|| Failed::from(printable(&cause)));
+                }
+                json!({ "KeyId": id, "Arn": text(&key, "KeyArn") })
+            }
             Err(error) => return Err(error.into()),
         };
         let names = names.remove(id).unwrap_or_default();
@@ -117,7 +126,7 @@ fn list(customer: &mut Customer) -> Result<Vec<Value>, Failed> {
         let names = shown(&key["Aliases"]);
         (names.is_empty(), names, text(key, "KeyId").to_owned())
     });
-    Ok(found)
+    Ok((found, failure))
 }
 
 fn create(arguments: &Create) -> Result<Value, Failed> {
@@ -150,7 +159,7 @@ fn create(arguments: &Create) -> Result<Value, Failed> {
 
 /// Refuses the name of another key before there is a key that would lack it. Who may not list aliases learns it from CreateAlias.
 fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
-    let aliases = alias::list(customer).unwrap_or_default();
+    let aliases = alias::list_if_allowed(customer)?;
     let known = aliases
         .iter()
         .find(|alias| text(alias, "AliasName") == name);
@@ -167,7 +176,7 @@ fn describe(customer: &mut Customer, key: &str) -> Result<Value, Failed> {
     let input = json!({ "KeyId": key });
     let output = customer.call(&Asked::about("DescribeKey", key), &input)?;
     // Whoever may describe a key need not be allowed to list aliases.
-    let aliases = alias::list(customer).unwrap_or_default();
+    let aliases = alias::list_if_allowed(customer)?;
     let key = metadata(output);
     let names = names_by_key(&aliases).remove(text(&key, "KeyId"));
     Ok(with_names(key, names.unwrap_or_default()))

@@ -1,0 +1,54 @@
+"""Commands that call the KMS API must not hide a failed call behind a result."""
+
+import http.server
+import json
+import os
+import pathlib
+import subprocess
+import threading
+
+import dev_server
+import pytest
+
+
+def run(endpoint: str, *words: str) -> subprocess.CompletedProcess[str]:
+    command = [os.environ["STRONGROOM"], *words, "--endpoint-url", endpoint]
+    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+
+
+@pytest.mark.parametrize("error", ["KMSInternalException", "AccessDeniedException"])
+@pytest.mark.parametrize(
+    ("operation", "action"), [("DescribeKey", "list"), ("ListAliases", "describe"), ("ListAliases", "create")]
+)
+def test_only_a_denial_may_shorten_a_result(tmp_path: pathlib.Path, operation: str, action: str, error: str) -> None:
+    faults = tmp_path / "faults.toml"
+    faults.write_text(f'[[fault]]\noperations = ["{operation}"]\nerror = "{error}"\n')
+    with dev_server.running(tmp_path, "--faults", faults) as endpoint:
+        key = json.loads(run(endpoint, "key", "create", "--json").stdout)["KeyId"]
+        arguments = {"list": [], "describe": [key], "create": ["--alias", "new"]}[action]
+        result = run(endpoint, "key", action, *arguments)
+    is_failure = error != "AccessDeniedException"
+    assert (result.returncode != 0, error in result.stderr) == (is_failure, is_failure), result.stderr
+    assert action != "list" or key in result.stdout
+
+
+class WebPage(http.server.BaseHTTPRequestHandler):
+    """Answers every request with a page, as the wrong site behind a proxy does."""
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["content-length"]))
+        self.send_response(200)
+        self.send_header("content-length", "6")
+        self.send_header("connection", "close")
+        self.end_headers()
+        self.wfile.write(b"<html>")
+
+
+@pytest.mark.parametrize("command", ["alias delete files", "alias list", "key create", "key list"])
+def test_a_web_page_is_not_a_result(command: str) -> None:
+    with http.server.HTTPServer(("127.0.0.1", 0), WebPage) as site:
+        threading.Thread(target=site.serve_forever, daemon=True).start()
+        result = run(f"http://127.0.0.1:{site.server_port}", *command.split())
+        site.shutdown()
+    assert result.returncode != 0
+    assert "did not respond with JSON" in result.stderr
