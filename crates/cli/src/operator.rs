@@ -142,7 +142,7 @@ impl Conversation {
     /// Asks the server. A refusal is an error.
     pub(crate) fn ask(&mut self, question: &Question) -> Result<Answer, Failed> {
         match self.answer(question)? {
-            Answer::Refused { reason } => Err(reason.into()),
+            Answer::Refused { reason } | Answer::Uncertain { reason } => Err(reason.into()),
             answer => Ok(answer),
         }
     }

@@ -285,6 +285,11 @@ pub enum Answer {
         /// For the operator.
         reason: String,
     },
+    /// The change may or may not have taken effect.
+    Uncertain {
+        /// For the operator.
+        reason: String,
+    },
 }
 
 /// An account that is stored.
@@ -703,6 +708,10 @@ fn account_credentials(account: &NewAccount) -> Answer {
 }
 
 fn not_created(failure: Failure) -> Answer {
+    if failure.is_uncertain() {
+        let reason = failure.to_string();
+        return Answer::Uncertain { reason };
+    }
     let reason = match failure {
         Failure::Conflict => "the account exists already".to_owned(),
         Failure::Stale(_) => "the domain key was rotated meanwhile; ask again".to_owned(),

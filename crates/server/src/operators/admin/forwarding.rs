@@ -117,9 +117,9 @@ fn place(question: &Question) -> Place {
 fn relay(reply: Result<String, LinkError>) -> Answer {
     match reply.map(|answer| serde_json::from_str(&answer)) {
         Ok(Ok(answer)) => answer,
-        Ok(Err(_)) | Err(LinkError::Lost) => {
-            refused("the leader's answer was lost; check whether the change took effect")
-        }
+        Ok(Err(_)) | Err(LinkError::Lost) => Answer::Uncertain {
+            reason: "the leader's answer was lost; check whether the change took effect".to_owned(),
+        },
         Err(LinkError::NotSent(cause)) => refused(format!(
             "nothing was changed, because there is no leader: {cause}; see `strongroom status --all`"
         )),
@@ -130,3 +130,6 @@ fn refused(reason: impl Into<String>) -> Answer {
     let reason = reason.into();
     Answer::Refused { reason }
 }
+
+#[cfg(test)]
+mod tests;

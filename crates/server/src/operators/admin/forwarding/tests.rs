@@ -1,0 +1,18 @@
+use strongroom_store::StoreError;
+
+use super::{Answer, LinkError, not_created, relay};
+
+/// `account create` declares the root's credentials void after a refusal.
+#[test]
+fn an_account_that_may_exist_is_not_reported_as_refused() {
+    for answer in [
+        relay(Err(LinkError::Lost)),
+        not_created(StoreError::Uncertain.into()),
+    ] {
+        assert!(matches!(answer, Answer::Uncertain { .. }));
+    }
+    let not_sent = LinkError::NotSent(String::new());
+    for answer in [relay(Err(not_sent)), not_created(StoreError::Full.into())] {
+        assert!(matches!(answer, Answer::Refused { .. }));
+    }
+}
