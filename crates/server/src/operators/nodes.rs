@@ -109,22 +109,29 @@ pub(super) async fn seal_all(server: &Server) -> Result<Vec<String>, String> {
     let mut others = nodes.members();
     others.retain(|member| member.id != nodes.id());
     let ids = others.iter().map(|member| member.id).collect();
-    let replies = nodes.ask_each(ids, &Seal, SEAL_TIMEOUT).await;
-    for (id, _) in replies.iter().filter(|(_, reply)| reply.is_ok()) {
-        // Closing the link is its last step before it ends its key process.
-        for _ in 0..LOOKS_MAX {
-            if !nodes.is_reachable(*id).await {
-                break;
-            }
-            tokio::time::sleep(LOOK_PAUSE).await;
-        }
+    let mut unreached = Vec::new();
+    for (id, reply) in nodes.ask_each(ids, &Seal, SEAL_TIMEOUT).await {
+        let cause = match reply {
+            Ok(()) if wait_until_sealed(&nodes, id).await => continue,
+            Ok(()) => "it has not finished sealing".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let member = others.iter().find(|member| member.id == id);
+        unreached.extend(member.map(|member| format!("{} ({cause})", member.name)));
     }
     server.seal().await;
-    let unreached = replies.into_iter().filter_map(|(id, reply)| {
-        let name = &others.iter().find(|member| member.id == id)?.name;
-        Some(format!("{name} ({})", reply.err()?))
-    });
-    Ok(unreached.collect())
+    Ok(unreached)
+}
+
+/// Returns whether the node closed its link in time, its last step before it ends its key process.
+async fn wait_until_sealed(nodes: &Nodes, id: NodeId) -> bool {
+    for _ in 0..LOOKS_MAX {
+        if !nodes.is_reachable(id).await {
+            return true;
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
+    false
 }
 
 fn record(kms: &Kms, operation: &str, node: &str) -> Result<Record, Failure> {
