@@ -58,6 +58,8 @@ pub enum Cause {
     Record(RecordError),
     /// The audit log could not be read.
     Log(io::ErrorKind),
+    /// Another node did not answer a read that needs all nodes.
+    SilentNode,
     /// The operation conflicted with others too often.
     Contention,
 }
@@ -125,6 +127,7 @@ impl Cause {
             Self::Store(StoreError::TooLarge | StoreError::Closed | StoreError::Unanchored)
             | Self::KeyProcess(CallError::Refused(_)) => internal(text::INTERNAL),
             Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
+            Self::SilentNode => internal(text::SILENT_NODE),
             Self::Log(_) => internal(text::AUDIT_UNREADABLE),
         }
     }
@@ -158,6 +161,7 @@ impl fmt::Display for Cause {
             Self::Audit => out.write_str("the audit log cannot be written; check its disk"),
             Self::Record(error) => write!(out, "the audit record cannot be encoded: {error}"),
             Self::Log(kind) => write!(out, "the audit log cannot be read: {kind}"),
+            Self::SilentNode => out.write_str("another node did not answer"),
             Self::Contention => out.write_str("a concurrent change conflicted with it; try again"),
         }
     }

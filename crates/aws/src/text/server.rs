@@ -163,3 +163,7 @@ pub const UNCERTAIN: &str =
 /// OWN, KMSInternalException, from a node of a cluster.
 pub const SHARED_STORE_FULL: &str =
     "The request failed because the cluster's store is full. Nothing was changed.";
+
+/// OWN, an internal error, from a node of a cluster.
+pub const SILENT_NODE: &str = "Another node of the cluster did not answer, so the result would be \
+    incomplete. Try again. If this persists, run `strongroom status --all` on the server.";

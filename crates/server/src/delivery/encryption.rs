@@ -5,7 +5,7 @@ use strongroom_envelope::{Draft, EncryptedDataKey, Suite};
 
 use super::progress::blocking;
 use super::sink::{Object, Sink, SinkError, SseKms};
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::services::cloudtrail::encryption::{context, generate_data_key};
 use crate::storage::records::TrailRecord;
@@ -53,8 +53,13 @@ pub(super) async fn apply(
         object.body = output.into();
         Some(object)
     });
-    let sealed = sealed.await.ok().flatten();
-    sealed.ok_or_else(|| SinkError::new("InternalError"))
+    let sealed = sealed.await;
+    let sealed =
+        sealed.and_then(|sealed| sealed.ok_or(Cause::Encoding("the encrypted file").into()));
+    sealed.map_err(|failure| {
+        tracing::error!(%failure, "a trail's file cannot be encrypted");
+        SinkError::new("InternalError")
+    })
 }
 
 /// Names a KMS error as S3 does, for example `KMS.DisabledException`.

@@ -27,6 +27,7 @@ pub(crate) const CAUSES: &[(Cause, &str)] = &[
         Cause::KeyProcess(CallError::Lost),
         "key process did not answer",
     ),
+    (Cause::SilentNode, "Another node"),
     (Cause::Unreadable, "stored data is damaged"),
     (Cause::Inconsistent("PLACE"), "stored data is damaged"),
     (Cause::Task("PLACE"), "ended unexpectedly"),

@@ -513,7 +513,11 @@ impl Rotation {
                 ))) => {
                     return Err(error.into());
                 }
-                Err(_) => self.left += 1,
+                Err(Failure::Conflict) => self.left += 1,
+                Err(failure) => {
+                    tracing::warn!(%failure, "a key stays under an earlier domain key");
+                    self.left += 1;
+                }
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ mod uses;
 use std::sync::Arc;
 
 use strongroom_aws::error::Exception;
+use strongroom_aws::text;
 
 pub(super) use events::{Cursors, events};
 pub(super) use metrics::{samples, series};
@@ -26,7 +27,5 @@ pub(crate) fn register(kms: &Arc<Kms>) {
 /// Returns the failure of a read that another node did not answer. `exception` is the service's
 /// server error, which clients retry.
 fn silent_node(exception: impl Into<Exception>) -> Failure {
-    let text = "Another node of the cluster did not answer, so the result would be incomplete. \
-                Try again. If this persists, run `strongroom status --all` on the server.";
-    refuse_with(exception, text)
+    refuse_with(exception, text::SILENT_NODE)
 }

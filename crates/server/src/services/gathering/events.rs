@@ -11,6 +11,7 @@ use strongroom_base::id::{AccountId, Region};
 use tokio::task::JoinSet;
 
 use crate::audit::history::{Cursor, Found, NotRead, Page, Query, decode_token, encode_token};
+use crate::failure::Cause;
 use crate::kms::Kms;
 use crate::nodes::{MemberState, Message, NodeId, Nodes};
 use crate::storage::records::{Millis, text};
@@ -80,10 +81,14 @@ pub(super) fn register(kms: &Arc<Kms>) {
             end: read.end.into(),
         };
         let folder = kms.audit.folder().to_owned();
-        kms.lookups
+        let page = kms
+            .lookups
             .read(folder, query, read.cursor, read.limit)
-            .await
-            .ok()
+            .await;
+        if let Err(NotRead::Failed(cause)) = &page {
+            tracing::error!(%cause, "this node's part of LookupEvents failed");
+        }
+        page.ok()
     });
 }
 
@@ -115,10 +120,14 @@ pub(in crate::services) async fn events(
                 ..read.clone()
             },
         );
-        reading.spawn(async move { Some((id, nodes.ask(id, &read, READ_TIMEOUT).await.ok()??)) });
+        reading.spawn(async move {
+            let page = nodes.ask(id, &read, READ_TIMEOUT).await;
+            let page = page.map_err(|_| NotRead::Failed(Cause::SilentNode))?;
+            page.map(|page| (id, page)).ok_or(NotRead::TooMany)
+        });
     }
-    let pages: Option<_> = reading.join_all().await.into_iter().collect();
-    let (found, mut next) = merge(pages.ok_or(NotRead::TooMany)?, limit);
+    let pages: Result<_, NotRead> = reading.join_all().await.into_iter().collect();
+    let (found, mut next) = merge(pages?, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
         next.0.extend(absent);
