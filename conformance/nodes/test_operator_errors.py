@@ -114,6 +114,31 @@ def test_a_node_that_was_away_catches_up_before_it_serves(nodes: Nodes) -> None:
     assert decrypts(away, blob) and decrypts(first, encrypt(away))
 
 
+def test_seal_all_succeeds_only_if_every_node_is_sealed(nodes: Nodes) -> None:
+    nodes.grow("ab")
+    first, other = nodes.all
+    assert "All nodes are sealed" in first.command("seal", "--all")
+    for node in nodes:
+        with pytest.raises(ClientError, match="The server is sealed"):
+            node.connect("iam").list_users()
+    for node in nodes:
+        node.stop()
+        node.spawn()
+    nodes.wait_until_ready()
+    other.kill()
+    fails(first, "seal", "--all", says="may still serve: b")
+
+
+def test_a_silent_node_is_not_reported_as_throttling(nodes: Nodes) -> None:
+    nodes.grow("ab")
+    leader, [follower] = nodes.leader(), nodes.followers()
+    trail = leader.connect("cloudtrail")
+    # It counts as present until its lease ends.
+    follower.kill()
+    with pytest.raises(ClientError, match="InternalFailure.*Another node"):
+        trail.lookup_events()
+
+
 def test_a_removed_node_stops_serving_for_good(nodes: Nodes) -> None:
     nodes.grow("ab")
     first, removed = nodes.all
