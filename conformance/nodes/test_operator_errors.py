@@ -135,7 +135,7 @@ def test_a_silent_node_is_not_reported_as_throttling(nodes: Nodes) -> None:
     trail = leader.connect("cloudtrail")
     # It counts as present until its lease ends.
     follower.kill()
-    with pytest.raises(ClientError, match="InternalFailure.*Another node"):
+    with pytest.raises(ClientError, match=r"InternalFailure.*Another node"):
         trail.lookup_events()
 
 
