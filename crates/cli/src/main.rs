@@ -100,7 +100,7 @@ enum Command {
     Restore(commands::restore::Arguments),
     /// Tell how far the store is, and go on with one that was put back
     Anchor(commands::anchor::Arguments),
-    /// Rotate and retire domain keys
+    /// Rotate and retire domain keys, or confirm the system clock
     Domain(commands::domain::Arguments),
     /// Invite and remove the nodes of a cluster
     Node(commands::node::Arguments),

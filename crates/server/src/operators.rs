@@ -4,6 +4,7 @@ pub mod accounts;
 pub mod admin;
 pub mod backup;
 pub mod bootstrap;
+pub mod clock;
 pub mod hsms;
 pub(crate) mod listening;
 mod nodes;

@@ -1,6 +1,7 @@
 //! What everything may use while the domain is unsealed: clock and randomness, the records, the key process, domain time and
 //! counters. It knows no operation, no caller and no policy; who needs more is given more.
 
+mod clocks;
 mod domain_time;
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -19,6 +20,7 @@ use crate::storage::records::ClockRecord;
 use crate::storage::repository::{Changes, Repository};
 use crate::threads::queue::Queue;
 
+pub(crate) use clocks::Clocks;
 use domain_time::{DomainTime, Recorded};
 
 /// How many RSA key pairs may be on their way at one time: the key process makes one after another, and never waits for the next.
@@ -202,6 +204,10 @@ impl State {
         let Some(recorded) = self.domain_clock().record() else {
             return Ok(());
         };
+        self.commit_clock(recorded, Changes::default()).await
+    }
+
+    async fn commit_clock(&self, recorded: Recorded, changes: Changes) -> Result<(), Failure> {
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let clock = ClockRecord {
             time: recorded.time.into(),
@@ -210,9 +216,7 @@ impl State {
         };
         let old = self.records.clock()?;
         let expect = old.map_or(Expect::Absent, |stored| Expect::At(stored.version));
-        self.records
-            .commit(Changes::default().put_clock(expect, &clock))
-            .await
+        self.records.commit(changes.put_clock(expect, &clock)).await
     }
 
     fn domain_clock(&self) -> MutexGuard<'_, DomainTime> {

@@ -1,7 +1,8 @@
-//! `strongroom domain rotate` and `retire`: the keys that wrap all other keys.
+//! `strongroom domain`: the keys that wrap all other keys, and domain time.
 
 use std::io::Write;
 
+use strongroom_base::Env;
 use strongroom_server::operators::admin::{Answer, Question};
 
 use crate::Failed;
@@ -28,12 +29,24 @@ enum Action {
         /// The epoch, as `strongroom status` shows it
         epoch: u32,
     },
+    /// Confirm that the system clock is right, and set domain time to it
+    ///
+    /// Every deletion, rotation and expiry that is due by the system clock then happens at once, and
+    /// cannot be undone. Check both clocks with `strongroom status` first.
+    ConfirmClock {
+        #[command(flatten)]
+        server: Server,
+    },
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let answer = match &arguments.action {
         Action::Rotate { server } => server.ask(&Question::RotateDomain)?,
         Action::Retire { server, epoch } => server.ask(&Question::RetireEpoch { epoch: *epoch })?,
+        Action::ConfirmClock { server } => {
+            let now = Env::system().clock.now().0;
+            server.ask(&Question::ConfirmClock { now })?
+        }
     };
     match answer {
         Answer::Rotated {
@@ -44,6 +57,19 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             Standard,
             "Epoch {epoch} is current; {rewrapped} keys wrapped again, {left} left."
         )?,
+        Answer::ClockConfirmed {
+            before: Some(before),
+        } => writeln!(
+            Standard,
+            "Domain time moved from {} to {}. Keys with a deletion, rotation or expiry now due: {}.",
+            before.domain_time, before.system_time, before.keys_due
+        )?,
+        Answer::ClockConfirmed { before: None } => {
+            writeln!(
+                Standard,
+                "There is no clock difference to confirm. Nothing changed."
+            )?;
+        }
         Answer::Done => writeln!(Standard, "The epoch is retired.")?,
         _ => return Err(unexpected()),
     }

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 
 use strongroom_hsm_api::launch::{RAISE_LOCK_LIMIT, SECRET_MEMORY};
 use strongroom_server::operators::admin::{Answer, AuditAnswer, Question, StatusAnswer};
+use strongroom_server::operators::clock::ClockStatus;
 use strongroom_server::operators::processes::{HsmStatus, ProcessStatus};
 
 use crate::Failed;
@@ -107,6 +108,9 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
             }
         )?;
     }
+    if let Some(clock) = &status.clock {
+        show_clock(clock)?;
+    }
     if let Some(anchor) = &status.anchor {
         writeln!(Standard, "anchor       DOES NOT FIT: {}", anchor.text)?;
     }
@@ -121,6 +125,26 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
         )?;
     }
     Ok(())
+}
+
+fn show_clock(clock: &ClockStatus) -> io::Result<()> {
+    let effect = match clock.offset_seconds > 0 {
+        true => format!(
+            "deletion and rotation wait for domain time; keys due: {}",
+            clock.keys_due
+        ),
+        false => "key material, presigned URLs and OIDC tokens expire by domain time".to_owned(),
+    };
+    writeln!(
+        Standard,
+        "clocks       DISAGREE: system clock {}, domain time {}",
+        clock.system_time, clock.domain_time
+    )?;
+    writeln!(Standard, "  effect     {effect}")?;
+    writeln!(
+        Standard,
+        "  next step  correct the system clock, or run `strongroom domain confirm-clock` if it is right"
+    )
 }
 
 fn show_processes(status: &StatusAnswer) -> io::Result<()> {

@@ -303,8 +303,10 @@ fn authorize_targets<'r>(
             action: action.ok_or_else(no_such_resource)?,
             fill: &fill,
         };
-        let resource = asking.target(target)?;
-        resources.push(resource);
+        resources.push(match asking.target(target)? {
+            Resource::Key(key) => Resource::Key(call.kms.as_of_now(key)),
+            resource => resource,
+        });
     }
     Ok(resources)
 }

@@ -254,7 +254,7 @@ impl Signers {
             }
             Owner::Session(session) => {
                 verify_message(state, &session.record.secret, message, &signature).await?;
-                if state.env.clock.now() >= session.record.expires.into() {
+                if state.has_expired(&session.record) {
                     return Err(AuthFailure::ExpiredSession.into());
                 }
                 Ok(Caller::of_session(&state.records, session, home)?)
@@ -270,8 +270,7 @@ impl Signers {
         claim: &Claim<'_>,
         home: &Region,
     ) -> Result<Option<Caller>, Unverified> {
-        // STS API: a session ends with its Expiration, on the clock that signatures go by.
-        if state.env.clock.now() >= session.record.expires.into() {
+        if state.has_expired(&session.record) {
             return Err(AuthFailure::ExpiredSession.into());
         }
         if let Some(token) = claim.session_token {

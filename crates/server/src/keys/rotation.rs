@@ -46,7 +46,7 @@ pub(crate) async fn rotate(
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark {
-            date: now.into(),
+            date: state.later_time().into(),
             kind,
         });
         match kind {

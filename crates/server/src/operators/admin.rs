@@ -32,6 +32,7 @@ use crate::key_process::{CallError, Exit};
 use crate::nodes::{ClusterStatus, NodeId, NodeStatus};
 use crate::operators::accounts::{self, NewAccount};
 use crate::operators::backup;
+use crate::operators::clock::{self, ClockStatus};
 use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
 use crate::operators::nodes;
@@ -168,6 +169,11 @@ pub enum Question {
         /// The epoch.
         epoch: u32,
     },
+    /// Set domain time to the system clock.
+    ConfirmClock {
+        /// The operator's system clock, in milliseconds since the epoch.
+        now: i64,
+    },
     /// How all nodes of the cluster are.
     ListNodes,
     /// Invite a node to the cluster.
@@ -261,6 +267,11 @@ pub enum Answer {
         /// Keys left for the next rotation.
         left: u64,
     },
+    /// Domain time agrees with the system clock.
+    ClockConfirmed {
+        /// Both clocks before the change; absent if they already agreed.
+        before: Option<ClockStatus>,
+    },
     /// How all nodes are.
     Nodes(ClusterStatus),
     /// An invitation for one node.
@@ -343,6 +354,9 @@ pub struct StatusAnswer {
     /// How the store does not fit its anchor; absent when it does, and before it was compared.
     #[serde(default)]
     pub anchor: Option<AnchorAnswer>,
+    /// Both clocks; absent if they agree, and while sealed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock: Option<ClockStatus>,
     /// How the audit log is.
     pub audit: AuditAnswer,
     /// How it takes part in its cluster; absent on a single server, and while sealed.
@@ -568,6 +582,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Ok(()) => Answer::Done,
             Err(error) => refused(error.to_string()),
         },
+        Question::ConfirmClock { now } => confirm_clock(server, UnixMillis(now)).await,
         Question::ListNodes => match nodes::open(server) {
             Ok((_, nodes)) => Answer::Nodes(nodes.cluster_status().await),
             Err(reason) => refused(reason),
@@ -823,6 +838,17 @@ async fn adopt_bucket(server: &Server, bucket: Adoption) -> Answer {
     }
 }
 
+async fn confirm_clock(server: &Server, now: UnixMillis) -> Answer {
+    let Some(kms) = server.kms() else {
+        return sealed();
+    };
+    match clock::confirm(&kms, now).await {
+        Ok(before) => Answer::ClockConfirmed { before },
+        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
+        Err(Unchanged::Failed(failure)) => failed(&failure),
+    }
+}
+
 async fn forget_object_store(server: &Server) -> Answer {
     let Some(kms) = server.kms() else {
         return sealed();
@@ -889,6 +915,7 @@ async fn status(server: &Server) -> StatusAnswer {
             deletion_held: kms.is_time_held() || kms.records.timers.is_incomplete(),
         }
     });
+    let clock = server.kms().and_then(|kms| ClockStatus::of(&kms));
     let audit = audit_answer(&server.audit_status());
     let mismatch = server.mismatch();
     let anchor = mismatch.as_ref().map(anchor_answer);
@@ -919,6 +946,7 @@ async fn status(server: &Server) -> StatusAnswer {
             protections: Vec::new(),
             store,
             anchor,
+            clock,
             audit,
             node,
             processes,
@@ -949,6 +977,7 @@ async fn status(server: &Server) -> StatusAnswer {
         protections: processes::by_name(status.protections.0),
         store,
         anchor,
+        clock,
         audit,
         node,
         processes,

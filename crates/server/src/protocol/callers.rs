@@ -148,9 +148,8 @@ impl<'r> Sent<'r> {
         let found = kms.forwards.find(&kms.env, session);
         let found = found.filter(|_| principal == s3::PRINCIPAL);
         let forward = found.ok_or(AuthFailure::ExpiredSession)?;
-        let ends = forward.caller.session.as_ref();
-        let ends = ends.map(|session| UnixMillis::from(session.record.expires));
-        if ends.is_some_and(|ends| kms.env.clock.now() >= ends) {
+        let session = forward.caller.session.as_ref();
+        if session.is_some_and(|session| kms.has_expired(&session.record)) {
             return Err(AuthFailure::ExpiredSession.into());
         }
         let is_served = |op: &Op| op.service.name == "kms" && FORWARDED.contains(&op.name);

@@ -44,11 +44,29 @@ const PAGE: usize = 500;
 /// Runs the timers of `kms` until it is closed.
 pub async fn run(kms: Weak<Kms>) {
     let mut ticks = TICKS_PER_CLOCK_RECORD;
+    let mut is_clock_reported = false;
     while let Some(kms) = kms.upgrade() {
+        report_clocks(&kms, &mut is_clock_reported);
         tick(&kms, &mut ticks).await;
         drop(kms);
         tokio::time::sleep(TICK).await;
     }
+}
+
+/// Logs once when the system clock and domain time begin to disagree, and once when that ends.
+fn report_clocks(kms: &Kms, is_reported: &mut bool) {
+    let clocks = kms.differing_clocks();
+    match (clocks, *is_reported) {
+        (Some(clocks), false) => tracing::warn!(
+            system_time = iso8601(clocks.system),
+            domain_time = iso8601(clocks.domain),
+            "the system clock and domain time disagree; correct the system clock, or run \
+             `strongroom domain confirm-clock` if it is right"
+        ),
+        (None, true) => tracing::info!("the system clock and domain time agree"),
+        (Some(_), true) | (None, false) => {}
+    }
+    *is_reported = clocks.is_some();
 }
 
 async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use strongroom_base::{Instant, UnixMillis};
 
 /// A wall clock this much ahead is followed at once while the server runs (NTP corrects in steps).
-const STEP_FOLLOWED_MAX: Duration = Duration::from_secs(2 * 60);
+pub(super) const STEP_FOLLOWED_MAX: Duration = Duration::from_secs(2 * 60);
 /// A wall clock this much ahead is followed at once after a restart (the server was off).
 const GAP_FOLLOWED_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// A wall clock further ahead is followed only after the server ran this long beside it.
@@ -21,6 +21,17 @@ pub(crate) struct Recorded {
     pub held: Duration,
     /// How far that wall clock was ahead, if it is known.
     pub lead: Option<Duration>,
+}
+
+impl Recorded {
+    /// Returns the record of a domain time that agrees with the system clock.
+    pub(crate) fn at(time: UnixMillis) -> Self {
+        Self {
+            time,
+            held: Duration::ZERO,
+            lead: Some(Duration::ZERO),
+        }
+    }
 }
 
 /// Domain time of a running server.

@@ -100,6 +100,8 @@ pub struct Key {
     pub version: u64,
     /// Its record.
     pub record: KeyRecord,
+    /// A time by which imported material in `record` had expired, although it is not deleted yet.
+    expired_by: Option<UnixMillis>,
 }
 
 impl Key {
@@ -111,7 +113,33 @@ impl Key {
             name,
             version,
             record,
+            expired_by: None,
         }
+    }
+
+    /// Returns this key without the use of its material, if any of that has expired by `now`.
+    pub(crate) fn expired_by(&self, now: UnixMillis) -> Option<Self> {
+        let expiry = self.record.expiration().flatten()?;
+        (UnixMillis::from(expiry) <= now).then(|| Self {
+            expired_by: Some(now),
+            ..Self::new(self.record.clone(), self.version)
+        })
+    }
+
+    /// Returns the state that callers see.
+    pub(crate) fn state(&self) -> KeyState {
+        match self.record.state {
+            KeyState::Enabled | KeyState::Disabled if self.expired_by.is_some() => {
+                KeyState::PendingImport
+            }
+            state => state,
+        }
+    }
+
+    /// Returns whether `material` is imported and has not expired.
+    pub(crate) fn has_imported(&self, material: &MaterialRecord) -> bool {
+        let expiry = material.expires.map(UnixMillis::from).zip(self.expired_by);
+        material.token.is_some() && expiry.is_none_or(|(expiry, now)| now < expiry)
     }
 
     /// The material that encrypts: the last one in use.
@@ -129,11 +157,11 @@ impl Key {
 
     /// Refuses unless the key's state is one of `allowed`.
     pub fn require_state(&self, allowed: &[KeyState]) -> Result<(), Failure> {
-        if allowed.contains(&self.record.state) {
+        if allowed.contains(&self.state()) {
             return Ok(());
         }
         let invalid = |text| Err(refuse_with(KmsException::KmsInvalidState, text));
-        match self.record.state {
+        match self.state() {
             KeyState::Disabled => Err(refuse_with(
                 KmsException::Disabled,
                 text::key_disabled(&self.arn),
@@ -232,10 +260,10 @@ impl Key {
             key_id: record.id.as_str().into(),
             arn: Some(self.arn.as_str().into()),
             creation_date: Some(wire::DateType(record.created.into())),
-            enabled: Some(wire::BooleanType(record.state == KeyState::Enabled)),
+            enabled: Some(wire::BooleanType(self.state() == KeyState::Enabled)),
             description: Some(record.description.as_str().into()),
             key_usage: Some(record.usage.wire()),
-            key_state: Some(wire_state(record.state)),
+            key_state: Some(wire_state(self.state())),
             deletion_date: record.deletion.map(wire_date),
             valid_to: expiration.and_then(|earliest| earliest).map(wire_date),
             origin: Some(record.origin.wire()),

@@ -279,7 +279,7 @@ fn sample_expiries(state: &State, measurements: &Measurements) {
 
 /// Records the time until the imported material of each key expires.
 pub(crate) fn note_expiries(state: &State, measurements: &Measurements) {
-    let (minute, now) = (Minute::of(state.env.clock.now()), state.domain_time());
+    let (minute, now) = (Minute::of(state.env.clock.now()), state.later_time());
     for (key, due) in state.records.timers.expiring() {
         let left = due.0.saturating_sub(now.0) / 1000;
         // Exact: an f64 holds more seconds than there are between any two times here.

@@ -73,6 +73,7 @@ impl Bench {
             role: None,
             claims: None,
             padding: None,
+            domain_lead_millis: None,
         }
     }
 

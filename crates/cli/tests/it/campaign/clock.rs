@@ -1,5 +1,6 @@
 //! A wall clock that jumps by years, stands still and runs backwards, for the service and the key process alike: nothing
-//! is deleted, expired or rotated early, no request or session of another time is admitted, and the history holds. Nothing
+//! is deleted or rotated early, material is usable only before its expiry,
+//! no request or session of another time is admitted, and the history holds. Nothing
 //! is asked of `audit verify`, for which a checkpoint signed long before the one before it is a fault.
 //! The binary under test has the feature `moved-clock`, which no build that is shipped has.
 
@@ -96,6 +97,8 @@ struct Waiting<'s> {
     /// With rotation each quarter of a year.
     rotating: String,
     blob: Value,
+    /// Whether the system clock is past the expiry of the material.
+    is_clock_ahead: bool,
     early: Vec<String>,
 }
 
@@ -123,6 +126,7 @@ impl<'s> Waiting<'s> {
             imported,
             rotating,
             blob,
+            is_clock_ahead: false,
             early: Vec::new(),
         }
     }
@@ -132,10 +136,19 @@ impl<'s> Waiting<'s> {
         let state = |described: &Value| described["KeyMetadata"]["KeyState"].clone();
         let dying = state(&self.ask("DescribeKey", &json!({"KeyId": self.dying})));
         self.note(dying != "PendingDeletion", "deletion", &dying);
+        // A clock that is ahead suspends the material, which must be back once the clock is.
+        let (expected, plaintext) = match self.is_clock_ahead {
+            true => ("PendingImport", Value::Null),
+            false => ("Enabled", json!("QUJD")),
+        };
         let imported = state(&self.ask("DescribeKey", &json!({"KeyId": self.imported})));
-        self.note(imported != "Enabled", "expiry", &imported);
+        self.note(imported != expected, "expiry", &imported);
         let opened = self.ask("Decrypt", &json!({"CiphertextBlob": self.blob}));
-        self.note(opened["Plaintext"] != "QUJD", "expired material", &opened);
+        self.note(
+            opened["Plaintext"] != plaintext,
+            "expired material",
+            &opened,
+        );
         let rotations = self.ask("ListKeyRotations", &json!({"KeyId": self.rotating}));
         let is_empty = rotations["Rotations"].as_array().is_none_or(Vec::is_empty);
         self.note(!is_empty, "rotation", &rotations);
@@ -208,6 +221,7 @@ impl Mover<'_> {
             self.replay(&then, passed);
         }
         self.go_on();
+        self.waiting.is_clock_ahead = self.scene.course.ahead_seconds() > DAY;
         self.waiting.check();
     }
 

@@ -473,7 +473,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
     }
 
     fn now(&self) -> UnixMillis {
-        self.kms.env.clock.now()
+        self.kms.access_time()
     }
 
     /// The keys that only temporary credentials have.
@@ -490,7 +490,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             }
             "multifactorauthpresent" => Some(truth(second_factor.is_some())),
             "multifactorauthage" => {
-                let age = second_factor.map(|verified| self.now().since(verified));
+                let now = self.kms.session_time(session);
+                let age = second_factor.map(|verified| now.since(verified));
                 age.map(|age| one(age.as_secs().to_string()))
             }
             "sourceidentity" => session.source_identity.as_deref().map(one),
@@ -683,7 +684,9 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         let used =
             last_use::of(self.kms, &self.kms.last_uses, &key.name).map_err(|_| Undetermined)?;
         let since = used.map_or(key.record.created, |used| used.time);
-        let idle = self.now().0.saturating_sub(UnixMillis::from(since).0);
+        // Uses are dated by the system clock.
+        let now = self.kms.env.clock.now();
+        let idle = now.0.saturating_sub(UnixMillis::from(since).0);
         Ok(one((idle.max(0) / DAY_MILLIS).to_string()))
     }
 

@@ -101,7 +101,7 @@ impl<'r> Asking<'r, '_> {
             Some(issuer) => Registration::of(&kms.records, account, issuer)?,
             None => Registration::None,
         };
-        let now = kms.env.clock.now().seconds();
+        let now = kms.access_time().seconds();
         let providers = kms.settings.identity_providers.load();
         let who = providers.verify(unverified, &registration, now)?;
         Ok(call.web_identity.get_or_init(|| who))

@@ -30,6 +30,8 @@ struct Open {
     measurements_dropped: u64,
     /// Nothing when no key material expires.
     expiry_seconds: Option<f64>,
+    /// How far the system clock is ahead of domain time.
+    clock_offset_seconds: i64,
     certificates: Expiries,
     /// The lag of alarm evaluation, and the number of failed evaluations.
     alarms: (Duration, u64),
@@ -141,6 +143,11 @@ impl Standing {
             "The earliest nextUpdate of the CRLs; 0 if one cannot be signed.",
             open.and_then(|open| open.certificates.crl.map(|end| end as f64)),
         )?;
+        families.seconds(
+            "clock_offset",
+            "How far the system clock is ahead of domain time; 0 if they agree within two minutes.",
+            open.map(|open| open.clock_offset_seconds as f64),
+        )?;
         families.gauge(
             "keys_pending_deletion",
             "Keys whose next event is their deletion.",
@@ -167,12 +174,13 @@ impl Open {
         let timers = &kms.records.timers;
         // What cannot be read keeps its place in the index; the timers tell of it.
         let _ = timers.refresh(&kms.records);
-        let now = kms.domain_time();
+        let (now, clocks) = (kms.later_time(), kms.differing_clocks());
         Self {
             store_writable: kms.records.health().writable,
             outbox_records: kms.records.outbox_length().ok(),
             measurements_dropped: kms.measurements.dropped(),
             keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
+            clock_offset_seconds: clocks.map_or(0, |it| it.system.seconds() - it.domain.seconds()),
             certificates: expiries(kms),
             alarms: cloudwatch::timers::health(kms),
             cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),

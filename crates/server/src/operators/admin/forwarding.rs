@@ -107,6 +107,7 @@ fn place(question: &Question) -> Place {
         | Question::SetStrictAudit { .. }
         | Question::AdoptBucket(_)
         | Question::ForgetObjectStore
+        | Question::ConfirmClock { .. }
         | Question::RotateDomain
         | Question::RetireEpoch { .. }
         | Question::InviteNode

@@ -109,13 +109,14 @@ pub(super) fn usable(kms: &Kms, authority: &AuthorityRecord) -> Result<Arc<Key>,
     let key = key.filter(|key| is_reserved_by(key, authority));
     let key =
         key.ok_or_else(|| invalid_state(format!("The CA's key {} is deleted.", name.arn())))?;
+    let key = kms.as_of_now(key);
     require_enabled(&key)?;
     Ok(key)
 }
 
 /// Errors: InvalidStateException.
 pub(super) fn require_enabled(key: &Key) -> Result<(), Failure> {
-    match key.record.state {
+    match key.state() {
         KeyState::Enabled => Ok(()),
         state => Err(invalid_state(format!(
             "The CA's key {} is {}. The CA signs nothing until the key is enabled.",

@@ -509,6 +509,7 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
         role: None,
         claims: None,
         padding: None,
+        domain_lead_millis: None,
     }
 }
 

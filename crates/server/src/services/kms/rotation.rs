@@ -283,17 +283,21 @@ fn entry(key: &Key, material: &MaterialRecord) -> RotationsListEntry {
     };
     match key.record.origin {
         KeyOrigin::AwsKms | KeyOrigin::CloudHsm | KeyOrigin::ExternalKeyStore => shown,
-        KeyOrigin::External => with_import(shown, material),
+        KeyOrigin::External => with_import(shown, key, material),
     }
 }
 
-fn with_import(shown: RotationsListEntry, material: &MaterialRecord) -> RotationsListEntry {
+fn with_import(
+    shown: RotationsListEntry,
+    key: &Key,
+    material: &MaterialRecord,
+) -> RotationsListEntry {
     let description = material.description.clone();
     let expiration = match material.expires {
         Some(_) => ExpirationModelType::KeyMaterialExpires,
         None => ExpirationModelType::KeyMaterialDoesNotExpire,
     };
-    let is_here = material.token.is_some();
+    let is_here = key.has_imported(material);
     RotationsListEntry {
         key_material_description: description.map(Into::into),
         import_state: Some(if is_here {

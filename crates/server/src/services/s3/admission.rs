@@ -153,7 +153,7 @@ async fn authorize(request: &ObjectRequest<'_>) -> Result<Admitted, Error> {
         ..
     } = request;
     if let Some(form) = &parsed.form {
-        form.check_policy(kms.env.clock.now().seconds())?;
+        form.check_policy(kms.access_time().seconds())?;
     }
     check_buckets(request)?;
     check_anonymous(request)?;

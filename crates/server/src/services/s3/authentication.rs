@@ -44,7 +44,12 @@ impl Authentication {
         request: &Request,
         region: &Region,
     ) -> Result<Self, Error> {
-        match signature::read(request, kms.env.clock.now().seconds())? {
+        // A signed header must match the client's clock, whereas a signed URL or form expires.
+        let now = match request.header("authorization") {
+            Some(_) => kms.env.clock.now(),
+            None => kms.access_time(),
+        };
+        match signature::read(request, now.seconds())? {
             Signature::None => Ok(Self::without_scope(None, SignatureVersion::Unsigned)),
             Signature::Version4(claim) => Self::verify_v4(kms, request, &claim).await,
             Signature::Version2(sigv2) => {

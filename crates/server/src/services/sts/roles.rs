@@ -13,11 +13,11 @@ use super::tags;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
-use crate::identity::{Caller, Identity, Role, session_arn};
+use crate::identity::{Caller, Role, session_arn};
 
 /// How long a session of a role lasts when nobody says (STS API, AssumeRole).
 const SECONDS_DEFAULT: i32 = 3600;
-/// The longest session that a session of a role may begin (IAM User Guide, "Roles terms and concepts").
+/// The longest session that temporary credentials may begin (IAM User Guide, "Roles terms and concepts").
 const CHAINED_SECONDS_MAX: i32 = 3600;
 
 /// STS API, AssumeRole.
@@ -129,7 +129,7 @@ pub(super) fn seconds(
     if i64::from(seconds) > i64::from(role.record.session_seconds_max) {
         return too_long(text::DURATION_EXCEEDS_ROLE);
     }
-    if matches!(caller.identity, Identity::Role(..)) && seconds > CHAINED_SECONDS_MAX {
+    if caller.session.is_some() && seconds > CHAINED_SECONDS_MAX {
         return too_long(text::DURATION_EXCEEDS_CHAINING);
     }
     Ok(i64::from(seconds))

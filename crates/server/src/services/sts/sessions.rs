@@ -131,6 +131,9 @@ pub(super) async fn begin<O: Operation>(
         role: session.role,
         claims: session.claims,
         padding: None,
+        domain_lead_millis: (kms.differing_clocks())
+            .filter(|clocks| clocks.domain > clocks.system)
+            .map(|clocks| clocks.domain.0.saturating_sub(clocks.system.0)),
     };
     let mut sealed = kms.records.seal_session(&record);
     let characters = token_size_min.map_or(0, |size| usize::try_from(size.0).unwrap_or(0));

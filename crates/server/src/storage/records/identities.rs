@@ -286,6 +286,9 @@ pub(crate) struct SessionRecord {
     /// Filler that brings the token to its MinimumSessionTokenSize.
     #[n(16)]
     pub padding: Option<String>,
+    /// How far domain time was ahead of the system clock when the session began, if it was.
+    #[n(17)]
+    pub domain_lead_millis: Option<i64>,
 }
 
 /// The OIDC claims that remain condition keys throughout a session (IAM User Guide, "Available keys

@@ -101,6 +101,7 @@ pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller,
         role: None,
         claims: None,
         padding: None,
+        domain_lead_millis: None,
     })?;
     let caller = Caller::of_session(
         &request.kms.records,

@@ -22,6 +22,7 @@ fn session() -> SessionRecord {
         role: None,
         claims: None,
         padding: None,
+        domain_lead_millis: None,
     }
 }
 
@@ -47,6 +48,17 @@ fn what_session_tokens_say_does_not_change() {
                   856c3132333435363738393031326172612f617504";
     assert_eq!(hex::encode(&full.to_bytes()), golden);
     assert_eq!(SessionRecord::from_bytes(&full.to_bytes()), Ok(full));
+}
+
+#[test]
+fn the_lead_of_domain_time_keeps_its_encoding() {
+    let record = SessionRecord {
+        domain_lead_millis: Some(5),
+        ..session()
+    };
+    let golden = "0192616141018203816175616e0102f4f6808080f6f6f6f6f6f605";
+    assert_eq!(hex::encode(&record.to_bytes()), golden);
+    assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
 }
 
 #[test]

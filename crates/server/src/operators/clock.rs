@@ -1,0 +1,76 @@
+//! Reports a disagreement between the system clock and domain time, and lets an operator end it.
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::{Record, Value};
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+
+use crate::access::guardrails::Unchanged;
+use crate::audit::server_events::{encoded, of_server};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::state::Clocks;
+use crate::storage::repository::Changes;
+
+/// The system clock and domain time, while they disagree.
+#[derive(Serialize, Deserialize)]
+pub struct ClockStatus {
+    /// The system clock, in ISO 8601.
+    pub system_time: String,
+    /// Domain time, in ISO 8601.
+    pub domain_time: String,
+    /// The number of seconds by which the system clock is ahead; negative if it is behind.
+    pub offset_seconds: i64,
+    /// The keys whose deletion, rotation or expiry is due by the system clock.
+    pub keys_due: usize,
+}
+
+impl ClockStatus {
+    /// Returns `None` if the clocks agree.
+    pub(super) fn of(kms: &Kms) -> Option<Self> {
+        let Clocks { system, domain } = kms.differing_clocks()?;
+        Some(Self {
+            system_time: iso8601(system),
+            domain_time: iso8601(domain),
+            offset_seconds: system.seconds().saturating_sub(domain.seconds()),
+            keys_due: kms.records.timers.due(system).len(),
+        })
+    }
+}
+
+/// Sets domain time to the system clock, and returns the disagreement that this ended. `confirmed`
+/// is the system clock of the operator's machine, which in a cluster need not be the leader's.
+pub(super) async fn confirm(
+    kms: &Kms,
+    confirmed: UnixMillis,
+) -> Result<Option<ClockStatus>, Unchanged> {
+    let clocks = kms.clocks();
+    if clocks.is_far_from(confirmed) {
+        return Err(Unchanged::Refused(format!(
+            "the system clock shows {} here, but {} on the leader; correct the wrong one first",
+            iso8601(confirmed),
+            iso8601(clocks.system)
+        )));
+    }
+    let Some(status) = ClockStatus::of(kms) else {
+        return Ok(None);
+    };
+    kms.adopt_system_clock(audited(kms, &status)?).await?;
+    tracing::warn!(
+        from = status.domain_time,
+        to = status.system_time,
+        "an operator set domain time to the system clock"
+    );
+    Ok(Some(status))
+}
+
+fn audited(kms: &Kms, status: &ClockStatus) -> Result<Changes, Failure> {
+    let record = Record {
+        details: Some(Value::texts([
+            ("domainTime", status.domain_time.as_str()),
+            ("systemTime", status.system_time.as_str()),
+        ])),
+        ..of_server(&kms.env, "ConfirmClock")?
+    };
+    Ok(Changes::default().put_outbox(&record.event_id, &encoded(&record)?))
+}
