@@ -10,7 +10,9 @@ from typing import Any
 
 import boto3
 import clients
+import dev_server
 import identity_provider
+import people
 import pytest
 from botocore import UNSIGNED
 from botocore.client import BaseClient
@@ -172,4 +174,17 @@ def test_a_denial_tells_administrators_why(dave: dict[str, str], account: str) -
     stranger = clients.sts(clients.fresh_account())
     refused(
         lambda: stranger.decode_authorization_message(EncodedMessage=encoded), "InvalidAuthorizationMessageException"
+    )
+
+
+def test_a_session_of_a_user_assumes_a_role_for_at_most_an_hour(account: str) -> None:
+    user, (name, arn, _) = people.User(account), people.role(account)
+    clients.iam(account).update_role(RoleName=name, MaxSessionDuration=7200)
+    direct = clients.of_session(user.session, "sts")
+    direct.assume_role(RoleArn=arn, RoleSessionName="direct", DurationSeconds=7200)
+    chained = dev_server.client(clients.ENDPOINT, "sts", direct.get_session_token()["Credentials"])
+    chained.assume_role(RoleArn=arn, RoleSessionName="chained", DurationSeconds=3600)
+    text = "The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining."
+    clients.refused(
+        chained.assume_role, "ValidationError", text, RoleArn=arn, RoleSessionName="chained", DurationSeconds=3601
     )

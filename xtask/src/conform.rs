@@ -236,9 +236,9 @@ fn command(client: Client) -> Outcome<Command> {
             command.env("MOTO_SERVER", moto.join("moto_server"));
             Ok(command)
         }
-        Client::Python("nodes/long") => {
+        Client::Python(folder @ ("nodes" | "nodes/long")) => {
             install_node_packages()?;
-            let mut command = pytest("nodes/long")?;
+            let mut command = pytest(folder)?;
             // Only a test build has a clock that tests can move.
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)

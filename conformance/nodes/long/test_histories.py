@@ -1,14 +1,12 @@
 """Every fault under load, with the history checker."""
 
-import os
 import pathlib
-import shutil
-import struct
 import time
 
 import node_faults as faults
 import pytest
 from etcd import Etcd
+from moved_clock import MovedClock
 from node_workload import Workload
 from nodes import Node, Nodes
 
@@ -55,26 +53,26 @@ def test_skewed_clocks_violate_nothing(folder: pathlib.Path) -> None:
 
     No clock goes back by more than four minutes, since `audit verify` reports a large step back as a fault.
     """
+    clocks = {}
     with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd, relays=True) as nodes:
         for name in "abc":
             node = nodes.add(name)
-            node.program = str(shutil.copy(os.environ["STRONGROOM_TEST_BUILD"], node.folder))
-            pathlib.Path(f"{node.program}.clock").write_bytes(bytes(16))
+            clocks[name] = MovedClock(node.folder)
+            node.program = clocks[name].program
             nodes.admit(node)
         workload = Workload(nodes, nodes.balance())
         with workload.running():
             for skews, fault in [((240, -240, 0), faults.kill_leader), ((0, 240, -240), faults.isolate_follower)]:
                 for node, seconds in zip(nodes, skews, strict=True):
-                    skew_clock(node, seconds)
+                    skew_clock(node, clocks[node.name], seconds)
                 fault(workload)
                 workload.expect_progress()
         workload.check()
 
 
-def skew_clock(node: Node, seconds: int) -> None:
-    """Uses the feature `moved-clock`, which only test builds have, and verifies the effect."""
-    with pathlib.Path(f"{node.program}.clock").open("r+b") as file:
-        file.write(struct.pack("=q", seconds * 1000))
+def skew_clock(node: Node, clock: MovedClock, seconds: int) -> None:
+    """Moves the node's clock, and verifies the effect."""
+    clock.set_ahead(seconds)
     if seconds > 0:
         expiration = node.connect("sts").get_session_token(DurationSeconds=900)["Credentials"]["Expiration"]
         assert expiration.timestamp() - time.time() > 900 + seconds / 2
