@@ -44,3 +44,15 @@ def test_every_node_explains_a_grant_as_soon_as_it_changes(nodes: Nodes) -> None
     assert grants() == {grant}
     kms.revoke_grant(KeyId=key, GrantId=grant)
     assert grants() == {None}
+
+
+def test_every_node_explains_a_denial_that_another_recorded(nodes: Nodes) -> None:
+    iam = nodes.all[0].connect("iam")
+    iam.create_user(UserName="eve")
+    eve = nodes.all[1].connect("kms", iam.create_access_key(UserName="eve")["AccessKey"])
+    assert status(eve.list_keys) == (400, "AccessDeniedException")
+    lookup = [{"AttributeKey": "Username", "AttributeValue": "eve"}]
+    (event,) = nodes.all[0].connect("cloudtrail").lookup_events(LookupAttributes=lookup)["Events"]
+    for node in nodes:
+        denial = AccessApi(node.endpoint, nodes.root, REGION).explain_denial(event)["Denial"]
+        assert (denial["Action"], denial["CurrentDecision"]) == ("kms:ListKeys", "implicit-deny")

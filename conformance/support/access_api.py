@@ -24,6 +24,10 @@ class AccessApi:
     def explain(self, **request: object) -> dict[str, Any]:
         return self._call("ExplainAccess", request)
 
+    def explain_denial(self, event: dict[str, Any]) -> dict[str, Any]:
+        """`event` is one of LookupEvents."""
+        return self._call("ExplainDenial", {"EventId": event["EventId"], "EventTime": event["EventTime"].timestamp()})
+
     def list_access(self, **request: object) -> dict[str, Any]:
         return self._call("ListAccess", request)
 

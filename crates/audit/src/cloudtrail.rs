@@ -40,6 +40,10 @@ const EVENTS_OF_S3: &[(&str, &str)] = &[
 const OWNER_LABEL: &[u8] = b"strongroom event of the owner v1";
 const SHARED_LABEL: &[u8] = b"strongroom shared event v1";
 
+/// The member of a record's additional data that holds the access decision of a denied call. It
+/// quotes policies, so it is never part of an event's JSON.
+pub const DECISION: &str = "strongroom:decision";
+
 /// A record as one account is told of it.
 #[derive(Clone, Debug)]
 pub struct Event<'r> {
@@ -90,6 +94,12 @@ impl Event<'_> {
     pub fn json(&self) -> String {
         // Nothing in it can fail: texts, numbers, and maps whose keys are texts.
         escape::without_controls(serde_json::to_string(&self.body()).unwrap_or_default())
+    }
+
+    /// Returns the [`DECISION`] of a denied call, but only to the caller's account.
+    pub fn decision(&self) -> Option<&str> {
+        let decision = self.record.additional.as_ref()?.get(DECISION)?.as_text();
+        decision.filter(|_| self.recipient == self.record.account)
     }
 
     /// eventName: the operation, cased as in the API; a few of S3 are called otherwise.

@@ -2,7 +2,7 @@
 //! the protocol is AWS JSON 1.1.
 
 use crate::shape::OperationModel;
-use crate::{boolean, enumeration, integer, list, structure, text};
+use crate::{boolean, enumeration, integer, list, structure, text, timestamp};
 
 boolean!(Allowed);
 integer!(PageSize, 1..=100);
@@ -10,10 +10,12 @@ integer!(StatementNumber);
 text!(ActionName, 3..=128);
 text!(ContextKey, 3..=2048);
 text!(ContextValue, 0..=8192);
+text!(EventId, 36..=36);
 text!(Marker, 1..=1024);
 text!(PrincipalName, 1..=2048);
 text!(ResourceName, 1..=2048);
 text!(Text);
+timestamp!(EventTime);
 enumeration!(PrincipalType { Root = "Root", User = "User", Role = "Role" });
 list!(ActionList of ActionName, 1..=20);
 list!(ActionResultList of ActionResult);
@@ -22,6 +24,7 @@ list!(ContextValueList of ContextValue, 1..=256);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);
 list!(StatementList of DecidingStatement);
+list!(TestedKeyList of TestedKey);
 list!(TextList of Text);
 
 structure! {
@@ -70,6 +73,48 @@ structure! {
         number: StatementNumber = "Number", required;
         sid: Text = "Sid";
         text: Text = "Text";
+        conditions: TestedKeyList = "Conditions";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    TestedKey {
+        key: Text = "Key", required;
+        values: TextList = "Values", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainDenialRequest {
+        event_id: EventId = "EventId", required;
+        event_time: EventTime = "EventTime", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainDenialResponse {
+        event_name: Text = "EventName", required;
+        message: Text = "Message";
+        denial: RecordedDenial = "Denial";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    RecordedDenial {
+        decision: Text = "Decision", required;
+        principal: Text = "Principal", required;
+        action: Text = "Action", required;
+        resource: Text = "Resource", required;
+        reason: Text = "Reason", required;
+        missing_policy_type: Text = "MissingPolicyType";
+        policies: TextList = "Policies", required;
+        statements: StatementList = "Statements", required;
+        current_decision: Text = "CurrentDecision", required;
+        current_reason: Text = "CurrentReason", required;
     }
 }
 
@@ -131,5 +176,6 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ExplainAccessRequest, ExplainAccessResponse>("ExplainAccess"),
+    OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
 ];

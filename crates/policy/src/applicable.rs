@@ -3,6 +3,7 @@
 
 use crate::case::{Case, Word};
 use crate::compiled::{CompiledPolicy, Question};
+use crate::context::Undetermined;
 use crate::decision::{At, PolicyType};
 use crate::document::Effect;
 
@@ -19,9 +20,27 @@ pub struct Applicable {
 
 /// Returns the statements of all policies of `case` that apply to it, ignoring their conditions.
 pub fn applicable(case: &Case<'_>) -> Vec<Applicable> {
+    select(case, |_, _, _| true)
+}
+
+/// Returns the applicable statements that explain a denial without a matching Deny: each Allow
+/// whose conditions do not hold, and each statement that tests a value that cannot be determined.
+pub fn unmet(case: &Case<'_>) -> Vec<Applicable> {
+    select(case, |compiled, found, question| {
+        match compiled.statement_matches(found.at.statement, question) {
+            Ok(is_match) => !is_match && found.effect == Effect::Allow,
+            Err(Undetermined) => true,
+        }
+    })
+}
+
+fn select<'c>(
+    case: &Case<'c>,
+    is_wanted: impl Fn(&'c CompiledPolicy, &Applicable, &Question<'c>) -> bool,
+) -> Vec<Applicable> {
     let question = Question::of(case);
     let (resource, boundary) = (case.resource_policy.policy(), case.own_boundary());
-    let types: [(_, &[&CompiledPolicy]); 5] = [
+    let types: [(_, &[&'c CompiledPolicy]); 5] = [
         (PolicyType::Guardrail, case.guardrails),
         (PolicyType::Resource, resource.as_slice()),
         (PolicyType::Identity, case.identity),
@@ -37,7 +56,10 @@ pub fn applicable(case: &Case<'_>) -> Vec<Applicable> {
                     policy,
                     statement,
                 };
-                found.push(Applicable { at, effect, word });
+                let one = Applicable { at, effect, word };
+                if is_wanted(compiled, &one, &question) {
+                    found.push(one);
+                }
             }
         }
     }

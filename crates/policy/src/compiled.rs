@@ -150,6 +150,18 @@ impl CompiledPolicy {
         applicable.collect()
     }
 
+    /// Returns whether the statement at `index` matches, conditions included.
+    pub(crate) fn statement_matches<'q>(
+        &'q self,
+        index: usize,
+        question: &Question<'q>,
+    ) -> Result<bool, Undetermined> {
+        match self.statements.get(index) {
+            Some(statement) => Ok(statement.matches(question)?.is_some()),
+            None => Ok(false),
+        }
+    }
+
     fn of(&self, effect: Effect) -> impl Iterator<Item = (usize, &CompiledStatement)> {
         let statements = self.statements.iter().enumerate();
         statements.filter(move |(_, statement)| statement.effect == effect)

@@ -41,6 +41,28 @@ pub enum Denial {
     Undetermined,
 }
 
+/// The reason, as a clause for an explanation.
+impl fmt::Display for Denial {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Explicit(At { policy_type, .. }) => {
+                let article = match policy_type {
+                    PolicyType::Identity => "an",
+                    _ => "a",
+                };
+                write!(
+                    out,
+                    "a statement of {article} {policy_type} denies it, and a Deny outweighs every Allow"
+                )
+            }
+            Self::Missing(policy_type) => write!(out, "no {policy_type} allows it"),
+            Self::Undetermined => out.write_str(
+                "the value of a condition key could not be determined, which denies the request",
+            ),
+        }
+    }
+}
+
 impl From<Undetermined> for Denial {
     fn from(_: Undetermined) -> Self {
         Self::Undetermined
@@ -63,6 +85,26 @@ pub enum PolicyType {
 }
 
 impl PolicyType {
+    /// Every type, in the order of evaluation.
+    pub const ALL: [Self; 5] = [
+        Self::Guardrail,
+        Self::Resource,
+        Self::Identity,
+        Self::Boundary,
+        Self::Session,
+    ];
+
+    /// Returns the identifier that explanations use.
+    pub fn id(self) -> &'static str {
+        match self {
+            Self::Guardrail => "guardrail",
+            Self::Resource => "resource",
+            Self::Identity => "identity",
+            Self::Boundary => "boundary",
+            Self::Session => "session",
+        }
+    }
+
     /// The name in AWS's access denied messages (IAM User Guide, "Troubleshoot access denied error messages").
     pub fn name(self) -> &'static str {
         match self {

@@ -27,7 +27,7 @@ mod template;
 mod value;
 
 pub use acceptance::{Unaccepted, is_iam_resource, require_accepted};
-pub use applicable::{Applicable, applicable};
+pub use applicable::{Applicable, applicable, unmet};
 pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;
 pub use case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use strongroom_audit::cloudtrail::foreign_bucket_details;
+use strongroom_audit::cloudtrail::{DECISION, foreign_bucket_details};
 use strongroom_audit::record::RecordView;
 use strongroom_audit::{Outcome, Record, RecordError, Resource, Tls, Value};
 use strongroom_base::UnixMillis;
@@ -20,6 +20,7 @@ use crate::kms::{FaultSubject, Kms};
 use crate::operation::{Answer, Input, Op};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::managed_keys::service_endpoint;
+use crate::storage::records::decisions::DecisionRecord;
 use crate::storage::records::{DenialRecord, GrantId};
 use crate::storage::repository::Changes;
 
@@ -126,7 +127,15 @@ pub(crate) struct Trail {
     additional: Vec<(String, Value)>,
     committed: bool,
     unseen: bool,
-    denial: Option<DenialRecord>,
+    denial: Option<NotedDenial>,
+}
+
+/// Why the policies denied a call.
+pub(crate) struct NotedDenial {
+    /// The content of the encoded message in the response.
+    pub message: DenialRecord,
+    /// The decision for the audit record, if the caller's account may learn it.
+    pub decision: Option<DecisionRecord>,
 }
 
 impl<'c> Call<'c> {
@@ -310,17 +319,27 @@ impl<'c> Call<'c> {
     }
 
     /// Notes why the call is denied.
-    pub(crate) fn note_denial(&self, denial: DenialRecord) {
+    pub(crate) fn note_denial(&self, denial: NotedDenial) {
         self.trail().denial = Some(denial);
+    }
+
+    /// Removes the noted denial and returns it.
+    pub(crate) fn take_denial(&self) -> Option<NotedDenial> {
+        self.trail().denial.take()
+    }
+
+    /// Makes the denial of `inner`, a call on behalf of the same caller, the cause of this one's.
+    pub(crate) fn adopt_denial(&self, inner: &Call<'_>) {
+        if let Some(denial) = inner.take_denial().filter(|_| !inner.is_unseen()) {
+            self.note_denial(denial);
+        }
     }
 
     /// Why the call was denied, as a message that only administrators of the caller's account can decode. There is none where
     /// the caller may not learn whether what was named exists.
     pub(crate) fn encoded_denial(&self) -> Option<String> {
-        let mut trail = self.trail();
-        let denial = trail.denial.take().filter(|_| !trail.unseen);
-        drop(trail);
-        self.kms.records.encode_denial(denial?)
+        let denial = self.take_denial().filter(|_| !self.is_unseen())?;
+        self.kms.records.encode_denial(denial.message)
     }
 
     /// Notes that the caller may not learn whether what was named exists.
@@ -397,8 +416,14 @@ impl<'c> Call<'c> {
                 copied.view()
             }
         };
-        let additional = !trail.additional.is_empty();
-        let additional = additional.then(|| Value::Object(trail.additional.clone()));
+        let mut additional = trail.additional.clone();
+        if let (Outcome::Exception { code, .. }, Some(denial)) = (outcome, &trail.denial)
+            && code.contains("AccessDenied")
+            && let Some(text) = denial.decision.as_ref().and_then(DecisionRecord::to_text)
+        {
+            additional.push((DECISION.to_owned(), text.into()));
+        }
+        let additional = (!additional.is_empty()).then_some(Value::Object(additional));
         let details = trail.foreign_bucket_owner.map(foreign_bucket_details);
         make(&RecordView {
             event_id: &self.event_id,

@@ -4,7 +4,9 @@ mod buckets;
 mod conditions;
 mod decision;
 mod denial;
+pub(crate) mod documents;
 mod entities;
+mod recorded;
 mod roles;
 pub(crate) mod secrets;
 mod told;
@@ -416,13 +418,9 @@ impl<'r> Asking<'r, '_> {
         place: Where<'_>,
         fill: &dyn Fn(&mut Keys<'r>),
     ) -> Result<Resource, Failure> {
-        match self.requester.decide(self.action, thing, fill)? {
-            Verdict::Allowed => Ok(Resource::Account),
-            Verdict::Denied(denied) => {
-                self.note_denial(self.action, thing, &denied.0, fill);
-                Err(self.requester.refusal(self.action, place, &denied))
-            }
-        }
+        self.requester
+            .require(self.call, self.action, (thing, place), fill)?;
+        Ok(Resource::Account)
     }
 
     /// Decides on what IAM acts on, with its tags and, where the action is about them, its boundary.
@@ -625,6 +623,10 @@ impl<'r> Asking<'r, '_> {
             }
             Verdict::Denied(denial) if is_own => {
                 self.call.note_key(&found);
+                let noted =
+                    self.requester
+                        .describe_retirement(self.action, &found, &grant, &denial.0);
+                self.call.note_denial(noted);
                 let place = Where::Resource(&found.arn);
                 Err(self.requester.refusal(self.action, place, &denial))
             }

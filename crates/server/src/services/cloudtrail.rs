@@ -7,6 +7,8 @@ use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::text::cloudtrail as text;
 
+pub(super) use events::{not_read, oldest_event_time};
+
 use super::table;
 use crate::access::authorize::{Authorized, Entity, Operation, Target};
 use crate::access::trails::is_arn;

@@ -4,11 +4,12 @@
 mod asked;
 mod dependence;
 mod question;
+mod repeated;
 mod weighed;
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::Refusal;
-use strongroom_policy::{Decision, Denial, Outcome, PolicyType, Word};
+use strongroom_policy::{Decision, Denial, Outcome, Word};
 
 use crate::access::authorize::Requester;
 use crate::access::grants;
@@ -23,6 +24,7 @@ use weighed::Weighed;
 pub(super) use asked::{Finding, PAIR_PREFIXES, Resource, bucket_of};
 pub(super) use question::CONTEXT_VALUES_MAX;
 pub use question::ExplainQuestion;
+pub(super) use repeated::{Repeated, current_resource, repeat};
 
 /// Why there is no explanation.
 #[derive(Debug)]
@@ -200,52 +202,18 @@ fn name_of(decision: &Decision) -> &'static str {
 
 fn missing(decision: &Decision) -> Option<&'static str> {
     match decision.outcome {
-        Outcome::Denied(Denial::Missing(policy_type)) => Some(type_name(policy_type)),
+        Outcome::Denied(Denial::Missing(policy_type)) => Some(policy_type.id()),
         _ => None,
     }
 }
 
-fn type_name(policy_type: PolicyType) -> &'static str {
-    match policy_type {
-        PolicyType::Guardrail => "guardrail",
-        PolicyType::Resource => "resource",
-        PolicyType::Identity => "identity",
-        PolicyType::Boundary => "boundary",
-        PolicyType::Session => "session",
-    }
-}
-
 fn reason(decision: &Decision, grant: Option<&GrantId>, requester: &Requester<'_>) -> String {
-    let denial = match &decision.outcome {
-        Outcome::Allowed => {
-            return match grant {
-                Some(grant) => format!("the grant {} on the key allows it", grants::id_text(grant)),
-                None => allowed_because(decision, requester).to_owned(),
-            };
+    match (&decision.outcome, grant) {
+        (Outcome::Denied(denial), _) => denial.to_string(),
+        (Outcome::Allowed, Some(grant)) => {
+            format!("the grant {} on the key allows it", grants::id_text(grant))
         }
-        Outcome::Denied(denial) => denial,
-    };
-    match denial {
-        Denial::Explicit(at) => format!(
-            "a statement of {} {} denies it, and a Deny outweighs every Allow",
-            article(at.policy_type),
-            at.policy_type
-        ),
-        Denial::Missing(policy_type) => format!("no {policy_type} allows it"),
-        Denial::Undetermined => {
-            "the value of a condition key could not be determined, which denies the request"
-                .to_owned()
-        }
-    }
-}
-
-fn article(policy_type: PolicyType) -> &'static str {
-    match policy_type {
-        PolicyType::Identity => "an",
-        PolicyType::Guardrail
-        | PolicyType::Resource
-        | PolicyType::Boundary
-        | PolicyType::Session => "a",
+        (Outcome::Allowed, None) => allowed_because(decision, requester).to_owned(),
     }
 }
 

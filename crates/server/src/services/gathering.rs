@@ -10,7 +10,7 @@ use std::sync::Arc;
 use strongroom_aws::error::Exception;
 use strongroom_aws::text;
 
-pub(super) use events::{Cursors, events};
+pub(super) use events::{Cursors, event, events};
 pub(super) use metrics::{samples, series};
 pub(super) use uses::{access_key_use, key_use};
 

@@ -10,6 +10,7 @@ use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::json;
 
 mod explain_access;
+mod explain_denial;
 mod list_access;
 mod permissions;
 mod question;
@@ -38,12 +39,17 @@ pub(super) static SERVICE: Service = Service {
 
 table! {
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("the resource; all users and roles") ["strongroom:ListAccess", "iam:ListUsers", "iam:ListRoles", "iam:SimulatePrincipalPolicy"], Read;
 }
 
 const NOT_IN_AWS: &str =
     "AWS has no such operation. See [Explain access decisions](../explain.md#api).";
-const DIFFERENCES: &[(&str, &str)] = &[("ExplainAccess", NOT_IN_AWS), ("ListAccess", NOT_IN_AWS)];
+const DIFFERENCES: &[(&str, &str)] = &[
+    ("ExplainAccess", NOT_IN_AWS),
+    ("ExplainDenial", NOT_IN_AWS),
+    ("ListAccess", NOT_IN_AWS),
+];
 
 const LIMITS: &[Limit] = &[Limit(
     "values of condition keys in a request",

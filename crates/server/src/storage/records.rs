@@ -5,6 +5,7 @@ mod account_settings;
 mod audit_keys;
 mod buckets;
 mod credentials;
+pub(crate) mod decisions;
 mod denials;
 mod grants;
 mod histogram;

@@ -204,6 +204,21 @@ impl<'i> Keys<'i> {
         &self.tags
     }
 
+    /// Returns the names of the keys that were set by name.
+    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+        let single = self.single.iter().map(|(name, _)| *name);
+        single.chain(self.several.iter().map(|(name, _)| *name))
+    }
+
+    /// Returns whether names, encryption context and request tags are all that was set.
+    pub(super) fn are_plain(&self) -> bool {
+        self.undetermined.is_none()
+            && self.undetermined_prefixes.is_empty()
+            && self.recipient.is_none()
+            && self.object_tags.is_empty()
+            && self.new_object_tags.is_empty()
+    }
+
     /// Whether the request brings tags.
     pub(super) fn has_request_tags(&self) -> bool {
         !self.tags.is_empty()

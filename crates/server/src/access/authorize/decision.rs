@@ -186,26 +186,20 @@ impl<'r> Requester<'r> {
         Ok((decision, decided.copied()))
     }
 
-    /// Returns the statements that apply to `action` on `thing`, whatever their conditions say.
-    pub(crate) fn applicable(
+    /// Returns the statements that `select` finds for `action` on `thing`.
+    pub(crate) fn statements(
         &self,
         action: &str,
         thing: &Thing<'_>,
         context: &RequestContext<'_, '_>,
+        select: fn(&Case<'_>) -> Vec<Applicable>,
     ) -> Result<Vec<Applicable>, Failure> {
         let key_policy = match thing {
             Thing::Key(key) => Some(self.kms.records.key_policy(key)?),
             _ => None,
         };
         let resource_policy = self.resource_policy(action, thing, key_policy.as_deref());
-        Ok(self.evaluate(
-            action,
-            thing,
-            context,
-            resource_policy,
-            &[],
-            policy::applicable,
-        ))
+        Ok(self.evaluate(action, thing, context, resource_policy, &[], select))
     }
 
     fn resource_policy<'p>(
@@ -243,6 +237,24 @@ impl<'r> Requester<'r> {
         let nobody = ResourcePolicy::Sole(compiled_nobody()?);
         let decision = self.case(action, &thing, &context, nobody, speaks.as_slice());
         Ok(verdict(&decision))
+    }
+
+    /// Requires `action` on `thing` for `call`, and notes a denial there. Errors:
+    /// AccessDeniedException, which names `place`.
+    pub(crate) fn require<'i>(
+        &self,
+        call: &Call<'_>,
+        action: &str,
+        (thing, place): (&Thing<'_>, Where<'_>),
+        fill: &dyn Fn(&mut Keys<'i>),
+    ) -> Result<(), Failure> {
+        match self.decide(action, thing, fill)? {
+            Verdict::Allowed => Ok(()),
+            Verdict::Denied(denied) => {
+                call.note_denial(self.describe(action, thing, &denied.0, fill));
+                Err(self.refusal(action, place, &denied))
+            }
+        }
     }
 
     /// The refusal of `action` for this reason.

@@ -11,6 +11,7 @@ use strongroom_policy::{Arn, Denial, PolicyType};
 
 use super::decision::Denied;
 use super::{Asking, Keys, Requester, Thing, Verdict};
+use crate::call::NotedDenial;
 use crate::failure::{Failure, refuse_with};
 use crate::identity::oidc::{Registration, Unverified, WebIdentity};
 use crate::identity::{Caller, Identity, Role, policies_of, role_arn};
@@ -74,20 +75,31 @@ impl<'r> Asking<'r, '_> {
         // Trust policies name a provider by its ARN or by its host; a Deny of either name counts.
         let callers = [&provider, who.host()]
             .map(|name| Caller::web_identity(account, name, Some(Arc::clone(who))));
+        let thing = guarded(&role, arn);
         for action in self.needed(&fill) {
-            let mut allowed = false;
+            let mut denials = Vec::new();
             for caller in &callers {
-                match self.decide_as(caller, action, &role, arn, &fill)? {
-                    Verdict::Allowed => allowed = true,
-                    Verdict::Denied(Denied(Denial::Explicit(_) | Denial::Undetermined)) => {
-                        return Err(self.denied_token());
-                    }
-                    Verdict::Denied(_) => {}
+                let requester = self.requester_as(caller)?;
+                if let Verdict::Denied(Denied(denial)) = requester.decide(action, &thing, &fill)? {
+                    denials.push((requester, denial));
                 }
             }
-            if !allowed {
-                return Err(self.denied_token());
+            let is_final = |(_, denial): &(_, Denial)| !matches!(denial, Denial::Missing(_));
+            if denials.iter().any(is_final) {
+                denials.retain(is_final);
+            } else if denials.len() < callers.len() {
+                continue;
             }
+            // The name that the trust policy uses is the one for which it has statements to quote.
+            let described = denials.iter().rev();
+            let described =
+                described.map(|(it, denial)| it.describe(action, &thing, denial, &fill));
+            let quoted =
+                |noted: &NotedDenial| noted.decision.as_ref().map(|it| it.statements.len());
+            if let Some(noted) = described.max_by_key(quoted) {
+                self.call.note_denial(noted);
+            }
+            return Err(self.denied_token());
         }
         self.call.note_resource(arn.to_owned());
         Ok(role)
@@ -107,15 +119,11 @@ impl<'r> Asking<'r, '_> {
         Ok(call.web_identity.get_or_init(|| who))
     }
 
-    fn decide_as(
-        &self,
-        caller: &Caller,
-        action: &str,
-        role: &Role,
-        arn: &str,
-        fill: &dyn Fn(&mut Keys<'r>),
-    ) -> Result<Verdict, Failure> {
-        let requester = Requester {
+    fn requester_as<'c>(&self, caller: &'c Caller) -> Result<Requester<'c>, Failure>
+    where
+        'r: 'c,
+    {
+        Ok(Requester {
             kms: self.call.kms,
             caller: Cow::Borrowed(caller),
             region: &self.call.region,
@@ -123,8 +131,7 @@ impl<'r> Asking<'r, '_> {
             policies: policies_of(&self.call.kms.records, caller)?,
             shown: &[],
             stated: None,
-        };
-        requester.decide(action, &guarded(role, arn), fill)
+        })
     }
 
     fn trusted(&self, role: &Role, arn: &str, fill: &dyn Fn(&mut Keys<'r>)) -> Result<(), Failure> {

@@ -52,7 +52,14 @@ impl<'r> Asking<'r, '_> {
         };
         if is_own {
             self.note_denial(self.action, &thing, &denied.0, &fill);
-        } else if !denied.is_of_callers_side() {
+        } else if denied.is_of_callers_side() {
+            self.note_denial(
+                self.action,
+                &Thing::Own(reference, &[]),
+                &denied.0,
+                self.fill,
+            );
+        } else {
             return Err(self.unseen());
         }
         Err((self.requester).refusal(self.action, Where::Resource(reference), &denied))
@@ -122,6 +129,9 @@ pub(crate) fn require_on_secret<'i>(
     match decide(&requester, action, secret, &fill)? {
         Verdict::Allowed => Ok(()),
         Verdict::Denied(denied) => {
+            if is_own {
+                call.note_denial(requester.describe(action, &thing(secret), &denied.0, &fill));
+            }
             Err(requester.refusal(action, Where::Resource(&secret.arn), &denied))
         }
     }
@@ -132,10 +142,7 @@ pub(crate) fn require_on_secret<'i>(
 pub(crate) fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
     let (requester, thing) = (Requester::of_call(call)?, Thing::Own(arn, &[]));
     let place = thing.arn().map_or(Where::Nowhere, Where::Resource);
-    match requester.decide(action, &thing, &|_| {})? {
-        Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => Err(requester.refusal(action, place, &denied)),
-    }
+    requester.require(call, action, (&thing, place), &|_| {})
 }
 
 /// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN

@@ -1,13 +1,15 @@
 //! What the administrators of an account may learn of a denial. It is noted only of calls that are denied, and leaves only as a
-//! sealed message: the caller learns nothing of it.
+//! sealed message and through ExplainDenial: the caller learns nothing of it.
 
-use strongroom_policy::{At, Context, Denial, PolicyType, Values, folded, statement_places};
+use strongroom_policy::{Context, Denial, PolicyType, Values, folded};
 
 use super::conditions::RequestContext;
 use super::decision::Thing;
-use super::{Asking, Keys, Requester, roles};
-use crate::identity::{Identity, documents_of};
-use crate::storage::records::{ConditionRecord, DenialRecord, TagRecord};
+use super::{Asking, Keys, Requester, recorded};
+use crate::call::NotedDenial;
+use crate::identity::Identity;
+use crate::storage::key::Key;
+use crate::storage::records::{ConditionRecord, DenialRecord, GrantRecord, TagRecord};
 
 /// The condition keys that are told, as AWS's documentation writes them: all that need no look-up.
 const TOLD: &[&str] = &[
@@ -95,16 +97,30 @@ impl<'r> Asking<'r, '_> {
         denial: &Denial,
         fill: &dyn Fn(&mut Keys<'r>),
     ) {
-        let caller = &self.requester.caller;
+        let noted = self.requester.describe(action, thing, denial, fill);
+        self.call.note_denial(noted);
+    }
+}
+
+impl Requester<'_> {
+    /// Describes why `action` on `thing` is denied, for the encoded message and the audit record.
+    pub(crate) fn describe<'i>(
+        &self,
+        action: &str,
+        thing: &Thing<'_>,
+        denial: &Denial,
+        fill: &dyn Fn(&mut Keys<'i>),
+    ) -> NotedDenial {
+        let caller = &self.caller;
         let principal_name = match &caller.identity {
             Identity::User(user) => Some(user.record.entity.name.clone()),
             _ => None,
         };
-        let (is_explicit, statement) = match denial {
-            Denial::Explicit(at) => (true, statement(self.requester, thing, at)),
-            Denial::Missing(_) | Denial::Undetermined => (false, None),
-        };
-        self.call.note_denial(DenialRecord {
+        let context = self.context(action, thing, fill);
+        let decision = recorded::decision(self, thing, denial, &context);
+        let is_explicit = matches!(denial, Denial::Explicit(_));
+        let statement = decision.as_ref().and_then(|it| it.statements.first());
+        let message = DenialRecord {
             account: caller.account,
             principal_id: caller.user_id.clone(),
             principal_name,
@@ -112,43 +128,34 @@ impl<'r> Asking<'r, '_> {
             action: action.to_owned(),
             resource: thing.arn().unwrap_or("*").to_owned(),
             is_explicit,
-            statement,
-            conditions: conditions(&self.requester.context(action, thing, fill)),
-        });
+            statement: statement
+                .filter(|_| is_explicit)
+                .and_then(|it| it.text.clone()),
+            conditions: conditions(&context),
+        };
+        NotedDenial { message, decision }
     }
-}
 
-/// The text of the statement that denies; `None` where it is nobody's document, or was changed since.
-fn statement(requester: &Requester<'_>, thing: &Thing<'_>, at: &At) -> Option<String> {
-    let document = document(requester, thing, at)?;
-    let places = statement_places(&document).ok()?;
-    let text = document.get(places.get(at.statement)?.text.clone())?;
-    Some(text.to_owned())
-}
-
-fn document(requester: &Requester<'_>, thing: &Thing<'_>, at: &At) -> Option<String> {
-    let (records, caller) = (&requester.kms.records, &requester.caller);
-    let own = || documents_of(records, caller).ok();
-    match (at.policy_type, thing) {
-        (PolicyType::Guardrail, _) => records.account(&caller.account).ok()??.record.guardrail,
-        (PolicyType::Resource, Thing::Key(key)) => {
-            Some(records.policy(&key.name).ok()??.record.document)
+    /// As [`Self::describe`], for the retirement of a grant, which the key policy does not decide.
+    pub(super) fn describe_retirement<'g>(
+        &self,
+        action: &str,
+        key: &Key,
+        grant: &'g GrantRecord,
+        denial: &Denial,
+    ) -> NotedDenial {
+        let fill = |keys: &mut Keys<'g>| keys.constraints_of(&grant.terms);
+        let mut noted = self.describe(action, &Thing::Key(key), denial, &fill);
+        if let Some(decision) = &mut noted.decision {
+            decision.request = None;
+            (decision.statements).retain(|it| it.policy_type != PolicyType::Resource.id());
+            if *denial == Denial::Missing(PolicyType::Resource) {
+                "the grant does not allow this principal to retire it"
+                    .clone_into(&mut decision.reason);
+                (decision.missing, decision.policies) = (None, Vec::new());
+            }
         }
-        (PolicyType::Resource, Thing::Guarded(arn, ..)) => {
-            let (_, name) = roles::named(arn)?;
-            Some(records.role(&name).ok()??.record.trust.clone())
-        }
-        (PolicyType::Resource, Thing::InBucket(_, bucket)) => bucket.record.policy.clone(),
-        (PolicyType::Resource, _) => None,
-        (PolicyType::Identity, _) => {
-            let mut all = own()?.identity.into_iter();
-            all.nth(at.policy).map(|document| document.text)
-        }
-        (PolicyType::Boundary, _) => own()?.boundary.map(|document| document.text),
-        (PolicyType::Session, _) => {
-            let mut all = own()?.session?.into_iter();
-            all.nth(at.policy).map(|document| document.text)
-        }
+        noted
     }
 }
 
@@ -171,7 +178,7 @@ fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
     told
 }
 
-fn condition(context: &RequestContext<'_, '_>, key: &str) -> Option<ConditionRecord> {
+pub(super) fn condition(context: &RequestContext<'_, '_>, key: &str) -> Option<ConditionRecord> {
     let values = match context.values(&folded(key)).ok()? {
         Values::Absent => return None,
         Values::One(value) => vec![value.into_owned()],

@@ -53,6 +53,9 @@ pub(crate) struct Found {
     /// CloudTrailEvent.
     #[n(8)]
     pub json: String,
+    /// The access decision, if policies denied the call.
+    #[n(9)]
+    pub decision: Option<String>,
 }
 
 impl Found {
@@ -70,6 +73,7 @@ impl Found {
                 .map(|named| (named.kind.map(str::to_owned), named.name))
                 .collect(),
             json: event.json(),
+            decision: event.decision().map(str::to_owned),
         }
     }
 }

@@ -12,7 +12,7 @@ use strongroom_store::Expect;
 
 use super::records::AuthorityRecord;
 use super::{invalid_args, invalid_state};
-use crate::access::authorize::{Requester, Thing, Verdict};
+use crate::access::authorize::{Requester, Thing};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
 use crate::keys::life_cycle::end_of_window;
@@ -73,12 +73,8 @@ pub(super) fn require_signer(call: &Call<'_>, key: &Key) -> Result<(), Failure> 
         Requester::of_call(call)?,
         Key::new(unreserved(key), key.version),
     );
-    match requester.decide(ACTION, &Thing::Key(&released), &|_| {})? {
-        Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => {
-            Err(requester.refusal(ACTION, Where::Resource(&key.arn), &denied))
-        }
-    }
+    let target = (&Thing::Key(&released), Where::Resource(&key.arn));
+    requester.require(call, ACTION, target, &|_| {})
 }
 
 /// Checks that a CA may adopt `key`. Errors: InvalidArgsException.

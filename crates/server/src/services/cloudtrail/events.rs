@@ -160,10 +160,14 @@ fn end_of_second(time: UnixMillis) -> UnixMillis {
     UnixMillis(start_of_second(time).0.saturating_add(999))
 }
 
-fn query(call: &Call<'_>, input: &LookupEventsRequest) -> Query {
-    let now = call.kms.env.clock.now();
+/// Returns the time at which the event history begins.
+pub(in crate::services) fn oldest_event_time(call: &Call<'_>) -> UnixMillis {
     let history = i64::try_from(HISTORY.as_millis()).unwrap_or(i64::MAX);
-    let oldest = UnixMillis(now.0.saturating_sub(history));
+    UnixMillis(call.kms.env.clock.now().0.saturating_sub(history))
+}
+
+fn query(call: &Call<'_>, input: &LookupEventsRequest) -> Query {
+    let oldest = oldest_event_time(call);
     // Events show whole seconds, so the range includes the whole second at each end.
     let start = input.start_time.map(|Date(start)| start_of_second(start));
     let end = input.end_time.map(|Date(end)| end_of_second(end));
@@ -212,7 +216,7 @@ fn asked(call: &Call<'_>, input: &LookupEventsRequest) -> Vec<u8> {
     parts.join("\0").into_bytes()
 }
 
-fn not_read(why: NotRead) -> Failure {
+pub(in crate::services) fn not_read(why: NotRead) -> Failure {
     match why {
         NotRead::TooMany => refuse_with(CloudTrailException::Throttling, text::RATE_EXCEEDED),
         NotRead::Failed(cause) => cause.into(),

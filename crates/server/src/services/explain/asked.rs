@@ -116,12 +116,12 @@ impl Resource {
 pub(super) struct Posed {
     pub(super) action: String,
     pub(super) resource: Resource,
-    caller: Caller,
-    source: Source,
-    region: Region,
-    stated: MapContext,
-    pairs: EncryptionContextType,
-    tags: Vec<(String, String)>,
+    pub(super) caller: Caller,
+    pub(super) source: Source,
+    pub(super) region: Region,
+    pub(super) stated: MapContext,
+    pub(super) pairs: EncryptionContextType,
+    pub(super) tags: Vec<(String, String)>,
 }
 
 impl Posed {
@@ -427,7 +427,7 @@ fn known_action(text: &str) -> Option<&'static str> {
 }
 
 /// The Region of a key or secret that is named by ARN, otherwise the one that is said.
-fn region(resource: &str, said: &str) -> Result<Region, Unexplained> {
+pub(super) fn region(resource: &str, said: &str) -> Result<Region, Unexplained> {
     let arn: Option<Arn> = resource.parse().ok();
     let of_key = arn.filter(|arn| matches!(arn.service(), "kms" | "secretsmanager"));
     let text = of_key.as_ref().map_or(said, Arn::region);
@@ -601,7 +601,7 @@ impl Finding<'_> {
             return Err(Unexplained::Question(text));
         }
         let tags = entity_tags(records, account, arn)?;
-        Ok(Resource::Own(text.to_owned(), tags))
+        Ok(Resource::Own(text.to_owned(), tags.unwrap_or_default()))
     }
 
     fn is_on_trust(&self) -> bool {
@@ -616,11 +616,12 @@ fn entity_name(account: AccountId, arn: &Arn) -> EntityName {
     EntityName::new(account, name)
 }
 
-fn entity_tags(
+/// Returns the tags of a user, role or policy, if there is one with this ARN.
+pub(super) fn entity_tags(
     records: &Repository,
     account: AccountId,
     arn: &Arn,
-) -> Result<Vec<TagRecord>, Failure> {
+) -> Result<Option<Vec<TagRecord>>, Failure> {
     let name = entity_name(account, arn);
     let (kind, _) = arn.resource().split_once('/').unwrap_or_default();
     let tags = match kind {
@@ -632,5 +633,5 @@ fn entity_tags(
         }
         _ => None,
     };
-    Ok(tags.unwrap_or_default())
+    Ok(tags)
 }

@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use strongroom_policy::{Applicable, Decision, Denial, Effect, Outcome, PolicyType, Word, folded};
+use strongroom_policy::{
+    Applicable, Decision, Denial, Effect, Outcome, PolicyType, Word, applicable, folded,
+};
 
 use super::asked::{Posed, Resource};
 use super::weighed::Weighed;
@@ -41,7 +43,7 @@ impl Dependence {
     ) -> Result<Self, Failure> {
         let (thing, fill) = (posed.resource.thing(), posed.fill());
         let context = requester.context(&posed.action, &thing, &fill);
-        let statements = requester.applicable(&posed.action, &thing, &context)?;
+        let statements = requester.statements(&posed.action, &thing, &context, applicable)?;
         let is_open = |key: &String| posed.leaves_open(&context, key);
         let open_keys = |is_wanted: &dyn Fn(&Applicable) -> bool| -> BTreeSet<String> {
             let wanted = statements.iter().filter(|it| is_wanted(it));

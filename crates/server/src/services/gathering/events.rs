@@ -2,6 +2,7 @@
 //! its token holds a cursor in each log that has more.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,9 @@ use crate::storage::records::{Millis, text};
 const FORMAT: u8 = 2;
 /// A node may first finish the look-ups that wait before this one.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The most pages that the search for one event reads.
+const PAGES_MAX: usize = 64;
 
 /// Where a look-up continues in each log that has more; `None` for its end.
 #[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -135,6 +139,30 @@ pub(in crate::services) async fn events(
     Ok((found, next))
 }
 
+/// Returns the newest event that `query` asks for, on a single server or in a cluster.
+pub(in crate::services) async fn event(kms: &Kms, query: Query) -> Result<Option<Found>, NotRead> {
+    let (mut cursor, mut cursors) = (None, kms.nodes().map(|nodes| Cursors::start(nodes)));
+    for _ in 0..PAGES_MAX {
+        let (found, has_more) = match kms.nodes().zip(cursors.as_mut()) {
+            Some((nodes, cursors)) => {
+                let (mut found, next) = events(nodes, query.clone(), take(cursors), 1).await?;
+                *cursors = next;
+                (found.pop(), !cursors.0.is_empty())
+            }
+            None => {
+                let folder = kms.audit.folder().to_owned();
+                let mut page = kms.lookups.read(folder, query.clone(), cursor, 1).await?;
+                cursor = page.next;
+                (page.found.pop().map(|(found, _)| found), cursor.is_some())
+            }
+        };
+        if found.is_some() || !has_more {
+            return Ok(found);
+        }
+    }
+    Err(NotRead::TooMany)
+}
+
 fn present(nodes: &Nodes) -> Vec<NodeId> {
     let members = nodes.members().into_iter();
     let present = members.filter(|it| it.state == MemberState::Present || it.id == nodes.id());
@@ -183,6 +211,7 @@ mod tests {
             username: None,
             resources: Vec::new(),
             json: String::new(),
+            decision: None,
         };
         let mut found: Vec<_> = (1..)
             .zip(log)

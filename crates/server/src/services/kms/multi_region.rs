@@ -13,6 +13,7 @@ use strongroom_base::id::Region;
 use strongroom_store::COMMIT_WRITES_MAX;
 
 use super::{policies, tags};
+use crate::access::authorize::documents::default_key_policy_document;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::audit::server_events::encoded;
 use crate::audit::{recorded, server_events};
@@ -89,7 +90,7 @@ impl Operation for ReplicateKey {
             replica_key_metadata: Some(metadata_at_first(&replica)),
             replica_policy: Some(
                 given
-                    .unwrap_or_else(|| policies::default_document(&name))
+                    .unwrap_or_else(|| default_key_policy_document(&name))
                     .into(),
             ),
             replica_tags: input.tags.clone().filter(|tags| !tags.0.is_empty()),

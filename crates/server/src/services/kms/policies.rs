@@ -7,18 +7,15 @@ use strongroom_aws::kms::{
 };
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text;
-use strongroom_policy::{
-    CompiledPolicy, Grammar, Policy, PolicyError, Principal, default_key_policy,
-};
+use strongroom_policy::{CompiledPolicy, Grammar, Policy, PolicyError, Principal};
 use strongroom_store::Expect;
 
+use crate::access::authorize::documents::key_policy_document;
 use crate::access::authorize::{Authorized, Keys, Operation, Requester, Target, Thing, Verdict};
-use crate::failure::{Cause, Failure, refuse_with};
-use crate::identity::{bind, show};
-use crate::kms::Kms;
+use crate::failure::{Failure, refuse_with};
+use crate::identity::bind;
 use crate::services::kms::paging;
-use crate::storage::key::{Key, KeyName};
-use crate::storage::managed_keys;
+use crate::storage::key::Key;
 use crate::storage::records::{PolicyKind, PolicyRecord};
 use crate::storage::repository::Changes;
 
@@ -93,37 +90,6 @@ fn refusal(error: &PolicyError) -> Refusal {
     }
 }
 
-/// The policy of `key` as GetKeyPolicy shows it.
-pub(crate) fn document(kms: &Kms, key: &Key) -> Result<String, Failure> {
-    let stored = match key.record.policy {
-        PolicyKind::Default | PolicyKind::AwsManaged => None,
-        PolicyKind::EquivalentToDefault | PolicyKind::Custom => kms.records.policy(&key.name)?,
-    };
-    match (stored, key.record.policy) {
-        (Some(stored), _) => {
-            let policy = Policy::parse_kept(&stored.record.document, Grammar::Key);
-            let policy = policy.map_err(|_| crate::failure::Unreadable)?;
-            Ok(show(&kms.records, &policy, key.name.region.partition())?.to_pretty())
-        }
-        (None, PolicyKind::Default) => Ok(default_document(&key.name)),
-        (None, PolicyKind::AwsManaged) => {
-            let service = key.record.managed_for.as_ref();
-            let service =
-                service.ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
-            Ok(managed_keys::policy(service, &key.name))
-        }
-        // The key's record and its policy are written together.
-        (None, PolicyKind::EquivalentToDefault | PolicyKind::Custom) => {
-            Err(Cause::Inconsistent("a key's policy is missing").into())
-        }
-    }
-}
-
-/// The policy of a key that was made without one.
-pub(super) fn default_document(key: &KeyName) -> String {
-    default_key_policy(key.region.partition(), &key.account)
-}
-
 /// kms:PolicyName, whose default is the only name there is.
 fn name_key<'i>(name: Option<&'i PolicyNameType>, keys: &mut Keys<'i>) {
     let name = name.map_or(DEFAULT_NAME, PolicyNameType::as_str);
@@ -154,7 +120,7 @@ impl Operation for GetKeyPolicy {
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyPolicyResponse, Failure> {
         let of_ram = (KmsException::NotFound, text::NO_SUCH_POLICY);
         require_default_name(request.input().policy_name.as_ref(), of_ram)?;
-        let document = document(request.kms(), request.key()?)?;
+        let document = key_policy_document(request.kms(), request.key()?)?;
         Ok(GetKeyPolicyResponse {
             policy: Some(document.into()),
             policy_name: Some(DEFAULT_NAME.into()),

@@ -251,6 +251,7 @@ impl Keyring<'_> {
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
         let result = uses::require_decryption(&call, &input).await;
+        self.call.adopt_denial(&call);
         result.map_err(|failure| {
             relay(
                 failure,
@@ -268,9 +269,9 @@ impl Keyring<'_> {
         let input = self.input(Some(key_id), TEST_VERSION, ("Plaintext", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Encrypt", &request_id, Json::Null)?;
-        uses::require_encryption(&call, &input)
-            .await
-            .map_err(encryption_failure)
+        let result = uses::require_encryption(&call, &input).await;
+        self.call.adopt_denial(&call);
+        result.map_err(encryption_failure)
     }
 
     /// Errors: those of KMS.
@@ -284,7 +285,9 @@ impl Keyring<'_> {
         let input = self.input(key_id, version_id, member)?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, run) = self.kms_call(operation, &request_id, input)?;
-        let body = Zeroizing::new(request::answer(&call, run).await?);
+        let answered = request::answer(&call, run).await;
+        self.call.adopt_denial(&call);
+        let body = Zeroizing::new(answered?);
         shape::decode(&body).map_err(|_| Unreadable.into())
     }
 

@@ -219,7 +219,11 @@ pub(super) fn require_kept_permission<O: Operation>(
     match require_on_secret(request.call(), action, &secret, &|keys| {
         O::condition_keys(input, 0, keys)
     }) {
-        Err(Failure::Refused(_)) => Err(refuse_with(KmsException::AccessDenied, message)),
+        Err(Failure::Refused(_)) => {
+            // No stored policy denies this, so there is no decision to explain.
+            request.call().take_denial();
+            Err(refuse_with(KmsException::AccessDenied, message))
+        }
         other => other,
     }
 }

@@ -112,6 +112,7 @@ fn statement(
         number: StatementNumber(i32::try_from(matched.number).unwrap_or(i32::MAX)),
         sid: matched.sid.filter(|_| is_readable).map(Into::into),
         text: is_readable.then(|| matched.text.into()),
+        conditions: None,
     })
 }
 

@@ -107,19 +107,14 @@ fn may(call: &Call<'_>, action: &str, thing: &Thing<'_>) -> Result<bool, Failure
 }
 
 /// A denial names `reference` and not the ARN, which would reveal whether the thing exists.
-fn require(
+pub(super) fn require(
     call: &Call<'_>,
     action: &str,
     thing: &Thing<'_>,
     reference: &str,
 ) -> Result<(), Failure> {
-    let requester = Requester::of_call(call)?;
-    match requester.decide(action, thing, &|_| {})? {
-        Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => {
-            Err(requester.refusal(action, Where::Resource(reference), &denied))
-        }
-    }
+    let target = (thing, Where::Resource(reference));
+    Requester::of_call(call)?.require(call, action, target, &|_| {})
 }
 
 /// An alias stands for its key, so that it cannot bypass a Deny on that key.

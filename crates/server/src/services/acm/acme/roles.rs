@@ -134,7 +134,12 @@ pub(super) fn require_issuing<'n>(
         };
         match requester.decide(REQUEST_ACTION, &Thing::Own(&arn, &[]), &fill)? {
             Verdict::Allowed => return Ok(()),
-            Verdict::Denied(denied) => refusal = refusal.or(Some(denied)),
+            Verdict::Denied(denied) if refusal.is_none() => {
+                let thing = Thing::Own(&arn, &[]);
+                call.note_denial(requester.describe(REQUEST_ACTION, &thing, &denied.0, &fill));
+                refusal = Some(denied);
+            }
+            Verdict::Denied(_) => {}
         }
     }
     let denied = refusal.ok_or(Unreadable)?;
@@ -150,12 +155,8 @@ pub(super) fn require_revoking(
     let requester = requester(request, call)?;
     let arn = certificate_arn(request, &serial.to_string());
     let fill = |keys: &mut Keys<'_>| keys.one(ORIGIN_KEY, "ACME");
-    match requester.decide(REVOKE_ACTION, &Thing::Own(&arn, &[]), &fill)? {
-        Verdict::Allowed => Ok(()),
-        Verdict::Denied(denied) => {
-            Err(requester.refusal(REVOKE_ACTION, Where::Resource(&arn), &denied))
-        }
-    }
+    let target = (&Thing::Own(&arn, &[]), Where::Resource(&arn));
+    requester.require(call, REVOKE_ACTION, target, &fill)
 }
 
 /// Returns ACM's name for a type of key.

@@ -1,0 +1,314 @@
+"""ExplainDenial names the statement that denied a real call, whatever has changed since."""
+
+import itertools
+import json
+import random
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import clients
+import dev_server
+import identity_provider
+import pytest
+from access_api import AccessApi
+from botocore.exceptions import ClientError
+from dev_server import Client
+from people import TRUST, allowing
+
+Json = dict[str, Any]
+Keys = dict[str, str]
+EVERYTHING: Json = {"Effect": "Allow", "Action": "*", "Resource": "*"}
+CALLS, CALLS_PER_ACCOUNT = 1000, 100
+
+
+def policy(*statements: Json) -> str:
+    return json.dumps({"Version": "2012-10-17", "Statement": list(statements)})
+
+
+class Account:
+    """An account with a resource of most services, a user and a role."""
+
+    def __init__(self) -> None:
+        self.id = str(clients.fresh_account())
+        self.api = AccessApi(clients.ENDPOINT, self.id)
+        self._clients: dict[tuple[str, str], Client] = {}
+        self.iam, self.kms = self.client("iam"), self.client("kms")
+        self.key = self.kms.create_key(Tags=[{"TagKey": "team", "TagValue": "red"}])["KeyMetadata"]["Arn"]
+        self.kms.create_alias(AliasName="alias/orders", TargetKeyId=self.key)
+        secrets = self.client("secretsmanager")
+        self.secret = secrets.create_secret(Name="db", SecretString="value", KmsKeyId=self.key)["ARN"]
+        self.bucket = f"bucket-{self.id}"
+        self.client("s3").create_bucket(Bucket=self.bucket)
+        self.role, self.target = (self.create_role(name) for name in ("caller", "target"))
+        self.user, self.starter = self.create_user("dave"), self.create_user("starter")
+
+    def client(self, service: str, keys: Keys | None = None) -> Client:
+        name = (service, keys["AccessKeyId"] if keys else "")
+        if name not in self._clients:
+            self._clients[name] = dev_server.client(clients.ENDPOINT, service, keys or self.id)
+        return self._clients[name]
+
+    def create_role(self, name: str) -> str:
+        return str(self.iam.create_role(RoleName=name, AssumeRolePolicyDocument=json.dumps(TRUST))["Role"]["Arn"])
+
+    def create_user(self, name: str, *actions: str) -> Keys:
+        self.iam.create_user(UserName=name)
+        if actions:
+            self.iam.put_user_policy(UserName=name, PolicyName="p", PolicyDocument=json.dumps(allowing(*actions)))
+        return dict(self.iam.create_access_key(UserName=name)["AccessKey"])
+
+    def give(self, *statements: Json) -> None:
+        self.iam.put_user_policy(UserName="dave", PolicyName="p", PolicyDocument=policy(*statements))
+
+    def put_key_policy(self, *statements: Json) -> None:
+        owner = EVERYTHING | {"Action": "kms:*", "Principal": {"AWS": self.id}}
+        self.kms.put_key_policy(KeyId=self.key, Policy=policy(owner, *statements))
+
+    def events(self, name: str | None = None) -> Iterator[Json]:
+        """Yields the denied events, newest first."""
+        request: Json = {"LookupAttributes": [{"AttributeKey": "EventName", "AttributeValue": name}]} if name else {}
+        deadline = time.monotonic() + 120
+        while True:
+            try:
+                page = self.client("cloudtrail").lookup_events(**request)
+            except ClientError as error:
+                assert error.response["Error"]["Code"] == "ThrottlingException" and time.monotonic() < deadline
+                time.sleep(0.2)
+                continue
+            for event in page["Events"]:
+                event["record"] = json.loads(event["CloudTrailEvent"])
+                if "AccessDenied" in event["record"].get("errorCode", ""):
+                    yield event
+            if "NextToken" not in page:
+                return
+            request["NextToken"] = page["NextToken"]
+
+    def last_denial(self, name: str) -> Json:
+        return dict(self.api.explain_denial(next(self.events(name)))["Denial"])
+
+
+def denied(call: Callable[..., object], **arguments: object) -> str:
+    """Returns the request ID of a call that must be denied."""
+    with pytest.raises(ClientError, match="AccessDenied") as caught:
+        call(**arguments)
+    return str(caught.value.response["ResponseMetadata"]["RequestId"])
+
+
+@dataclass(frozen=True)
+class Call:
+    service: str
+    method: str
+    arguments: Json
+    # The permission to deny, and condition keys with the values that the call gives them.
+    action: str
+    conditions: dict[str, str]
+
+
+def calls(account: Account) -> list[Call]:
+    key, tags = {"KeyId": account.key}, [{"Key": "stage", "Value": "test"}]
+    tagged = {"aws:RequestTag/stage": "test"}
+    of_key = {"kms:KeySpec": "SYMMETRIC_DEFAULT", "aws:ResourceTag/team": "red"}
+    via = {
+        "kms:ViaService": "secretsmanager.us-east-1.amazonaws.com",
+        "kms:EncryptionContext:SecretARN": account.secret,
+    }
+    encrypt = {"KeyId": "alias/orders", "Plaintext": b"a", "EncryptionContext": {"app": "shop"}}
+    by_alias = {"kms:RequestAlias": "alias/orders", "kms:EncryptionContext:app": "shop"}
+    window = {"kms:ScheduleKeyDeletionPendingWindowInDays": "7"}
+    grant = key | {"GranteePrincipal": account.target, "Operations": ["Decrypt"]}
+    role = {"RoleArn": account.target, "RoleSessionName": "job", "ExternalId": "ticket"}
+    secret, metric = {"SecretId": "db"}, [{"MetricName": "m", "Value": 1}]
+    authority = {"CertificateAuthorityConfiguration": AUTHORITY, "CertificateAuthorityType": "ROOT", "Tags": tags}
+    return [
+        Call("kms", "encrypt", encrypt, "kms:Encrypt", of_key | by_alias),
+        Call("kms", "schedule_key_deletion", key | {"PendingWindowInDays": 7}, "kms:ScheduleKeyDeletion", window),
+        Call(
+            "kms",
+            "create_key",
+            {"KeySpec": "RSA_2048", "KeyUsage": "SIGN_VERIFY"},
+            "kms:CreateKey",
+            {"kms:KeySpec": "RSA_2048"},
+        ),
+        Call("kms", "create_grant", grant, "kms:CreateGrant", {"kms:GranteePrincipal": account.target}),
+        Call("kms", "delete_alias", {"AliasName": "alias/orders"}, "kms:DeleteAlias", {}),
+        Call("secretsmanager", "get_secret_value", secret, "kms:Decrypt", via),
+        Call("secretsmanager", "put_secret_value", secret | {"SecretString": "new"}, "kms:GenerateDataKey", via),
+        Call(
+            "secretsmanager",
+            "delete_secret",
+            secret | {"RecoveryWindowInDays": 9},
+            "secretsmanager:DeleteSecret",
+            {"secretsmanager:RecoveryWindowInDays": "9"},
+        ),
+        Call("secretsmanager", "create_secret", {"Name": "new", "Tags": tags}, "secretsmanager:TagResource", tagged),
+        Call("iam", "create_user", {"UserName": "eve", "Tags": tags}, "iam:CreateUser", tagged),
+        Call("iam", "get_role", {"RoleName": "target"}, "iam:GetRole", {}),
+        Call("sts", "assume_role", role, "sts:AssumeRole", {"sts:ExternalId": "ticket"}),
+        Call(
+            "s3",
+            "get_bucket_tagging",
+            {"Bucket": account.bucket},
+            "s3:GetBucketTagging",
+            {"s3:ResourceAccount": account.id},
+        ),
+        Call("s3", "create_bucket", {"Bucket": f"new-{account.id}"}, "s3:CreateBucket", {}),
+        Call("cloudtrail", "describe_trails", {}, "cloudtrail:DescribeTrails", {}),
+        Call(
+            "cloudwatch",
+            "put_metric_data",
+            {"Namespace": "Shop", "MetricData": metric},
+            "cloudwatch:PutMetricData",
+            {"cloudwatch:namespace": "Shop"},
+        ),
+        Call("cloudhsmv2", "describe_clusters", {}, "cloudhsm:DescribeClusters", {}),
+        Call("acm-pca", "create_certificate_authority", authority, "acm-pca:CreateCertificateAuthority", tagged),
+        Call("acm", "list_acme_endpoints", {}, "acm:ListAcmeEndpoints", {}),
+        Call("resourcegroupstaggingapi", "get_resources", {}, "tag:GetResources", {}),
+    ]
+
+
+AUTHORITY = {"KeyAlgorithm": "EC_prime256v1", "SigningAlgorithm": "SHA256WITHECDSA", "Subject": {"CommonName": "CA"}}
+COMMON = {"aws:SourceIp": "127.0.0.1", "aws:RequestedRegion": "us-east-1", "aws:ViaAWSService": "false"}
+
+
+def deny_at_random(account: Account, dice: random.Random, sid: str) -> tuple[str, Json]:
+    """Makes a call that one statement denies or fails to allow. Returns its request ID and the expected explanation."""
+    call = dice.choice(calls(account))
+    is_direct = call.action.partition(":")[0] != "kms" or call.service == "kms"
+    name, value = dice.choice([*call.conditions.items()] * 3 + [*COMMON.items()] * is_direct)
+    on_key = call.action.startswith("kms:") and call.method not in ("create_key", "delete_alias")
+    place = dice.choice(["identity", "session", "boundary"] + ["resource"] * on_key)
+    # The target's trust policy names everybody, so only a Deny keeps a caller out.
+    is_explicit = place == "resource" or call.service == "sts" or dice.random() < 0.5
+    statement: Json = {"Sid": sid, "Action": call.action, "Resource": "*"}
+    if is_explicit:
+        statements = [EVERYTHING, statement | {"Effect": "Deny", "Condition": {"StringEquals": {name: value}}}]
+    else:
+        others: Json = {"Effect": "Allow", "NotAction": call.action, "Resource": "*"}
+        statements = [others, statement | {"Effect": "Allow", "Condition": {"StringNotEquals": {name: value}}}]
+    keys = account.user
+    account.give(*(statements if place == "identity" else [EVERYTHING]))
+    if place == "session":
+        sts = account.client("sts", account.starter)
+        keys = sts.assume_role(RoleArn=account.role, RoleSessionName=sid, Policy=policy(*statements))["Credentials"]
+    elif place == "boundary":
+        arn = account.iam.create_policy(PolicyName=sid, PolicyDocument=policy(*statements))["Policy"]["Arn"]
+        account.iam.put_user_permissions_boundary(UserName="dave", PermissionsBoundary=arn)
+    elif place == "resource":
+        account.put_key_policy(statements[1] | {"Principal": "*"})
+    request_id = denied(getattr(account.client(call.service, keys), call.method), **call.arguments)
+    if place == "boundary":
+        account.iam.delete_user_permissions_boundary(UserName="dave")
+    elif place == "resource":
+        account.put_key_policy()
+    return request_id, {
+        "Decision": "explicit-deny" if is_explicit else "implicit-deny",
+        "Action": call.action,
+        "Statements": [(place, 2, sid, [{"Key": name, "Values": [value]}])],
+        # Only a session keeps its policy. Every other one is lifted before the explanation.
+        "IsStillDenied": place == "session",
+    }
+
+
+@pytest.mark.timeout(900)
+def test_a_thousand_denied_calls_of_all_services_name_their_statement() -> None:
+    dice, numbers, services = random.Random(51), itertools.count(), set()
+    for _ in range(CALLS // CALLS_PER_ACCOUNT):
+        account = Account()
+        account.iam.put_role_policy(RoleName="caller", PolicyName="p", PolicyDocument=policy(EVERYTHING))
+        expected = dict(deny_at_random(account, dice, f"S{next(numbers)}") for _ in range(CALLS_PER_ACCOUNT))
+        account.give(EVERYTHING)
+        for event in account.events():
+            # Secrets Manager's own calls of KMS are further events.
+            if (wanted := expected.pop(event["record"]["requestID"], None)) is None:
+                continue
+            denial = account.api.explain_denial(event)["Denial"]
+            assert denial["CurrentDecision"] != "unknown", denial
+            statements = [(it["PolicyType"], it["Number"], it["Sid"], it["Conditions"]) for it in denial["Statements"]]
+            found = {"Statements": statements, "IsStillDenied": denial["CurrentDecision"] != "allowed"}
+            assert {name: denial[name] for name in ("Decision", "Action")} | found == wanted, denial
+            assert "strongroom:decision" not in event["CloudTrailEvent"]
+            services.add(event["EventSource"])
+        assert not expected
+    assert len(services) == 11
+
+
+@pytest.fixture
+def own() -> Account:
+    return Account()
+
+
+def test_a_repetition_has_every_condition_key_of_the_call(own: Account) -> None:
+    """The keys are not those that any policy tested at the time."""
+    for call in calls(own):
+        if not call.conditions:
+            continue
+        refusal = {"Effect": "Deny", "Action": call.action, "Resource": "*"}
+        own.give(EVERYTHING, refusal)
+        request_id = denied(getattr(own.client(call.service, own.user), call.method), **call.arguments)
+        event = next(it for it in own.events() if it["record"]["requestID"] == request_id)
+        for operator, current in [("StringEquals", "explicit-deny"), ("StringNotEquals", "allowed")]:
+            own.give(EVERYTHING, refusal | {"Condition": {operator: call.conditions}})
+            assert own.api.explain_denial(event)["Denial"]["CurrentDecision"] == current, call
+
+
+def test_a_denial_outlives_its_principal(own: Account) -> None:
+    own.give({"Sid": "No", "Effect": "Deny", "Action": "kms:*", "Resource": "*"})
+    denied(own.client("kms", own.user).list_keys)
+    own.iam.delete_user_policy(UserName="dave", PolicyName="p")
+    own.iam.delete_access_key(UserName="dave", AccessKeyId=own.user["AccessKeyId"])
+    own.iam.delete_user(UserName="dave")
+    own.create_user("dave", "kms:*")
+    denial = own.last_denial("ListKeys")
+    assert (denial["Statements"][0]["Sid"], denial["CurrentDecision"]) == ("No", "unknown")
+
+
+def test_a_web_identity_s_denial_names_the_unmet_condition(own: Account) -> None:
+    provider = f"arn:aws:iam::{own.id}:oidc-provider/idp.example.com"
+    trust = {"Effect": "Allow", "Principal": {"Federated": provider}, "Action": "sts:AssumeRoleWithWebIdentity"}
+    trust |= {"Condition": {"StringEquals": {"idp.example.com:sub": "user:1"}}}
+    own.iam.update_assume_role_policy(RoleName="target", PolicyDocument=policy(trust))
+    token = identity_provider.token("user:2")
+    assume = own.client("sts").assume_role_with_web_identity
+    denied(assume, RoleArn=own.target, RoleSessionName="job", WebIdentityToken=token)
+    (statement,) = own.last_denial("AssumeRoleWithWebIdentity")["Statements"]
+    assert statement["Conditions"] == [{"Key": "idp.example.com:sub", "Values": ["user:2"]}]
+
+
+def test_a_reader_needs_each_permission_and_sees_only_policies_that_it_may_read(own: Account) -> None:
+    own.give(EVERYTHING)
+    own.put_key_policy({"Sid": "No", "Effect": "Deny", "Principal": "*", "Action": "kms:Encrypt", "Resource": "*"})
+    denied(own.client("kms", own.user).encrypt, KeyId=own.key, Plaintext=b"a")
+    event = next(own.events("Encrypt"))
+    needed = ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"]
+
+    def explain(name: str, *actions: str) -> Json:
+        return dict(AccessApi(clients.ENDPOINT, own.create_user(name, *actions)).explain_denial(event)["Denial"])
+
+    for number, missing in enumerate(needed):
+        with pytest.raises(ClientError, match=f"AccessDenied.*{missing}"):
+            explain(f"reader{number}", *(action for action in needed if action != missing))
+    assert set(explain("limited", *needed)["Statements"][0]) == {"PolicyType", "Policy", "Number"}
+    assert explain("full", *needed, "kms:GetKeyPolicy")["Statements"][0]["Sid"] == "No"
+    with pytest.raises(ClientError, match="NotFoundException"):
+        AccessApi(clients.ENDPOINT, str(clients.fresh_account())).explain_denial(event)
+
+
+def test_nothing_is_recorded_of_another_account_s_policies(own: Account) -> None:
+    other = Account()
+    own.give(EVERYTHING)
+    for name, service, method, arguments in [
+        ("DescribeKey", "kms", "describe_key", {"KeyId": other.key}),
+        ("DescribeSecret", "secretsmanager", "describe_secret", {"SecretId": other.secret}),
+        ("GetBucketTagging", "s3", "get_bucket_tagging", {"Bucket": other.bucket}),
+        ("AssumeRole", "sts", "assume_role", {"RoleArn": f"{other.role}-absent", "RoleSessionName": "job"}),
+    ]:
+        denied(getattr(own.client(service, own.user), method), **arguments)
+        assert "Denial" not in own.api.explain_denial(next(own.events(name)))
+    # The owner admits the account, so only the caller's own policies are missing.
+    other.put_key_policy({"Effect": "Allow", "Principal": {"AWS": own.id}, "Action": "kms:*", "Resource": "*"})
+    denied(own.client("kms", own.starter).describe_key, KeyId=other.key)
+    denial = own.last_denial("DescribeKey")
+    assert (denial["MissingPolicyType"], denial["Statements"], denial["CurrentDecision"]) == ("identity", [], "unknown")
