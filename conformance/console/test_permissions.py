@@ -42,12 +42,32 @@ def test_a_denied_call_links_to_its_explanation(console: Console, example: Examp
     console.link("Explain why Decrypt was denied").click()
     expect(console.main).to_contain_text("Explicitly denied")
     expect(console.main).to_contain_text("OnlyOrders")
+    expect(console.main).to_contain_text(f"kms:EncryptionContext:app: billing{MARKUP}")
+    console.link("Try another request").click()
     expect(console.field("Value").last).to_have_value(f"billing{MARKUP}")
     console.field("Value").last.fill(f"orders{MARKUP}")
     console.click("Explain")
     expect(console.main.get_by_text("Allowed", exact=True)).to_be_visible()
     console.page.go_back()
+    expect(console.main).to_contain_text("Still denied")
+    console.page.go_back()
     expect(console.field("Value")).to_have_value("dave")
+
+
+def test_an_explanation_says_first_if_it_is_outdated_or_not_recorded(console: Console, account: Account) -> None:
+    refused(account.client("kms", account.user("bob")).list_keys, "AccessDeniedException")
+    account.iam.put_user_policy(UserName="bob", PolicyName="p", PolicyDocument=policy(allow("kms:ListKeys")))
+    role = f"arn:aws:iam::{account.id}:role/any"
+    refused(account.client("sts").assume_role, "AccessDenied", RoleArn=role, RoleSessionName="root")
+    console.sign_in(account.root)
+    for name, first, second in [
+        ("ListKeys", "The outcome would differ today", "No identity-based policy allows it"),
+        ("AssumeRole", "This denial cannot be reconstructed", "Roles may not be assumed by root accounts"),
+    ]:
+        console.open(f"audit?attribute=EventName&value={name}")
+        console.link(f"Explain why {name} was denied").click()
+        expect(console.main.locator(".notice")).to_contain_text([first, second])
+        expect(console.main.locator(".notice.success")).to_have_count(0)
 
 
 def test_the_history_hides_only_the_console_s_own_reads(console: Console, account: Account) -> None:

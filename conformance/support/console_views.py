@@ -19,7 +19,8 @@ class View:
 
     def of(self, example: Example) -> str:
         denial, alarm = example.denial["EventId"], quote(example.alarm, safe="")
-        return self.address.format_map(vars(example) | {"denial": denial, "alarm": alarm})
+        denied_at = int(example.denial["EventTime"].timestamp())
+        return self.address.format_map(vars(example) | {"denial": denial, "denied_at": denied_at, "alarm": alarm})
 
 
 def closed(address: str, shown: str, needs: str) -> View:
@@ -67,6 +68,7 @@ VIEWS = {
     "roles": closed("roles", f"Order service{MARKUP}", "iam:ListRoles"),
     "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
     "explain": closed(EXPLAIN, "OnlyOrders", "strongroom:ExplainAccess"),
+    "denial": closed("explain/{denial}?time={denied_at}", f"billing{MARKUP}", "cloudtrail:LookupEvents"),
     "audit": closed("audit?attribute=EventName&value=Decrypt", "user/dave", "cloudtrail:LookupEvents"),
     "event": closed("audit/{denial}", "billing<img src=x onerror=alert(1)>", "cloudtrail:LookupEvents"),
     "usage": closed("usage", "release-signing", "cloudwatch:GetMetricData"),

@@ -129,10 +129,32 @@ interface Decision {
   RelatedGrantIds?: string[];
 }
 
+interface DecidingStatement {
+  PolicyType: string;
+  Policy: string;
+  Number: number;
+  Sid?: string;
+  Text?: string;
+  /** The condition keys that the statement tests, with the values of a recorded call. */
+  Conditions?: { Key: string; Values: string[] }[];
+}
+
+interface RecordedDenial {
+  Decision: "explicit-deny" | "implicit-deny";
+  Principal: string;
+  Action: string;
+  Resource: string;
+  Reason: string;
+  Policies: string[];
+  Statements: DecidingStatement[];
+  CurrentDecision: Decision["Decision"] | "unknown";
+  CurrentReason: string;
+}
+
 interface Explanation extends Decision {
   Principal: string;
   Resource: string;
-  Statements: { PolicyType: string; Policy: string; Number: number; Sid?: string; Text?: string }[];
+  Statements: DecidingStatement[];
   Policies: { PolicyType: string; Policy: string }[];
   Notes?: string[];
 }
@@ -356,6 +378,7 @@ interface Responses {
   };
   "secretsmanager:ListSecrets": { SecretList: Secret[] };
   "strongroom:ExplainAccess": Explanation;
+  "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
   "strongroom:ListAccess": { Principals: PrincipalAccess[] };
   "sts:DecodeAuthorizationMessage": { DecodedMessage: string };
   "tag:GetResources": { ResourceTagMappingList: { ResourceARN: string }[] };

@@ -81,6 +81,7 @@ export const OPERATIONS = {
   "secretsmanager:ListSecretVersionIds": "read",
   "secretsmanager:ListSecrets": "read",
   "strongroom:ExplainAccess": "read",
+  "strongroom:ExplainDenial": "read",
   "strongroom:ListAccess": "read",
   "sts:DecodeAuthorizationMessage": "read",
   "tag:GetResources": "read",

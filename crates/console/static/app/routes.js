@@ -72,6 +72,7 @@ const VIEWS = {
   roles: async () => (await import("../views/iam/roles.js")).roleList(),
   "roles/*": async (id) => (await import("../views/iam/roles.js")).rolePage(id),
   explain: async () => (await import("../views/access/explain.js")).explainPage(),
+  "explain/*": async (id) => (await import("../views/access/denial.js")).denialPage(id),
   audit: async () => (await import("../views/audit/history.js")).historyPage(),
   "audit/*": async (id) => (await import("../views/audit/event.js")).eventPage(id),
   usage: async () => (await import("../views/monitoring/usage.js")).usagePage(),

@@ -1,4 +1,4 @@
-// Explains any call. Denied events in the event history link here.
+// Explains a hypothetical call.
 
 import { rootArn } from "../../api/arn.js";
 import { href, parameter, route } from "../../app/router.js";
@@ -16,9 +16,9 @@ const CONTEXT_PREFIX = "context.";
  * Returns the address of an explanation.
  * @param {{ principal: string, action: string, resource?: string, context: [string, string][] }} question
  */
-export function explainHref({ context, ...question }, region = route().region) {
+export function explainHref({ context, ...question }) {
   const pairs = new URLSearchParams(context.map(([key, value]) => [CONTEXT_PREFIX + key, value]));
-  return href(["explain"], question, region) + (pairs.size > 0 ? `&${pairs}` : "");
+  return href(["explain"], question) + (pairs.size > 0 ? `&${pairs}` : "");
 }
 
 export function explainPage() {
@@ -79,7 +79,7 @@ export function explainPage() {
       panel(
         {
           title: "Decision",
-          description: "Based on the current policies, which can differ from those at the time of an event.",
+          description: "For this request alone, by the current policies and without session policies.",
         },
         result.element,
       ),

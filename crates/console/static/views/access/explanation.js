@@ -76,13 +76,24 @@ export async function explanation(question) {
   ];
 }
 
-/** @param {Explanation["Statements"][number]} deciding */
-function statement({ PolicyType, Policy, Number: position, Sid, Text }) {
+/** @param {DecidingStatement} deciding */
+export function statement({ PolicyType, Policy, Number: position, Sid, Text, Conditions }) {
+  const absence = Conditions
+    ? "The statement is too long for the audit log."
+    : "You are not allowed to read this policy.";
   const title = `${POLICY_TYPES[PolicyType] ?? PolicyType}: ${Policy}, statement ${position}${Sid ? ` (${Sid})` : ""}`;
   return h(
     "div",
     { class: "statement" },
     h("h3", {}, title),
-    Text ? codeBlock(title, indentJson(Text)) : note("You are not allowed to read this policy."),
+    Text ? codeBlock(title, indentJson(Text)) : note(absence),
+    Conditions &&
+      Conditions.length > 0 &&
+      properties([
+        "Values in this call",
+        lines(
+          Conditions.map(({ Key, Values }) => mono(`${Key}: ${Values.length > 0 ? Values.join(", ") : "(absent)"}`)),
+        ),
+      ]),
   );
 }

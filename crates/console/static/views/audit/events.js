@@ -9,7 +9,6 @@ import { lines, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { timestamp } from "../../ui/format.js";
 import { pagedTable } from "../../ui/table.js";
-import { explainHref } from "../access/explain.js";
 
 /** @typedef {import("./lookup.js").ParsedEvent} ParsedEvent */
 
@@ -60,45 +59,15 @@ export function callerOf({ record: { userIdentity: caller } }) {
 /** @param {ParsedEvent} event */
 export function resourcesOf(event) {
   const names = [
-    ...new Set([...(event.Resources ?? []).map((resource) => resource.ResourceName), deniedCall(event).resource ?? ""]),
+    ...new Set([...(event.Resources ?? []).map((resource) => resource.ResourceName), deniedResource(event)]),
   ];
   const arns = names.filter(parseArn);
   return arns.length > 0 ? arns : names.filter(Boolean);
 }
 
-/** Returns the address of a denied event's explanation, with the condition keys that the event records. @param {ParsedEvent} event */
+/** Returns the address of a denied event's explanation. @param {ParsedEvent} event */
 export function eventExplanationHref(event) {
-  const {
-    userIdentity: caller,
-    sourceIPAddress: address = "",
-    tlsDetails,
-    requestParameters,
-    resources,
-    awsRegion,
-  } = event.record;
-  const { action = operationOf(event), resource = resources?.[0]?.ARN } = deniedCall(event);
-  const principal = caller.arn ?? caller.invokedBy;
-  if (!isDeniedEvent(event) || !principal) return undefined;
-  const context = Object.entries({
-    "aws:SourceIp": /^[\d.]+$|:/.test(address) ? address : undefined,
-    "aws:SecureTransport": caller.invokedBy ? undefined : String(Boolean(tlsDetails)),
-    "aws:MultiFactorAuthPresent": caller.sessionContext?.attributes?.mfaAuthenticated,
-    "kms:ViaService": caller.arn && caller.invokedBy?.replace(".", `.${awsRegion}.`),
-  }).concat(
-    Object.entries(requestParameters?.encryptionContext ?? {}).map(([key, value]) => [
-      `kms:EncryptionContext:${key}`,
-      value,
-    ]),
-  );
-  return explainHref(
-    {
-      principal,
-      action,
-      resource,
-      context: context.flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])),
-    },
-    awsRegion,
-  );
+  return isDeniedEvent(event) ? href(["explain", event.EventId], { time: String(event.EventTime) }) : undefined;
 }
 
 /** @param {ParsedEvent} event */
@@ -126,9 +95,7 @@ function operationOf({ EventSource, EventName }) {
   return `${ACTION_PREFIXES[service] ?? service}:${EventName}`;
 }
 
-/** The message names the missing permission, which can differ from the operation. @param {ParsedEvent} event */
-function deniedCall({ record }) {
-  const [, action, resource] =
-    /perform: ([\w-]+:\w+)(?: on resource: "?(arn:[^\s"]+))?/.exec(record.errorMessage ?? "") ?? [];
-  return { action: /** @type {string | undefined} */ (action), resource: /** @type {string | undefined} */ (resource) };
+/** The event of a denied call may name its resource only in the message. @param {ParsedEvent} event */
+function deniedResource({ record }) {
+  return /perform: [\w-]+:\w+ on resource: "?(arn:[^\s"]+)/.exec(record.errorMessage ?? "")?.[1] ?? "";
 }
