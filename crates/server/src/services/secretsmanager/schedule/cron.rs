@@ -44,6 +44,10 @@ impl Cron {
         let days = match (day, weekday) {
             ("?", "?") => None,
             ("L", "?") => Some(Days::LastOfMonth),
+            // The user guide lists `SUNL` under the day of the month.
+            (day, "?") if day.ends_with('L') && day.starts_with(char::is_alphabetic) => {
+                weekdays(day)
+            }
             (day, "?") => values(day, 1..=31, &[]).map(Days::OfMonth),
             ("?", weekday) => weekdays(weekday),
             _ => return Err("either the day of the month or the day of the week must be ?"),
@@ -118,8 +122,8 @@ fn weekdays(field: &str) -> Option<Days> {
     }
 }
 
-/// Parses a list of `*`, `A` and `A-B`, each with an optional `/STEP`. A range may wrap around, as
-/// in `FRI-MON`.
+/// Parses a list of `*`, `A` and `A-B`, each with an optional `/STEP`, which alone means `*/STEP`. A
+/// range may wrap around, as in `FRI-MON`.
 fn values(field: &str, range: RangeInclusive<i64>, names: &[&str]) -> Option<Vec<i64>> {
     let (min, max) = (*range.start(), *range.end());
     let mut all = Vec::new();
@@ -130,6 +134,7 @@ fn values(field: &str, range: RangeInclusive<i64>, names: &[&str]) -> Option<Vec
         };
         let (first, last) = match (span, span.split_once('-')) {
             ("*", _) => (min, max),
+            ("", _) if step.is_some() => (min, max),
             (_, Some((first, last))) => (value(first, &range, names)?, value(last, &range, names)?),
             (_, None) => {
                 let first = value(span, &range, names)?;

@@ -36,6 +36,8 @@ fn windows_are_those_of_the_user_guide() {
     check("rate(4 hours)", None, "2026-09-24T12", "12");
     check("rate(13 hours)", Some("5h"), "2026-09-24T22", "23");
     check("cron(0 2/8 * * ? *)", None, "2026-09-24T10", "10");
+    check("cron(0 /8 * * ? *)", None, "2026-09-24T16", "16");
+    check("cron(0 17 SUNL * ? *)", None, "2026-09-27T17", "23");
     check("cron(0 9 * * ? *)", None, "2026-09-25T09", "23");
     check("cron(0 8 ? * SAT *)", Some("2h"), "2026-09-26T08", "09");
     check("cron(0 8 ? * FRI-MON *)", None, "2026-09-25T08", "23");
