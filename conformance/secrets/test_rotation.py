@@ -1,6 +1,7 @@
 """The rotation protocol between a production server and a function, including functions that misbehave."""
 
 import contextlib
+import re
 import threading
 from collections.abc import Iterator
 
@@ -168,3 +169,39 @@ def test_cancelling_keeps_the_current_version(server: SecretServer, function: We
     await_rotation(server.secrets, arn, rotate(server, arn))
     assert value(server.secrets, arn, VersionStage="AWSPREVIOUS") == "first"
     assert function.steps(arn) == STEPS[:2] + STEPS
+
+
+@pytest.mark.parametrize("interruption", ["cancel", "delete"])
+def test_an_interrupted_rotation_resumes_with_its_pending_version(
+    server: SecretServer, function: Webhook, arn: str, interruption: str
+) -> None:
+    secrets = server.secrets
+    with holding(function, arn, "setSecret") as reached:
+        version = rotate(server, arn)
+        reached.wait()
+        if interruption == "cancel":
+            secrets.cancel_rotate_secret(SecretId=arn)
+        else:
+            secrets.delete_secret(SecretId=arn)
+            secrets.restore_secret(SecretId=arn)
+    remedy = re.compile(".*Set RotateImmediately to true.*")
+    refused(secrets.rotate_secret, "InvalidRequestException", remedy, SecretId=arn, RotateImmediately=False)
+    assert secrets.describe_secret(SecretId=arn)["RotationEnabled"] is False
+    assert secrets.rotate_secret(SecretId=arn)["VersionId"] == version
+    await_rotation(secrets, arn, version)
+    assert secrets.describe_secret(SecretId=arn)["RotationEnabled"] is True
+    assert function.steps(arn) == STEPS[:2] + STEPS
+
+
+def test_a_rotation_finishes_after_a_rollback(server: SecretServer, arn: str) -> None:
+    secrets, first = server.secrets, labels(server.secrets, arn)["AWSCURRENT"]
+    second = rotate(server, arn)
+    await_rotation(secrets, arn, second)
+    assert rotate(server, arn, ClientRequestToken=second) == second
+    secrets.update_secret_version_stage(
+        SecretId=arn, VersionStage="AWSCURRENT", RemoveFromVersionId=second, MoveToVersionId=first
+    )
+    # Success would say that this version is current.
+    refused(secrets.rotate_secret, "InvalidRequestException", SecretId=arn, ClientRequestToken=second)
+    await_rotation(secrets, arn, rotate(server, arn))
+    assert labels(secrets, arn)["AWSPREVIOUS"] == first

@@ -3,6 +3,7 @@
 import datetime
 import json
 import pathlib
+import re
 import urllib.request
 from collections.abc import Iterator
 
@@ -14,7 +15,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from clients import refused
 from deployment import eventually
-from rotation_runner import STEPS, Webhook, replacing_value, webhook
+from pages import free_ports
+from rotation_runner import STEPS, Response, Webhook, replacing_value, webhook
 from secret_clients import add_foreign_replica, await_rotation, labels, token, value
 
 ACCOUNT = "111122223333"
@@ -24,8 +26,9 @@ START = "2030-09-24T10:30:00Z"
 
 
 class Server:
-    def __init__(self, endpoint: str, function: Webhook) -> None:
+    def __init__(self, endpoint: str, function: Webhook, metrics: str) -> None:
         self.endpoint = endpoint
+        self.metrics = metrics
         self.function = function
         self.secrets = secret_clients.client(ACCOUNT, endpoint=endpoint)
 
@@ -47,13 +50,41 @@ class Server:
         SigV4Auth(Credentials("test", "test"), "kms", "us-east-1").add_auth(request)
         urllib.request.urlopen(urllib.request.Request(url, body, dict(request.headers))).close()
 
+    def overdue_in_prometheus(self) -> list[str]:
+        with urllib.request.urlopen(f"http://{self.metrics}/metrics") as response:
+            return re.findall(r"^strongroom_secret_rotations_overdue (\S+)", response.read().decode(), re.MULTILINE)
+
+    def overdue_in_cloudwatch(self, account: str) -> list[float]:
+        self.advance("1m")
+        now, day = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=1)
+        points = dev_server.client(self.endpoint, "cloudwatch", account).get_metric_statistics(
+            Namespace="Strongroom",
+            MetricName="OverdueSecretRotations",
+            StartTime=now - day,
+            EndTime=now + day,
+            Period=2 * 86400,
+            Statistics=["Maximum"],
+        )["Datapoints"]
+        return [point["Maximum"] for point in points]
+
+    def await_failure(self) -> None:
+        """Skips the pauses between the attempts of a rotation."""
+
+        def has_failed() -> bool:
+            self.advance("20s")
+            return self.overdue_in_prometheus() == ["1"]
+
+        eventually(has_failed)
+
 
 def run_server(folder: pathlib.Path) -> Iterator[Server]:
+    metrics = f"127.0.0.1:{free_ports(1)[0]}"
+    options = ["--now", START, "--metrics", metrics]
     with (
         webhook() as function,
-        dev_server.running(folder, "--now", START, "--rotation", f"{FUNCTION}={function.url}") as endpoint,
+        dev_server.running(folder, *options, "--rotation", f"{FUNCTION}={function.url}") as endpoint,
     ):
-        yield Server(endpoint, function)
+        yield Server(endpoint, function, metrics)
 
 
 @pytest.fixture(scope="module")
@@ -78,6 +109,17 @@ def own_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
         ({"ScheduleExpression": "cron(0 1 ? 1/3 SUN#1 *)"}, "2030-10-06 23:59:59"),
         ({"ScheduleExpression": "cron(0 17 L * ? *)"}, "2030-09-30 23:59:59"),
         ({"ScheduleExpression": "cron(0 2/8 * * ? *)"}, "2030-09-24 18:59:59"),
+        # The other examples of AWS's user guide.
+        ({"ScheduleExpression": "rate(4 hours)"}, "2030-09-24 12:59:59"),
+        ({"ScheduleExpression": "cron(0 /8 * * ? *)"}, "2030-09-24 16:59:59"),
+        ({"ScheduleExpression": "cron(0 8/8 * * ? *)"}, "2030-09-24 16:59:59"),
+        ({"ScheduleExpression": "cron(0 2/10 * * ? *)"}, "2030-09-24 12:59:59"),
+        ({"ScheduleExpression": "cron(0 4/12 * * ? *)"}, "2030-09-24 16:59:59"),
+        ({"ScheduleExpression": "cron(0 10 * * ? *)"}, "2030-09-25 23:59:59"),
+        ({"ScheduleExpression": "cron(0 8 1 * ? *)"}, "2030-10-01 23:59:59"),
+        ({"ScheduleExpression": "cron(0 8 ? * MON-FRI *)"}, "2030-09-25 23:59:59"),
+        ({"ScheduleExpression": "cron(0 0 ? * SUN#1 *)"}, "2030-10-06 23:59:59"),
+        ({"ScheduleExpression": "cron(0 8 SUNL * ? *)"}, "2030-09-29 23:59:59"),
     ],
     ids=str,
 )
@@ -138,6 +180,57 @@ def test_a_schedule_rotates_until_it_is_cancelled_or_the_secret_deleted(own_serv
     eventually(lambda: value(secrets, scheduled, VersionStage="AWSPREVIOUS") == first)
     assert [own_server.function.steps(arn) for arn in arns] == [STEPS * 2, STEPS, STEPS]
     assert secrets.describe_secret(SecretId=cancelled)["RotationEnabled"] is False
+
+
+@pytest.mark.parametrize("start", ["schedule", "call"])
+def test_a_failed_rotation_stays_overdue_until_one_succeeds(own_server: Server, start: str) -> None:
+    secrets, behaviours, arn = own_server.secrets, own_server.function.behaviours, own_server.create_secret()
+    own_server.rotate(arn, AutomaticallyAfterDays=30)
+    eventually(lambda: own_server.overdue_in_prometheus() == ["0"])
+    working, behaviours[arn] = behaviours[arn], lambda _name, _event: Response(status=500)
+    if start == "schedule":
+        own_server.advance("31d")
+    else:
+        secrets.rotate_secret(SecretId=arn)
+    own_server.await_failure()
+    due = own_server.date(arn, "NextRotationDate")
+    assert due.startswith("2030-10-24 23:59:59" if start == "schedule" else "2030-09-24")
+    assert (own_server.overdue_in_cloudwatch(ACCOUNT), own_server.overdue_in_cloudwatch("444455556666")) == ([1], [])
+    # Correcting a field of the secret is no rotation.
+    secrets.put_secret_value(SecretId=arn, SecretString="corrected")
+    assert own_server.date(arn, "NextRotationDate") == due
+    behaviours[arn], pending = working, labels(secrets, arn)["AWSPENDING"]
+    refused(secrets.rotate_secret, "InvalidRequestException", SecretId=arn)
+    await_rotation(secrets, arn, pending)
+    assert own_server.date(arn, "NextRotationDate") > own_server.date(arn, "LastRotatedDate")
+    eventually(lambda: own_server.overdue_in_prometheus() == ["0"])
+
+
+def test_a_rotation_without_a_schedule_is_overdue_until_it_is_cancelled(own_server: Server) -> None:
+    secrets, arn = own_server.secrets, own_server.create_secret()
+    own_server.function.behaviours[arn] = lambda _name, _event: Response(status=500)
+    secrets.rotate_secret(SecretId=arn, RotationLambdaARN=FUNCTION)
+    own_server.await_failure()
+    assert own_server.date(arn, "NextRotationDate").startswith("2030-09-24")
+    secrets.cancel_rotate_secret(SecretId=arn)
+    assert "NextRotationDate" not in secrets.describe_secret(SecretId=arn)
+    eventually(lambda: own_server.overdue_in_prometheus() == ["0"])
+
+
+def test_a_restored_secret_does_not_rotate_by_itself(own_server: Server) -> None:
+    secrets = own_server.secrets
+    restored, scheduled = arns = [own_server.create_secret() for _ in range(2)]
+    for arn in arns:
+        own_server.rotate(arn, AutomaticallyAfterDays=1)
+    secrets.delete_secret(SecretId=restored)
+    assert secrets.describe_secret(SecretId=restored)["RotationEnabled"] is False
+    secrets.restore_secret(SecretId=restored)
+    own_server.advance("2d")
+    eventually(lambda: own_server.function.steps(scheduled) == STEPS * 2)
+    assert own_server.function.steps(restored) == STEPS
+    assert "NextRotationDate" not in secrets.describe_secret(SecretId=restored)
+    await_rotation(secrets, restored, secrets.rotate_secret(SecretId=restored)["VersionId"])
+    assert own_server.date(restored, "NextRotationDate") == "2030-09-27 23:59:59"
 
 
 def test_a_secret_disappears_after_its_recovery_window(own_server: Server) -> None:

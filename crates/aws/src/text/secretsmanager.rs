@@ -68,6 +68,8 @@ pub const ROTATION_INCOMPLETE: &str =
 /// OWN.
 pub const ROTATION_LEFT_PENDING: &str = "A previous rotation isn't complete, and rotation is turned off. Remove the staging label AWSPENDING with UpdateSecretVersionStage first.";
 /// OWN.
+pub const ROTATION_MUST_RESUME: &str = "A previous rotation isn't complete, and rotation is turned off. Set RotateImmediately to true to resume it.";
+/// OWN.
 pub const WRONG_ROTATION_TOKEN: &str =
     "The RotationToken does not belong to a rotation of this secret that is in progress.";
 /// Vault's text, which its clients look for.

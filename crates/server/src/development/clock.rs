@@ -89,6 +89,7 @@ async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
     }
     kms.move_domain_time(to);
     secretsmanager::timers::run_due(kms).await?;
+    secretsmanager::overdue::sample(kms).await?;
     cloudwatch::timers::evaluate_early(kms).await?;
     // HSM backups may have expired.
     HsmRegistry::of(kms).request_reconcile();

@@ -23,6 +23,7 @@ mod encryption;
 mod filters;
 mod invocations;
 mod listing;
+pub(crate) mod overdue;
 mod passwords;
 mod policies;
 mod reading;
@@ -123,7 +124,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "RotateSecret",
-        "The function must be in a `[[rotation]]` table of the configuration; the caller needs lambda:InvokeFunction on it. A rotation starts at the beginning of its window, and removes AWSPENDING when it succeeds. The members for managed external secrets are refused.",
+        "The function must be in a `[[rotation]]` table of the configuration; the caller needs lambda:InvokeFunction on it. A rotation starts at the beginning of its window, and removes AWSPENDING when it succeeds. After CancelRotateSecret, it resumes an unfinished rotation and returns that VersionId. The members for managed external secrets are refused.",
     ),
     (
         "StopReplicationToReplica",

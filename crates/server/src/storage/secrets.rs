@@ -8,7 +8,9 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
-use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
+use super::records::secrets::{
+    SecretRecord, SecretTimerRecord, SecretValueRecord, TimerState, VersionRecord,
+};
 use super::records::{Millis, Stored, text};
 use crate::failure::Unreadable;
 
@@ -192,17 +194,25 @@ impl SecretRecord {
         (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
     }
 
-    /// Returns when the secret next needs attention, in domain time.
+    /// Returns when the secret next needs attention.
     pub(crate) fn timer(&self) -> Option<SecretTimerRecord> {
         let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none());
+        let state = match (self.deletion, rotation.and_then(|one| one.overdue_since)) {
+            (Some(_), _) => Some(TimerState::PendingDeletion),
+            (None, Some(_)) => Some(TimerState::RotationOverdue),
+            (None, None) => None,
+        };
         let (due, function) = if self.replicas.iter().any(|replica| replica.is_behind) {
             (Millis(0), None)
         } else if let Some(deletion) = self.deletion {
             (deletion.due, None)
         } else if let Some(run) = &rotation?.run {
             (run.due, rotation?.function.clone())
+        } else if let Some(window) = rotation?.window {
+            (window.start, None)
         } else {
-            (rotation?.window?.start, None)
+            // Without a schedule nothing is due, but an overdue rotation must be counted.
+            (state.map(|_| Millis(i64::MAX))?, None)
         };
         Some(SecretTimerRecord {
             account: self.account,
@@ -210,6 +220,7 @@ impl SecretRecord {
             name: self.name.clone(),
             due,
             function,
+            state,
         })
     }
 }

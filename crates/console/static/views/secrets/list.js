@@ -4,10 +4,10 @@ import { pages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
-import { card, emptyState, page, stateBadge } from "../../ui/content.js";
+import { card, emptyState, page, stateBadge, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
-import { date, utcDate } from "../../ui/format.js";
+import { date, nowSeconds, utcDate } from "../../ui/format.js";
 
 export function secretPages() {
   return pages(
@@ -20,8 +20,11 @@ export function secretPages() {
 /** @param {Secret} secret */
 export const secretKey = (secret) => keyLink(secret.KmsKeyId || "alias/aws/secretsmanager");
 
-/** @param {Secret} secret */
-export const rotationBadge = (secret) => stateBadge(secret.RotationEnabled ? "Enabled" : "Disabled");
+/** The next rotation date stays in the past after a rotation fails. @param {Secret} secret */
+export function rotationBadge({ RotationEnabled, NextRotationDate = Infinity }) {
+  if (NextRotationDate <= nowSeconds()) return status("danger", "Overdue");
+  return stateBadge(RotationEnabled ? "Enabled" : "Disabled");
+}
 
 export function secretList() {
   const list = searchableTable({

@@ -10,7 +10,7 @@ use crate::audit::log::{AuditStatus, ReserveState};
 use crate::kms::Kms;
 use crate::server::Server;
 use crate::services::acm_pca::timers::{Expiries, expiries};
-use crate::services::cloudwatch;
+use crate::services::{cloudwatch, secretsmanager};
 
 /// What is asked for at a scrape.
 pub(super) struct Standing {
@@ -33,6 +33,8 @@ struct Open {
     /// How far the system clock is ahead of domain time.
     clock_offset_seconds: i64,
     certificates: Expiries,
+    /// Nothing before the first count.
+    overdue_rotations: Option<usize>,
     /// The lag of alarm evaluation, and the number of failed evaluations.
     alarms: (Duration, u64),
     /// Nothing on a single server.
@@ -149,6 +151,11 @@ impl Standing {
             open.map(|open| open.clock_offset_seconds as f64),
         )?;
         families.gauge(
+            "secret_rotations_overdue",
+            "Secrets whose rotation failed and has not succeeded since.",
+            open.and_then(|open| open.overdue_rotations),
+        )?;
+        families.gauge(
             "keys_pending_deletion",
             "Keys whose next event is their deletion.",
             open.map(|open| open.keys_pending_deletion),
@@ -182,6 +189,7 @@ impl Open {
             keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
             clock_offset_seconds: clocks.map_or(0, |it| it.system.seconds() - it.domain.seconds()),
             certificates: expiries(kms),
+            overdue_rotations: secretsmanager::overdue::total(kms),
             alarms: cloudwatch::timers::health(kms),
             cluster: kms.nodes().map(|nodes| Cluster::of(nodes)),
             expiry_seconds: timers.next_expiry().map(|due| due.since(now).as_secs_f64()),

@@ -114,6 +114,7 @@ fn unit(metric: MetricKind) -> StandardUnit {
         MetricKind::SuccessfulRequest
         | MetricKind::DeniedCalls
         | MetricKind::PendingDeletionKeyUse
+        | MetricKind::OverdueSecretRotations
         | MetricKind::HsmUnhealthy
         | MetricKind::HsmKeysSessionOccupied
         | MetricKind::HsmKeysTokenOccupied

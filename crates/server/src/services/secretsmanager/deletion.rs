@@ -13,6 +13,7 @@ use strongroom_base::UnixMillis;
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::rules::{invalid_parameter, is_regional_replica, targets};
+use super::runs;
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::Failure;
 use crate::kms::Kms;
@@ -57,6 +58,7 @@ impl Operation for DeleteSecret {
             let mut draft = Draft::of(&secret);
             let (requested, due) = (now.into(), due.into());
             draft.record.deletion = Some(DeletionRecord { requested, due });
+            runs::turn_off(&mut draft.record);
             save(&request, draft).await?;
         } else {
             let changes = kms
@@ -150,6 +152,8 @@ impl Operation for RestoreSecret {
         }
         let mut draft = Draft::of(&secret);
         if draft.record.deletion.take().is_some() {
+            // A stored secret can be scheduled for deletion with its rotation still on.
+            runs::turn_off(&mut draft.record);
             save(&request, draft).await?;
         }
         Ok(RestoreSecretResponse {

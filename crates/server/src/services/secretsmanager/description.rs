@@ -88,7 +88,8 @@ pub(super) fn entry(kms: &Kms, secret: &Secret) -> SecretListEntry {
             .deletion
             .map(|deletion| DeletedDateType(deletion.requested.into())),
         next_rotation_date: rotation
-            .and_then(|it| Some(NextRotationDateType(it.window?.end.into()))),
+            .and_then(|it| it.overdue_since.or(it.window.map(|window| window.end)))
+            .map(|date| NextRotationDateType(date.into())),
         tags: (!record.tags.is_empty()).then(|| TagListType(tags.collect())),
         secret_versions_to_stages: (!record.labels.is_empty())
             .then(|| SecretVersionsToStagesMapType(versions.collect())),

@@ -19,7 +19,7 @@ use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 use crate::storage::records::secrets::{RulesRecord, SecretRecord, SecretRotationRecord};
-use crate::storage::secrets::Secret;
+use crate::storage::secrets::{CURRENT, Secret};
 
 /// Secrets Manager API, RotateSecret.
 pub(super) struct RotateSecret;
@@ -62,15 +62,20 @@ impl Operation for RotateSecret {
         let function = function(input).or(secret.record.rotation_function());
         let function = function.ok_or_else(|| invalid_request(text::NO_FUNCTION))?;
         require_function(call, &secret.record, function)?;
-        let id = writing::version_id(call, input.client_request_token.as_ref());
+        let mut id = writing::version_id(call, input.client_request_token.as_ref());
         let mut draft = Draft::of(&secret);
         runs::end_test(&mut draft.record);
         match versions::unfinished(&draft.record) {
             Some(pending) if pending == id => {}
+            Some(pending) if was_turned_off(&secret.record) && is_immediate(input) => {
+                id = pending.to_owned();
+            }
             Some(_) => return Err(reattempt(call, &secret).await),
             None if draft.record.version(&id).is_none() => {}
             // The rotation with this token is complete.
-            None if has_configuration(&secret.record, function, rules.as_ref()) => {
+            None if secret.record.labelled(CURRENT) == Some(&id)
+                && has_configuration(&secret.record, function, rules.as_ref()) =>
+            {
                 return Ok(response(&secret, id));
             }
             None => return Err(invalid_request(text::token_in_use(&id, &secret.arn))),
@@ -85,7 +90,7 @@ impl Operation for RotateSecret {
     }
 }
 
-/// Secrets Manager API, CancelRotateSecret. AWSPENDING stays, because its password may be in use.
+/// Secrets Manager API, CancelRotateSecret.
 pub(super) struct CancelRotateSecret;
 
 impl Operation for CancelRotateSecret {
@@ -100,9 +105,8 @@ impl Operation for CancelRotateSecret {
         let (_guard, request, secret) = lock(request).await?;
         require_writable(&secret.record)?;
         let mut draft = Draft::of(&secret);
-        runs::end_test(&mut draft.record);
-        let rotation = draft.record.rotation.get_or_insert_default();
-        (rotation.is_enabled, rotation.window, rotation.run) = (false, None, None);
+        draft.record.rotation.get_or_insert_default();
+        runs::turn_off(&mut draft.record);
         let record = save(&request, draft).await?;
         Ok(CancelRotateSecretResponse {
             arn: Some(secret.arn.as_str().into()),
@@ -145,6 +149,11 @@ fn require_function(call: &Call<'_>, record: &SecretRecord, arn: &str) -> Result
     }
 }
 
+fn was_turned_off(record: &SecretRecord) -> bool {
+    let rotation = record.rotation.as_deref();
+    rotation.is_some_and(|rotation| !rotation.is_enabled && rotation.function.is_some())
+}
+
 fn has_configuration(record: &SecretRecord, function: &str, rules: Option<&RulesRecord>) -> bool {
     record.rotation.as_deref().is_some_and(|rotation| {
         rotation.is_enabled
@@ -162,7 +171,7 @@ fn configure(kms: &Kms, record: &mut SecretRecord, function: &str, rules: Option
         (rotation.rules, rotation.window) = (rules, None);
     }
     if rotation.window.is_none() {
-        schedule::plan(record, kms.domain_time());
+        schedule::plan(record, kms.later_time());
     }
 }
 
@@ -178,7 +187,10 @@ async fn reattempt(call: &Call<'_>, secret: &Arc<Secret>) -> Failure {
         record.rotation_function(),
         is_enabled,
     ) else {
-        return invalid_request(text::ROTATION_LEFT_PENDING);
+        return invalid_request(match was_turned_off(record) {
+            true => text::ROTATION_MUST_RESUME,
+            false => text::ROTATION_LEFT_PENDING,
+        });
     };
     let restarted = async {
         require_function(call, record, function)?;

@@ -14,6 +14,7 @@ use super::{schedule, versions};
 use crate::audit::server_events::{encoded, event};
 use crate::failure::{Failure, Unreadable};
 use crate::kms::Kms;
+use crate::storage::records::Millis;
 use crate::storage::records::secrets::{RunRecord, SecretRecord, Step};
 use crate::storage::repository::Changes;
 use crate::storage::secrets::{CURRENT, PENDING, Secret};
@@ -81,6 +82,16 @@ pub(super) fn end_test(record: &mut SecretRecord) {
     set(record, None);
 }
 
+/// Turns rotation off, if it was ever configured, and ends a run. AWSPENDING stays, because its
+/// password may be in use.
+pub(super) fn turn_off(record: &mut SecretRecord) {
+    end_test(record);
+    if let Some(rotation) = &mut record.rotation {
+        rotation.is_enabled = false;
+        (rotation.window, rotation.run, rotation.overdue_since) = (None, None, None);
+    }
+}
+
 /// Starts the rotation whose window has opened. An unfinished one is attempted again instead.
 pub(super) fn start_scheduled(kms: &Kms, draft: &mut Draft) -> Result<(), Failure> {
     let pending = versions::unfinished(&draft.record).map(str::to_owned);
@@ -104,7 +115,7 @@ pub(super) fn open_step(
         return succeed(kms, draft, &run).map(|()| None);
     }
     if !has_label(CURRENT) && !has_label(PENDING) {
-        return end(kms, draft, "RotationAbandoned", None).map(|()| None);
+        return abandon(kms, draft).map(|()| None);
     }
     run.is_open = true;
     run.due = kms.domain_time().plus(timeout + DEADLINE_MARGIN).into();
@@ -235,18 +246,21 @@ fn succeed(kms: &Kms, draft: &mut Draft, run: &RunRecord) -> Result<(), Failure>
         versions::detach(&mut draft.record, PENDING);
     }
     if let Some(rotation) = &mut draft.record.rotation {
-        rotation.last_rotated = Some(kms.domain_time().into());
+        rotation.last_rotated = Some(kms.later_time().into());
+        rotation.overdue_since = None;
     }
-    schedule::plan(&mut draft.record, kms.domain_time());
+    schedule::plan(&mut draft.record, kms.later_time());
     end(kms, draft, "RotationSucceeded", None)
 }
 
 /// Ends a run whose attempts have all failed, and schedules another while its window is open.
 fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
-    let retry = kms.domain_time().plus(WINDOW_RETRY).into();
+    let now = kms.later_time();
+    mark_overdue(&mut draft.record, now.into());
+    let retry = now.plus(WINDOW_RETRY).into();
     let rotation = draft.record.rotation.as_mut();
     if let Some(window) = rotation.and_then(|rotation| rotation.window.as_mut())
-        && window.start <= kms.domain_time().into()
+        && window.start <= now.into()
         && retry <= window.end
     {
         window.start = retry;
@@ -254,15 +268,34 @@ fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
     end(kms, draft, "RotationFailed", Some(reason))
 }
 
-/// A window that is still ahead stays, so a failed manual rotation does not postpone the schedule.
-fn end(kms: &Kms, draft: &mut Draft, event: &str, reason: Option<&str>) -> Result<(), Failure> {
-    let now = kms.domain_time();
-    let window = draft
-        .record
+/// Ends a run whose version has lost AWSPENDING. If a window was open, its rotation has not happened.
+fn abandon(kms: &Kms, draft: &mut Draft) -> Result<(), Failure> {
+    let now = kms.later_time().into();
+    if has_window_opened(&draft.record, now) {
+        mark_overdue(&mut draft.record, now);
+    }
+    end(kms, draft, "RotationAbandoned", None)
+}
+
+fn mark_overdue(record: &mut SecretRecord, now: Millis) {
+    if let Some(rotation) = &mut record.rotation {
+        let due = rotation.window.map_or(now, |window| window.end.min(now));
+        rotation.overdue_since.get_or_insert(due);
+    }
+}
+
+fn has_window_opened(record: &SecretRecord, now: Millis) -> bool {
+    let window = record
         .rotation
         .as_ref()
         .and_then(|rotation| rotation.window);
-    if window.is_some_and(|window| window.start <= now.into()) {
+    window.is_some_and(|window| window.start <= now)
+}
+
+/// A window that is still ahead stays, so a failed manual rotation does not postpone the schedule.
+fn end(kms: &Kms, draft: &mut Draft, event: &str, reason: Option<&str>) -> Result<(), Failure> {
+    let now = kms.later_time();
+    if has_window_opened(&draft.record, now.into()) {
         schedule::plan(&mut draft.record, now);
     }
     set(&mut draft.record, None);

@@ -4,6 +4,7 @@ mod cron;
 
 use strongroom_base::UnixMillis;
 
+use super::versions;
 use crate::storage::records::Millis;
 use crate::storage::records::secrets::{RulesRecord, SecretRecord, WindowRecord};
 use cron::Cron;
@@ -111,14 +112,18 @@ pub(super) fn plan(record: &mut SecretRecord, now: UnixMillis) {
     }
 }
 
-/// Secrets Manager API, AutomaticallyAfterDays: a new current value counts as a rotation.
+/// Secrets Manager API, AutomaticallyAfterDays: a new current value counts as a rotation, unless
+/// it leaves one unfinished.
 pub(super) fn count_as_rotation(record: &mut SecretRecord, now: UnixMillis) {
     let rules = record
         .rotation
         .as_ref()
         .and_then(|rotation| rotation.rules.as_ref());
-    if rules.is_some_and(|rules| rules.days.is_some()) {
+    if rules.is_some_and(|rules| rules.days.is_some()) && versions::unfinished(record).is_none() {
         plan(record, now);
+        if let Some(rotation) = &mut record.rotation {
+            rotation.overdue_since = None;
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
-use super::{accesses, invocations, replication, runs};
+use super::{accesses, invocations, overdue, replication, runs};
 use strongroom_aws::time::iso8601;
 
 use crate::failure::Failure;
@@ -18,12 +18,13 @@ const DUE_SECRETS_MAX: usize = 1_024;
 /// The maximum number of secrets whose access dates one round stores.
 const ACCESSES_MAX: usize = 256;
 
-/// Does one round. A node that does not lead only stores its access dates.
+/// Does one round. A node that does not lead only counts, and stores its access dates.
 pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
     if let Some(_lead) = kms.lead() {
         lead_round(kms).await?;
     }
-    accesses::flush(kms, ACCESSES_MAX).await
+    let counted = overdue::count(kms).await;
+    accesses::flush(kms, ACCESSES_MAX).await.and(counted)
 }
 
 async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
@@ -49,11 +50,10 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 /// Does what is due to secrets, except invoking functions.
 pub(crate) async fn run_due(kms: &Kms) -> Result<(), Failure> {
-    let due = kms
-        .records
-        .secret_timers()
-        .await?
-        .due(kms.domain_time(), DUE_SECRETS_MAX);
+    let timers = kms.records.secret_timers().await?;
+    let mut due = timers.due_deletions(kms.domain_time(), DUE_SECRETS_MAX);
+    due.extend(timers.due_changes(kms.later_time(), DUE_SECRETS_MAX));
+    drop(timers);
     for name in due {
         match look_at(kms, &name).await {
             // The next round looks again.
@@ -74,12 +74,17 @@ pub(crate) async fn settle(kms: &Kms) -> Result<(), Failure> {
 async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     let _guard = lock_for_timer(kms, name).await;
     replication::synchronize(kms, name).await?;
-    let now = kms.domain_time().into();
-    let secret = kms.records.secret(name)?;
-    let Some(secret) = secret.filter(|it| it.record.timer().is_some_and(|timer| timer.due <= now))
-    else {
+    let Some(secret) = kms.records.secret(name)? else {
         return Ok(());
     };
+    // Only what cannot be undone waits for domain time.
+    let now = match secret.record.deletion {
+        Some(_) => kms.domain_time().into(),
+        None => kms.later_time().into(),
+    };
+    if secret.record.timer().is_none_or(|timer| timer.due > now) {
+        return Ok(());
+    }
     if let Some(mut deletion) = secret.record.deletion
         && let Some(deadline) = kms.extended_deadline(deletion.due)
     {

@@ -102,7 +102,7 @@ pub(crate) struct DeletionRecord {
     pub due: Millis,
 }
 
-/// The configuration and state of rotation. Times are in domain time.
+/// The configuration and state of rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct SecretRotationRecord {
     #[n(0)]
@@ -120,6 +120,9 @@ pub(crate) struct SecretRotationRecord {
     /// The rotation in progress.
     #[n(5)]
     pub run: Option<RunRecord>,
+    /// When a rotation was due that has failed. Absent after the next one succeeds.
+    #[n(6)]
+    pub overdue_since: Option<Millis>,
 }
 
 /// RotationRules, as the client sent them.
@@ -157,7 +160,7 @@ pub(crate) struct RunRecord {
     /// The number of failed attempts.
     #[n(3)]
     pub failures: u8,
-    /// When the step may be invoked. While it is open, this is its deadline.
+    /// When the step may be invoked, in domain time. While it is open, this is its deadline.
     #[n(4)]
     pub due: Millis,
     /// Whether the step was invoked and has no result yet.
@@ -264,6 +267,18 @@ pub(crate) struct SecretTimerRecord {
     /// The ARN of the function to invoke, if a step of a rotation is what is due.
     #[n(4)]
     pub function: Option<String>,
+    #[n(5)]
+    pub state: Option<TimerState>,
+}
+
+/// The states of a secret that the index of timers tells apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub(crate) enum TimerState {
+    #[n(0)]
+    PendingDeletion,
+    #[n(1)]
+    RotationOverdue,
 }
 
 /// Values to delete, which were too many for the commit that removed their versions.

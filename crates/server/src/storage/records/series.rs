@@ -53,6 +53,9 @@ pub(crate) enum MetricKind {
     /// The time until imported material expires, across all keys.
     #[n(34)]
     SecondsUntilAnyKeyMaterialExpiration,
+    /// Secrets whose last rotation failed.
+    #[n(35)]
+    OverdueSecretRotations,
 }
 
 /// The name of a custom metric.

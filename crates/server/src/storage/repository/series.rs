@@ -29,6 +29,7 @@ impl MetricKind {
         Self::Latency,
         Self::DeniedCalls,
         Self::PendingDeletionKeyUse,
+        Self::OverdueSecretRotations,
         Self::SecondsUntilAnyKeyMaterialExpiration,
         Self::SuccessfulRequest,
         Self::SecondsUntilKeyMaterialExpiration,
@@ -48,6 +49,7 @@ impl MetricKind {
             Self::Latency
             | Self::DeniedCalls
             | Self::PendingDeletionKeyUse
+            | Self::OverdueSecretRotations
             | Self::SecondsUntilAnyKeyMaterialExpiration => OWN_NAMESPACE,
             Self::SuccessfulRequest | Self::SecondsUntilKeyMaterialExpiration => "AWS/KMS",
             Self::HsmUnhealthy
@@ -67,6 +69,7 @@ impl MetricKind {
             Self::Latency => "Latency",
             Self::DeniedCalls => "DeniedCalls",
             Self::PendingDeletionKeyUse => "PendingDeletionKeyUse",
+            Self::OverdueSecretRotations => "OverdueSecretRotations",
             Self::SecondsUntilAnyKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",
             Self::SuccessfulRequest => "SuccessfulRequest",
             Self::SecondsUntilKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",

@@ -355,6 +355,9 @@ async fn the_backlog_of_a_function_is_apart_from_other_timers() {
         .unwrap();
     bench.clock.run(30 * DAY);
     let timers = bench.kms.records.secret_timers().await.unwrap();
-    assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
+    assert_eq!(
+        timers.due_deletions(bench.kms.domain_time(), 1)[0].name,
+        "s"
+    );
     assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
 }

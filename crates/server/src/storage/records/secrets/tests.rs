@@ -44,6 +44,7 @@ fn rotation() -> SecretRotationRecord {
             is_open: true,
             is_test: false,
         }),
+        overdue_since: None,
     }
 }
 
@@ -119,10 +120,16 @@ fn values_and_timers_have_fixed_bytes() {
         name: "n".into(),
         due: Millis(1),
         function: Some("f".into()),
+        state: None,
     };
     check(
         &timer,
         "01856c3131313132323232333333336975732d656173742d31616e016166",
+    );
+    let state = Some(TimerState::RotationOverdue);
+    check(
+        &SecretTimerRecord { state, ..timer },
+        "01866c3131313132323232333333336975732d656173742d31616e01616601",
     );
     let values = vec![ValueId([1; 16])];
     check(
