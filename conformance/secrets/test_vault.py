@@ -60,6 +60,13 @@ def test_invalid_requests_change_nothing(server: SecretServer) -> None:
     assert vault.data("bad/data/key")["metadata"]["version"] == 1
 
 
+@pytest.mark.parametrize("text", ["text", "123", '"text"', "[]", "null"])
+def test_only_a_json_object_is_served(server: SecretServer, text: str) -> None:
+    name = token()
+    server.secrets.create_secret(Name=f"plain/{name}", SecretString=text)
+    assert Vault(server, allow("secretsmanager:*")).status(f"plain/data/{name}") == 400
+
+
 def test_each_read_is_authorized_and_audited(server: SecretServer) -> None:
     key = server.client_of("kms").create_key()["KeyMetadata"]["Arn"]
     server.secrets.create_secret(Name="audited/1", SecretString='{"data": "x"}', KmsKeyId=key)

@@ -33,6 +33,7 @@ pub(super) async fn read(
         json::parse(&response).map_err(|_| Cause::Encoding("the response of GetSecretValue"))?;
     let data =
         string(&response, "SecretString").and_then(|value| json::parse(value.as_bytes()).ok());
+    let data = data.filter(|data| matches!(data, Json::Object(_)));
     let data = data.ok_or(Error::Invalid(
         "the SecretString of the secret is not a JSON object",
     ))?;
