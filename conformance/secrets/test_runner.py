@@ -12,6 +12,8 @@ import sys
 from collections.abc import Iterator
 
 import pytest
+import secret_clients
+from clients import ENDPOINT
 from deployment import eventually
 from rotation_runner import PROGRAM, TOKEN, Response, Runner
 
@@ -40,7 +42,34 @@ def garbage(event, context):
 
 def verbose(event, context):
     logging.getLogger().setLevel(logging.DEBUG)
-    boto3.client("kms").generate_random(NumberOfBytes=8)
+    boto3.client("kms", endpoint_url=os.environ["SECRETS_MANAGER_ENDPOINT"]).generate_random(NumberOfBytes=8)
+"""
+LAMBDA = """
+import os, pathlib
+import boto3, botocore.session
+
+AT_IMPORT = boto3.client("secretsmanager")
+OTHER_KEYS = {"aws_access_key_id": "other", "aws_secret_access_key": "other"}
+
+def clients(event, context):
+    found = {
+        "at import": AT_IMPORT,
+        "session": boto3.Session().client("secretsmanager", "eu-west-1"),
+        "botocore": botocore.session.get_session().create_client(service_name="secretsmanager"),
+        "assumed role": boto3.client("secretsmanager", **OTHER_KEYS),
+        "kms": boto3.client("kms"),
+        "sts": boto3.client("sts"),
+        "explicit": boto3.client("secretsmanager", endpoint_url="https://secretsmanager.us-east-1.amazonaws.com"),
+        "other keys": boto3.client("iam", **OTHER_KEYS),
+    }
+    endpoints = {name: client.meta.endpoint_url for name, client in found.items()}
+    assert endpoints["at import"] == os.environ["SECRETS_MANAGER_ENDPOINT"]
+    return [endpoints, AT_IMPORT.get_secret_value(SecretId=event["SecretId"])["SecretString"]]
+
+def describe(event, context):
+    members = {name: getattr(context, name) for name in event["members"]}
+    variables = {name: os.environ[name] for name in event["variables"]}
+    return [members, variables, context.identity.cognito_identity_id, pathlib.Path("sibling.py").read_text()]
 """
 
 
@@ -50,8 +79,10 @@ def runner(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Runner]:
     (folder / "code").mkdir()
     (folder / "code/functions.py").write_text(FUNCTIONS)
     (folder / "code/sibling.py").write_text("VALUE = 7")
+    (folder / "code/ordinary.py").write_text(LAMBDA)
     names = ["fail", "crash", "hang", "garbage", "verbose", "missing"]
     options = [f"--function={name}=code/functions.py:{name}" for name in names]
+    options.append("--function=describe=code/ordinary.py:describe")
     with Runner(folder, "--function=echo=code/functions.py", *options) as runner:
         yield runner
 
@@ -68,6 +99,56 @@ def await_exit(pid_file: pathlib.Path) -> None:
 @pytest.mark.parametrize("name", ["echo", "arn%3Aaws%3Alambda%3Aus-east-1%3A111122223333%3Afunction%3Aecho"])
 def test_a_handler_gets_the_event_and_a_context(runner: Runner, name: str) -> None:
     assert runner.invoke(name, {"a": 1}) == Response(200, b'[{"a": 1}, "echo", 7]')
+
+
+def test_a_handler_finds_lambdas_context_and_environment(runner: Runner) -> None:
+    members = {
+        "function_name": "describe",
+        "function_version": "$LATEST",
+        "invoked_function_arn": "arn:aws:lambda:eu-west-1:111122223333:function:describe",
+        "memory_limit_in_mb": "128",
+        "log_group_name": "/aws/lambda/describe",
+        "client_context": None,
+    }
+    variables = {
+        "_HANDLER": "ordinary.describe",
+        "AWS_REGION": "eu-west-1",
+        "AWS_DEFAULT_REGION": "eu-west-1",
+        "AWS_EXECUTION_ENV": f"AWS_Lambda_python3.{sys.version_info.minor}",
+        "AWS_LAMBDA_FUNCTION_NAME": "describe",
+        "AWS_LAMBDA_FUNCTION_VERSION": "$LATEST",
+        "AWS_LAMBDA_FUNCTION_MEMORY_SIZE": "128",
+        "AWS_LAMBDA_INITIALIZATION_TYPE": "on-demand",
+        "AWS_LAMBDA_LOG_GROUP_NAME": "/aws/lambda/describe",
+        "LAMBDA_TASK_ROOT": str(runner.folder / "code"),
+    }
+    event = {
+        "SecretId": "arn:aws:secretsmanager:eu-west-1:111122223333:secret:app-AbCdEf",
+        "members": [*members, "log_stream_name"],
+        "variables": [*variables, "AWS_LAMBDA_LOG_STREAM_NAME"],
+    }
+    response = runner.invoke("describe", event)
+    assert response.function_error is None, runner.log()
+    found = json.loads(response.body)
+    assert found[0].pop("log_stream_name") == found[1].pop("AWS_LAMBDA_LOG_STREAM_NAME")
+    assert found == [members, variables, None, "VALUE = 7"]
+
+
+@pytest.mark.parametrize("python", [sys.executable, "/usr/bin/python3"], ids=["pinned boto3", "Debian's boto3"])
+def test_a_plain_client_reaches_this_server(tmp_path: pathlib.Path, account: str, python: str) -> None:
+    """The handler only inspects the clients that would reach AWS."""
+    arn = secret_clients.client(account, "eu-west-1").create_secret(Name="app", SecretString="value")["ARN"]
+    (tmp_path / "ordinary.py").write_text(LAMBDA)
+    runner = Runner(tmp_path, "--function=clients=ordinary.py:clients", python=python)
+    runner.use(ENDPOINT, {"AccessKeyId": account, "SecretAccessKey": "test"})
+    with runner:
+        response = runner.invoke("clients", {"SecretId": arn})
+    assert response.function_error is None, runner.log()
+    endpoints, value = json.loads(response.body)
+    assert value == "value"
+    assert endpoints.pop("explicit") == "https://secretsmanager.us-east-1.amazonaws.com"
+    assert endpoints.pop("other keys") == "https://iam.amazonaws.com"
+    assert endpoints == dict.fromkeys(endpoints, ENDPOINT)
 
 
 @pytest.mark.parametrize(

@@ -31,9 +31,10 @@ class Response(NamedTuple):
 class Runner:
     """Runs while it is entered, and keeps its port across restarts."""
 
-    def __init__(self, folder: pathlib.Path, *options: str) -> None:
+    def __init__(self, folder: pathlib.Path, *options: str, python: str = sys.executable) -> None:
         self.folder = folder
         self.options = options
+        self.python = python
         self.environment = {"SECRETS_MANAGER_ENDPOINT": os.environ["AWS_ENDPOINT_URL"]}
         [self.port] = free_ports(1)
         self.url = f"http://127.0.0.1:{self.port}"
@@ -55,11 +56,13 @@ class Runner:
 
     def start(self) -> None:
         options = ["--token-file", "runner.token", "--listen", f"127.0.0.1:{self.port}", *self.options]
+        # The guide's rotation.env does not set it.
+        inherited = {name: value for name, value in os.environ.items() if name != "AWS_ENDPOINT_URL"}
         with (self.folder / "runner.log").open("a") as log:
             self.process = subprocess.Popen(
-                [sys.executable, PROGRAM, *options],
+                [self.python, PROGRAM, *options],
                 cwd=self.folder,
-                env=os.environ | self.environment,
+                env=inherited | self.environment,
                 stdout=subprocess.PIPE,
                 stderr=log,
                 text=True,

@@ -8,6 +8,8 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from .environment import Context, imitate_lambda
+
 Handler = Callable[[Any, Any], object]
 
 
@@ -16,7 +18,7 @@ class BuiltIn:
     module: str
     handler: str
 
-    def load(self) -> Handler:
+    def load(self, _context: Context) -> Handler:
         handler: Handler = getattr(importlib.import_module(f".{self.module}", __package__), self.handler)
         return handler
 
@@ -28,7 +30,8 @@ class Script:
     path: pathlib.Path
     handler: str
 
-    def load(self) -> Handler:
+    def load(self, context: Context) -> Handler:
+        imitate_lambda(context, self.path, self.handler)
         sys.path.insert(0, str(self.path.parent))
         specification = importlib.util.spec_from_file_location(self.path.stem, self.path)
         if specification is None or specification.loader is None:

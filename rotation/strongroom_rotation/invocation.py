@@ -8,28 +8,14 @@ import multiprocessing
 import os
 import signal
 import socket
-import time
 import traceback
-import uuid
 from multiprocessing.connection import Connection, wait
 
+from .environment import Context
 from .errors import message_of
 from .functions import Function
 
 log = logging.getLogger(__name__)
-
-
-@dataclasses.dataclass(frozen=True)
-class Context:
-    """The members of Lambda's context object that have a meaning here."""
-
-    function_name: str
-    deadline: float
-    aws_request_id: str = dataclasses.field(default_factory=lambda: str(uuid.uuid4()))
-    function_version: str = "$LATEST"
-
-    def get_remaining_time_in_millis(self) -> int:
-        return max(0, int((self.deadline - time.monotonic()) * 1000))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -78,7 +64,7 @@ def await_result(receiver: Connection, context: Context, caller: socket.socket) 
 
 def call(function: Function, event: object, context: Context) -> Result:
     try:
-        return Result(json.dumps(function.load()(event, context)))
+        return Result(json.dumps(function.load(context)(event, context)))
     except BaseException as error:
         frames = traceback.extract_tb(error.__traceback__)
         log.error("raised at %s", " > ".join(f"{os.path.basename(at.filename)}:{at.lineno}" for at in frames))

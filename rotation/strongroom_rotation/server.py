@@ -13,11 +13,12 @@ import urllib.parse
 from collections.abc import Mapping
 from http import HTTPStatus
 
+from .environment import Context, function_arn
 from .functions import Function
-from .invocation import Context, invoke
+from .invocation import invoke
 
 # Lambda API, Invoke. The function is a name or an ARN.
-INVOKE = re.compile(r"/2015-03-31/functions/(?:arn:[^/]*:function:)?([\w-]+)/invocations", re.ASCII)
+INVOKE = re.compile(r"/2015-03-31/functions/((?:arn:[^/]*:function:)?([\w-]+))/invocations", re.ASCII)
 EVENT_BYTES_MAX = 64 * 1024
 # For the whole request, so that slow clients without the token cannot occupy every process.
 REQUEST_SECONDS_MAX = 3
@@ -65,14 +66,14 @@ class Request(http.server.BaseHTTPRequestHandler):
         if self.headers.get("X-Amz-Invocation-Type", "RequestResponse") != "RequestResponse":
             return self.refuse(HTTPStatus.BAD_REQUEST, "the only invocation type is RequestResponse")
         match = INVOKE.fullmatch(urllib.parse.unquote(self.path))
-        if not match or match[1] not in self.server.functions:
+        if not match or match[2] not in self.server.functions:
             return self.refuse(HTTPStatus.NOT_FOUND, "no such function; add it with --function")
         try:
             event = json.loads(body)
         except (ValueError, RecursionError):
             return self.refuse(HTTPStatus.BAD_REQUEST, "the event is not JSON")
         signal.alarm(0)
-        return self.run(Context(match[1], time.monotonic() + int(seconds)), event)
+        return self.run(Context(match[2], function_arn(match[1], event), time.monotonic() + int(seconds)), event)
 
     def run(self, context: Context, event: object) -> None:
         name = context.function_name
