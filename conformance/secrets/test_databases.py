@@ -2,94 +2,23 @@
 
 import concurrent.futures
 import contextlib
-import dataclasses
 import json
 import re
-import string
 import threading
 from collections.abc import Iterator
 
 import pytest
 from databases import ADMINISTRATOR_PASSWORD, Database, Secret
 from deployment import eventually
-from rotation_runner import ACTIONS, STEPS, Event, Response, Runner, Webhook, webhook
-from secret_clients import allow, await_rotation, labels, token, value
-from secret_server import SecretServer
-
-SINGLE, ALTERNATING = METHODS = ["single-user", "alternating-users"]
-# After a crash, the server waits this long before it repeats a step.
-TIMEOUT_SECONDS = 8
-FIRST_PASSWORD = "the-first-password"
-ORDERS = "SELECT id FROM orders"
-
-
-@dataclasses.dataclass
-class Site:
-    """A server whose invocations pass through `relay` to the runner."""
-
-    server: SecretServer
-    relay: Webhook
-    runner: Runner
-
-    def store(self, secret: Secret) -> str:
-        arn = str(self.server.secrets.create_secret(Name=token(), SecretString=json.dumps(secret))["ARN"])
-        self.relay.behaviours[arn] = self.runner.invoke
-        return arn
-
-    def enroll(self, database: Database, username: str | None = None, **fields: object) -> str:
-        """Creates a database user and its secret."""
-        secret = database.create_user(username or token(), FIRST_PASSWORD)
-        return self.store({**secret, "masterarn": self.store(database.administrator()), **fields})
-
-    def read(self, arn: str, stage: str = "AWSCURRENT") -> Secret:
-        return dict(json.loads(value(self.server.secrets, arn, VersionStage=stage)))
-
-    def begin(self, database: Database, method: str, arn: str) -> str:
-        function = self.server.function_arn(f"{database.name}-{method}")
-        rules = {"AutomaticallyAfterDays": 30}
-        started = self.server.secrets.rotate_secret(SecretId=arn, RotationLambdaARN=function, RotationRules=rules)
-        return str(started["VersionId"])
-
-    def rotate(self, database: Database, method: str, arn: str) -> Secret:
-        await_rotation(self.server.secrets, arn, self.begin(database, method, arn))
-        return self.read(arn)
-
-    def failure(self, database: Database, method: str, arn: str) -> str:
-        """Starts a rotation that must fail without moving AWSCURRENT, and returns the function's message."""
-        failures = []
-
-        def run(name: str, event: Event) -> Response:
-            response = self.runner.invoke(name, event)
-            if response.function_error:
-                failures.append(json.loads(response.body)["errorMessage"])
-            return response
-
-        before = labels(self.server.secrets, arn)["AWSCURRENT"]
-        self.relay.behaviours[arn] = run
-        self.begin(database, method, arn)
-        eventually(lambda: failures or labels(self.server.secrets, arn)["AWSCURRENT"] != before)
-        self.server.secrets.cancel_rotate_secret(SecretId=arn)
-        assert labels(self.server.secrets, arn)["AWSCURRENT"] == before
-        return str(failures[0])
+from rotation_runner import STEPS, Event, Response
+from rotation_site import ALTERNATING, FIRST_PASSWORD, METHODS, ORDERS, SINGLE, Site, running
+from secret_clients import await_rotation, labels, token
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory, postgresql: Database, mariadb: Database) -> Iterator[Site]:
-    folder = tmp_path_factory.mktemp("s")
-    server, runner = SecretServer(folder), Runner(folder)
-    (folder / "ca.pem").write_text(postgresql.certificate.read_text() + mariadb.certificate.read_text())
-    # Every new password consists of characters that have a meaning in SQL.
-    excluded = set(string.printable) - set("'\"`\\%;-$aA1")
-    runner.environment |= {"SSL_CERT_FILE": "ca.pem", "EXCLUDE_CHARACTERS": "".join(excluded)}
-    with webhook() as relay:
-        for database in [postgresql, mariadb]:
-            for method in METHODS:
-                server.add_function(f"{database.name}-{method}", relay.url, TIMEOUT_SECONDS)
-        server.open()
-        runner.use(server.endpoint, server.create_user(allow(*(f"secretsmanager:{action}" for action in ACTIONS))))
-        with runner:
-            yield Site(server, relay, runner)
-        server.stop()
+    with running(tmp_path_factory.mktemp("s"), postgresql, mariadb) as site:
+        yield site
 
 
 @contextlib.contextmanager
@@ -201,8 +130,83 @@ def test_a_wrong_password_changes_no_user(site: Site, database: Database, method
     arn = site.enroll(database, password="not-the-password")
     assert "cannot log in" in site.failure(database, method, arn)
     assert database.accepts({**site.read(arn), "password": FIRST_PASSWORD})
-    assert not database.accepts(site.read(arn, "AWSPENDING"))
     assert "not-the-password" not in site.runner.log()
+
+
+@pytest.mark.parametrize(
+    ("method", "wrong", "right"),
+    [
+        (SINGLE, {"dbname": "absent"}, {"dbname": "shop"}),
+        (SINGLE, {"host": "localhost", "ssl": True}, {"ssl": False}),
+        (ALTERNATING, {"host": "localhost", "ssl": True}, {"host": "127.0.0.1"}),
+    ],
+    ids=str,
+)
+def test_a_rotation_finishes_with_the_corrected_fields(
+    site: Site, database: Database, method: str, wrong: Secret, right: Secret
+) -> None:
+    arn = site.enroll(database, None, **wrong)
+    assert "cannot log in" in site.failure(database, method, arn)
+    site.change(arn, **right)
+    rotated = site.rotate(database, method, arn)
+    assert rotated.items() >= right.items()
+    assert rotated["password"] != FIRST_PASSWORD
+    assert database.query(rotated, ORDERS) == [(1,)]
+
+
+@pytest.mark.parametrize("step", ["setSecret", "testSecret"])
+def test_a_change_during_a_rotation_is_kept_with_the_valid_password(site: Site, database: Database, step: str) -> None:
+    arn = site.enroll(database)
+    site.failure(database, SINGLE, arn, unreachable_at=step)
+    site.change(arn, ssl=True)
+    site.begin(database, SINGLE, arn)
+    eventually(lambda: "AWSPENDING" not in labels(site.server.secrets, arn))
+    assert site.read(arn)["ssl"] is True
+    assert (site.read(arn)["password"] == FIRST_PASSWORD) == (step == "setSecret")
+    assert database.accepts(site.read(arn))
+
+
+@pytest.mark.parametrize(("dbname", "is_valid"), [("postgres", True), ("absent", False)])
+def test_a_pending_version_written_by_hand_is_used_if_its_fields_work(
+    site: Site, postgresql: Database, dbname: str, is_valid: bool
+) -> None:
+    arn = site.enroll(postgresql)
+    site.failure(postgresql, SINGLE, arn, unreachable_at="createSecret")
+    chosen = {**site.read(arn), "dbname": dbname, "password": "chosen"}
+    site.server.secrets.put_secret_value(SecretId=arn, SecretString=json.dumps(chosen), VersionStages=["AWSPENDING"])
+    if is_valid:
+        assert site.rotate(postgresql, SINGLE, arn) == chosen
+    else:
+        assert "cannot log in" in site.failure(postgresql, SINGLE, arn)
+    assert postgresql.accepts(site.read(arn))
+
+
+@pytest.mark.parametrize(("method", "rotations"), [(SINGLE, 1), (ALTERNATING, 2)])
+def test_a_rotation_finishes_after_awscurrent_was_moved_back(
+    site: Site, database: Database, method: str, rotations: int
+) -> None:
+    arn = site.enroll(database)
+    first = labels(site.server.secrets, arn)["AWSCURRENT"]
+    for _ in range(rotations):
+        site.rotate(database, method, arn)
+    site.move_current(arn, first)
+    assert not database.accepts(site.read(arn))
+    assert database.query(site.rotate(database, method, arn), ORDERS) == [(1,)]
+
+
+def test_a_stored_password_is_not_sent_to_another_address(site: Site, postgresql: Database) -> None:
+    arn = site.enroll(postgresql)
+    site.change(arn, host="localhost", password="not-the-password")
+    assert "cannot log in" in site.failure(postgresql, SINGLE, arn)
+
+
+def test_the_server_must_be_mariadb_whatever_the_engine_says(site: Site, mariadb: Database) -> None:
+    arns = {method: site.enroll(mariadb, engine="mysql") for method in METHODS}
+    with mariadb.restarted("--version=5.7.44"):
+        for method, arn in arns.items():
+            assert "5.7.44, which is not MariaDB" in site.failure(mariadb, method, arn)
+            assert mariadb.accepts(site.read(arn))
+    assert mariadb.accepts(site.rotate(mariadb, SINGLE, arns[SINGLE]))
 
 
 @pytest.mark.parametrize("method", METHODS)

@@ -19,6 +19,7 @@ except ImportError:
 
 from .functions import BUILT_IN, Script
 from .server import Runner
+from .steps import load_models
 
 TOKEN_BYTES_MIN = 16
 TOKEN_BYTES_MAX = 1024
@@ -36,6 +37,7 @@ def main() -> None:
     if not os.environ.get("SECRETS_MANAGER_ENDPOINT"):
         parser.error("set SECRETS_MANAGER_ENDPOINT to the server's URL")
     protect_secrets()
+    load_models()
     try:
         runner = Runner(arguments.listen, functions, arguments.token)
     except OSError as error:

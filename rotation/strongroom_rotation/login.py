@@ -35,6 +35,10 @@ class Login:
     def has_server_of(self, other: "Login") -> bool:
         return (self.host, self.port) == (other.host, other.port)
 
+    def with_credentials(self, username: str, password: str) -> "Login":
+        document = {**self.document, "username": username, "password": password}
+        return dataclasses.replace(self, username=username, password=password, document=document)
+
 
 def parse(engine: Engine, secret: str | None) -> Login:
     try:

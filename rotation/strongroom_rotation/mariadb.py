@@ -46,6 +46,11 @@ def check_login(login: Login) -> None:
         cursor.execute("SELECT 1")
 
 
+def check_own_password(login: Login) -> None:
+    with session(login, may_be_expired=True):
+        pass
+
+
 def set_own_password(login: Login, password: str) -> None:
     with session(login, may_be_expired=True) as cursor:
         execute_with_password(cursor, "SET PASSWORD =", password)
@@ -82,6 +87,7 @@ def session(login: Login, may_be_expired: bool = False) -> Iterator[Cursor]:
         raise LoginError(f"cannot log in to MariaDB: {error}") from None
     try:
         with connection, connection.cursor() as cursor:
+            require_mariadb(cursor)
             # Fixes the syntax of statements and of SHOW GRANTS, whatever the server's defaults are.
             cursor.execute("SET SESSION sql_mode = 'NO_AUTO_CREATE_USER', sql_quote_show_create = 1")
             try:
@@ -94,6 +100,17 @@ def session(login: Login, may_be_expired: bool = False) -> Iterator[Cursor]:
     except pymysql.MySQLError as error:
         reason = "a syntax error" if error.args[0] == ER_PARSE_ERROR else error
         raise RotationError(f"MariaDB returned {reason}") from None
+
+
+def require_mariadb(cursor: Cursor) -> None:
+    """MySQL would take the hash in SET PASSWORD for the password itself, and lock the user out."""
+    # A session with an expired password cannot query, and a proxy has its own version in the handshake.
+    if "MariaDB" in cursor.connection.get_server_info():
+        return
+    cursor.execute("SELECT VERSION()")
+    [version] = cursor.fetchone()
+    if "MariaDB" not in version:
+        raise RotationError(f"the server's version is {version}, which is not MariaDB: add a function for MySQL")
 
 
 def require_user(cursor: Cursor, username: str) -> None:
@@ -120,4 +137,4 @@ def connect(login: Login) -> pymysql.Connection:
     return pymysql.Connection(ssl_disabled=True, **settings)
 
 
-MARIADB = Database(ENGINE, check_login, set_own_password, set_alternate)
+MARIADB = Database(ENGINE, check_login, check_own_password, set_own_password, set_alternate)

@@ -98,4 +98,4 @@ def transaction(login: Login) -> Iterator[Cursor]:
         raise RotationError(f"PostgreSQL returned {error.pgcode}: {error.diag.message_primary}") from None
 
 
-POSTGRESQL = Database(ENGINE, check_login, set_own_password, set_alternate)
+POSTGRESQL = Database(ENGINE, check_login, check_login, set_own_password, set_alternate)
