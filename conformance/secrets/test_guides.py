@@ -1,16 +1,22 @@
 """Runs the commands of the guides to secrets, with system paths moved into the test's folder."""
 
+import concurrent.futures
+import contextlib
 import json
 import re
+import threading
+import time
 from collections.abc import Iterator
 
 import pytest
 from databases import ADMINISTRATOR_PASSWORD, Database, MariaDb
+from deployment import eventually
 from pages import ROOT, Shell, block, blocks, free_ports
 from secret_clients import value
 from secret_server import SecretServer
 
 pytestmark = pytest.mark.timeout(600)
+ENCRYPTION = "docs/operations/database-encryption.md"
 # xtask has installed the packages, and the tests have no system users.
 SKIPPED = "apt() { :; }; chown() { :; }; chgrp() { :; }"
 # Stands in for systemd. The runner gets only the command and the environment of its unit.
@@ -87,7 +93,7 @@ def test_rotating_a_password(server: SecretServer, postgresql: Database) -> None
     }
     unit = replaced((ROOT / "docs/operations/strongroom-rotation.service").read_text(), here)
     settings = dict(re.findall(r"^(\w+)=(?:token:)?(.*)$", unit, re.MULTILINE))
-    *setup, single, connect, alternating = (
+    *setup, single, connect, alternating, correct = (
         replaced(text, here) for text in blocks("docs/operations/secret-rotation.md")
     )
     save = "aws secretsmanager get-secret-value --secret-id database/app --query SecretString --output text > saved"
@@ -101,50 +107,116 @@ def test_rotating_a_password(server: SecretServer, postgresql: Database) -> None
         SERVICES,
         *setup,
         *[single, "await_rotation", connect],
-        *[alternating, "await_rotation", connect, save],
+        *[alternating, "await_rotation", connect],
+        *[correct, "await_rotation", connect, save],
         *(f"{schedule} '{rules}'; await_rotation" for rules in schedules),
         UNIT_COMMAND=settings["ExecStart"],
         UNIT_ENVIRONMENT=settings["EnvironmentFile"],
         UNIT_TOKEN=settings["LoadCredential"],
     )
-    assert re.findall(r"session_user *\n-+\n (\w+)", printed) == ["app", "app_clone"]
+    assert re.findall(r"session_user *\n-+\n (\w+)", printed) == ["app", "app_clone", "app"]
     assert not postgresql.accepts(first)
     assert postgresql.accepts(json.loads((folder / "saved").read_text()))
 
 
+class EncryptionGuide:
+    """Follows the guide up to the configuration of the plugin, and keeps its remaining commands."""
+
+    def __init__(self, server: SecretServer) -> None:
+        self.shell = shell_of(server)
+        here = {"/etc/mysql/mariadb.conf.d/": "", "http://127.0.0.1:8200": server.vault, "systemctl": ":"}
+        create, user, configure, rotate, self.disable, self.revoke = (replaced(it, here) for it in blocks(ENCRYPTION))
+        *_, self.key, self.access_key_id = self.shell.run(SKIPPED, create, user, configure, 'echo "$KEY $ID"').split()
+        _, *settings = (server.folder / "strongroom.cnf").read_text().splitlines()
+        self.options = ["--" + setting.replace(" = ", "=") for setting in settings]
+        [new_key] = re.findall("^new_key.*}$", create, re.MULTILINE)
+        self.rotate = f"{new_key}\n{rotate}"
+
+    def restart(self, database: Database) -> None:
+        database.stop()
+        database.start(*self.options)
+
+
 def test_an_encrypted_mariadb_table_opens_only_with_its_key(server: SecretServer) -> None:
-    page, shell = "docs/operations/database-encryption.md", shell_of(server)
-    here = {"/etc/mysql/mariadb.conf.d/": "", "http://127.0.0.1:8200": server.vault, "systemctl": ":"}
-    create, user, configure, rotate, disable, revoke = (replaced(text, here) for text in blocks(page))
-    *_, key, access_key_id = shell.run(SKIPPED, create, user, configure, 'echo "$KEY $ID"').split()
-    _, *settings = (server.folder / "strongroom.cnf").read_text().splitlines()
-    options = ["--" + setting.replace(" = ", "=") for setting in settings]
-    [new_key] = re.findall("^new_key.*}$", create, re.MULTILINE)
+    guide = EncryptionGuide(server)
     number = "4000-0566-5566-5556"
 
     with MariaDb.running() as database:
 
         def read_after_restart() -> object:
-            database.stop()
-            database.start(*options)
+            guide.restart(database)
             try:
                 return database.administer("SELECT number FROM cards")
             except database.error:
                 return "locked"
 
-        database.stop()
-        database.start(*options)
-        database.administer(block(page, "ENCRYPTED", "sql"), "CREATE TABLE plain (number varchar(32))")
+        guide.restart(database)
+        database.administer(block(ENCRYPTION, "ENCRYPTED", "sql"), "CREATE TABLE plain (number varchar(32))")
         database.administer(*(f"INSERT INTO {table} VALUES ('{number}')" for table in ["cards", "plain"]))
-        shell.run(new_key, rotate)
+        guide.shell.run(guide.rotate)
         assert read_after_restart() == [(number,)]
         assert number.encode() in (database.folder / "data/shop/plain.ibd").read_bytes()
         assert number.encode() not in (database.folder / "data/shop/cards.ibd").read_bytes()
 
-        shell.run(disable, KEY=key)
+        guide.shell.run(guide.disable, KEY=guide.key)
         assert read_after_restart() == "locked"
         assert database.administer("SELECT number FROM plain") == [(number,)]
-        shell.run(disable.replace("disable", "enable"), KEY=key)
+        guide.shell.run(guide.disable.replace("disable", "enable"), KEY=guide.key)
         assert read_after_restart() == [(number,)]
-        shell.run(revoke, ID=access_key_id)
+        guide.shell.run(guide.revoke, ID=guide.access_key_id)
         assert read_after_restart() == "locked"
+
+
+@contextlib.contextmanager
+def writing(database: Database) -> Iterator[list[float]]:
+    """Continually adds a row to `cards` and forces its page to disk. Collects the time of each write."""
+    ended, times = threading.Event(), []
+
+    def run() -> None:
+        while not ended.wait(0.01):
+            database.administer("INSERT INTO cards VALUES ('1')", "FLUSH TABLES cards FOR EXPORT", "UNLOCK TABLES")
+            times.append(time.monotonic())
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(run)
+        try:
+            yield times
+        finally:
+            ended.set()
+            writer.result()
+
+
+def test_mariadb_keeps_writing_while_the_server_is_sealed_or_the_key_disabled(server: SecretServer) -> None:
+    guide = EncryptionGuide(server)
+    with MariaDb.running() as database:
+
+        def keep_writing_for_ten_minutes() -> None:
+            end = time.monotonic() + 1
+            eventually(lambda: database.process.poll() is not None or (times and times[-1] > end))
+            assert database.process.poll() is None, "MariaDB has aborted"
+
+        guide.restart(database)
+        database.administer(block(ENCRYPTION, "ENCRYPTED", "sql"), "INSERT INTO cards VALUES ('1')")
+        guide.shell.run(guide.rotate)
+        guide.restart(database)
+        database.administer(block(ENCRYPTION, "FORCE", "sql"))
+        versions = (
+            "SELECT min_key_version FROM information_schema.innodb_tablespaces_encryption WHERE name LIKE '%cards'"
+        )
+        assert database.administer(versions) == [(2,)]
+        guide.restart(database)
+        # One second stands for ten minutes, whether the timeouts are the guide's or the defaults.
+        for name in ["hashicorp_key_management_cache_timeout", "hashicorp_key_management_cache_version_timeout"]:
+            database.administer(f"SET GLOBAL {name} = @@{name} DIV 600")
+
+        with writing(database) as times:
+            server.stop()
+            keep_writing_for_ten_minutes()
+            server.start()
+            keep_writing_for_ten_minutes()
+            server.unseal()
+            guide.shell.run(guide.disable, KEY=guide.key)
+            keep_writing_for_ten_minutes()
+            guide.shell.run(guide.disable.replace("disable", "enable"), KEY=guide.key)
+        guide.restart(database)
+        assert database.administer("SELECT count(*) FROM cards") == [(1 + len(times),)]
