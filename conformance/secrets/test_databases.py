@@ -338,6 +338,20 @@ def test_the_mariadb_clone_follows_grants_and_revocations(site: Site, mariadb: D
     assert grants("shop_clone") == grants("shop")
 
 
+def test_a_password_that_the_policy_rejects_can_be_discarded(site: Site, mariadb: Database) -> None:
+    arn = site.enroll(mariadb)
+    # The runner's passwords have 32 characters.
+    with mariadb.restarted("--plugin-load-add=simple_password_check", "--simple-password-check-minimal-length=33"):
+        assert "policy requirements" in site.failure(mariadb, SINGLE, arn)
+    assert mariadb.accepts(site.read(arn))
+    rejected, pending = site.read(arn, "AWSPENDING"), labels(site.server.secrets, arn)["AWSPENDING"]
+    site.server.secrets.update_secret_version_stage(
+        SecretId=arn, VersionStage="AWSPENDING", RemoveFromVersionId=pending
+    )
+    assert site.rotate(mariadb, SINGLE, arn) != rejected
+    assert mariadb.accepts(site.read(arn))
+
+
 @pytest.mark.parametrize("method", METHODS)
 def test_mariadb_with_password_validation(site: Site, mariadb: Database, method: str) -> None:
     arn = site.enroll(mariadb)
