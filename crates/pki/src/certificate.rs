@@ -24,6 +24,7 @@ use crate::error::Error;
 use crate::extensions::{Extensions, critical, non_critical};
 use crate::issuer::{self, Issuer};
 use crate::names;
+use crate::path::{self, Link, Validation};
 use crate::public_key::key_identifier;
 use crate::signature::{SignatureAlgorithm, Unsigned};
 use crate::template::{Role, Template, authority_key_usage};
@@ -101,7 +102,8 @@ impl CertificateRequest<'_> {
     /// it is a root certificate.
     ///
     /// # Errors
-    /// [`Error::Csr`] or [`Error::Argument`] if the issuer must not sign it.
+    /// [`Error::Csr`] or [`Error::Argument`] if the issuer must not sign it, and [`Error::Issuer`]
+    /// if it must sign none.
     pub fn draft(
         &self,
         issuer: &Issuer,
@@ -128,6 +130,7 @@ impl CertificateRequest<'_> {
             // RFC 5280 §4.2.1.6.
             extensions.set_critical(SubjectAltName::OID);
         }
+        self.validate_path(issuer, &subject, &extensions)?;
         let fields = TbsCertificate {
             version: Version::V3,
             serial_number: SerialNumber::new(&serial.0)?,
@@ -158,8 +161,8 @@ impl CertificateRequest<'_> {
         };
         if !self.template.is_root() {
             // RFC 5280 §6.3.3 accepts a CA's CRL from another key that has the CA's name.
-            let is_subject = |name: &Name| names::may_be_confused(&subject, name);
-            return match issuer.path_names.iter().any(is_subject) {
+            let mut taken = issuer.chain.iter().map(|fields| fields.subject());
+            return match taken.any(|name| names::may_be_confused(&subject, name)) {
                 true => Err(Error::csr(
                     "A certificate cannot have the subject of a CA in its chain.",
                 )),
@@ -193,6 +196,27 @@ impl CertificateRequest<'_> {
             }
             _ => Ok(()),
         }
+    }
+
+    fn validate_path(
+        &self,
+        issuer: &Issuer,
+        subject: &Name,
+        extensions: &Extensions,
+    ) -> Result<(), Error> {
+        let link = Link {
+            issuer: &issuer.name,
+            subject,
+            extensions: extensions.as_slice(),
+        };
+        let result = match self.template.role {
+            Role::Root => Validation::default().add_authority(link),
+            Role::Subordinate(_) => issuer.validation()?.add_authority(link),
+            Role::EndEntity | Role::CriticalEndEntity => {
+                issuer.validation()?.check_end_entity(link)
+            }
+        };
+        result.map_err(Error::Argument)
     }
 
     /// Returns the extensions that no client can override.
@@ -261,9 +285,20 @@ impl CertificateRequest<'_> {
             self.csr.require_end_entity()?;
         }
         for extension in self.csr.extensions.as_slice() {
-            if self.template.passes_csr || extension.extn_id == SubjectAltName::OID {
-                extensions.add(extension.clone());
+            let id = extension.extn_id;
+            let is_passed = self.template.passes_csr || id == SubjectAltName::OID;
+            if !is_passed || extensions.find(id).is_some() {
+                continue;
             }
+            // Only the caller can know that its verifiers recognize such an extension.
+            if path::is_unknown_critical(extension) {
+                return Err(Error::csr(format!(
+                    "The CSR has the unknown critical extension {id}, which verifiers reject. \
+                     Make it non-critical. If an end entity's verifiers know it, pass it in \
+                     CustomExtensions of ApiPassthrough."
+                )));
+            }
+            extensions.add(extension.clone());
         }
         Ok(())
     }

@@ -139,16 +139,9 @@ impl Csr {
                 hosts.join(", ")
             )));
         }
-        let fits = |host: &&String| host.len() <= COMMON_NAME_CHARACTERS_MAX;
-        let common_name = hosts.iter().find(fits).map(|it| (rfc4519::CN, it.as_str()));
-        let alternative = hosts
-            .iter()
-            .map(|host| names::ascii(host).map(GeneralName::DnsName));
-        let alternative = SubjectAltName(alternative.collect::<Result<_, _>>()?);
-        let mut extensions = Extensions::default();
-        extensions.add(non_critical(&alternative)?);
+        let (subject, extensions) = host_fields(hosts)?;
         Ok(Self {
-            subject: names::distinguished_name(common_name.as_slice())?,
+            subject,
             key: self.key.clone(),
             extensions,
             key_type: self.key_type,
@@ -177,6 +170,22 @@ impl Csr {
         let hosts = common.chain(alternative);
         hosts.map(|host| Some(host?.to_ascii_lowercase())).collect()
     }
+}
+
+/// Returns the subject and the extensions that name `hosts` and nothing else.
+pub(crate) fn host_fields(hosts: &[String]) -> Result<(Name, Extensions), Error> {
+    let fits = |host: &&String| host.len() <= COMMON_NAME_CHARACTERS_MAX;
+    let common_name = hosts.iter().find(fits).map(|it| (rfc4519::CN, it.as_str()));
+    let alternative = hosts
+        .iter()
+        .map(|host| names::ascii(host).map(GeneralName::DnsName));
+    let alternative = SubjectAltName(alternative.collect::<Result<_, _>>()?);
+    let mut extensions = Extensions::default();
+    extensions.add(non_critical(&alternative)?);
+    Ok((
+        names::distinguished_name(common_name.as_slice())?,
+        extensions,
+    ))
 }
 
 fn authority_fields(

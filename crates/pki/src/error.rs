@@ -13,6 +13,8 @@ pub enum Error {
     Certificate(String),
     /// A certificate does not belong to the CA.
     Mismatch(String),
+    /// The CA's own path is not valid, so it can issue nothing.
+    Issuer(String),
 }
 
 impl Error {
@@ -42,7 +44,8 @@ impl fmt::Display for Error {
             Self::Csr(message)
             | Self::Argument(message)
             | Self::Certificate(message)
-            | Self::Mismatch(message) => out.write_str(message),
+            | Self::Mismatch(message)
+            | Self::Issuer(message) => out.write_str(message),
         }
     }
 }

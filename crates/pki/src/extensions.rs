@@ -194,7 +194,7 @@ fn is_well_formed(extension: &Extension) -> bool {
 
 /// Splits each element of a non-empty sequence into its leading object identifier and the rest. The
 /// identifier stays encoded, because [`ObjectIdentifier`] cannot hold all, such as `2.25.UUID`.
-fn identified_elements<'d>(der: &'d [u8]) -> Option<Vec<(&'d [u8], &'d [u8])>> {
+pub(crate) fn identified_elements<'d>(der: &'d [u8]) -> Option<Vec<(&'d [u8], &'d [u8])>> {
     let split = |element: AnyRef<'d>| {
         let (id, rest) = AnyRef::from_der_partial(element.value()).ok()?;
         (element.tag() == Tag::Sequence && is_identifier(&id)).then_some((id.value(), rest))

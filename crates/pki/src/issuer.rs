@@ -3,14 +3,16 @@
 use der::Decode;
 use der::asn1::OctetString;
 use strongroom_aws::pem::CERTIFICATE;
+use x509_cert::ext::pkix::name::{DistributionPointName, GeneralName};
 use x509_cert::ext::pkix::{
-    AuthorityKeyIdentifier, BasicConstraints, KeyUsage, SubjectKeyIdentifier,
+    AuthorityKeyIdentifier, BasicConstraints, CrlDistributionPoints, KeyUsage, SubjectKeyIdentifier,
 };
 use x509_cert::name::Name;
 use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
-use crate::csr::Csr;
+use crate::csr::{self, Csr};
 use crate::error::Error;
+use crate::path::{Link, Validation};
 use crate::public_key::{ACCEPTED_KEYS, key_identifier};
 use crate::signature::{SignatureError, Signed};
 use crate::validity::{self, Period};
@@ -25,8 +27,8 @@ const CHAIN_BYTES_MAX: usize = 128 << 10;
 #[derive(Clone, Debug)]
 pub struct Issuer {
     pub(crate) name: Name,
-    /// The subjects of its certificate and of its chain.
-    pub(crate) path_names: Vec<Name>,
+    /// The certificates from the root down to its own.
+    pub(crate) chain: Vec<TbsCertificate>,
     pub(crate) key: SubjectPublicKeyInfo,
     key_id: OctetString,
     /// The number of CAs that may follow it in a path, if its chain limits that.
@@ -37,6 +39,12 @@ pub struct Issuer {
     pub validity: Period,
 }
 
+/// A certificate of a CA's path that its issuer can revoke: any but the root.
+pub struct Revocable<'i> {
+    certificate: &'i TbsCertificate,
+    issuer: &'i TbsCertificate,
+}
+
 impl Issuer {
     /// Returns a root that has no certificate yet, and can only sign its own.
     ///
@@ -45,7 +53,7 @@ impl Issuer {
     pub fn of_request(own: &Csr) -> Result<Self, Error> {
         Ok(Self {
             name: own.subject.clone(),
-            path_names: Vec::new(),
+            chain: Vec::new(),
             key: own.key.clone(),
             key_id: key_identifier(&own.key)?,
             path_length: None,
@@ -57,7 +65,8 @@ impl Issuer {
         })
     }
 
-    /// Reads a path that [`Issuer::import`] returned.
+    /// Reads a path that [`Issuer::import`] returned. Its other constraints are checked only when
+    /// it issues, so that a CA whose stored path violates them can still revoke.
     ///
     /// # Errors
     /// [`Error::Certificate`] if a certificate is malformed or a path length is exceeded.
@@ -65,7 +74,7 @@ impl Issuer {
         let mut issuer = None;
         for der in path.iter().rev() {
             let certificate = parse(der.as_ref())?;
-            issuer = Some(Self::below(issuer.as_ref(), certificate.tbs_certificate())?);
+            issuer = Some(Self::below(issuer, certificate.tbs_certificate())?);
         }
         issuer.ok_or_else(|| Error::certificate("There is no certificate."))
     }
@@ -91,12 +100,70 @@ impl Issuer {
             )));
         }
         verify_path(&path)?;
+        Validation::of_chain(&issuer.chain).map_err(Error::Certificate)?;
+        if issuer.validity.not_before > issuer.validity.not_after {
+            return Err(Error::certificate(
+                "The certificate and its chain are never valid at the same time.",
+            ));
+        }
         Ok(path)
     }
 
     /// Returns whether certificates that `earlier` issued also verify under this issuer.
     pub fn can_replace(&self, earlier: &Self) -> bool {
         self.name == earlier.name && self.key_id == earlier.key_id
+    }
+
+    /// Returns whether verifiers accept its CRLs (RFC 5280 §6.3.3 (f)).
+    pub fn may_sign_crls(&self) -> bool {
+        let usage = self.chain.last().map(|own| own.get_extension::<KeyUsage>());
+        !matches!(usage, Some(Ok(Some((_, usage)))) if !usage.crl_sign())
+    }
+
+    /// Checks that its chain allows the certificate that [`Csr::restricted_to`] requests.
+    ///
+    /// # Errors
+    /// [`Error::Argument`] if a constraint forbids it, and [`Error::Issuer`].
+    pub fn check_hosts(&self, hosts: &[String]) -> Result<(), Error> {
+        let (subject, extensions) = csr::host_fields(hosts)?;
+        let link = Link {
+            issuer: &self.name,
+            subject: &subject,
+            extensions: extensions.as_slice(),
+        };
+        let result = self.validation()?.check_end_entity(link);
+        result.map_err(Error::Argument)
+    }
+
+    /// Checks that its chain allows the lowercase DNS name `domain`, or some name below it.
+    ///
+    /// # Errors
+    /// As [`Issuer::check_hosts`].
+    pub fn check_domain(&self, domain: &str) -> Result<(), Error> {
+        let result = self.validation()?.check_domain(domain);
+        result.map_err(Error::Argument)
+    }
+
+    /// Returns the certificates of its path below the root.
+    pub fn revocable(&self) -> impl Iterator<Item = Revocable<'_>> {
+        let pairs = self.chain.iter().zip(self.chain.iter().skip(1));
+        pairs.map(|(issuer, certificate)| Revocable {
+            certificate,
+            issuer,
+        })
+    }
+
+    /// Returns whether a certificate of its own path has `serial`, without leading zeros.
+    pub fn has_in_path(&self, serial: &[u8]) -> bool {
+        self.chain.iter().any(|fields| serial_of(fields) == serial)
+    }
+
+    pub(crate) fn validation(&self) -> Result<Validation<'_>, Error> {
+        Validation::of_chain(&self.chain).map_err(|reason| {
+            Error::Issuer(format!(
+                "The CA issues nothing until you import a valid certificate and chain. {reason}"
+            ))
+        })
     }
 
     pub(crate) fn key_identifier(&self) -> AuthorityKeyIdentifier {
@@ -110,13 +177,15 @@ impl Issuer {
         SubjectKeyIdentifier(self.key_id.clone())
     }
 
-    fn below(parent: Option<&Self>, fields: &TbsCertificate) -> Result<Self, Error> {
+    fn below(parent: Option<Self>, fields: &TbsCertificate) -> Result<Self, Error> {
         let key = fields.subject_public_key_info();
         let constraints = fields
             .get_extension::<BasicConstraints>()
             .map_err(malformed)?;
         let own_length = constraints.and_then(|(_, it)| it.path_len_constraint);
-        let inherited_length = match parent.and_then(|parent| parent.path_length) {
+        let inherited_length = match parent.as_ref().and_then(|parent| parent.path_length) {
+            // RFC 5280 §6.1.4 (l): a self-issued certificate does not count.
+            length if fields.issuer() == fields.subject() => length,
             Some(0) => {
                 return Err(Error::certificate(
                     "The chain exceeds a path length constraint.",
@@ -128,7 +197,7 @@ impl Issuer {
             not_before: validity::seconds(fields.validity().not_before),
             not_after: validity::seconds(fields.validity().not_after),
         };
-        if let Some(parent) = parent {
+        if let Some(parent) = &parent {
             validity.not_before = validity.not_before.max(parent.validity.not_before);
             validity.not_after = validity.not_after.min(parent.validity.not_after);
         }
@@ -136,11 +205,11 @@ impl Issuer {
             Some((_, SubjectKeyIdentifier(id))) => id,
             None => key_identifier(key)?,
         };
-        let mut path_names = parent.map_or_else(Vec::new, |parent| parent.path_names.clone());
-        path_names.push(fields.subject().clone());
+        let mut chain = parent.map_or_else(Vec::new, |parent| parent.chain);
+        chain.push(fields.clone());
         Ok(Self {
             name: fields.subject().clone(),
-            path_names,
+            chain,
             key: key.clone(),
             key_id,
             path_length: own_length.into_iter().chain(inherited_length).min(),
@@ -148,6 +217,42 @@ impl Issuer {
             validity,
         })
     }
+}
+
+impl Revocable<'_> {
+    /// Returns the subject, as RFC 4514 writes it.
+    pub fn subject(&self) -> String {
+        self.certificate.subject().to_string()
+    }
+
+    /// Returns the serial number, without leading zeros.
+    pub fn serial(&self) -> &[u8] {
+        serial_of(self.certificate)
+    }
+
+    /// Returns whether verifiers look for it in the CRLs of `authority`.
+    pub fn is_issued_by(&self, authority: &Issuer) -> bool {
+        *self.issuer.subject() == authority.name
+            && *self.issuer.subject_public_key_info() == authority.key
+    }
+
+    /// Returns the URL of its first CRL distribution point.
+    pub fn crl_url(&self) -> Option<String> {
+        let (_, CrlDistributionPoints(points)) = self.certificate.get_extension().ok()??;
+        let DistributionPointName::FullName(names) = points.first()?.distribution_point.as_ref()?
+        else {
+            return None;
+        };
+        match names.first()? {
+            GeneralName::UniformResourceIdentifier(url) => Some(url.as_str().to_owned()),
+            _ => None,
+        }
+    }
+}
+
+fn serial_of(fields: &TbsCertificate) -> &[u8] {
+    let bytes = fields.serial_number().as_bytes();
+    bytes.strip_prefix(&[0]).unwrap_or(bytes)
 }
 
 fn decode_path(certificate: &[u8], chain: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
@@ -199,7 +304,15 @@ fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
             require_authority(fields)?;
         }
         if !is_anchor {
+            if certificate.signature_algorithm() != fields.signature() {
+                return Err(Error::certificate(format!(
+                    "{subject} names two different signature algorithms."
+                )));
+            }
             verify_signature(der, subject, signer.subject_public_key_info())?;
+        }
+        if parent.is_some() {
+            require_identified(fields, signer)?;
         }
     }
     Ok(())
@@ -210,13 +323,33 @@ fn require_authority(fields: &TbsCertificate) -> Result<(), Error> {
         .get_extension::<BasicConstraints>()
         .map_err(malformed)?;
     let usage = fields.get_extension::<KeyUsage>().map_err(malformed)?;
-    let may_sign = usage.is_none_or(|(_, usage)| usage.key_cert_sign() && usage.crl_sign());
+    let may_sign = usage.is_none_or(|(_, usage)| usage.key_cert_sign());
     match constraints.is_some_and(|(_, constraints)| constraints.ca) && may_sign {
         true => Ok(()),
         false => Err(Error::certificate(format!(
             "{} is not a CA certificate. It needs CA:TRUE, and any key usage must include \
-             keyCertSign and cRLSign.",
+             keyCertSign.",
             fields.subject()
+        ))),
+    }
+}
+
+/// Verifiers do not take a certificate for the issuer if the authority key identifier names another.
+fn require_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> Result<(), Error> {
+    let wanted = fields.get_extension::<AuthorityKeyIdentifier>();
+    let wanted = wanted.map_err(malformed)?.unwrap_or_default().1;
+    let actual = signer.get_extension::<SubjectKeyIdentifier>();
+    let ids = wanted.key_identifier.zip(actual.map_err(malformed)?);
+    let serial = wanted.authority_cert_serial_number;
+    match ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
+        && serial.is_none_or(|serial| serial == *signer.serial_number())
+    {
+        true => Ok(()),
+        false => Err(Error::certificate(format!(
+            "The authority key identifier of {} names another certificate of {}. Put that one in \
+             CertificateChain.",
+            fields.subject(),
+            signer.subject()
         ))),
     }
 }

@@ -203,19 +203,24 @@ pub(crate) fn have_same_attributes(first: &Name, second: &Name) -> bool {
     sorted(first) == sorted(second)
 }
 
-/// Returns whether a verifier could take one name for the other. RFC 5280 §7.1 ignores string
-/// types, case and extra spaces.
+/// Returns whether a verifier could take one name for the other.
 pub(crate) fn may_be_confused(first: &Name, second: &Name) -> bool {
-    let folded = |attribute: &AttributeTypeAndValue| {
-        let text = match DirectoryString::try_from(&attribute.value) {
-            Ok(text) => String::from(text),
-            Err(_) => String::from_utf8_lossy(attribute.value.value()).into_owned(),
-        };
-        let words: Vec<&str> = text.split_whitespace().collect();
-        (attribute.oid, words.join(" ").to_lowercase())
-    };
     let set = |name: &Name| name.iter().map(folded).collect::<BTreeSet<_>>();
     set(first) == set(second)
+}
+
+/// Prepares an attribute for comparison. RFC 5280 §7.1 ignores string types, case and extra spaces.
+pub(crate) fn folded(attribute: &AttributeTypeAndValue) -> (ObjectIdentifier, String) {
+    let text = text(attribute);
+    let words: Vec<&str> = text.split_whitespace().collect();
+    (attribute.oid, words.join(" ").to_lowercase())
+}
+
+pub(crate) fn text(attribute: &AttributeTypeAndValue) -> String {
+    match DirectoryString::try_from(&attribute.value) {
+        Ok(text) => String::from(text),
+        Err(_) => String::from_utf8_lossy(attribute.value.value()).into_owned(),
+    }
 }
 
 #[cfg(test)]

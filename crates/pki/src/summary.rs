@@ -39,7 +39,7 @@ impl Summary {
     }
 }
 
-fn text(name: &GeneralName) -> String {
+pub(crate) fn text(name: &GeneralName) -> String {
     match name {
         GeneralName::DnsName(name) => format!("DNS:{name}"),
         GeneralName::Rfc822Name(address) => format!("email:{address}"),

@@ -11,7 +11,7 @@ use x509_cert::time::Time;
 use crate::error::Error;
 
 /// How far notBefore is backdated by default, to allow for clock skew (AWS Private CA API,
-/// IssueCertificate).
+/// IssueCertificate). A CRL's thisUpdate is backdated as far.
 pub const BACKDATING_SECONDS: i64 = 60 * 60;
 
 /// A validity period. Both ends are included.

@@ -133,6 +133,7 @@ fn refusal(error: pki::Error) -> Refusal {
         pki::Error::Argument(message) => (CertificateException::InvalidArgs, message),
         pki::Error::Certificate(message) => (CertificateException::MalformedCertificate, message),
         pki::Error::Mismatch(message) => (CertificateException::CertificateMismatch, message),
+        pki::Error::Issuer(message) => (CertificateException::InvalidState, message),
     };
     Refusal::new(exception, message)
 }
