@@ -7,10 +7,12 @@ use strongroom_aws::acm_pca as wire;
 use strongroom_aws::error::{CertificateException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
+use strongroom_base::UnixMillis;
 use strongroom_pki as pki;
 
 use super::table;
 use crate::failure::{Failure, refuse_with};
+use crate::kms::Kms;
 use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use crate::request::each_protocol;
 
@@ -26,10 +28,12 @@ pub(super) mod pagination;
 pub(super) mod queries;
 pub(crate) mod records;
 pub(super) mod revocation;
+mod revoked_path;
 pub(super) mod storage_quota;
 pub(super) mod sweep;
 pub(super) mod tags;
 pub(crate) mod timers;
+mod wrong_serial;
 
 /// The resource type of most operations, in the API reference.
 const CA: &str = "the certificate authority";
@@ -89,11 +93,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "IssueCertificate",
-        "The certificate is available as soon as the call returns. ApiPassthrough that the template would ignore is refused, and so is a CSR for a CA with an end-entity template. An idempotency token applies only to an identical request.",
+        "The certificate is available as soon as the call returns. ApiPassthrough that the template would ignore is refused, and so is a CSR for a CA with an end-entity template. A certificate that would fail path validation under its chain is refused. An idempotency token applies only to an identical request.",
     ),
     (
         "RevokeCertificate",
-        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of.",
+        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of, unless another CA of the account issued it. A CA whose certificate is revoked stops issuing.",
     ),
 ];
 
@@ -127,6 +131,15 @@ impl From<pki::Error> for Failure {
     }
 }
 
+/// Returns the time by which certificates and revocations are forgotten. Verifiers follow the system
+/// clock, so domain time counts only if it is not ahead, or was advanced on a development server.
+fn retention_time(kms: &Kms) -> UnixMillis {
+    match kms.settings.development {
+        Some(_) => kms.domain_time(),
+        None => kms.domain_time().min(kms.env.clock.now()),
+    }
+}
+
 fn refusal(error: pki::Error) -> Refusal {
     let (exception, message) = match error {
         pki::Error::Csr(message) => (CertificateException::MalformedCsr, message),
@@ -145,3 +158,6 @@ fn invalid_args(message: impl Into<String>) -> Refusal {
 fn invalid_state(message: impl Into<String>) -> Failure {
     refuse_with(CertificateException::InvalidState, message)
 }
+
+#[cfg(test)]
+mod tests;

@@ -112,6 +112,12 @@ impl Operation for UpdateCertificateAuthority {
         }
         if let Some(revocation) = &input.revocation_configuration {
             record.crl = crls::settings(Some(revocation))?;
+            if record.crl.is_some() && !record.issuer()?.may_sign_crls() {
+                return Err(invalid_state(
+                    "The CA's certificate lacks the key usage cRLSign, so verifiers would reject \
+                     its CRL. Import a certificate that has it first.",
+                ));
+            }
         }
         if let Some(status) = input.status {
             record.is_disabled = status == Disabled;
@@ -210,7 +216,7 @@ fn describe(kms: &Kms, record: &AuthorityRecord) -> Result<CertificateAuthority,
             false => CertificateAuthorityType::Subordinate,
         }),
         serial: issuer.as_ref().map(|it| hex::encode(&it.serial).into()),
-        status: Some(record.status(kms.env.clock.now())),
+        status: Some(record.status(kms.later_time())),
         not_before: issuer.as_ref().map(|it| time(it.validity.not_before)),
         not_after: issuer.as_ref().map(|it| time(it.validity.not_after)),
         certificate_authority_configuration: Some(record.configuration()?),

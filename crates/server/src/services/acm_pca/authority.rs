@@ -5,10 +5,11 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::{pem, shape};
 use strongroom_base::UnixMillis;
 use strongroom_crypto::signature::Curve;
+use strongroom_pki::validity::rfc3339;
 use strongroom_pki::{Csr, Issuer, KeyType, Serial, SignatureAlgorithm};
 
 use super::records::{AuthorityRecord, ResourceName};
-use super::{invalid_args, invalid_state};
+use super::{invalid_args, invalid_state, revoked_path};
 use crate::access::authorize::{Entity, NamedResource, Target};
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable, refuse_with};
@@ -141,7 +142,7 @@ impl AuthorityRecord {
         kms: &Kms,
         allowed: &[CertificateAuthorityStatus],
     ) -> Result<(), Failure> {
-        let status = self.status(kms.env.clock.now());
+        let status = self.status(kms.later_time());
         if allowed.contains(&status) {
             return Ok(());
         }
@@ -152,6 +153,26 @@ impl AuthorityRecord {
             status.as_str(),
             allowed.join(" or ")
         )))
+    }
+
+    /// Returns it as the issuer of certificates other than its own. Errors: InvalidStateException
+    /// unless it is active, and its path is already valid and not revoked.
+    pub(crate) async fn active_issuer(&self, kms: &Kms) -> Result<Issuer, Failure> {
+        self.require_status(kms, &[CertificateAuthorityStatus::Active])?;
+        let issuer = self.issuer()?;
+        if kms.env.clock.now().seconds() < issuer.validity.not_before {
+            let start = rfc3339(issuer.validity.not_before);
+            return Err(invalid_state(format!(
+                "The CA's certificate is not valid before {start}."
+            )));
+        }
+        match revoked_path::find(kms, &self.name, &issuer).await? {
+            Some(subject) => Err(invalid_state(format!(
+                "The certificate of {subject} is revoked. The CA issues nothing until you import \
+                 a certificate and chain without it."
+            ))),
+            None => Ok(issuer),
+        }
     }
 
     pub(super) fn is_purgeable(&self, kms: &Kms) -> bool {
@@ -177,7 +198,7 @@ impl AuthorityRecord {
         Csr::from_der(&self.csr).map_err(|_| Unreadable.into())
     }
 
-    pub(super) fn issuer(&self) -> Result<Issuer, Failure> {
+    pub(crate) fn issuer(&self) -> Result<Issuer, Failure> {
         let path: Vec<&[u8]> = self.path.iter().map(|der| der.as_slice()).collect();
         let issuer = match path.is_empty() {
             true => Issuer::of_request(&self.own_csr()?),

@@ -11,6 +11,7 @@ use strongroom_store::Cursor;
 
 use super::authority::Authority;
 use super::records::{RETENTION, RevocationRecord};
+use super::retention_time;
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::records::Stored;
@@ -65,7 +66,8 @@ impl Entries {
         }
         // RFC 5280 §3.3: an entry stays for one CRL after its certificate expires. The sweep
         // deletes its record after RETENTION, which caps that time.
-        let oldest = kms.domain_time().seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
+        let oldest =
+            retention_time(kms).seconds() - lifetime.min(RETENTION.as_secs().cast_signed());
         self.by_serial.retain(|_, it| it.expires >= oldest);
         self.read = Some((authority.version, revision));
         Ok(())

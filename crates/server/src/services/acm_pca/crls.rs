@@ -13,13 +13,13 @@ use strongroom_aws::acm_pca::{
 use strongroom_aws::error::Refusal;
 use strongroom_base::UnixMillis;
 use strongroom_pki::crl;
-use strongroom_pki::validity::Period;
+use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
 
 use super::authority::{self, Authority};
 use super::crl_entries::Entries;
 use super::records::{AuthorityRecord, CrlSettingsRecord};
 use super::{invalid_args, keys};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::threads::sharded::locked;
 
@@ -112,6 +112,11 @@ pub(super) fn url(authority: &AuthorityRecord) -> Option<String> {
     Some(format!("http://{host}/crl/{id}.crl"))
 }
 
+/// Returns the id of the CA in a URL that [`url`] returned.
+pub(super) fn id_in_url(url: &str) -> Option<&str> {
+    url.rsplit_once("/crl/")?.1.strip_suffix(".crl")
+}
+
 /// Returns the CRL of the CA with this id, if there is such a CA and it publishes one.
 pub(crate) async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
     let Some(name) = kms.records.authority_name(id)? else {
@@ -145,10 +150,7 @@ pub(super) async fn current(
     if latest.as_ref().is_some_and(|crl| crl.is_fresh(inputs, now)) {
         return Ok(latest.clone());
     }
-    if latest
-        .as_ref()
-        .is_some_and(|crl| crl.period.not_before == now)
-    {
+    if latest.as_ref().is_some_and(|crl| crl.signed() == now) {
         match same_second {
             SameSecond::Wait => wait_until_after(kms, now).await,
             SameSecond::Keep => return Ok(latest.clone()),
@@ -174,14 +176,16 @@ impl Inputs {
 }
 
 impl Crl {
+    /// Returns the second in which it was signed.
+    fn signed(&self) -> i64 {
+        self.period.not_before + BACKDATING_SECONDS
+    }
+
     fn is_fresh(&self, inputs: Inputs, now: i64) -> bool {
-        let Period {
-            not_before,
-            not_after,
-        } = self.period;
+        let signed = self.signed();
         self.inputs.version >= inputs.version
             && self.inputs.revision >= inputs.revision
-            && (not_before..not_before.midpoint(not_after)).contains(&now)
+            && (signed..signed.midpoint(self.period.not_after)).contains(&now)
     }
 }
 
@@ -209,7 +213,7 @@ async fn build(
     }
     let now = kms.env.clock.now().seconds();
     let period = Period {
-        not_before: now,
+        not_before: now - BACKDATING_SECONDS,
         not_after: now + lifetime,
     };
     let (issuer, algorithm) = (record.issuer()?, record.default_algorithm()?);
@@ -218,11 +222,13 @@ async fn build(
         let unsigned = crl::draft(&issuer, algorithm, number, period, lent.iter()).ok()?;
         Some((unsigned.digest(), unsigned, lent))
     });
-    let (digest, unsigned, returned) = encoding.await.ok().flatten().ok_or(Unreadable)?;
+    let encoded = encoding.await.map_err(|_| Cause::Task("encoding a CRL"))?;
+    let (digest, unsigned, returned) = encoded.ok_or(Cause::Encoding("a CRL"))?;
     *entries = returned;
     let signature = keys::sign_digest(kms, &key, algorithm, &digest).await?;
+    let der = unsigned.with_signature(&signature);
     Ok(Crl {
-        der: unsigned.with_signature(&signature)?.into(),
+        der: der.map_err(|_| Cause::Encoding("a CRL"))?.into(),
         period,
         number,
         inputs,

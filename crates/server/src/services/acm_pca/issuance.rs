@@ -21,10 +21,10 @@ use super::creation::TOKEN_LIFETIME;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, IssueRequestRecord};
 use super::storage_quota::Charge;
-use super::{crls, invalid_args, invalid_state, keys};
+use super::{crls, invalid_args, keys};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Failure, refuse_with};
 use crate::storage::records::{Millis, Stored};
 use crate::storage::repository::Changes;
 use crate::usage::last_use::Use;
@@ -65,14 +65,15 @@ impl Operation for IssueCertificate {
         let authority = authority::find(call, input.certificate_authority_arn.as_str())?;
         call.note_resource(authority.record.arn());
         let token = Token::of(call, &authority.record, input)?;
-        let certificate = match token.as_ref().and_then(Token::earlier_serial) {
-            Some(serial) => {
-                let found = call
-                    .kms
-                    .records
-                    .certificate(&authority.record.name.id, serial)?;
-                note_certificate(call, &authority.record, serial);
-                found.ok_or(Unreadable)?
+        let id = &authority.record.name.id;
+        let earlier = match token.as_ref().and_then(Token::earlier_serial) {
+            Some(serial) => call.kms.records.certificate(id, serial)?,
+            None => None,
+        };
+        let certificate = match earlier {
+            Some(certificate) => {
+                note_certificate(call, &authority.record, Serial(certificate.serial));
+                certificate
             }
             None => {
                 let (certificate, mut changes) = issue_requested(call, &authority, input).await?;
@@ -139,13 +140,10 @@ pub(crate) async fn issue(
     check_authority(call, record, request, now)?;
     let key = keys::usable(kms, record)?;
     let serial = Serial::new(kms.env.random_bytes());
-    let issuer = record.issuer()?;
-    if !request.template.is_root() && now.seconds() < issuer.validity.not_before {
-        let start = rfc3339(issuer.validity.not_before);
-        return Err(invalid_state(format!(
-            "The CA's certificate is not valid before {start}."
-        )));
-    }
+    let issuer = match request.template.is_root() {
+        true => record.issuer()?,
+        false => record.active_issuer(kms).await?,
+    };
     let unsigned = request.draft(&issuer, serial, crls::url(record).as_deref())?;
     let certificate = CertificateRecord {
         authority: record.name.id.clone(),

@@ -14,7 +14,7 @@ use super::records::AuthorityRecord;
 use super::{invalid_args, invalid_state};
 use crate::access::authorize::{Requester, Thing};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::material;
 use crate::kms::Kms;
@@ -27,7 +27,7 @@ use crate::storage::spec::signature_scheme;
 const DELETION_WINDOW_DAYS: u32 = 30;
 
 /// Returns the key spec of a CA's key type.
-pub(super) fn spec(key: KeyType) -> Result<KeySpec, Unreadable> {
+pub(super) fn spec(key: KeyType) -> Result<KeySpec, Cause> {
     match key {
         KeyType::Rsa(2048) => Ok(KeySpec::Rsa2048),
         KeyType::Rsa(3072) => Ok(KeySpec::Rsa3072),
@@ -35,7 +35,9 @@ pub(super) fn spec(key: KeyType) -> Result<KeySpec, Unreadable> {
         KeyType::Ec(Curve::P256) => Ok(KeySpec::EccNistP256),
         KeyType::Ec(Curve::P384) => Ok(KeySpec::EccNistP384),
         KeyType::Ec(Curve::P521) => Ok(KeySpec::EccNistP521),
-        KeyType::Rsa(_) | KeyType::Ec(_) | KeyType::Ed25519 => Err(Unreadable),
+        KeyType::Rsa(_) | KeyType::Ec(_) | KeyType::Ed25519 => {
+            Err(Cause::Invariant("a CA's key type has no key spec"))
+        }
     }
 }
 

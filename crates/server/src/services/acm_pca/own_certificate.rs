@@ -16,9 +16,10 @@ use strongroom_pki::{Error, Issuer};
 
 use super::records::AuthorityRecord;
 use super::storage_quota::Charge;
-use super::{authorities, authority};
+use super::{authorities, authority, revoked_path};
 use crate::access::authorize::{Authorized, Operation, Target};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
+use crate::kms::Kms;
 use crate::storage::records::Millis;
 
 /// AWS Private CA API, GetCertificateAuthorityCsr.
@@ -60,7 +61,8 @@ impl Operation for GetCertificateAuthorityCertificate {
         let arn = request.input().certificate_authority_arn.as_str();
         let record = authority::find(request.call(), arn)?.record;
         record.require_status(request.kms(), &[Active, Disabled, Expired])?;
-        let certificate = record.path.first().ok_or(Unreadable)?;
+        let missing = Cause::Inconsistent("a CA has an expiry but no certificate");
+        let certificate = record.path.first().ok_or(missing)?;
         Ok(GetCertificateAuthorityCertificateResponse {
             certificate: Some(pem::encode(pem::CERTIFICATE, certificate).into()),
             certificate_chain: (!record.is_root).then(|| record.path_pem(1).into()),
@@ -92,7 +94,8 @@ impl Operation for ImportCertificateAuthorityCertificate {
         require_chain_for_type(record, chain)?;
         let path = Issuer::import(&record.own_csr()?, &input.certificate.0, chain)?;
         let issuer = Issuer::of_path(&path)?;
-        check_replacement(record, &issuer, kms.env.clock.now().seconds())?;
+        check_replacement(kms, record, &issuer)?;
+        check_revocation(kms, record, &issuer).await?;
         let earlier = Charge::of(record.name.account, record);
         record.expires = Some(Millis(issuer.validity.not_after.saturating_mul(1000)));
         record.path = path.into_iter().map(Into::into).collect();
@@ -113,8 +116,26 @@ fn require_chain_for_type(record: &AuthorityRecord, chain: &[u8]) -> Result<(), 
     Err(refuse_with(CertificateException::InvalidRequest, message))
 }
 
-fn check_replacement(record: &AuthorityRecord, issuer: &Issuer, now: i64) -> Result<(), Failure> {
-    if issuer.validity.not_after < now {
+async fn check_revocation(
+    kms: &Kms,
+    record: &AuthorityRecord,
+    issuer: &Issuer,
+) -> Result<(), Failure> {
+    if record.crl.is_some() && !issuer.may_sign_crls() {
+        let message = "The certificate lacks the key usage cRLSign, so verifiers would reject the \
+                       CA's CRL. Have it signed with cRLSign, or create the CA without a CRL.";
+        return Err(Error::Certificate(message.to_owned()).into());
+    }
+    if let Some(subject) = revoked_path::find(kms, &record.name, issuer).await? {
+        let message = format!("The certificate of {subject} is revoked. Have a new one issued.");
+        return Err(Error::Certificate(message).into());
+    }
+    Ok(())
+}
+
+fn check_replacement(kms: &Kms, record: &AuthorityRecord, issuer: &Issuer) -> Result<(), Failure> {
+    let (now, later) = (kms.env.clock.now().seconds(), kms.later_time().seconds());
+    if issuer.validity.not_after < later {
         let end = rfc3339(issuer.validity.not_after);
         let message = format!("The certificate or its chain expired at {end}.");
         return Err(Error::Certificate(message).into());
@@ -123,7 +144,7 @@ fn check_replacement(record: &AuthorityRecord, issuer: &Issuer, now: i64) -> Res
         return Ok(());
     }
     let current = record.issuer()?;
-    let can_issue = (current.validity.not_before..=current.validity.not_after).contains(&now);
+    let can_issue = current.validity.not_before <= now && later <= current.validity.not_after;
     if can_issue && now < issuer.validity.not_before {
         let start = rfc3339(issuer.validity.not_before);
         let message = format!(

@@ -83,7 +83,7 @@ pub(crate) struct AuthorityRecord {
 /// The settings of a CRL.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct CrlSettingsRecord {
-    /// The days from thisUpdate to nextUpdate.
+    /// The days from its signing to nextUpdate.
     #[n(0)]
     pub days: u16,
     /// The host, and optionally the port, at which relying parties fetch it.
@@ -126,7 +126,7 @@ pub(crate) struct RevocationRecord {
     /// The serial number, without leading zeros.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub serial: Vec<u8>,
-    /// The notAfter of the certificate, or of the CA if it has no record of the certificate.
+    /// The notAfter of the certificate, or the latest possible time if the CA has no record of it.
     #[n(2)]
     pub expires: Millis,
     /// The time of the revocation.

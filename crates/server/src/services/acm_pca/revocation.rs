@@ -6,12 +6,12 @@ use strongroom_aws::error::CertificateException;
 use strongroom_aws::shape::NoOutput;
 use strongroom_pki::{Serial, crl};
 
-use super::authority;
 use super::queries::Keyed;
 use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
 use super::storage_quota::Charge;
+use super::{authority, invalid_state, wrong_serial};
 use crate::access::authorize::{Authorized, Operation, Target};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
 use crate::storage::records::Millis;
 use crate::storage::repository::Changes;
@@ -43,6 +43,10 @@ impl Operation for RevokeCertificate {
             Some(Ok(serial)) => kms.records.certificate(&record.name.id, Serial(serial))?,
             Some(Err(_)) | None => None,
         };
+        if found.is_none() {
+            let text = unrecorded.unwrap_or(text);
+            wrong_serial::check(request.call(), &record, text).await?;
+        }
         match (found, serial.filter(|_| unrecorded.is_some())) {
             (Some(certificate), _) => {
                 request
@@ -52,7 +56,14 @@ impl Operation for RevokeCertificate {
             (None, Some(serial)) => {
                 // Unlike the revocations of recorded certificates, these could fill the store.
                 kms.check_room()?;
-                let entry = entry(kms, &record, serial, None, reason)?;
+                // The certificate may outlive the CA's current one, which can be renewed.
+                let entry = entry(kms, &record, serial, Millis(i64::MAX), reason)?;
+                if record.crl.is_none() {
+                    return Err(invalid_state(
+                        "The CA publishes no CRL, so the certificate would stay valid. Enable its \
+                         CRL with UpdateCertificateAuthority first.",
+                    ));
+                }
                 let commit = request.commit(listing(&entry));
                 Charge::of(record.name.account, &entry)
                     .commit(kms, commit)
@@ -68,8 +79,9 @@ impl Operation for RevokeCertificate {
             (None, None) => {
                 let message = format!(
                     "The CA has no certificate with the serial number {text}. Pass it in \
-                     hexadecimal, as `openssl x509 -noout -serial` prints it. For a certificate \
-                     that the CA has no record of, pass {UNRECORDED}SERIAL."
+                     hexadecimal, as `openssl x509 -noout -serial` prints it. If `openssl x509 \
+                     -noout -issuer` prints this CA's subject, the certificate predates a move of \
+                     the CA or was lost in a restore: pass {UNRECORDED}SERIAL."
                 );
                 return Err(refuse_with(CertificateException::ResourceNotFound, message));
             }
@@ -91,7 +103,7 @@ pub(crate) fn revoke(
         let message = "A root certificate cannot be revoked. Remove it from the trust stores.";
         return Err(refuse_with(CertificateException::InvalidRequest, message));
     }
-    let (serial, expires) = (certificate.serial.to_vec(), Some(certificate.expires));
+    let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
     Ok(listing(&entry(kms, authority, serial, expires, reason)?))
 }
 
@@ -101,19 +113,19 @@ fn listing(entry: &RevocationRecord) -> Changes {
         .revising(&entry.authority, &entry.serial)
 }
 
-/// Returns a record that lists `serial` until `expires`, or else until the CA expires.
+/// Returns a record that lists `serial` until `expires`.
 fn entry(
     kms: &Kms,
     authority: &AuthorityRecord,
     serial: Vec<u8>,
-    expires: Option<Millis>,
+    expires: Millis,
     reason: RevocationReason,
 ) -> Result<RevocationRecord, Failure> {
     authority.require_status(kms, &[Active, Disabled, Expired])?;
     let record = RevocationRecord {
         authority: authority.name.id.clone(),
         serial,
-        expires: expires.or(authority.expires).ok_or(Unreadable)?,
+        expires,
         revoked: kms.env.clock.now().into(),
         reason: reason.as_str().to_owned(),
     };

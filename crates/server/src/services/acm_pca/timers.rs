@@ -15,9 +15,9 @@ use super::records::{
     AuthorityRecord, CertificateRecord, IssueRequestRecord, RETENTION, ResourceName,
     RevocationRecord,
 };
-use super::{SERVICE, crls, keys, sweep};
+use super::{SERVICE, crls, keys, retention_time, sweep};
 use crate::audit::server_events::{self, encoded};
-use crate::failure::{Cause, Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::storage::repository::Changes;
 use crate::storage::scan;
@@ -156,7 +156,8 @@ async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
     };
     let _making = kms.making_token().await;
     let changes = keys::retire(kms, &authority.record).await?;
-    let changes = changes.remove(authority).remove(&index.ok_or(Unreadable)?);
+    let index = index.ok_or(Cause::Inconsistent("a CA is missing from the index of ids"))?;
+    let changes = changes.remove(authority).remove(&index);
     kms.records
         .commit(changes.put_outbox(&event.event_id, &encoded(&event)?))
         .await?;
@@ -166,7 +167,7 @@ async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
 
 /// Returns the account of the CA with the id `authority`, unless it is purged or `end` has passed.
 fn owner(kms: &Kms, authority: &str, end: UnixMillis) -> Result<Option<AccountId>, Failure> {
-    if end < kms.domain_time() {
+    if end < retention_time(kms) {
         return Ok(None);
     }
     Ok(kms.records.authority_name(authority)?.map(|it| it.account))

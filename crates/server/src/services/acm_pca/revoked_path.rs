@@ -1,0 +1,62 @@
+//! Finds the certificates of a CA's path that a CA of this server has revoked (RFC 5280 §6.1.3).
+//! The server fetches no CRLs, so it does not learn of other revocations.
+
+use strongroom_pki::Issuer;
+use strongroom_store::Cursor;
+
+use super::queries::scope;
+use super::records::{AuthorityRecord, ResourceName, RevocationRecord};
+use super::{authority, crls};
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::storage::scan::{self, RECORDS_AT_ONCE};
+
+/// Returns the subject of a revoked certificate in the path of `issuer`, the CA with this name.
+pub(super) async fn find(
+    kms: &Kms,
+    name: &ResourceName,
+    issuer: &Issuer,
+) -> Result<Option<String>, Failure> {
+    if issuer.revocable().next().is_none() {
+        return Ok(None);
+    }
+    for parent in possible_parents(kms, name, issuer).await? {
+        for certificate in issuer.revocable() {
+            let key = [parent.name.id.as_bytes(), certificate.serial()];
+            if kms.records.keyed::<RevocationRecord>(&key)?.is_some()
+                && certificate.is_issued_by(&parent.issuer()?)
+            {
+                return Ok(Some(certificate.subject()));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the CAs of the same account and Region, and any others whose CRLs the path points to.
+async fn possible_parents(
+    kms: &Kms,
+    name: &ResourceName,
+    issuer: &Issuer,
+) -> Result<Vec<AuthorityRecord>, Failure> {
+    let scope = scope(&name.account, &name.region);
+    let read = |after: Option<&Cursor>, limit| {
+        kms.records
+            .list_keyed::<AuthorityRecord>(&scope, after, limit)
+    };
+    // Most accounts have few CAs, and their issuing need not move to the thread for long reads.
+    let first = read(None, RECORDS_AT_ONCE)?;
+    let mut parents = match first.next {
+        None => first.records,
+        Some(_) => scan::all(read).await?,
+    };
+    for url in issuer.revocable().filter_map(|it| it.crl_url()) {
+        let is_new = |id: &&str| parents.iter().all(|it| it.record.name.id != *id);
+        if let Some(id) = crls::id_in_url(&url).filter(is_new)
+            && let Some(name) = kms.records.authority_name(id)?
+        {
+            parents.extend(authority::read(kms, &name)?);
+        }
+    }
+    Ok(parents.into_iter().map(|stored| stored.record).collect())
+}
