@@ -106,7 +106,7 @@ impl Operation for CreateAcmeExternalAccountBinding {
                     expires: input
                         .expiration
                         .as_ref()
-                        .map(|it| expiry(it, now))
+                        .map(|it| expiry(it, call.kms.later_time()))
                         .transpose()?,
                     revoked: None,
                     last_used: None,
@@ -167,7 +167,7 @@ impl Operation for GetAcmeExternalAccountBindingCredentials {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let arn = request.input().acme_external_account_binding_arn.as_str();
         let record = resources::binding(request.call(), arn)?.record;
-        if !record.is_usable(request.env().clock.now()) {
+        if !record.is_usable(request.kms().later_time()) {
             return Err(invalid("The binding is revoked or has expired. Create another.").into());
         }
         Ok(GetAcmeExternalAccountBindingCredentialsResponse {

@@ -21,6 +21,7 @@ use super::{ISSUANCE_LOCK, endpoints, invalid, tags};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::failure::{Failure, refuse_with};
 use crate::kms::Kms;
+use crate::services::acm_pca::authority;
 use crate::services::acm_pca::records::ResourceName;
 use crate::storage::repository::Changes;
 
@@ -82,9 +83,8 @@ impl Operation for CreateAcmeDomainValidation {
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (call, input) = (request.call(), request.input());
-        let endpoint = resources::endpoint(call, input.acme_endpoint_arn.as_str())?
-            .record
-            .name;
+        let endpoint = resources::endpoint(call, input.acme_endpoint_arn.as_str())?.record;
+        let (issuer, endpoint) = (endpoint.authority, endpoint.name);
         let (domain, now) = (input.domain_name.as_str(), request.env().clock.now().into());
         let record = DomainRecord {
             id: id(&endpoint, domain),
@@ -99,7 +99,10 @@ impl Operation for CreateAcmeDomainValidation {
         let arn = child_arn(&record.endpoint, DOMAIN, &record.id);
         call.note_resource(arn.clone());
         match resources::child::<DomainRecord>(call.kms, &record.endpoint, &record.id)? {
-            None => resources::create(&request, &record).await?,
+            None => {
+                require_issuable(call.kms, &issuer, &record)?;
+                resources::create(&request, &record).await?;
+            }
             Some(earlier)
                 if record.request.is_some() && earlier.record.request == record.request => {}
             Some(_) => {
@@ -240,6 +243,22 @@ pub(super) fn is_approved(kms: &Kms, endpoint: &ResourceName, name: &str) -> Res
         }
     }
     Ok(false)
+}
+
+/// Errors: ValidationException if the chain of the CA `issuer` allows no name of the validation.
+fn require_issuable(
+    kms: &Kms,
+    issuer: &ResourceName,
+    record: &DomainRecord,
+) -> Result<(), Failure> {
+    let found = authority::read(kms, issuer)?;
+    let found = found.ok_or_else(|| invalid("The CA of this endpoint is deleted."))?;
+    let (issuer, scope) = (found.record.issuer()?, record.scope);
+    let result = match scope.subdomains || scope.wildcards {
+        true => issuer.check_domain(&record.domain),
+        false => issuer.check_hosts(std::slice::from_ref(&record.domain)),
+    };
+    result.map_err(|error| invalid(error.to_string()).into())
 }
 
 /// Derives the id from the domain, so that an order finds its validations without a scan.

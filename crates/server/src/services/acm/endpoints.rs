@@ -224,11 +224,13 @@ impl Operation for DeleteAcmeEndpoint {
     }
 }
 
-/// Deletes a resource. The API has no error for one that does not exist.
+/// Deletes a resource. The API has no error for one that does not exist, but one of another account
+/// or Region is refused, because it would keep working.
 pub(super) async fn delete<O: Operation>(
     request: &Authorized<'_, O>,
     arn: &str,
 ) -> Result<NoOutput, Failure> {
+    resources::require_local(request.call(), arn)?;
     if let Some(resource) = Resource::read(request.call(), arn)? {
         request.call().note_resource(arn.to_owned());
         let _guard = request

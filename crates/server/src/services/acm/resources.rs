@@ -226,15 +226,25 @@ pub(super) fn not_found(what: &str) -> Failure {
     refuse_with(CertificateException::ResourceNotFound, message)
 }
 
+/// Errors: ValidationException if `arn` belongs to another account or Region.
+pub(super) fn require_local(call: &Call<'_>, arn: &str) -> Result<(), Failure> {
+    match ResourceName::of_arn(arn, "acm", ENDPOINT) {
+        Some((name, _)) if !is_local(call, &name) => Err(invalid(format!(
+            "{arn} is not in this account and Region. Call as the account {} in {}.",
+            name.account, name.region
+        ))
+        .into()),
+        _ => Ok(()),
+    }
+}
+
 /// Reads the caller's endpoint with which `arn` begins, and returns it with the rest of the ARN.
 fn enclosing_endpoint<'a>(
     call: &Call<'_>,
     arn: &'a str,
 ) -> Result<Option<(Stored<EndpointRecord>, &'a str)>, Failure> {
-    let is_own =
-        |name: &ResourceName| name.account == call.caller.account && name.region == call.region;
     let parsed = ResourceName::of_arn(arn, "acm", ENDPOINT);
-    let Some((name, rest)) = parsed.filter(|(name, _)| is_own(name)) else {
+    let Some((name, rest)) = parsed.filter(|(name, _)| is_local(call, name)) else {
         return Ok(None);
     };
     Ok(call
@@ -242,6 +252,10 @@ fn enclosing_endpoint<'a>(
         .records
         .keyed(&name.parts())?
         .map(|endpoint| (endpoint, rest)))
+}
+
+fn is_local(call: &Call<'_>, name: &ResourceName) -> bool {
+    name.account == call.caller.account && name.region == call.region
 }
 
 fn named(arn: String, tags: Vec<TagRecord>) -> NamedResource {

@@ -9,7 +9,7 @@ use super::{
     Account, CREATE_ACCOUNT, Error, Request, Response, Sender, UPDATE_ACCOUNT, audited, not_found,
     quotas,
 };
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::operation::Op;
 use crate::services::acm::records::{
     AccountKeyRecord, AccountStatus, AcmeAccountRecord, BindingRecord,
@@ -33,7 +33,8 @@ pub(super) async fn create(
     let wanted = payload::account(payload)?;
     if let Some(index) = key_index(request, key)? {
         let account: Option<Account> = child(request.kms, request.name(), &index.record.account)?;
-        let account = account.ok_or(Failure::from(Unreadable))?;
+        let missing = Cause::Inconsistent("an ACME key's account is missing");
+        let account = account.ok_or(Failure::from(missing))?;
         request.require_valid(&account.record).await?;
         return Ok(describe(request, &account.record));
     }
@@ -162,7 +163,7 @@ async fn verified_binding(
         child::<BindingRecord>(request.kms, request.name(), id)?.ok_or_else(unknown)?;
     let verdict = if !signed.binds(binding.record.mac_key.0.expose(), key, url) {
         Err(unknown())
-    } else if binding.record.is_usable(request.kms.env.clock.now()) {
+    } else if binding.record.is_usable(request.kms.later_time()) {
         quotas::count_account(&mut binding.record)
     } else {
         Err(Problem::unauthorized(

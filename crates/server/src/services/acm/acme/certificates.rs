@@ -7,7 +7,7 @@ use strongroom_aws::pem;
 use strongroom_base::UnixMillis;
 use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
 use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
-use strongroom_pki::{CertificateRequest, Csr, KeyType, Serial, Template};
+use strongroom_pki::{CertificateRequest, Csr, Issuer, KeyType, Serial, Template};
 
 use super::{
     Account, Error, REVOKE_CERTIFICATE, Request, Response, Sender, audited, not_found, roles,
@@ -25,16 +25,25 @@ use crate::storage::repository::Changes;
 /// The validity of a certificate, unless its CA permits only less.
 const VALIDITY_SECONDS: i64 = 45 * 24 * 60 * 60;
 
-/// Signs a certificate for `csr`, as [`issuance::issue`] does.
+/// Checks that the endpoint's CA can issue a certificate for `names`.
+pub(super) async fn check_names(request: &Request<'_>, names: &[String]) -> Result<(), Error> {
+    let record = issuer(request)?.record;
+    require_allowed(&record.active_issuer(request.kms).await?, names)
+}
+
+/// Signs a certificate for `csr`, which requests `names`, as [`issuance::issue`] does.
 pub(super) async fn issue(
     request: &Request<'_>,
     call: &Call<'_>,
     account: &Account,
+    names: &[String],
     csr: &Csr,
 ) -> Result<(CertificateRecord, Changes), Error> {
     let authority = issuer(request)?;
     let record = &authority.record;
     record.require_status(request.kms, &[Active])?;
+    // The CA may have imported other constraints since the order.
+    require_allowed(&record.issuer()?, names)?;
     let now = request.kms.env.clock.now().seconds();
     let validity = match record.is_short_lived {
         true => SHORT_LIVED_SECONDS_MAX,
@@ -148,6 +157,15 @@ pub(super) async fn revoke(
     };
     let result = revoked.await;
     audited(&call, sender, result).await
+}
+
+fn require_allowed(issuer: &Issuer, names: &[String]) -> Result<(), Error> {
+    issuer.check_hosts(names).map_err(|error| match error {
+        strongroom_pki::Error::Argument(detail) => {
+            Problem::new(ProblemType::RejectedIdentifier, detail).into()
+        }
+        other => Failure::from(other).into(),
+    })
 }
 
 fn is_owner(account: &Account, certificate: &CertificateRecord) -> bool {

@@ -50,6 +50,7 @@ pub(super) async fn create(
     let call = start(request, &CREATE_ORDER, account, &order)?;
     let created = async {
         authorize(request, &call, &order, None)?;
+        certificates::check_names(request, &order.names).await?;
         let commit = call.commit(env.clock.now(), Changes::default().insert(&order));
         Charge::of(call.caller.account, &order)
             .commit(request.kms, commit)
@@ -184,7 +185,8 @@ async fn issue(
     let endpoint = endpoint.ok_or_else(not_found)?.record;
     certificates::require_key_algorithm(&endpoint, csr.key_type())?;
     authorize(request, call, &order.record, Some(csr.key_type()))?;
-    let (certificate, changes) = certificates::issue(request, call, account, &csr).await?;
+    let names = &order.record.names;
+    let (certificate, changes) = certificates::issue(request, call, account, names, &csr).await?;
     order.record.serial = Some(certificate.serial);
     let changes = changes
         .insert(&certificate)
@@ -236,7 +238,7 @@ fn find(request: &Request<'_>, account: &Account, id: &str) -> Result<Order, Err
 }
 
 fn is_expired(request: &Request<'_>, order: &OrderRecord) -> bool {
-    request.kms.domain_time() > order.expires.into()
+    request.kms.later_time() > order.expires.into()
 }
 
 fn expiry(order: &OrderRecord) -> String {

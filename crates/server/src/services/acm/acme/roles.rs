@@ -14,7 +14,7 @@ use strongroom_pki::{KeyType, Serial};
 use super::{Account, REQUEST_CERTIFICATE, Request};
 use crate::access::authorize::{Keys, Requester, Thing, Verdict};
 use crate::call::{Call, Source, Via};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::identity::{Caller, Identity, Role, Session, role_arn};
 use crate::kms::Kms;
 use crate::operation::Input;
@@ -142,7 +142,7 @@ pub(super) fn require_issuing<'n>(
             Verdict::Denied(_) => {}
         }
     }
-    let denied = refusal.ok_or(Unreadable)?;
+    let denied = refusal.ok_or(Cause::Invariant("an order was evaluated with no key"))?;
     Err(requester.refusal(REQUEST_ACTION, Where::Resource(&arn), &denied))
 }
 
