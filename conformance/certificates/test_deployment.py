@@ -103,8 +103,10 @@ def test_the_guide(shell: Shell, tls_server: Deployment) -> None:
     printed = shell.run(create, issue, revoke, stop)
     assert "web.pem: OK" in printed and re.search(r"Example Issuing CA +SUBORDINATE +ACTIVE +20", printed)
     issue = issue.replace("root.pem", "offline.pem").replace("openssl verify", "openssl verify -x509_strict")
-    outside = issue.replace("example.internal", "example.com").replace("openssl verify", "! openssl verify")
-    assert re.search("web.pem: OK.*permitted subtree violation", shell.run(offline, below, issue, outside), re.DOTALL)
+    request = issue.partition("aws acm-pca get-certificate")[0]
+    outside = request.replace("example.internal", "example.com").replace("CERTIFICATE=", "! CERTIFICATE=")
+    printed = shell.run(offline, below, issue, outside)
+    assert re.search("web.pem: OK.*do not permit DNS:web.example.com", printed, re.DOTALL)
     check = "! openssl verify -crl_check -CAfile offline.pem -CRLfile <(openssl crl -inform DER -in offline.crl) ca.pem"
     assert "certificate revoked" in shell.run(end, check)
 
