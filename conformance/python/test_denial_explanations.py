@@ -14,6 +14,7 @@ import identity_provider
 import pytest
 from access_api import AccessApi
 from botocore.exceptions import ClientError
+from deployment import eventually
 from dev_server import Client
 from people import TRUST, allowing
 
@@ -263,6 +264,53 @@ def test_a_denial_outlives_its_principal(own: Account) -> None:
     own.create_user("dave", "kms:*")
     denial = own.last_denial("ListKeys")
     assert (denial["Statements"][0]["Sid"], denial["CurrentDecision"]) == ("No", "unknown")
+
+
+def test_today_s_outcome_is_unknown_if_an_input_cannot_be_looked_up(own: Account) -> None:
+    secrets, as_user = own.client("secretsmanager"), own.client("secretsmanager", own.user)
+    denied(as_user.describe_secret, SecretId="db")
+    denied(as_user.get_secret_value, SecretId="later")
+    denied(as_user.list_secret_version_ids, SecretId="never")
+    denied(own.client("iam", own.user).list_user_policies, UserName="starter")
+    denied(own.client("cloudwatch", own.user).delete_alarms, AlarmNames=["alarm"])
+    denied(own.client("kms", own.user).create_grant, KeyId=own.key, GranteePrincipal=own.role, Operations=["Decrypt"])
+    secrets.delete_secret(SecretId="db", ForceDeleteWithoutRecovery=True)
+    secrets.create_secret(Name="later")
+    user = own.iam.get_user(UserName="dave")["User"]["Arn"]
+    own.kms.create_grant(KeyId=own.key, GranteePrincipal=user, Operations=["Decrypt", "CreateGrant"])
+    own.give(
+        EVERYTHING | {"Action": "secretsmanager:*"},
+        EVERYTHING | {"Action": "iam:*", "Condition": {"Null": {"iam:PermissionsBoundary": "true"}}},
+        EVERYTHING | {"Action": "cloudwatch:*", "Condition": {"Null": {"aws:ResourceTag/team": "true"}}},
+    )
+    eventually(
+        lambda: all(it["Name"] != "db" for it in secrets.list_secrets(IncludePlannedDeletion=True)["SecretList"])
+    )
+    current = {it["EventName"]: own.api.explain_denial(it)["Denial"]["CurrentDecision"] for it in own.events()}
+    unknown = ["DescribeSecret", "GetSecretValue", "ListUserPolicies", "DeleteAlarms", "CreateGrant"]
+    assert current == dict.fromkeys(unknown, "unknown") | {"ListSecretVersionIds": "allowed"}
+
+
+def test_a_session_s_denial_needs_permission_on_its_user_or_role(own: Account) -> None:
+    own.give(EVERYTHING | {"Action": "sts:*"})
+    sts = own.client("sts", own.user)
+    denied(own.client("kms", sts.get_federation_token(Name="guest")["Credentials"]).list_keys)
+    denied(own.client("kms", sts.assume_role(RoleArn=own.role, RoleSessionName="job")["Credentials"]).list_keys)
+    own.iam.delete_role(RoleName="caller")
+    events, reader = list(own.events()), AccessApi(clients.ENDPOINT, own.create_user("reader"))
+    refusal: Json = {"Effect": "Deny", "Action": "iam:SimulatePrincipalPolicy"}
+    own.iam.put_user_policy(UserName="reader", PolicyName="p", PolicyDocument=policy(EVERYTHING))
+    assert [reader.explain_denial(it)["Denial"]["Action"] for it in events] == ["kms:ListKeys"] * 2
+    own.iam.tag_user(UserName="dave", Tags=[{"Key": "hidden", "Value": "yes"}])
+    limits: list[Json] = [
+        {"Resource": [own.role, f"arn:aws:iam::{own.id}:user/dave"]},
+        {"Resource": "*", "Condition": {"StringEquals": {"aws:ResourceTag/hidden": "yes"}}},
+    ]
+    for limit in limits:
+        own.iam.put_user_policy(UserName="reader", PolicyName="p", PolicyDocument=policy(EVERYTHING, refusal | limit))
+        for event in events:
+            with pytest.raises(ClientError, match=r"AccessDenied.*iam:SimulatePrincipalPolicy"):
+                reader.explain_denial(event)
 
 
 def test_a_web_identity_s_denial_names_the_unmet_condition(own: Account) -> None:

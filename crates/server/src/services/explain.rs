@@ -47,12 +47,6 @@ impl From<Failure> for Unexplained {
     }
 }
 
-impl From<crate::failure::Unreadable> for Unexplained {
-    fn from(error: crate::failure::Unreadable) -> Self {
-        Self::Failed(error.into())
-    }
-}
-
 /// The answer to an [`ExplainQuestion`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Explanation {

@@ -139,6 +139,8 @@ impl Key {
     /// Returns whether `material` is imported and has not expired.
     pub(crate) fn has_imported(&self, material: &MaterialRecord) -> bool {
         let expiry = material.expires.map(UnixMillis::from).zip(self.expired_by);
+        // As in AWS, pending material expires only once it is rotated in.
+        let expiry = expiry.filter(|_| !material.is_pending());
         material.token.is_some() && expiry.is_none_or(|(expiry, now)| now < expiry)
     }
 

@@ -8,20 +8,17 @@ use super::documents::PolicyDocument;
 use super::told::condition;
 use super::{Denied, Requester, Thing};
 use crate::failure::Failure;
-use crate::identity::Identity;
+use crate::identity::{Caller, Identity, root_arn, user_arn};
 use crate::storage::records::decisions::{
-    DecisionRecord, RequestKeyRecord, RequestRecord, ResourceType, StatementRecord, ViaRecord,
+    DecisionRecord, HolderRecord, RequestKeyRecord, RequestRecord, ResourceType, StatementRecord,
+    ViaRecord,
 };
 use crate::storage::records::{ConditionRecord, SessionRecord, TagRecord};
 
 /// The most statements that one record quotes.
 const STATEMENTS_MAX: usize = 5;
-/// Condition keys that are derived from the input or the moment of the call, and not listed in it.
-const DERIVED_KEYS: [&str; 3] = [
-    "aws:multifactorauthage",
-    "kms:reencryptonsamekey",
-    "secretsmanager:kmskeyarn",
-];
+/// Depends on the moment of the call, but must not grow when the decision is repeated.
+const MFA_AGE: &str = "aws:multifactorauthage";
 
 /// Returns the record of a denial, or `None` if the caller's account may not learn its cause.
 pub(super) fn decision(
@@ -48,6 +45,7 @@ pub(super) fn decision(
         policies: Vec::new(),
         statements: Vec::new(),
         request: None,
+        holder: holder(caller),
     };
     if let Denial::Missing(policy_type) = denial {
         record.missing = Some(policy_type.id().to_owned());
@@ -67,6 +65,26 @@ pub(super) fn decision(
         tracing::warn!(%failure, "the statements of a denial cannot be recorded");
     }
     Some(record)
+}
+
+fn holder(caller: &Caller) -> Option<HolderRecord> {
+    let partition = caller.partition();
+    let (id, arn) = match &caller.identity {
+        Identity::Root | Identity::FederatedUser(None) => (
+            caller.account.as_str(),
+            root_arn(partition, &caller.account),
+        ),
+        Identity::User(user) | Identity::FederatedUser(Some(user)) => {
+            let entity = &user.record.entity;
+            (entity.id.as_str(), user_arn(partition, entity))
+        }
+        Identity::Role(role, arn) => (role.record.entity.id.as_str(), arn.clone()),
+        Identity::Service | Identity::Web(_) | Identity::FormerRole(_) | Identity::Anonymous => {
+            return None;
+        }
+    };
+    let id = id.to_owned();
+    Some(HolderRecord { id, arn })
 }
 
 fn is_foreign(requester: &Requester<'_>, resource: &str) -> bool {
@@ -139,7 +157,7 @@ fn request(requester: &Requester<'_>, context: &RequestContext<'_, '_>) -> Optio
     }
     let of_source = source.condition_keys.iter().map(|(name, _)| *name);
     let mut recorded = Vec::new();
-    for name in keys.names().chain(of_source).chain(DERIVED_KEYS) {
+    for name in keys.names().chain(of_source).chain([MFA_AGE]) {
         let (values, is_multivalued) = match context.values(name).ok()? {
             Values::Absent => continue,
             Values::One(value) => (vec![value], false),
@@ -177,6 +195,5 @@ fn request(requester: &Requester<'_>, context: &RequestContext<'_, '_>) -> Optio
         keys: recorded,
         encryption_context: pairs(keys.context_pairs()),
         request_tags: pairs(keys.request_tag_pairs()),
-        resource_tags: context.resource_tag_records().to_vec(),
     })
 }

@@ -16,7 +16,7 @@ use crate::storage::records::TagRecord;
 use crate::storage::secrets::{Secret, SecretName};
 
 /// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
-const UNKNOWN_SUFFIX: &str = "??????";
+pub(crate) const UNKNOWN_SUFFIX: &str = "??????";
 
 impl<'r> Asking<'r, '_> {
     /// Decides on the secret that `reference` names: by name, by ARN, or by ARN without its suffix.

@@ -309,8 +309,8 @@ impl Posed {
     /// Names what a real call needs besides this permission.
     fn resource_note(&self) -> Option<String> {
         match (&self.resource, self.action.as_str()) {
-            (Resource::Key(key, _), _) if key.record.state != KeyState::Enabled => {
-                let state = key.record.state;
+            (Resource::Key(key, _), _) if key.state() != KeyState::Enabled => {
+                let state = key.state();
                 Some(format!(
                     "the key is {state:?}, so an allowed call may still fail"
                 ))
@@ -568,7 +568,7 @@ impl Finding<'_> {
         }
         let name = alias.map(|alias| alias.name.clone());
         let key = resolve::key(&self.kms.records, &reference)?;
-        Ok(Resource::Key(key, name))
+        Ok(Resource::Key(self.kms.as_of_now(key), name))
     }
 
     /// KMS Developer Guide, "Controlling access to aliases": these need permission on the alias, too.

@@ -3,7 +3,7 @@
 use strongroom_policy::{At, Decision, Denial, Outcome, Policy, PolicyType, folded};
 
 use super::asked::Resource;
-use super::{MatchedStatement, PolicyWeighed, Unexplained};
+use super::{MatchedStatement, PolicyWeighed};
 use crate::access::authorize::Requester;
 use crate::access::authorize::documents::PolicyDocument;
 use crate::failure::Failure;
@@ -31,7 +31,7 @@ impl One {
 
 impl Weighed {
     /// Reads every policy that has a say when `requester` decides on `resource`.
-    pub(super) fn of(requester: &Requester<'_>, resource: &Resource) -> Result<Self, Unexplained> {
+    pub(super) fn of(requester: &Requester<'_>, resource: &Resource) -> Result<Self, Failure> {
         let mut all = Vec::new();
         for policy_type in PolicyType::ALL {
             for document in requester.documents(&resource.thing(), policy_type)? {

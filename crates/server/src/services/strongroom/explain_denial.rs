@@ -16,7 +16,7 @@ use crate::access::authorize::{Authorized, Operation, Target, Thing};
 use crate::audit::history::{Found, Query};
 use crate::call::Call;
 use crate::failure::{Cause, Failure, refuse_with};
-use crate::services::explain::{Repeated, Resource, current_resource, repeat};
+use crate::services::explain::{Repeated, current_resource, repeat};
 use crate::services::{cloudtrail, gathering};
 use crate::storage::records::decisions::{DecisionRecord, StatementRecord};
 use crate::threads::aside::aside;
@@ -80,14 +80,14 @@ async fn find(call: &Call<'_>, input: &ExplainDenialRequest) -> Result<Found, Fa
 
 fn denial(call: &Call<'_>, decision: DecisionRecord) -> Result<RecordedDenial, Failure> {
     let resource = current_resource(call, &decision)?;
-    let (arn, tags) = (&decision.resource, resource.as_ref().map(Resource::tags));
-    permissions::require(
-        call,
-        EXPLAIN,
-        &Thing::Own(arn, tags.unwrap_or_default()),
-        arn,
-    )?;
-    permissions::require_on_principal(call, &decision.principal)?;
+    let arn = &decision.resource;
+    match &resource {
+        Some(found) => permissions::require(call, EXPLAIN, &Thing::Own(arn, found.tags()), arn)?,
+        None => permissions::require_on_deleted(call, EXPLAIN, arn)?,
+    }
+    if let Some(holder) = &decision.holder {
+        permissions::require_on_holder(call, holder)?;
+    }
     // A decoded denial quotes the statements of resource policies as well as those of guardrails.
     let may_decode = permissions::may_read_guardrail(call)?;
     let may_read_resource_policy = match &resource {

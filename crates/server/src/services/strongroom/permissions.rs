@@ -11,6 +11,7 @@ use crate::failure::{Failure, refuse_with};
 use crate::identity::{Bound, bound, role_arn, root_arn, user_arn};
 use crate::services::explain::{Finding, Resource, Unexplained, bucket_of};
 use crate::storage::records::TagRecord;
+use crate::storage::records::decisions::HolderRecord;
 
 /// AWS requires this action to evaluate the policies of a principal.
 const SIMULATE: &str = "iam:SimulatePrincipalPolicy";
@@ -44,6 +45,24 @@ pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(
     }
     let (arn, tags) = principal_resource(call, principal)?;
     require(call, SIMULATE, &Thing::Own(&arn, &tags), principal)
+}
+
+/// Requires [`SIMULATE`] on the root, user or role behind a past call.
+pub(super) fn require_on_holder(call: &Call<'_>, holder: &HolderRecord) -> Result<(), Failure> {
+    let (arn, tags) = principal_resource(call, &holder.id)?;
+    match arn == holder.id {
+        true => require_on_deleted(call, SIMULATE, &holder.arn),
+        false => require(call, SIMULATE, &Thing::Own(&arn, &tags), &holder.arn),
+    }
+}
+
+/// Requires `action` on something whose tags are gone, so a statement that tests them denies.
+pub(super) fn require_on_deleted(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
+    let target = (&Thing::Own(arn, &[]), Where::Resource(arn));
+    Requester::of_call(call)?.require(call, action, target, &|keys| {
+        keys.undetermined_prefix("aws:resourcetag/");
+        keys.undetermined_prefix("iam:resourcetag/");
+    })
 }
 
 /// Returns whether the caller has [`SIMULATE`] on a root, user or role.

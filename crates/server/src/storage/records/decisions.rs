@@ -46,6 +46,20 @@ pub(crate) struct DecisionRecord {
     /// `None` if the decision cannot be repeated.
     #[n(9)]
     pub request: Option<RequestRecord>,
+    /// The root, user or role whose policies the caller had; `None` for a service or a provider.
+    #[n(10)]
+    pub holder: Option<HolderRecord>,
+}
+
+/// The root, user or role behind a caller.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct HolderRecord {
+    /// Its unique ID, or the account ID of a root.
+    #[n(0)]
+    pub id: String,
+    /// Its IAM ARN at the time of the call.
+    #[n(1)]
+    pub arn: String,
 }
 
 /// How the resource of a decision is looked up.
@@ -122,9 +136,6 @@ pub(crate) struct RequestRecord {
     /// The tags in the request.
     #[n(9)]
     pub request_tags: Vec<TagRecord>,
-    /// The tags of the resource, for types whose tags an explanation does not look up.
-    #[n(10)]
-    pub resource_tags: Vec<TagRecord>,
 }
 
 /// A service that made or forwarded a call.

@@ -46,7 +46,10 @@ fn decision() -> DecisionRecord {
             }],
             encryption_context: vec![tag("c")],
             request_tags: vec![tag("q")],
-            resource_tags: vec![tag("r")],
+        }),
+        holder: Some(HolderRecord {
+            id: "i".into(),
+            arn: "a".into(),
         }),
     }
 }
@@ -54,10 +57,10 @@ fn decision() -> DecisionRecord {
 #[test]
 fn decision_record_bytes_do_not_change() {
     let golden = concat!(
-        "018a617063783a59612a01f46172616d81616e",
+        "018b617063783a59612a01f46172616d81616e",
         "81866174616e016173627b7d8182616b816176",
-        "8b6169f66975732d656173742d31633a3a316175f5836173616161628183616b816176f5",
-        "818261636176818261716176818261726176",
+        "8a6169f66975732d656173742d31633a3a316175f5836173616161628183616b816176f5",
+        "8182616361768182617161768261696161",
     );
     assert_eq!(hex::encode(&decision().to_bytes()), golden);
     let text = decision().to_text().unwrap();
