@@ -26,7 +26,7 @@ use crate::access::grants;
 use crate::access::guardrails::PERMISSIONS_LOCK;
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::Call;
-use crate::failure::{Failure, refuse, refuse_with};
+use crate::failure::{Cause, Failure, refuse, refuse_with};
 use crate::identity::{Caller, Role};
 use crate::keys::multi_region;
 use crate::kms::{Kms, SeenAlias};
@@ -783,7 +783,7 @@ async fn commit_if_allowed(
 }
 
 fn no_such_resource() -> Failure {
-    Refusal::new(KmsException::KmsInternal, text::INTERNAL).into()
+    Cause::Invariant("an operation asked for a resource that it did not name").into()
 }
 
 #[cfg(test)]
