@@ -11,7 +11,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 from dev_server import Client, client
-from external_authority import External, openssl_error, subordinate
+from cryptography.x509.name import _ASN1Type
+from external_authority import AUTHORITY, External, openssl_error, subordinate
 
 Connect = Callable[..., Client]
 PASSING = "EndEntityCertificate_APICSRPassthrough"
@@ -197,3 +198,44 @@ def test_a_revoked_authority_issues_nothing(pca: Client, connect: Connect, api: 
     middle.install(root.issue(middle.csr(), kind, Validity=days(400)), root.path())
     issuer.install(issuer.certificate(), middle.path())
     obtain(account)
+
+
+def raw(oid: str, value: bytes) -> x509.UnrecognizedExtension:
+    return x509.UnrecognizedExtension(x509.ObjectIdentifier(oid), value)
+
+
+def test_a_chain_that_ends_in_a_rollover_certificate_is_refused(pca: Client) -> None:
+    old, new = External.root(), External.root()
+    new.path = [old.sign(new.name, new.key.public_key(), AUTHORITY)]
+    with refused("MalformedCertificate", "names another certificate"):
+        new.certify(subordinate(pca))
+
+
+def test_a_malformed_extension_is_neither_imported_nor_copied(pca: Client, root: Authority) -> None:
+    empty, issuer = b"\x30\x00", subordinate(pca)
+    for oid in ("2.5.29.17", "2.5.29.32", "2.5.29.36", "2.5.29.37"):
+        with refused("MalformedCertificate", f"{oid} of .* is empty or malformed"):
+            External.root().certify(issuer, raw(oid, empty))
+    for oid, text in [
+        ("2.16.840.1.113730.1.1", "malformed"),
+        ("1.3.6.1.5.5.7.1.7", "cannot be validated"),
+        ("1.3.6.1.5.5.7.1.14", "cannot be validated"),
+    ]:
+        request = x509.CertificateSigningRequestBuilder(x509.Name.from_rfc4514_string("CN=leaf"))
+        signed = request.add_extension(raw(oid, empty), False).sign(new_key(), hashes.SHA256())
+        with refused("MalformedCSR", text):
+            root.issue(signed.public_bytes(Encoding.PEM), PASSING)
+
+
+def test_a_root_with_ip_resources_issues(pca: Client, tmp_path: Path) -> None:
+    every_ipv4_address = bytes.fromhex("300b300904020001" + "3003030100")
+    External.root(raw("1.3.6.1.5.5.7.1.7", every_ipv4_address)).certify(issuer := subordinate(pca))
+    assert not openssl_error(tmp_path, [issuer.issue(), *chain(issuer)])
+
+
+def test_a_subject_s_email_address_must_be_an_ia5_string_under_constraints(pca: Client) -> None:
+    External.root(permitting("example.internal")).certify(issuer := subordinate(pca))
+    address = x509.NameAttribute(x509.NameOID.EMAIL_ADDRESS, "a@example.internal", _ASN1Type.UTF8String)
+    request = x509.CertificateSigningRequestBuilder(x509.Name([address])).sign(new_key(), hashes.SHA256())
+    with refused("InvalidArgs", "is not an IA5String"):
+        issuer.issue(request.public_bytes(Encoding.PEM))

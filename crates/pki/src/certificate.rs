@@ -290,6 +290,12 @@ impl CertificateRequest<'_> {
             if !is_passed || extensions.find(id).is_some() {
                 continue;
             }
+            if path::has_unchecked_rules(extension) {
+                return Err(Error::csr(format!(
+                    "The CSR has the extension {id}, which cannot be validated against the CA's \
+                     chain. Remove it, or pass it in CustomExtensions of ApiPassthrough."
+                )));
+            }
             // Only the caller can know that its verifiers recognize such an extension.
             if path::is_unknown_critical(extension) {
                 return Err(Error::csr(format!(

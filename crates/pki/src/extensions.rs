@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use der::asn1::{Any, AnyRef, ObjectIdentifier, OctetString};
+use der::asn1::{Any, AnyRef, BitStringRef, ObjectIdentifier, OctetString};
 use der::oid::AssociatedOid;
 use der::oid::db::rfc5280;
 use der::{Decode, DecodeOwned, Encode, Tag, Tagged};
@@ -14,12 +14,13 @@ use x509_cert::ext::pkix::certpolicy::{PolicyInformation, PolicyQualifierInfo};
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{
     AccessDescription, AuthorityInfoAccessSyntax, BasicConstraints, CertificatePolicies,
-    ExtendedKeyUsage, InhibitAnyPolicy, KeyUsage, KeyUsages, NameConstraints, PolicyConstraints,
-    PolicyMappings, SubjectAltName, SubjectInfoAccessSyntax,
+    CrlDistributionPoints, ExtendedKeyUsage, InhibitAnyPolicy, KeyUsage, KeyUsages,
+    NameConstraints, PolicyConstraints, PolicyMappings, SubjectAltName, SubjectInfoAccessSyntax,
 };
 
 use crate::error::Error;
 use crate::names;
+use crate::path::NETSCAPE_CERTIFICATE_TYPE;
 
 /// The maximum number of extensions in a CSR or in ApiPassthrough.
 const EXTENSIONS_MAX: usize = 160;
@@ -160,6 +161,24 @@ pub(crate) fn critical<T: AssociatedOid + Encode>(value: &T) -> der::Result<Exte
     })
 }
 
+/// Returns whether `extension` is malformed, and of a type that OpenSSL decodes in every
+/// certificate of a path.
+pub(crate) fn is_cached_and_malformed(extension: &Extension) -> bool {
+    let value = extension.extn_value.as_bytes();
+    match extension.extn_id {
+        ExtendedKeyUsage::OID | CertificatePolicies::OID | PolicyConstraints::OID => {
+            !is_well_formed(extension)
+        }
+        // The types of names are not decoded, because an otherName may have a `2.25.UUID`.
+        SubjectAltName::OID | CrlDistributionPoints::OID => !is_list(value),
+        _ => false,
+    }
+}
+
+fn is_list(der: &[u8]) -> bool {
+    Vec::<AnyRef<'_>>::from_der(der).is_ok_and(|list| !list.is_empty())
+}
+
 fn is_well_formed(extension: &Extension) -> bool {
     let value = extension.extn_value.as_bytes();
     match extension.extn_id {
@@ -188,6 +207,11 @@ fn is_well_formed(extension: &Extension) -> bool {
                 list.iter()
                     .all(|(_, rest)| GeneralName::from_der(rest).is_ok())
             }),
+        PolicyConstraints::OID => PolicyConstraints::from_der(value).is_ok_and(|it| {
+            it.require_explicit_policy.is_some() || it.inhibit_policy_mapping.is_some()
+        }),
+        CrlDistributionPoints::OID => CrlDistributionPoints::from_der(value).is_ok(),
+        NETSCAPE_CERTIFICATE_TYPE => BitStringRef::from_der(value).is_ok(),
         _ => AnyRef::from_der(value).is_ok(),
     }
 }

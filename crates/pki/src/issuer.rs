@@ -12,6 +12,7 @@ use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
 use crate::csr::{self, Csr};
 use crate::error::Error;
+use crate::extensions::is_cached_and_malformed;
 use crate::path::{Link, Validation};
 use crate::public_key::{ACCEPTED_KEYS, key_identifier};
 use crate::signature::{SignatureError, Signed};
@@ -311,8 +312,14 @@ fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
             }
             verify_signature(der, subject, signer.subject_public_key_info())?;
         }
-        if parent.is_some() {
-            require_identified(fields, signer)?;
+        // This also refuses an anchor that has its issuer's name, but was signed by an earlier key.
+        require_identified(fields, signer)?;
+        let mut extensions = fields.extensions().into_iter().flatten();
+        if let Some(extension) = extensions.find(|it| is_cached_and_malformed(it)) {
+            return Err(Error::certificate(format!(
+                "The extension {} of {subject} is empty or malformed.",
+                extension.extn_id
+            )));
         }
     }
     Ok(())
@@ -341,7 +348,10 @@ fn require_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> Resul
     let actual = signer.get_extension::<SubjectKeyIdentifier>();
     let ids = wanted.key_identifier.zip(actual.map_err(malformed)?);
     let serial = wanted.authority_cert_serial_number;
+    let mut names = wanted.authority_cert_issuer.iter().flatten();
+    let is_other = |name: &GeneralName| matches!(name, GeneralName::DirectoryName(name) if !names::have_same_attributes(name, signer.issuer()));
     match ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
+        && !names.any(is_other)
         && serial.is_none_or(|serial| serial == *signer.serial_number())
     {
         true => Ok(()),

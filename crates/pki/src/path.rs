@@ -35,9 +35,18 @@ const RECOGNIZED: [ObjectIdentifier; 12] = [
     SubjectAltName::OID,
     // id-pkix-ocsp-nocheck
     ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.48.1.5"),
-    // netscape-cert-type
-    ObjectIdentifier::new_unwrap("2.16.840.1.113730.1.1"),
+    NETSCAPE_CERTIFICATE_TYPE,
 ];
+
+pub(crate) const NETSCAPE_CERTIFICATE_TYPE: ObjectIdentifier =
+    ObjectIdentifier::new_unwrap("2.16.840.1.113730.1.1");
+/// The IP addresses and AS numbers of RFC 3779. They restrict only certificates that have them too.
+const RESOURCES: [ObjectIdentifier; 2] = [
+    ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.7"),
+    ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.8"),
+];
+/// RFC 3820: the extension of a proxy certificate, which no CA can issue.
+const PROXY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.14");
 
 /// The fields of a certificate that validation reads. The certificate may be a draft.
 #[derive(Clone, Copy)]
@@ -72,7 +81,9 @@ impl<'c> Validation<'c> {
     /// Validates the next CA (§6.1.3, §6.1.4). Like OpenSSL, Go and NSS, this also applies the name
     /// constraints of a root.
     pub(crate) fn add_authority(&mut self, link: Link<'c>) -> Result<(), String> {
-        if let Some(extension) = link.extensions.iter().find(|it| is_unknown_critical(it)) {
+        let is_unknown =
+            |it: &&Extension| is_unknown_critical(it) && !RESOURCES.contains(&it.extn_id);
+        if let Some(extension) = link.extensions.iter().find(is_unknown) {
             return Err(format!(
                 "{} has the unknown critical extension {}, so verifiers reject the certificates \
                  below it. Make the extension non-critical.",
@@ -132,4 +143,9 @@ impl<'c> Link<'c> {
 /// Returns whether verifiers commonly reject a certificate because it has `extension` (§4.2).
 pub(crate) fn is_unknown_critical(extension: &Extension) -> bool {
     extension.critical && !RECOGNIZED.contains(&extension.extn_id)
+}
+
+/// Returns whether verifiers validate `extension` by rules that are not implemented here.
+pub(crate) fn has_unchecked_rules(extension: &Extension) -> bool {
+    extension.extn_id == PROXY || RESOURCES.contains(&extension.extn_id)
 }

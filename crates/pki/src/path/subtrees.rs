@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use der::asn1::ObjectIdentifier;
 use der::oid::db::{rfc3280, rfc4519};
+use der::{Tag, Tagged};
 use x509_cert::ext::pkix::constraints::name::GeneralSubtree;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
@@ -264,6 +265,14 @@ fn names_of(link: Link<'_>) -> Result<Vec<(Form, String)>, String> {
     if !link.subject.is_empty() {
         let description = format!("the subject {}", link.subject);
         all.push((Form::directory(link.subject), description));
+    }
+    let mut subject = link.subject.iter();
+    if subject.any(|it| it.oid == rfc3280::EMAIL_ADDRESS && it.value.tag() != Tag::Ia5String) {
+        return Err(format!(
+            "The email address in {} is not an IA5String, so verifiers cannot apply name \
+             constraints to it. Move it to an alternative name.",
+            link.subject
+        ));
     }
     // The RFC requires this only without alternative names, but OpenSSL always does it.
     for address in attributes(link.subject, rfc3280::EMAIL_ADDRESS) {

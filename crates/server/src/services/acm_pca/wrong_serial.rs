@@ -1,7 +1,7 @@
 //! Recognizes a serial number whose revocation would leave the intended certificate valid.
 
 use strongroom_aws::error::CertificateException;
-use strongroom_pki::{Serial, crl};
+use strongroom_pki::{Revocable, Serial, crl};
 use strongroom_store::Cursor;
 
 use super::records::AuthorityRecord;
@@ -33,6 +33,14 @@ pub(super) async fn check(
     if let Some(other) = true_issuer(call, authority, &serial).await? {
         return refuse(format!(
             "This CA did not issue the certificate {text}. Revoke it at {other}."
+        ));
+    }
+    if serial.len() >= UNIQUE_SERIAL_BYTES_MIN
+        && is_in_other_chain(call, authority, &serial).await?
+    {
+        return refuse(format!(
+            "This CA did not issue the certificate {text}, which is in the chain of another CA. \
+             Revoke it at its issuer."
         ));
     }
     let Ok(decimal) = text.trim().parse().map(u128::to_be_bytes) else {
@@ -78,6 +86,31 @@ async fn true_issuer(
         }
     }
     Ok(None)
+}
+
+/// Returns whether a CA of the account has a certificate with `serial` in its chain that
+/// `authority` did not issue.
+async fn is_in_other_chain(
+    call: &Call<'_>,
+    authority: &AuthorityRecord,
+    serial: &[u8],
+) -> Result<bool, Failure> {
+    let (records, issuer) = (&call.kms.records, authority.issuer()?);
+    let account = [authority.name.account.as_str().as_bytes()];
+    let read = |after: Option<&Cursor>, limit| {
+        records.list_keyed::<AuthorityRecord>(&account, after, limit)
+    };
+    for other in scan::all(read).await? {
+        if other.record.path.is_empty() {
+            continue;
+        }
+        let other = other.record.issuer()?;
+        let is_own = |it: Revocable<'_>| it.serial() == serial && it.is_issued_by(&issuer);
+        if other.has_in_path(serial) && !other.revocable().any(is_own) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the ARN of `other` only if the caller may describe that CA, or revoke there.
