@@ -12,7 +12,7 @@ from aws_cli import AWS
 from clients import refused
 from console_example import Example
 from console_page import Console
-from console_server import Account, allow, policy
+from console_server import Account, allow, deny, policy
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from playwright.sync_api import expect
@@ -276,10 +276,45 @@ def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) 
 
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:
     console.sign_in(example.root, f"keys/{example.orders}/delete")
-    expect(console.value("Secrets")).to_have_text("orders/database")
+    expect(console.value("Secrets")).to_have_text("orders/database (would lose a version)")
     expect(console.value("Buckets (default encryption)")).to_have_text("invoices")
     console.open(f"keys/{example.authority}/delete")
     expect(console.value("Certificate authority")).to_contain_text("Root")
+
+
+def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_checked(
+    console: Console, account: Account
+) -> None:
+    old, new = account.key("old"), account.key("new")
+    secrets = account.client("secretsmanager")
+    for name, count in [("deprecated", 2), ("moved", 1), ("hidden", 0)]:
+        secrets.create_secret(Name=name, SecretString="first", KmsKeyId=old)
+        for number in range(count):
+            secrets.put_secret_value(SecretId=name, SecretString=str(number))
+        secrets.update_secret(SecretId=name, KmsKeyId=new)
+    account.client("secretsmanager", region="eu-west-1").create_secret(
+        Name="replica", SecretString="first", AddReplicaRegions=[{"Region": "us-east-1", "KmsKeyId": old}]
+    )
+    hide = deny("secretsmanager:ListSecretVersionIds", Resource="arn:aws:secretsmanager:*:*:secret:hidden-*")
+    console.sign_in(account.user("alice", allow("kms:*", "secretsmanager:*"), hide), f"keys/{old}/delete")
+    found = console.value("Secrets")
+    expect(found).to_contain_text("The versions of 1 secret were not checked")
+    expect(found).to_contain_text("deprecated (would lose a version)")
+    expect(found).to_contain_text("replica (would lose a version)")
+    expect(found).to_contain_text("moved")
+    expect(found).not_to_contain_text("moved (")
+
+
+def test_deletion_checks_further_secrets_on_request(console: Console, account: Account) -> None:
+    old, secrets = account.key("old"), account.client("secretsmanager")
+    for number in range(200):
+        secrets.create_secret(Name=f"a{number}")
+    secrets.create_secret(Name="last", SecretString="first", KmsKeyId=old)
+    secrets.update_secret(SecretId="last", KmsKeyId="")
+    console.sign_in(account.root, f"keys/{old}/delete")
+    expect(console.value("Secrets")).to_contain_text("The versions of 1 secret were not checked", timeout=60_000)
+    console.button("Check more").click()
+    expect(console.value("Secrets")).to_have_text("last")
 
 
 def test_deletion_finds_older_secret_versions_and_callers_that_fail(console: Console, account: Account) -> None:
@@ -295,7 +330,7 @@ def test_deletion_finds_older_secret_versions_and_callers_that_fail(console: Con
     account.kms.disable_key(KeyId=old)
     refused(late.encrypt, "DisabledException", KeyId=old, Plaintext=b"x")
     console.sign_in(account.root, f"keys/{old}/delete")
-    expect(console.value("Secrets")).to_have_text("database")
+    expect(console.value("Secrets")).to_have_text("database (would lose a version)")
     expect(console.main).to_contain_text("Calls to this key are failing")
     expect(console.rows("Recent callers").filter(has_text="user/late")).to_contain_text("Encrypt (failed)")
     expect(console.rows("Recent callers").filter(has_text="user/mover")).to_contain_text("ReEncrypt")

@@ -4,8 +4,9 @@ import { call } from "../../api/client.js";
 import { collect, mapPages, pages, splitPages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
 import { href, route } from "../../app/router.js";
-import { link } from "../../ui/buttons.js";
-import { chips, muted, panel, properties } from "../../ui/content.js";
+import { button, link } from "../../ui/buttons.js";
+import { chips, muted, panel, properties, status } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
 import { count } from "../../ui/format.js";
 import { lazy } from "../../ui/loading.js";
 import { authorityName, authorityPages } from "../authorities.js";
@@ -14,7 +15,7 @@ import { secretPages } from "../secrets/list.js";
 import { grantPages, isSymmetric, shortAlias } from "./key.js";
 
 const NAMES_MAX = 10;
-/** Each check of a secret's versions is an audited call. */
+/** Each check of a secret's versions is an audited call, so further checks wait for a click. */
 const VERSION_CHECKS_MAX = 200;
 const CONCURRENT_REQUESTS = 6;
 
@@ -33,7 +34,7 @@ export function dependentsPanel(key, aliases) {
     {
       title: "What depends on this key",
       description:
-        "Resources in this account and Region. Not checked: existing objects, which can use another key than their bucket's default, and data that applications encrypted themselves.",
+        "Resources in this account and Region. Not checked: secrets of other accounts; existing objects, which can use another key than their bucket's default; and data that applications encrypted themselves.",
     },
     properties(
       ["Aliases", lazy(aliases().then((list) => some(list.map((alias) => shortAlias(alias.AliasName)))))],
@@ -74,24 +75,53 @@ async function authority({ KeyId }) {
 }
 
 /**
- * A secret's older versions stay encrypted under the key that the secret had when they were stored.
+ * A secret's older versions stay encrypted under the key that the secret had when they were stored. Replicas are
+ * secrets of their own Region.
  * @param {Set<string>} references
  */
 async function secrets(references) {
-  let others = 0;
+  const waiting = await collect(secretPages());
+  const dependent = new Set(waiting.filter((secret) => references.has(secret.KmsKeyId ?? "")));
+  /** The secrets with a version that no other key decrypts. @type {Set<Secret>} */
+  const endangered = new Set();
+  let failures = 0;
+  const element = h("span");
+
   /** @param {Secret} secret */
-  async function isDependent({ ARN, KmsKeyId = "" }) {
-    if (references.has(KmsKeyId)) return true;
-    if (++others > VERSION_CHECKS_MAX) return false;
-    const input = { SecretId: ARN, IncludeDeprecated: true, MaxResults: 100 };
+  async function check(secret) {
+    const input = { SecretId: secret.ARN, IncludeDeprecated: true, MaxResults: 100 };
     const versions = await collect(pages("secretsmanager:ListSecretVersionIds", input, (page) => page.Versions));
-    return versions.some(({ KmsKeyIds = [] }) => KmsKeyIds.some((id) => references.has(id)));
+    for (const { KmsKeyIds = [] } of versions) {
+      if (!KmsKeyIds.some((id) => references.has(id))) continue;
+      dependent.add(secret);
+      if (KmsKeyIds.length === 1) endangered.add(secret);
+    }
   }
-  const found = await filterAll(secretPages(), isDependent);
-  const unchecked =
-    others > VERSION_CHECKS_MAX &&
-    muted(` Unknown for the older versions of ${count(others - VERSION_CHECKS_MAX, "secret")}.`);
-  return [some(found.map((secret) => link(secret.Name, href(["secrets", secret.Name])))), unchecked];
+
+  /** @param {Secret} secret */
+  const chip = (secret) => [
+    link(secret.Name, href(["secrets", secret.Name])),
+    endangered.has(secret) && " (would lose a version)",
+  ];
+
+  async function checkMore() {
+    fill(element, "Checking…");
+    const batch = waiting.splice(0, VERSION_CHECKS_MAX);
+    while (batch.length > 0) {
+      const results = await Promise.allSettled(batch.splice(0, CONCURRENT_REQUESTS).map(check));
+      failures += results.filter((result) => result.status === "rejected").length;
+    }
+    const unchecked = failures + waiting.length;
+    fill(element, [
+      dependent.size > 0 ? chips([...new Set([...endangered, ...dependent])].map(chip)) : !unchecked && "None found",
+      unchecked > 0 && status("warning", `The versions of ${count(unchecked, "secret")} were not checked.`),
+      failures > 0 && muted(" The check needs secretsmanager:ListSecretVersionIds."),
+      waiting.length > 0 && [" ", button("Check more", checkMore)],
+    ]);
+  }
+
+  await checkMore();
+  return element;
 }
 
 /** @param {Set<string>} references */
