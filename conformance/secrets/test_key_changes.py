@@ -1,9 +1,13 @@
-"""Only a caller who may decrypt a value can have it copied under another key, by a rotation or to a replica."""
+"""A change of key re-encrypts the labelled versions, and only for a caller who may decrypt them."""
+
+from collections.abc import Iterator
 
 import pytest
 from clients import refused
 from dev_server import Client
-from secret_clients import allow, client, create_user, labels, value
+from fake_proxy import Response, error
+from key_store_server import KeyStoreServer, running
+from secret_clients import allow, client, create_user, labels, token, value
 
 DENIED = "AccessDeniedException"
 NO_KMS = "Access to KMS is not allowed"
@@ -84,3 +88,73 @@ def test_a_rollback_under_the_same_key_needs_no_right_on_it(secrets: Client, iam
         SecretId="app", VersionStage="AWSCURRENT", RemoveFromVersionId=second, MoveToVersionId=first
     )
     assert value(secrets, "app") == "first"
+
+
+def keys_of_versions(secrets: Client, secret_id: str) -> list[set[str]]:
+    return [set(version["KmsKeyIds"]) for version in secrets.list_secret_version_ids(SecretId=secret_id)["Versions"]]
+
+
+@pytest.mark.parametrize("obstacle", ["disabled key", "no kms:Encrypt", "moved alias"])
+def test_repeating_a_key_change_completes_it(
+    secrets: Client, kms: Client, iam: Client, key: str, other_key: str, obstacle: str
+) -> None:
+    kms.create_alias(AliasName="alias/app", TargetKeyId=key)
+    secrets.create_secret(Name="app", SecretString="first", KmsKeyId="alias/app")
+    secrets.put_secret_value(SecretId="app", SecretString="second")
+    request = {"SecretId": "app", "KmsKeyId": "alias/app" if obstacle == "moved alias" else other_key}
+    if obstacle == "disabled key":
+        kms.disable_key(KeyId=key)
+        secrets.update_secret(**request)
+        kms.enable_key(KeyId=key)
+    elif obstacle == "no kms:Encrypt":
+        client(create_user(iam, EVERYTHING, allow("kms:Decrypt", "kms:GenerateDataKey"))).update_secret(**request)
+    else:
+        kms.update_alias(AliasName="alias/app", TargetKeyId=other_key)
+    # A caller who may not decrypt the versions cannot complete it.
+    client(create_user(iam, EVERYTHING, allow("kms:*", Resource=other_key))).update_secret(**request)
+    assert keys_of_versions(secrets, "app") == [{key}] * 2
+    secrets.update_secret(**request)
+    kms.schedule_key_deletion(KeyId=key)
+    assert (value(secrets, "app"), value(secrets, "app", VersionStage="AWSPREVIOUS")) == ("second", "first")
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KeyStoreServer]:
+    yield from running(tmp_path_factory.mktemp("k"))
+
+
+@pytest.mark.parametrize("fault", [error(429, "Throttling"), error(500, "Internal"), error(503, "DependencyTimeout")])
+@pytest.mark.parametrize("external", ["old", "new"])
+def test_a_failure_of_an_external_key_store_fails_a_key_change(
+    server: KeyStoreServer, external: str, fault: Response
+) -> None:
+    secrets, name = server.connect("secretsmanager"), token()
+    keys = [server.external_store().create_key(), server.kms.create_key()["KeyMetadata"]["Arn"]]
+    old, new = keys if external == "old" else reversed(keys)
+    secrets.create_secret(Name=name, SecretString="first", KmsKeyId=old)
+
+    def fail_for_the_version(response: Response) -> Response:
+        """The test of a new key passes, because only the version's data key is passed to Encrypt."""
+        _, request = server.proxy.requests[-1]
+        is_hit = external == "old" or request.get("requestMetadata", {}).get("kmsOperation") == "Encrypt"
+        return fault if is_hit else response
+
+    with server.proxy.failing(fail_for_the_version):
+        code = "DecryptionFailure" if external == "old" else "EncryptionFailure"
+        refused(secrets.update_secret, code, SecretId=name, KmsKeyId=new, Description="changed")
+    described = secrets.describe_secret(SecretId=name)
+    assert (described["KmsKeyId"], described.get("Description")) == (old, None)
+    secrets.update_secret(SecretId=name, KmsKeyId=new)
+    assert keys_of_versions(secrets, name) == [{old, new}]
+
+
+def test_a_key_of_a_disconnected_store_is_replaced_only_after_it_is_disabled(server: KeyStoreServer) -> None:
+    secrets, store, name = server.connect("secretsmanager"), server.external_store(), token()
+    key = store.create_key()
+    secrets.create_secret(Name=name, SecretString="first", KmsKeyId=key)
+    store.disconnect()
+    request = {"SecretId": name, "KmsKeyId": "", "SecretString": "second"}
+    refused(secrets.update_secret, "DecryptionFailure", **request)
+    server.kms.disable_key(KeyId=key)
+    secrets.update_secret(**request)
+    assert value(secrets, name) == "second"

@@ -2,6 +2,8 @@
 
 import itertools
 import json
+import re
+from collections.abc import Mapping
 
 import clients
 import dev_server
@@ -136,15 +138,99 @@ def put_versions(secrets: Client, count: int) -> dict[str, str]:
     return {secrets.put_secret_value(SecretId="app", SecretString=str(n))["VersionId"]: str(n) for n in range(count)}
 
 
-def test_a_key_change_fails_the_replica_until_it_is_added_again(secrets: Client, remote: Client, key: str) -> None:
-    secrets.create_secret(Name="app", SecretString="first", Tags=KEEP, AddReplicaRegions=[{"Region": REGION}])
-    secrets.update_secret(SecretId="app", KmsKeyId=key)
-    await_status(secrets, "Failed")
-    versions = put_versions(secrets, 4)
-    assert value(remote, "app") == "first"
+@pytest.mark.parametrize("change", ["two calls", "one call", "both keys", "alias", "default key"])
+def test_replicas_follow_a_change_of_key_and_value(
+    secrets: Client, kms: Client, remote: Client, account: str, key: str, change: str
+) -> None:
+    """Terraform's AWS provider replaces changed replicas, then calls UpdateSecret, then PutSecretValue."""
+    kms.create_alias(AliasName="alias/app", TargetKeyId=kms.create_key()["KeyMetadata"]["Arn"])
+    remote_key = dev_server.client(clients.ENDPOINT, "kms", account, REGION).create_key()["KeyMetadata"]["Arn"]
+    secrets.create_secret(Name="app", SecretString="first", KmsKeyId="alias/app")
     replicate(secrets)
+    if change == "both keys":
+        secrets.remove_regions_from_replication(SecretId="app", RemoveReplicaRegions=[REGION])
+        secrets.replicate_secret_to_regions(
+            SecretId="app", AddReplicaRegions=[{"Region": REGION, "KmsKeyId": remote_key}]
+        )
+    if change == "one call":
+        secrets.update_secret(SecretId="app", KmsKeyId=key, SecretString="second")
+    elif change == "alias":
+        kms.update_alias(AliasName="alias/app", TargetKeyId=key)
+    else:
+        secrets.update_secret(SecretId="app", KmsKeyId="" if change == "default key" else key)
+        await_status(secrets, "InSync")
+    if change != "one call":
+        secrets.put_secret_value(SecretId="app", SecretString="second")
+    assert value(remote, "app") == "second"
     await_status(secrets, "InSync")
-    assert {version: value(remote, "app", VersionId=version) for version in versions} == versions
+
+
+def test_after_a_key_change_by_another_principal_writes_fail_until_the_replica_is_added_again(
+    secrets: Client, iam: Client, remote: Client, arn: str, key: str
+) -> None:
+    """Following would keep the secret open to the user whom the new key excludes."""
+    replicate(client(create_user(iam, allow("secretsmanager:*"))))
+    secrets.update_secret(SecretId=arn, KmsKeyId=key)
+    await_status(secrets, "Failed")
+    remedy = re.compile(f".*{REGION}.*Add the replica again.*")
+    refused(secrets.put_secret_value, "InvalidRequestException", remedy, SecretId=arn, SecretString="second")
+    assert (value(secrets, arn), value(remote, "app")) == ("first", "first")
+    replicate(secrets)
+    secrets.put_secret_value(SecretId=arn, SecretString="second")
+    assert value(remote, "app") == "second"
+
+
+def test_a_user_who_added_a_replica_cannot_extend_it_to_a_key_that_excludes_them(
+    secrets: Client, iam: Client, arn: str, key: str
+) -> None:
+    writer = client(create_user(iam, allow("secretsmanager:*"), allow("kms:GenerateDataKey", Resource=key)))
+    replicate(writer)
+    secrets.update_secret(SecretId=arn, KmsKeyId=key)
+    refused(writer.put_secret_value, "InvalidRequestException", SecretId=arn, SecretString="second")
+    await_status(secrets, "Failed")
+
+
+@pytest.mark.parametrize("obstacle", ["disabled key", "no permission"])
+@pytest.mark.parametrize("write", ["put", "update", "pending", "rollback"])
+def test_a_write_that_a_replica_cannot_follow_changes_nothing(
+    secrets: Client, iam: Client, remote: Client, account: str, arn: str, write: str, obstacle: str
+) -> None:
+    first = labels(secrets, arn)["AWSCURRENT"]
+    *_, current = put_versions(secrets, 2)
+    remote_kms = dev_server.client(clients.ENDPOINT, "kms", account, REGION)
+    remote_key = remote_kms.create_key()["KeyMetadata"]["Arn"]
+    secrets.replicate_secret_to_regions(SecretId=arn, AddReplicaRegions=[{"Region": REGION, "KmsKeyId": remote_key}])
+    move = {"VersionStage": "AWSCURRENT", "RemoveFromVersionId": current, "MoveToVersionId": first}
+    writes: dict[str, tuple[str, Mapping[str, object]]] = {
+        "put": ("put_secret_value", {"SecretString": "new"}),
+        "update": ("update_secret", {"SecretString": "new"}),
+        "pending": ("put_secret_value", {"SecretString": "new", "VersionStages": ["AWSPENDING"]}),
+        "rollback": ("update_secret_version_stage", move),
+    }
+    operation, request = writes[write]
+    writer, before = secrets, labels(secrets, arn)
+    if obstacle == "disabled key":
+        remote_kms.disable_key(KeyId=remote_key)
+    else:
+        writer = client(create_user(iam, allow("secretsmanager:*")))
+    refused(getattr(writer, operation), "InvalidRequestException", re.compile(f".*{REGION}.*"), SecretId=arn, **request)
+    assert labels(secrets, arn) == labels(remote, "app") == before
+    remote_kms.enable_key(KeyId=remote_key)
+    getattr(secrets, operation)(SecretId=arn, **request)
+    assert labels(secrets, arn) == labels(remote, "app") != before
+
+
+def test_a_replica_follows_a_rollback_to_a_version_under_a_former_key(
+    secrets: Client, remote: Client, arn: str, key: str
+) -> None:
+    first = labels(secrets, arn)["AWSCURRENT"]
+    *_, current = put_versions(secrets, 2)
+    secrets.update_secret(SecretId=arn, KmsKeyId=key)
+    replicate(secrets)
+    secrets.update_secret_version_stage(
+        SecretId=arn, VersionStage="AWSCURRENT", RemoveFromVersionId=current, MoveToVersionId=first
+    )
+    assert value(remote, "app") == "first"
 
 
 def test_a_replica_is_in_sync_only_with_all_kept_versions(secrets: Client, remote: Client, arn: str) -> None:
@@ -233,6 +319,7 @@ def test_an_oversized_replica_fails_alone(secrets: Client, remote: Client, accou
     assert value(remote, "app") == "247"
     [replica] = secrets.describe_secret(SecretId=arn)["CrossAccountReplicas"]
     assert replica["ReplicationStatus"] == "Failed"
+    refused(guest.get_secret_value, "ResourceNotFoundException", SecretId="copy")
     guest.delete_resource_policy(SecretId="copy")
     secrets.put_secret_value(SecretId=arn, SecretString="last")
     assert value(guest, "copy") == "last"

@@ -188,6 +188,14 @@ pub fn replica_name_taken(name: &str) -> String {
     format!("Replication failed: Secret name {name} already exists in the replica Region.")
 }
 
+/// OWN. `status` is a StatusMessage.
+pub fn replica_cannot_follow(arn: &str, status: &str) -> String {
+    let status = status.trim_end_matches('.');
+    format!(
+        "Nothing was changed, because the replica {arn} would keep serving the old value. {status}. Correct this or remove the replica, and repeat the call."
+    )
+}
+
 /// OWN.
 pub fn replication_failed(cause: &str) -> String {
     format!("Replication failed: {cause}")

@@ -116,11 +116,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "PutSecretValue",
-        "A secret with the tag `strongroom:keep-versions` keeps its deprecated versions.",
+        "A secret with the tag `strongroom:keep-versions` keeps its deprecated versions. The call fails if a replica cannot receive a new AWSCURRENT or AWSPENDING version.",
     ),
     (
         "ReplicateSecretToRegions",
-        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives the versions that have a staging label, or all if the secret has the tag `strongroom:keep-versions`. After you change the secret's key, call it again.",
+        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives the versions that have a staging label, or all if the secret has the tag `strongroom:keep-versions`. If another principal changes the secret's key, call it again.",
     ),
     (
         "RotateSecret",
@@ -132,11 +132,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "UpdateSecret",
-        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted.",
+        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted. Naming the same key again re-encrypts the versions that were skipped. A new value fails if a replica cannot receive it. To change the key of a replica, remove the replica and add it again.",
     ),
     (
         "UpdateSecretVersionStage",
-        "Moving AWSCURRENT or AWSPENDING to a version that is only under a former key of the secret requires kms:Decrypt on that key.",
+        "Moving AWSCURRENT or AWSPENDING to a version that is only under a former key of the secret requires kms:Decrypt on that key. It fails if a replica cannot receive that version.",
     ),
 ];
 

@@ -2,10 +2,11 @@
 //! the caller's permissions, kms:ViaService, and the encryption context of the version.
 
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use strongroom_aws::error::{Exception, KmsException, Refusal, SecretsException};
+use strongroom_aws::error::{Exception, KmsException, SecretsException};
 use strongroom_aws::json::Json;
 use strongroom_aws::kms::{
     DecryptResponse, EncryptResponse, GenerateDataKeyResponse, PlaintextType,
@@ -25,6 +26,8 @@ use crate::failure::{Failure, Unreadable, refuse_with};
 use crate::operation::Input;
 use crate::request::{self, Run};
 use crate::services::{self, kms::uses};
+use crate::storage::key::Key;
+use crate::storage::records::KeyState;
 use crate::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
 use crate::storage::secrets::{DEFAULT_KEY, SecretName, qualified_key_id};
 
@@ -70,6 +73,36 @@ impl<'v> Plaintext<'v> {
             ));
         }
         Ok(Some(Self { is_binary, bytes }))
+    }
+}
+
+/// Why a KMS key could not be used, with the error for the client.
+pub(super) enum KeyError {
+    /// The caller lacks a permission.
+    Denied(Failure),
+    /// The key is disabled, deleted or unsuitable.
+    Unusable(Failure),
+    /// The same call may succeed later, as after throttling or the outage of a custom key store.
+    Transient(Failure),
+}
+
+impl From<Failure> for KeyError {
+    fn from(failure: Failure) -> Self {
+        match failure.refusal().exception {
+            Exception::Kms(KmsException::AccessDenied) => Self::Denied(failure),
+            Exception::Kms(KmsException::Throttling) => Self::Transient(failure),
+            other if other.status() >= 500 => Self::Transient(failure),
+            _ => Self::Unusable(failure),
+        }
+    }
+}
+
+impl From<KeyError> for Failure {
+    fn from(error: KeyError) -> Self {
+        let (KeyError::Denied(failure)
+        | KeyError::Unusable(failure)
+        | KeyError::Transient(failure)) = error;
+        failure
     }
 }
 
@@ -123,21 +156,25 @@ impl Keyring<'_> {
         Ok(is_same && value.is_binary == plaintext.is_binary)
     }
 
-    /// Decrypts the data key of a value with any of its KMS keys. Reports the error of the newest.
-    pub(super) async fn data_key(self, value: &SecretValueRecord) -> Result<DataKey, Failure> {
-        let mut first = None;
+    /// Decrypts the data key of a value with any of its KMS keys. Reports the error of the newest,
+    /// unless only another one's is transient.
+    pub(super) async fn data_key(self, value: &SecretValueRecord) -> Result<DataKey, KeyError> {
+        let mut reported = None;
         for key in &value.keys {
-            match self.unwrap(key, &value.version_id).await {
-                Err(refused @ Failure::Refused(_)) => first = first.or(Some(refused)),
-                result => return result,
-            }
+            let error = match self.unwrap(key, &value.version_id).await {
+                Ok(data_key) => return Ok(data_key),
+                Err(refused @ Failure::Refused(_)) => {
+                    self.key_error(Some(&key.key_arn), refused, decryption_failure)
+                }
+                Err(failure) => return Err(KeyError::Transient(failure)),
+            };
+            reported = match (reported, error) {
+                (Some(first @ KeyError::Transient(_)), _) => Some(first),
+                (_, error @ KeyError::Transient(_)) | (None, error) => Some(error),
+                (first, _) => first,
+            };
         }
-        let failure = first.ok_or(Unreadable)?;
-        Err(relay(
-            failure,
-            SecretsException::DecryptionFailure,
-            text::cannot_decrypt,
-        ))
+        Err(reported.unwrap_or(KeyError::Transient(Unreadable.into())))
     }
 
     /// Encrypts an existing data key under `key_id`, or under the AWS managed key.
@@ -146,10 +183,20 @@ impl Keyring<'_> {
         key_id: Option<&str>,
         version_id: &str,
         data_key: &DataKey,
+    ) -> Result<DataKeyRecord, KeyError> {
+        let wrapped = self.encrypt_data_key(key_id, version_id, data_key).await;
+        wrapped.map_err(|failure| self.key_error(key_id, failure, encryption_failure))
+    }
+
+    async fn encrypt_data_key(
+        self,
+        key_id: Option<&str>,
+        version_id: &str,
+        data_key: &DataKey,
     ) -> Result<DataKeyRecord, Failure> {
         let plaintext = Zeroizing::new(STANDARD.encode(data_key.expose()));
         let response = self.call_kms("Encrypt", key_id, version_id, ("Plaintext", &plaintext));
-        let response: EncryptResponse = response.await.map_err(encryption_failure)?;
+        let response: EncryptResponse = response.await?;
         Ok(DataKeyRecord {
             key_arn: response.key_id.ok_or(Unreadable)?.into_string(),
             is_default: is_default(key_id),
@@ -206,6 +253,10 @@ impl Keyring<'_> {
 
     /// Returns the ARN of the key that `key_id` names now, if there is one. Checks no permission.
     pub(super) fn key_arn(self, key_id: Option<&str>) -> Result<Option<String>, Failure> {
+        Ok(self.key(key_id)?.map(|key| key.arn.as_str().to_owned()))
+    }
+
+    fn key(self, key_id: Option<&str>) -> Result<Option<Arc<Key>>, Failure> {
         let SecretName {
             account, region, ..
         } = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
@@ -214,15 +265,35 @@ impl Keyring<'_> {
             .map_err(Failure::from)
             .and_then(|reference| resolve::key(&self.call.kms.records, &reference));
         match key {
-            Ok(key) => Ok(Some(key.arn.as_str().to_owned())),
+            Ok(key) => Ok(Some(key)),
             Err(Failure::Refused(_)) => Ok(None),
             Err(failure) => Err(failure),
         }
     }
 
+    /// Classifies a failure of KMS for `key_id`, and converts it with `relay`.
+    fn key_error(
+        self,
+        key_id: Option<&str>,
+        failure: Failure,
+        relay: fn(Failure) -> Failure,
+    ) -> KeyError {
+        if failure.refusal().exception != KmsException::KmsInvalidState.into() {
+            return relay(failure).into();
+        }
+        // KMS reports the failures of a custom key store with the exception for key states.
+        match self.key(key_id) {
+            Ok(Some(key)) if key.record.state == KeyState::Enabled => {
+                KeyError::Transient(relay(failure))
+            }
+            Ok(_) => KeyError::Unusable(relay(failure)),
+            Err(failure) => KeyError::Transient(failure),
+        }
+    }
+
     /// Checks that the caller may decrypt future versions under `key_id`, without using the key.
     /// Returns the key's ARN.
-    pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<String, Failure> {
+    pub(super) async fn require_decryption(self, key_id: Option<&str>) -> Result<String, KeyError> {
         // Not `TEST_VERSION`, which a policy may allow to a caller who only writes.
         let version_id = uuid(&*self.call.kms.env.random);
         self.require_decryption_of(key_id, &version_id).await
@@ -235,8 +306,8 @@ impl Keyring<'_> {
             let checked = self.require_decryption_of(Some(&key.key_arn), &value.version_id);
             match checked.await {
                 Ok(_) => return Ok(()),
-                Err(failure) if is_unusable_key(&failure) => {}
-                Err(failure) => result = Err(failure),
+                Err(KeyError::Unusable(_)) => {}
+                Err(error) => result = Err(error.into()),
             }
         }
         result
@@ -246,32 +317,26 @@ impl Keyring<'_> {
         self,
         key_id: Option<&str>,
         version_id: &str,
-    ) -> Result<String, Failure> {
+    ) -> Result<String, KeyError> {
         let input = self.input(key_id, version_id, ("CiphertextBlob", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Decrypt", &request_id, Json::Null)?;
         let result = uses::require_decryption(&call, &input).await;
         self.call.adopt_denial(&call);
-        result.map_err(|failure| {
-            relay(
-                failure,
-                SecretsException::DecryptionFailure,
-                text::cannot_decrypt,
-            )
-        })?;
+        result.map_err(|failure| self.key_error(key_id, failure, decryption_failure))?;
         let mut arn = None;
         call.with_touched_keys(|keys| arn = keys.first().map(|key| key.arn()));
-        Ok(arn.ok_or(Unreadable)?)
+        Ok(arn.ok_or(Failure::from(Unreadable))?)
     }
 
     /// Checks that the caller may encrypt data keys under `key_id`, without using the key.
-    pub(super) async fn require_encryption(self, key_id: &str) -> Result<(), Failure> {
+    pub(super) async fn require_encryption(self, key_id: &str) -> Result<(), KeyError> {
         let input = self.input(Some(key_id), TEST_VERSION, ("Plaintext", PLACEHOLDER))?;
         let request_id = uuid(&*self.call.kms.env.random);
         let (call, _) = self.kms_call("Encrypt", &request_id, Json::Null)?;
         let result = uses::require_encryption(&call, &input).await;
         self.call.adopt_denial(&call);
-        result.map_err(encryption_failure)
+        result.map_err(|failure| self.key_error(Some(key_id), failure, encryption_failure))
     }
 
     /// Errors: those of KMS.
@@ -330,17 +395,6 @@ impl Keyring<'_> {
     }
 }
 
-/// Returns whether repeating the call would get the same refusal.
-pub(super) fn is_permanent(refusal: &Refusal) -> bool {
-    refusal.exception != KmsException::Throttling.into() && refusal.exception.status() < 500
-}
-
-/// Returns whether KMS refused because of the key's state or absence, and not because of the caller.
-pub(super) fn is_unusable_key(failure: &Failure) -> bool {
-    matches!(failure, Failure::Refused(refusal)
-        if is_permanent(refusal) && refusal.exception != KmsException::AccessDenied.into())
-}
-
 /// Returns whether `key_id` selects the AWS managed key by its alias.
 pub(super) fn is_default(key_id: Option<&str>) -> bool {
     key_id.is_none_or(|id| id.rsplit(':').next() == Some(DEFAULT_KEY))
@@ -359,6 +413,14 @@ fn associated_data(value: &SecretValueRecord) -> Vec<u8> {
 fn data_key(plaintext: Option<PlaintextType>) -> Result<DataKey, Failure> {
     let key = plaintext.and_then(|plaintext| DataKey::from_slice(plaintext.0.expose()));
     Ok(key.ok_or(Unreadable)?)
+}
+
+fn decryption_failure(failure: Failure) -> Failure {
+    relay(
+        failure,
+        SecretsException::DecryptionFailure,
+        text::cannot_decrypt,
+    )
 }
 
 fn encryption_failure(failure: Failure) -> Failure {

@@ -241,9 +241,9 @@ async fn create(
             condition_keys(Some(regions), force, keys)
         })?;
     }
-    if let Err(failure) = replication::admit(call, draft, replica).await {
+    if let Err(error) = replication::admit(call, draft, replica).await {
         replica.keys.clear();
-        return replication::status_message(failure).map(Some);
+        return replication::status_message(error).map(Some);
     }
     let copy = empty_copy(call, &draft.record, name, replica);
     draft.change_other(call, old.as_deref(), Some(&copy))?;

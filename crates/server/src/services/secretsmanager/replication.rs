@@ -10,11 +10,13 @@ use strongroom_aws::text::secretsmanager as text;
 
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
-use super::encryption::{Keyring, is_permanent};
-use super::versions::keeps_versions;
+use super::encryption::{KeyError, Keyring, is_default};
+use super::rules::invalid_request;
+use super::versions::{ROTATED, keeps_versions};
 use crate::access::authorize::require_on_secret;
 use crate::call::Call;
 use crate::failure::{Failure, Unreadable};
+use crate::identity::Identity;
 use crate::kms::Kms;
 use crate::request::ATTEMPTS_MAX;
 use crate::storage::records::secrets::{
@@ -56,6 +58,7 @@ pub(super) fn new_replica(arn: String, kms_key_id: &str) -> ReplicaRecord {
         error: None,
         keys: Vec::new(),
         admitted_key_arn: String::new(),
+        admitted_by: None,
     }
 }
 
@@ -87,9 +90,10 @@ pub(super) async fn admit(
     call: &Call<'_>,
     draft: &Draft,
     replica: &mut ReplicaRecord,
-) -> Result<(), Failure> {
+) -> Result<(), KeyError> {
     let (arn, key_id) = (&draft.record.arn(), draft.record.kms_key_id.as_deref());
     replica.admitted_key_arn = Keyring { call, arn }.require_decryption(key_id).await?;
+    replica.admitted_by = principal_id(call).map(str::to_owned);
     Keyring {
         call,
         arn: &replica.arn,
@@ -109,15 +113,16 @@ pub(super) async fn admit(
         match add_key(call, draft, replica, version).await {
             Ok(()) => count += 1,
             // `prepare` reports the gap.
-            Err(Failure::Refused(refusal)) if is_permanent(&refusal) => {}
-            Err(failure) => return Err(failure),
+            Err(KeyError::Denied(_) | KeyError::Unusable(_)) => {}
+            Err(error) => return Err(error),
         }
     }
     Ok(())
 }
 
 /// Marks the replicas of `draft` as behind, and adds the data keys that they lack. If KMS refuses,
-/// the replica gets the status Failed and the change goes on.
+/// the replica gets the status Failed. Errors: InvalidRequestException if it would then miss a new
+/// AWSCURRENT or AWSPENDING version.
 pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Failure> {
     let mut replicas = std::mem::take(&mut draft.record.replicas);
     for replica in &mut replicas {
@@ -129,21 +134,96 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
         replica
             .keys
             .retain(|key| draft.record.version(&key.version_id).is_some());
+        readmit(call, draft, replica, copy.as_deref()).await?;
         replica.error = needed_admission(call, &draft.record, replica, copy.as_deref())?
             .map(text::replication_failed);
         for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
             if !may_copy(&call.kms.records, draft, replica, version)? {
                 replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
-            } else if let Err(failure) = add_key(call, draft, replica, version).await {
-                replica.error = Some(status_message(failure)?);
+            } else if let Err(error) = add_key(call, draft, replica, version).await {
+                replica.error = Some(status_message(error)?);
             }
         }
         if let Some(reason) = &replica.error {
+            if misses_change(draft, replica, copy.as_deref()) {
+                let message = text::replica_cannot_follow(&replica.arn, reason);
+                return Err(invalid_request(message));
+            }
             tracing::warn!(replica = replica.arn, reason, "a replica is out of date");
         }
     }
     draft.record.replicas = replicas;
     Ok(())
+}
+
+/// Admits a replica again if it needs versions under another key, and the caller is the one who
+/// added it. Anyone else would open the secret to a key that they have not chosen.
+async fn readmit(
+    call: &Call<'_>,
+    draft: &Draft,
+    replica: &mut ReplicaRecord,
+    copy: Option<&Secret>,
+) -> Result<(), Failure> {
+    if principal_id(call).is_none_or(|id| Some(id) != replica.admitted_by.as_deref()) {
+        return Ok(());
+    }
+    let mut is_needed = has_key_changed(call, &draft.record, replica)?;
+    for version in missing(labelled_versions(&draft.record), replica, copy) {
+        is_needed |= !may_copy(&call.kms.records, draft, replica, version)?;
+    }
+    if !is_needed {
+        return Ok(());
+    }
+    let mut admitted = replica.clone();
+    let result = async {
+        require_reading(call, &draft.record)?;
+        admit(call, draft, &mut admitted).await
+    };
+    match result.await {
+        Ok(()) => *replica = admitted,
+        // `prepare` reports that the replica must be added again.
+        Err(KeyError::Denied(_) | KeyError::Unusable(_)) => {}
+        Err(KeyError::Transient(failure)) => return Err(failure),
+    }
+    Ok(())
+}
+
+/// Returns the unique id of the caller's account root, user or role. The name of a federated user
+/// identifies nobody.
+fn principal_id<'c>(call: &'c Call<'_>) -> Option<&'c str> {
+    let caller = &call.caller;
+    let has_id = matches!(
+        caller.identity,
+        Identity::Root | Identity::User(_) | Identity::Role(..)
+    );
+    caller.user_id.split(':').next().filter(|_| has_id)
+}
+
+/// Returns whether `draft` gives AWSCURRENT or AWSPENDING a value that `replica` will not get.
+/// Refusing AWSPENDING stops a rotation before it changes the password.
+fn misses_change(draft: &Draft, replica: &ReplicaRecord, copy: Option<&Secret>) -> bool {
+    let changed = labelled_versions(&draft.record).filter(|version| {
+        let had = |label: &str| {
+            draft.old.as_ref().is_some_and(|old| {
+                old.record.labelled(label) == Some(&version.id) && has_version(&old.record, version)
+            })
+        };
+        let mut labels = draft.record.labels_of(&version.id);
+        labels.any(|label| ROTATED.contains(&label) && !had(label))
+    });
+    !missing(changed, replica, copy).is_empty()
+}
+
+fn has_key_changed(
+    call: &Call<'_>,
+    primary: &SecretRecord,
+    replica: &ReplicaRecord,
+) -> Result<bool, Failure> {
+    let arn = &primary.arn();
+    let key_arn = Keyring { call, arn }.key_arn(primary.kms_key_id.as_deref())?;
+    // The AWS managed key does not exist before its first use.
+    let is_default = is_default(primary.kms_key_id.as_deref());
+    Ok(key_arn.map_or(is_default, |key_arn| key_arn != replica.admitted_key_arn))
 }
 
 /// Returns why `replica` must be added again, if it must.
@@ -153,9 +233,7 @@ fn needed_admission(
     replica: &ReplicaRecord,
     copy: Option<&Secret>,
 ) -> Result<Option<&'static str>, Failure> {
-    let arn = &primary.arn();
-    let key_arn = Keyring { call, arn }.key_arn(primary.kms_key_id.as_deref())?;
-    if key_arn.is_some_and(|key_arn| key_arn != replica.admitted_key_arn) {
+    if has_key_changed(call, primary, replica)? {
         return Ok(Some(KEY_CHANGED));
     }
     let lacking = missing(kept_versions(primary), replica, copy);
@@ -164,15 +242,16 @@ fn needed_admission(
 
 /// Returns the StatusMessage for a permanent refusal. Any other failure fails the call, which the
 /// client then repeats.
-pub(super) fn status_message(failure: Failure) -> Result<String, Failure> {
-    match &failure {
-        Failure::Refused(refusal) if is_permanent(refusal) => {
+pub(super) fn status_message(error: KeyError) -> Result<String, Failure> {
+    match error {
+        KeyError::Denied(failure) | KeyError::Unusable(failure) => {
+            let refusal = failure.refusal();
             let cause = refusal.message.as_deref();
             Ok(text::replication_failed(
                 cause.unwrap_or(refusal.exception.name()),
             ))
         }
-        _ => Err(failure),
+        KeyError::Transient(failure) => Err(failure),
     }
 }
 
@@ -226,9 +305,7 @@ fn may_copy(
     {
         return Ok(new.key_arn == replica.admitted_key_arn);
     }
-    let old = draft.old.as_ref().ok_or(Unreadable)?;
-    let value = value_of(records, old, &version.id)?.ok_or(Unreadable)?;
-    Ok(value
+    Ok(stored_value(records, draft, version)?
         .keys
         .iter()
         .any(|key| key.key_arn == replica.admitted_key_arn))
@@ -239,14 +316,13 @@ async fn add_key(
     draft: &Draft,
     replica: &mut ReplicaRecord,
     version: &VersionRecord,
-) -> Result<(), Failure> {
+) -> Result<(), KeyError> {
     let decrypted;
     let data_key = match &draft.new_version {
         Some(new) if new.id == version.id => &new.data_key,
         _ => {
-            let old = draft.old.as_ref().ok_or(Unreadable)?;
-            let value = value_of(&call.kms.records, old, &version.id)?.ok_or(Unreadable)?;
-            let arn = &old.arn;
+            let value = stored_value(&call.kms.records, draft, version)?;
+            let arn = &draft.record.arn();
             decrypted = Keyring { call, arn }.data_key(&value).await?;
             &decrypted
         }
@@ -309,7 +385,14 @@ fn advance(kms: &Kms, primary: &Secret, replica: &mut ReplicaRecord) -> Result<C
             reason = TOO_LARGE,
             "a replica is out of date"
         );
-        return Ok(Changes::default());
+        // The call has already succeeded, so the replica must stop serving what it replaced.
+        let mut stale = old.record.clone();
+        stale
+            .labels
+            .retain(|one| primary.record.labelled(&one.label) == Some(&one.version_id));
+        return kms
+            .records
+            .change_secret(Changes::default(), Some(&old), Some(&stale));
     }
     kms.records.change_secret(changes, Some(&old), Some(&copy))
 }
@@ -370,6 +453,16 @@ fn kept_versions(record: &SecretRecord) -> impl Iterator<Item = &VersionRecord> 
 fn has_version(record: &SecretRecord, version: &VersionRecord) -> bool {
     let known = record.version(&version.id);
     known.is_some_and(|known| known.number == version.number)
+}
+
+/// Returns the value of a version that `draft` does not add.
+fn stored_value(
+    records: &Repository,
+    draft: &Draft,
+    version: &VersionRecord,
+) -> Result<Arc<SecretValueRecord>, Failure> {
+    let old = draft.old.as_ref().ok_or(Unreadable)?;
+    Ok(value_of(records, old, &version.id)?.ok_or(Unreadable)?)
 }
 
 fn value_of(

@@ -11,7 +11,7 @@ use strongroom_base::id::uuid;
 
 use super::change::{lock, save};
 use super::draft::Draft;
-use super::encryption::{Keyring, Plaintext, is_permanent, is_unusable_key};
+use super::encryption::{KeyError, Keyring, Plaintext};
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
 use super::versions::ROTATED;
 use super::{description, schedule, versions};
@@ -261,8 +261,8 @@ async fn require_old_keys(keyring: Keyring<'_>, secret: &Secret) -> Result<(), F
         .require_decryption(record.kms_key_id.as_deref())
         .await
     {
-        Err(failure) if is_unusable_key(&failure) => {}
-        checked => checked.map(drop)?,
+        Ok(_) | Err(KeyError::Unusable(_)) => {}
+        Err(error) => return Err(error.into()),
     }
     // The secret's alias may no longer name the key of these versions.
     for label in ROTATED {
@@ -278,24 +278,26 @@ async fn require_old_keys(keyring: Keyring<'_>, secret: &Secret) -> Result<(), F
 }
 
 /// Selects the key for new versions, and lets it also decrypt the versions with AWS's labels. As in
-/// AWS, a version stays as it is if KMS refuses.
+/// AWS, a version stays as it is if the caller lacks a permission or its key is unusable. Naming the
+/// same key again retries those versions.
 async fn change_key(
     call: &Call<'_>,
     secret: &Secret,
     draft: &mut Draft,
     key_id: Option<String>,
 ) -> Result<(), Failure> {
-    if key_id == secret.record.kms_key_id {
-        return Ok(());
-    }
     let keyring = Keyring {
         call,
         arn: &secret.arn,
     };
-    require_old_keys(keyring, secret).await?;
-    if let Some(key_id) = &key_id {
-        keyring.test_key(key_id).await?;
+    let is_changed = key_id != secret.record.kms_key_id;
+    if is_changed {
+        require_old_keys(keyring, secret).await?;
+        if let Some(key_id) = &key_id {
+            keyring.test_key(key_id).await?;
+        }
     }
+    let key_arn = keyring.key_arn(key_id.as_deref())?;
     for (index, version) in secret.record.versions.iter().enumerate() {
         let mut labels = secret.record.labels_of(&version.id);
         let is_labelled = labels.any(|label| [CURRENT, PENDING, PREVIOUS].contains(&label));
@@ -303,6 +305,10 @@ async fn change_key(
             continue;
         };
         let mut value = (*call.kms.records.secret_value(secret, value)?).clone();
+        let mut keys = value.keys.iter();
+        if !is_changed && keys.any(|key| Some(&key.key_arn) == key_arn.as_ref()) {
+            continue;
+        }
         let wrapped = async {
             let data_key = keyring.data_key(&value).await?;
             keyring
@@ -310,8 +316,17 @@ async fn change_key(
                 .await
         };
         let key = match wrapped.await {
-            Err(Failure::Refused(refusal)) if is_permanent(&refusal) => continue,
-            key => key?,
+            Ok(key) => key,
+            Err(KeyError::Transient(failure)) => return Err(failure),
+            Err(KeyError::Denied(failure) | KeyError::Unusable(failure)) => {
+                tracing::warn!(
+                    %failure,
+                    secret = secret.arn,
+                    version = version.id,
+                    "a version stays under its former key; repeat UpdateSecret when both are usable"
+                );
+                continue;
+            }
         };
         value.keys.retain(|known| known.key_arn != key.key_arn);
         value.keys.insert(0, key);

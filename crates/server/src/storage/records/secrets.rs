@@ -205,6 +205,9 @@ pub(crate) struct ReplicaRecord {
     /// The ARN of the KMS key that whoever added the replica was allowed to decrypt with.
     #[n(5)]
     pub admitted_key_arn: String,
+    /// The unique id of the user, role or account that added the replica.
+    #[n(6)]
+    pub admitted_by: Option<String>,
 }
 
 /// The data key of a version that a replica lacks.

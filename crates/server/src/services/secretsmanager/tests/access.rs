@@ -347,9 +347,12 @@ async fn the_changes_of_others_do_not_fill_a_replica_of_a_user_without_the_key()
         .is_err()
     );
     // An administrator restores the key and an old version.
-    let restore =
-        json!({"SecretId": "s", "KmsKeyId": key(&bench, json!({})).await, "SecretString": "four"});
+    let restore = json!({"SecretId": "s", "KmsKeyId": key(&bench, json!({})).await});
     bench.secrets("UpdateSecret", restore).await.unwrap();
+    assert_eq!(
+        super::put(&bench, 4, "four", Value::Null).await,
+        Err("InvalidRequestException")
+    );
     let label = json!({"SecretId": "s", "VersionStage": "older", "MoveToVersionId": token(1)});
     bench
         .secrets("UpdateSecretVersionStage", label)

@@ -124,7 +124,11 @@ async fn a_replica_with_a_disabled_key_still_gets_policies_and_catches_up_later(
         .call_in(AWAY, "DisableKey", &json!({"KeyId": key}))
         .await
         .unwrap();
-    put(&bench, 2, "two", Value::Null).await.unwrap();
+    assert_eq!(
+        put(&bench, 2, "two", Value::Null).await,
+        Err("InvalidRequestException")
+    );
+    put(&bench, 2, "two", json!(["next"])).await.unwrap();
     let document = policy(OTHER_ACCOUNT.into(), "secretsmanager:DescribeSecret");
     bench
         .secrets(
@@ -146,7 +150,8 @@ async fn a_replica_with_a_disabled_key_still_gets_policies_and_catches_up_later(
         .unwrap();
     assert_eq!(value_away(&bench).await, "one");
     assert_eq!(replicate(&bench, &key, false).await, "InSync");
-    assert_eq!(value_away(&bench).await, "two");
+    let next = away(&bench, "GetSecretValue", json!({"VersionStage": "next"})).await;
+    assert_eq!(next.unwrap()["SecretString"], "two");
 }
 
 #[tokio::test]

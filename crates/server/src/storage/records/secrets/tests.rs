@@ -87,6 +87,7 @@ fn a_secret_has_fixed_bytes() {
             kms_key_id: "k".into(),
             is_behind: true,
             admitted_key_arn: "k".into(),
+            admitted_by: None,
             error: Some("e".into()),
             keys: vec![PendingKeyRecord {
                 version_id: "v".into(),
