@@ -247,6 +247,27 @@ async fn a_failed_rotation_starts_again_while_its_window_is_open() {
 }
 
 #[tokio::test]
+async fn only_deletion_waits_for_domain_time() {
+    let (bench, function) =
+        rotating(json!({"RotationRules": {"AutomaticallyAfterDays": 30}})).await;
+    function.perform(&bench, &STEPS, "two").await;
+    idle(&bench).await;
+    let deleted = json!({"SecretId": bench.create_secret("deleted", "a").await});
+    bench
+        .secrets("DeleteSecret", deleted.clone())
+        .await
+        .unwrap();
+    bench.clock.jump(40 * DAY);
+    timers::run_due(&bench.kms).await.unwrap();
+    assert_eq!(count_events(&bench, "RotationStarted"), 2);
+    function.perform(&bench, &STEPS, "three").await;
+    idle(&bench).await;
+    timers::tick(&bench.kms).await.unwrap();
+    assert_eq!(count_events(&bench, "RotationStarted"), 2);
+    bench.secrets("RestoreSecret", deleted).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_function_that_does_nothing_does_not_succeed() {
     let (bench, function) = rotating(json!({})).await;
     function
