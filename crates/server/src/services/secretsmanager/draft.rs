@@ -7,7 +7,7 @@ use strongroom_base::Env;
 use super::encryption::{DataKey, Keyring, Plaintext};
 use super::versions;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use crate::storage::repository::Changes;
 use crate::storage::secrets::Secret;
@@ -61,7 +61,8 @@ impl Draft {
     ) -> Result<(), Failure> {
         let (arn, key_id) = (&self.record.arn(), self.record.kms_key_id.as_deref());
         let (value, data_key) = Keyring { call, arn }.encrypt(key_id, id, plaintext).await?;
-        let key_arn = value.keys.first().ok_or(Unreadable)?.key_arn.clone();
+        let key_arn = value.keys.first().map(|key| key.key_arn.clone());
+        let key_arn = key_arn.ok_or(Cause::Invariant("a new value has no data key"))?;
         let value = self.add_value(&call.kms.env, &value);
         versions::add(&mut self.record, id, value, call.kms.later_time().into());
         self.new_version = Some(NewVersion {

@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 use super::rules::invalid_parameter;
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Call, Source, Via};
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, Unreadable, refuse_with};
 use crate::operation::Input;
 use crate::request::{self, Run};
 use crate::services::{self, kms::uses};
@@ -42,6 +42,8 @@ const TEST_VERSION: &str = "RequestToValidateKeyAccess";
 const PLACEHOLDER: &str = "AA==";
 /// A data key encrypts exactly one value, so the nonce never repeats under a key.
 const NONCE: [u8; aead::NONCE_BYTES] = [0; aead::NONCE_BYTES];
+const INCOMPLETE_RESPONSE: Cause = Cause::Invariant("a KMS response lacks a member");
+const INVALID_ARN: Cause = Cause::Invariant("a secret's ARN is invalid");
 
 /// The key of one value.
 pub(super) type DataKey = Secret<[u8; aead::KEY_BYTES]>;
@@ -174,7 +176,9 @@ impl Keyring<'_> {
                 (first, _) => first,
             };
         }
-        Err(reported.unwrap_or(KeyError::Transient(Unreadable.into())))
+        Err(reported.unwrap_or(KeyError::Transient(
+            Cause::Inconsistent("a secret's value has no data key").into(),
+        )))
     }
 
     /// Encrypts an existing data key under `key_id`, or under the AWS managed key.
@@ -198,9 +202,9 @@ impl Keyring<'_> {
         let response = self.call_kms("Encrypt", key_id, version_id, ("Plaintext", &plaintext));
         let response: EncryptResponse = response.await?;
         Ok(DataKeyRecord {
-            key_arn: response.key_id.ok_or(Unreadable)?.into_string(),
+            key_arn: response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string(),
             is_default: is_default(key_id),
-            ciphertext: response.ciphertext_blob.ok_or(Unreadable)?.0,
+            ciphertext: response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0,
         })
     }
 
@@ -236,9 +240,9 @@ impl Keyring<'_> {
         );
         let response: GenerateDataKeyResponse = response.await?;
         let key = DataKeyRecord {
-            key_arn: response.key_id.ok_or(Unreadable)?.into_string(),
+            key_arn: response.key_id.ok_or(INCOMPLETE_RESPONSE)?.into_string(),
             is_default: is_default(key_id),
-            ciphertext: response.ciphertext_blob.ok_or(Unreadable)?.0,
+            ciphertext: response.ciphertext_blob.ok_or(INCOMPLETE_RESPONSE)?.0,
         };
         Ok((data_key(response.plaintext)?, key))
     }
@@ -259,7 +263,7 @@ impl Keyring<'_> {
     fn key(self, key_id: Option<&str>) -> Result<Option<Arc<Key>>, Failure> {
         let SecretName {
             account, region, ..
-        } = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
+        } = SecretName::of_arn(self.arn).ok_or(INVALID_ARN)?;
         let key_id = qualified_key_id(account, &region, key_id.unwrap_or(DEFAULT_KEY));
         let key = Reference::parse(&key_id, Naming::KeyOrAlias, &self.call.caller, &region)
             .map_err(Failure::from)
@@ -326,7 +330,9 @@ impl Keyring<'_> {
         result.map_err(|failure| self.key_error(key_id, failure, decryption_failure))?;
         let mut arn = None;
         call.with_touched_keys(|keys| arn = keys.first().map(|key| key.arn()));
-        Ok(arn.ok_or(Failure::from(Unreadable))?)
+        Ok(arn.ok_or(Failure::from(Cause::Invariant(
+            "an allowed Decrypt has no key",
+        )))?)
     }
 
     /// Checks that the caller may encrypt data keys under `key_id`, without using the key.
@@ -353,7 +359,7 @@ impl Keyring<'_> {
         let answered = request::answer(&call, run).await;
         self.call.adopt_denial(&call);
         let body = Zeroizing::new(answered?);
-        shape::decode(&body).map_err(|_| Unreadable.into())
+        shape::decode(&body).map_err(|_| Cause::Encoding("a KMS response").into())
     }
 
     /// Returns the input of a KMS call, with one member besides the key and the context.
@@ -363,7 +369,7 @@ impl Keyring<'_> {
         version_id: &'i str,
         (name, value): (&'i str, &'i str),
     ) -> Result<Json<'i>, Failure> {
-        let secret = SecretName::of_arn(self.arn).ok_or(Unreadable)?;
+        let secret = SecretName::of_arn(self.arn).ok_or(INVALID_ARN)?;
         let key_id = qualified_key_id(
             secret.account,
             &secret.region,
@@ -387,8 +393,9 @@ impl Keyring<'_> {
         request_id: &'c str,
         input: Json<'c>,
     ) -> Result<(Call<'c>, Run), Failure> {
-        let row = services::find(&services::kms::SERVICE, operation).ok_or(Unreadable)?;
-        let region = SecretName::of_arn(self.arn).ok_or(Unreadable)?.region;
+        let row = services::find(&services::kms::SERVICE, operation);
+        let row = row.ok_or(Cause::Invariant("a KMS operation is missing"))?;
+        let region = SecretName::of_arn(self.arn).ok_or(INVALID_ARN)?.region;
         let (kms, caller, input) = (self.call.kms, self.call.caller.clone(), Input::Json(input));
         let call = Call::new(kms, &row.op, caller, region, request_id, source(), input);
         Ok((call, row.run))
@@ -412,7 +419,7 @@ fn associated_data(value: &SecretValueRecord) -> Vec<u8> {
 
 fn data_key(plaintext: Option<PlaintextType>) -> Result<DataKey, Failure> {
     let key = plaintext.and_then(|plaintext| DataKey::from_slice(plaintext.0.expose()));
-    Ok(key.ok_or(Unreadable)?)
+    Ok(key.ok_or(INCOMPLETE_RESPONSE)?)
 }
 
 fn decryption_failure(failure: Failure) -> Failure {

@@ -19,7 +19,7 @@ use super::rules::{
 use super::{accesses, description};
 use crate::access::authorize::{Authorized, Keys, Operation, Target, require_on_arn};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure, Unreadable};
 use crate::operation::Input;
 use crate::storage::records::secrets::{SecretRecord, ValueId, VersionRecord};
 use crate::storage::secrets::CURRENT;
@@ -172,7 +172,8 @@ async fn select_batch(
 }
 
 async fn get_one(batch: &Call<'_>, id: &SecretIdType) -> Result<SecretValueEntry, Failure> {
-    let row = services::find(batch.op.service, "GetSecretValue").ok_or(Unreadable)?;
+    let row = services::find(batch.op.service, "GetSecretValue");
+    let row = row.ok_or(Cause::Invariant("GetSecretValue is missing"))?;
     let json = Json::Object(vec![("SecretId".into(), Json::String(id.as_str().into()))]);
     let request_id = uuid(&*batch.kms.env.random);
     let (caller, region, source) = (

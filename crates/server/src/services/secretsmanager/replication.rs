@@ -12,10 +12,10 @@ use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, is_default};
 use super::rules::invalid_request;
-use super::versions::{ROTATED, keeps_versions};
+use super::versions::{NO_VALUE, ROTATED, keeps_versions};
 use crate::access::authorize::require_on_secret;
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::identity::Identity;
 use crate::kms::Kms;
 use crate::request::ATTEMPTS_MAX;
@@ -461,8 +461,10 @@ fn stored_value(
     draft: &Draft,
     version: &VersionRecord,
 ) -> Result<Arc<SecretValueRecord>, Failure> {
-    let old = draft.old.as_ref().ok_or(Unreadable)?;
-    Ok(value_of(records, old, &version.id)?.ok_or(Unreadable)?)
+    let old = draft.old.as_ref();
+    let old = old.ok_or(Cause::Invariant("a new secret has an old version"))?;
+    let value = value_of(records, old, &version.id)?;
+    Ok(value.ok_or(NO_VALUE)?)
 }
 
 fn value_of(

@@ -12,7 +12,7 @@ use strongroom_base::id::uuid;
 use super::draft::Draft;
 use super::{schedule, versions};
 use crate::audit::server_events::{encoded, event};
-use crate::failure::{Failure, Unreadable};
+use crate::failure::{Cause, Failure};
 use crate::kms::Kms;
 use crate::storage::records::Millis;
 use crate::storage::records::secrets::{RunRecord, SecretRecord, Step};
@@ -25,6 +25,7 @@ const RETRY_SECONDS: [u64; 5] = [2, 10, 30, 120, 600];
 const WINDOW_RETRY: Duration = Duration::from_secs(30 * 60);
 /// The time that a function gets to stop after its timeout.
 const DEADLINE_MARGIN: Duration = Duration::from_secs(1);
+const NO_RUN: Cause = Cause::Invariant("a rotation step has no rotation");
 
 /// Returns the rotation in progress.
 pub(super) fn current(record: &SecretRecord) -> Option<&RunRecord> {
@@ -109,7 +110,7 @@ pub(super) fn open_step(
     draft: &mut Draft,
     timeout: Duration,
 ) -> Result<Option<RunRecord>, Failure> {
-    let mut run = current(&draft.record).ok_or(Unreadable)?.clone();
+    let mut run = current(&draft.record).ok_or(NO_RUN)?.clone();
     let has_label = |label| draft.record.labelled(label) == Some(&run.version_id);
     if has_label(CURRENT) && (run.is_open || run.failures > 0) {
         return succeed(kms, draft, &run).map(|()| None);
@@ -129,7 +130,7 @@ pub(super) fn close_step(
     draft: &mut Draft,
     result: Result<(), &str>,
 ) -> Result<(), Failure> {
-    let mut run = current(&draft.record).ok_or(Unreadable)?.clone();
+    let mut run = current(&draft.record).ok_or(NO_RUN)?.clone();
     let result = result.and_then(|()| check_effect(&draft.record, &run));
     let reason = result
         .err()

@@ -16,7 +16,7 @@ use super::rules::{
 use super::{accesses, description, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable};
+use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::services::page_tokens;
 use crate::storage::records::secrets::{SecretRecord, VersionRecord};
@@ -68,7 +68,7 @@ async fn require_former_key(call: &Call<'_>, secret: &Secret, id: &str) -> Resul
     let value = call
         .kms
         .records
-        .secret_value(secret, value.ok_or(Unreadable)?)?;
+        .secret_value(secret, value.ok_or(versions::NO_VALUE)?)?;
     let arn = &secret.arn;
     let keyring = Keyring { call, arn };
     let present = keyring.key_arn(secret.record.kms_key_id.as_deref())?;
@@ -171,7 +171,7 @@ fn entry(
 ) -> Result<SecretVersionsListEntry, Failure> {
     let value = kms
         .records
-        .secret_value(secret, version.value.ok_or(Unreadable)?)?;
+        .secret_value(secret, version.value.ok_or(versions::NO_VALUE)?)?;
     let keys = value.keys.iter().map(|key| match key.is_default {
         true => "DefaultEncryptionKey".into(),
         false => key.key_arn.as_str().into(),

@@ -6,7 +6,7 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_base::UnixMillis;
 
 use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
-use crate::failure::Failure;
+use crate::failure::{Cause, Failure};
 use crate::storage::records::Millis;
 use crate::storage::records::TagRecord;
 use crate::storage::records::secrets::{LabelRecord, SecretRecord, ValueId, VersionRecord};
@@ -20,6 +20,8 @@ pub(super) const ROTATED: [&str; 2] = [CURRENT, PENDING];
 pub(super) const VERSIONS_MAX: usize = 1_000;
 /// The maximum number of labels besides AWSCURRENT.
 pub(super) const LABELS_MAX: usize = 20;
+/// Every version that has a number has a value.
+pub(super) const NO_VALUE: Cause = Cause::Inconsistent("a secret's version has no value");
 /// The maximum number of characters of a VersionId.
 const ID_LENGTH_MAX: usize = 64;
 /// Beyond this number, the oldest versions without a label are deleted.

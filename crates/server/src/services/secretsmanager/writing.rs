@@ -17,7 +17,7 @@ use super::versions::ROTATED;
 use super::{description, schedule, versions};
 use crate::access::authorize::{Authorized, Keys, Operation, Target};
 use crate::call::Call;
-use crate::failure::{Failure, Unreadable, refuse_with};
+use crate::failure::{Cause, Failure, refuse_with};
 use crate::operation::Input;
 use crate::storage::records::secrets::SecretRecord;
 use crate::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret};
@@ -27,6 +27,7 @@ pub(crate) const EXPECTED_NUMBER: &str = "ExpectedNumber";
 
 /// The maximum number of KMS keys that can decrypt one version.
 const KEYS_PER_VALUE_MAX: usize = 8;
+const INVALID_CHECK: Cause = Cause::Invariant("a check-and-set request is malformed");
 
 /// Secrets Manager API, PutSecretValue.
 pub(super) struct PutSecretValue;
@@ -58,10 +59,10 @@ impl Operation for CheckAndSet {
 
     async fn run(request: Authorized<'_, Self>) -> Result<PutSecretValueResponse, Failure> {
         let Input::Json(input) = &request.call().input else {
-            return Err(Unreadable.into());
+            return Err(INVALID_CHECK.into());
         };
         let expected = match input.get(EXPECTED_NUMBER) {
-            Some(Json::Number(number)) => Some(number.parse().map_err(|_| Unreadable)?),
+            Some(Json::Number(number)) => Some(number.parse().map_err(|_| INVALID_CHECK)?),
             _ => None,
         };
         put(request, expected).await
@@ -336,7 +337,7 @@ async fn change_key(
             .record
             .versions
             .get_mut(index)
-            .ok_or(Unreadable)?
+            .ok_or(Cause::Invariant("a key change lost a version"))?
             .value = Some(id);
     }
     draft.record.kms_key_id = key_id;
