@@ -303,6 +303,9 @@ def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_ch
     expect(found).to_contain_text("replica (would lose a version)")
     expect(found).to_contain_text("moved")
     expect(found).not_to_contain_text("moved (")
+    account.kms.schedule_key_deletion(KeyId=old)
+    console.open(f"keys/{new}/delete")
+    expect(console.value("Secrets")).to_contain_text("moved (would lose a version)")
 
 
 def test_deletion_checks_further_secrets_on_request(console: Console, account: Account) -> None:

@@ -166,6 +166,20 @@ def test_a_change_during_a_rotation_is_kept_with_the_valid_password(site: Site, 
     assert database.accepts(site.read(arn))
 
 
+@pytest.mark.parametrize("step", ["testSecret", "finishSecret"])
+def test_a_rotation_does_not_undo_a_reset_of_the_password(site: Site, database: Database, step: str) -> None:
+    arn = site.enroll(database)
+    site.failure(database, SINGLE, arn, unreachable_at=step)
+    revoked = site.read(arn, "AWSPENDING")
+    clause = "IDENTIFIED BY" if database.name == "mariadb" else "PASSWORD"
+    database.administer(f"ALTER USER {database.quote(revoked['username'])} {clause} 'emergency'")
+    site.change(arn, password="emergency")
+    site.begin(database, SINGLE, arn)
+    eventually(lambda: "AWSPENDING" not in labels(site.server.secrets, arn))
+    assert site.read(arn)["password"] == "emergency"
+    assert database.accepts(site.read(arn)) and not database.accepts(revoked)
+
+
 @pytest.mark.parametrize(("dbname", "is_valid"), [("postgres", True), ("absent", False)])
 def test_a_pending_version_written_by_hand_is_used_if_its_fields_work(
     site: Site, postgresql: Database, dbname: str, is_valid: bool

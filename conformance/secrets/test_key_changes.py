@@ -158,3 +158,18 @@ def test_a_key_of_a_disconnected_store_is_replaced_only_after_it_is_disabled(ser
     server.kms.disable_key(KeyId=key)
     secrets.update_secret(**request)
     assert value(secrets, name) == "second"
+
+
+def test_a_disconnected_store_blocks_no_change_that_needs_no_key(server: KeyStoreServer) -> None:
+    secrets, store, name = server.connect("secretsmanager"), server.external_store(), token()
+    remote = server.connect("kms", region="eu-west-1")
+    replica = {"Region": "eu-west-1", "KmsKeyId": remote.create_key()["KeyMetadata"]["Arn"]}
+    secrets.create_secret(Name=name, SecretString="first", KmsKeyId=store.create_key(), AddReplicaRegions=[replica])
+    remote.disable_key(KeyId=replica["KmsKeyId"])
+    secrets.put_secret_value(SecretId=name, SecretString="draft", VersionStages=["DRAFT"])
+    remote.enable_key(KeyId=replica["KmsKeyId"])
+    store.disconnect()
+    tags = [{"Key": "frozen", "Value": "yes"}]
+    secrets.tag_resource(SecretId=name, Tags=tags)
+    assert server.connect("secretsmanager", region="eu-west-1").describe_secret(SecretId=name)["Tags"] == tags
+    assert secrets.describe_secret(SecretId=name)["ReplicationStatus"][0]["Status"] == "Failed"

@@ -142,7 +142,8 @@ class Rotation(abc.ABC):
     def has_later_changes(self, current: Version, pending: Version) -> bool:
         """Other differences are intended: they come from a pending version that was written by hand."""
         if pending.login.with_credentials(current.login.username, current.login.password) == current.login:
-            return False
+            # The pending password may have been in use, and an administrator may have replaced it since.
+            return current.created > pending.created and current.login.password != pending.login.password
         if current.created >= pending.created:
             return True
         previous = self.read_previous()

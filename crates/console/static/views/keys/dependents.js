@@ -87,6 +87,21 @@ async function secrets(references) {
   let failures = 0;
   const element = h("span");
 
+  /** @type {Map<string, Promise<boolean>>} */
+  const usable = new Map([["DefaultEncryptionKey", Promise.resolve(true)]]);
+
+  /** A key that cannot be described may be deleted. @param {string} id */
+  function isUsable(id) {
+    const known =
+      usable.get(id) ??
+      call("kms:DescribeKey", { KeyId: id }).then(
+        ({ KeyMetadata }) => KeyMetadata.KeyState === "Enabled",
+        () => false,
+      );
+    usable.set(id, known);
+    return known;
+  }
+
   /** @param {Secret} secret */
   async function check(secret) {
     const input = { SecretId: secret.ARN, IncludeDeprecated: true, MaxResults: 100 };
@@ -94,7 +109,8 @@ async function secrets(references) {
     for (const { KmsKeyIds = [] } of versions) {
       if (!KmsKeyIds.some((id) => references.has(id))) continue;
       dependent.add(secret);
-      if (KmsKeyIds.length === 1) endangered.add(secret);
+      const others = await Promise.all(KmsKeyIds.filter((id) => !references.has(id)).map(isUsable));
+      if (!others.includes(true)) endangered.add(secret);
     }
   }
 

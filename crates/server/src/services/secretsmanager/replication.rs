@@ -134,20 +134,34 @@ pub(super) async fn prepare(call: &Call<'_>, draft: &mut Draft) -> Result<(), Fa
         replica
             .keys
             .retain(|key| draft.record.version(&key.version_id).is_some());
-        readmit(call, draft, replica, copy.as_deref()).await?;
+        // An outage of a key store must not block a change that needs no key, such as a new policy.
+        let mut outage = None;
+        let mut explain = |error| match error {
+            KeyError::Transient(Failure::Refused(refusal)) => {
+                outage = Some(refusal.clone());
+                status_message(KeyError::Unusable(refusal.into()))
+            }
+            error => status_message(error),
+        };
+        let obstacle = match readmit(call, draft, replica, copy.as_deref()).await {
+            // Another principal may be able to add the replica again.
+            Ok(()) | Err(KeyError::Denied(_)) => None,
+            Err(error) => Some(explain(error)?),
+        };
         replica.error = needed_admission(call, &draft.record, replica, copy.as_deref())?
             .map(text::replication_failed);
         for version in missing(labelled_versions(&draft.record), replica, copy.as_deref()) {
             if !may_copy(&call.kms.records, draft, replica, version)? {
                 replica.error = Some(text::REPLICA_LACKS_VERSION.to_owned());
             } else if let Err(error) = add_key(call, draft, replica, version).await {
-                replica.error = Some(status_message(error)?);
+                replica.error = Some(explain(error)?);
             }
         }
+        replica.error = obstacle.or(replica.error.take());
         if let Some(reason) = &replica.error {
             if misses_change(draft, replica, copy.as_deref()) {
                 let message = text::replica_cannot_follow(&replica.arn, reason);
-                return Err(invalid_request(message));
+                return Err(outage.map_or_else(|| invalid_request(message), Failure::from));
             }
             tracing::warn!(replica = replica.arn, reason, "a replica is out of date");
         }
@@ -163,7 +177,7 @@ async fn readmit(
     draft: &Draft,
     replica: &mut ReplicaRecord,
     copy: Option<&Secret>,
-) -> Result<(), Failure> {
+) -> Result<(), KeyError> {
     if principal_id(call).is_none_or(|id| Some(id) != replica.admitted_by.as_deref()) {
         return Ok(());
     }
@@ -175,16 +189,9 @@ async fn readmit(
         return Ok(());
     }
     let mut admitted = replica.clone();
-    let result = async {
-        require_reading(call, &draft.record)?;
-        admit(call, draft, &mut admitted).await
-    };
-    match result.await {
-        Ok(()) => *replica = admitted,
-        // `prepare` reports that the replica must be added again.
-        Err(KeyError::Denied(_) | KeyError::Unusable(_)) => {}
-        Err(KeyError::Transient(failure)) => return Err(failure),
-    }
+    require_reading(call, &draft.record)?;
+    admit(call, draft, &mut admitted).await?;
+    *replica = admitted;
     Ok(())
 }
 
