@@ -10,8 +10,8 @@ from authorities import ALL_NAMES, CRL_HOST, Authority, Endpoint, Json, csr, day
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
-from dev_server import Client, client
 from cryptography.x509.name import _ASN1Type
+from dev_server import Client, client
 from external_authority import AUTHORITY, External, openssl_error, subordinate
 
 Connect = Callable[..., Client]
