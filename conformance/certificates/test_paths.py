@@ -213,9 +213,9 @@ def test_a_chain_that_ends_in_a_rollover_certificate_is_refused(pca: Client) -> 
 
 def test_a_malformed_extension_is_neither_imported_nor_copied(pca: Client, root: Authority) -> None:
     empty, issuer = b"\x30\x00", subordinate(pca)
-    for oid in ("2.5.29.17", "2.5.29.32", "2.5.29.36", "2.5.29.37"):
-        with refused("MalformedCertificate", f"{oid} of .* is empty or malformed"):
-            External.root().certify(issuer, raw(oid, empty))
+    for oid in ("2.5.29.17", "2.5.29.31", "2.5.29.32", "2.5.29.36", "2.5.29.37"):
+        with refused("MalformedCertificate", f"{oid} of CN=Issuing is malformed"):
+            External.root().certify(issuer, raw(oid, b"\x30\x02\x05\x00"))
     for oid, text in [
         ("2.16.840.1.113730.1.1", "malformed"),
         ("1.3.6.1.5.5.7.1.7", "cannot be validated"),

@@ -124,6 +124,7 @@ def test_authorities_bindings_and_orders_expire_with_domain_time(tmp_path: Path)
 
 def test_an_unrelated_authority_cannot_revoke_an_imported_certificate(root: Authority, pca: Client) -> None:
     external = External.root()
+    external.serial = 0x1000
     for certificate in (external.certify(subordinate(pca)), external.path[0]):
         with refused("ResourceNotFound", "in the chain of another CA"):
             revoke(root, f"unrecorded:{certificate.serial_number:x}")

@@ -23,6 +23,8 @@ class External:
     name: x509.Name
     # Its certificate first, and the root last.
     path: list[x509.Certificate]
+    # The serial number of the next certificate, if it is not random.
+    serial: int | None = None
 
     @classmethod
     def root(cls, *extensions: x509.ExtensionType, days: tuple[int, int] = (-1, 99)) -> "External":
@@ -39,7 +41,7 @@ class External:
     ) -> x509.Certificate:
         """Of two extensions with the same identifier, the later one counts."""
         start, end = (datetime.now(UTC) + timedelta(count) for count in days)
-        builder = x509.CertificateBuilder(self.name, name, key, x509.random_serial_number(), start, end)
+        builder = x509.CertificateBuilder(self.name, name, key, self.serial or x509.random_serial_number(), start, end)
         identifiers = (
             x509.SubjectKeyIdentifier.from_public_key(key),
             x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key()),

@@ -20,7 +20,7 @@ use x509_cert::ext::pkix::{
 
 use crate::error::Error;
 use crate::names;
-use crate::path::NETSCAPE_CERTIFICATE_TYPE;
+use crate::path::{NETSCAPE_CERTIFICATE_TYPE, PROXY, RESOURCES};
 
 /// The maximum number of extensions in a CSR or in ApiPassthrough.
 const EXTENSIONS_MAX: usize = 160;
@@ -161,22 +161,22 @@ pub(crate) fn critical<T: AssociatedOid + Encode>(value: &T) -> der::Result<Exte
     })
 }
 
-/// Returns whether `extension` is malformed, and of a type that OpenSSL decodes in every
-/// certificate of a path.
-pub(crate) fn is_cached_and_malformed(extension: &Extension) -> bool {
-    let value = extension.extn_value.as_bytes();
+/// Returns whether OpenSSL rejects every path through a CA certificate that has `extension`. It
+/// tolerates empty lists, and ignores the extensions that it does not decode.
+pub(crate) fn invalidates_authority(extension: &Extension) -> bool {
+    let elements = Vec::<AnyRef<'_>>::from_der(extension.extn_value.as_bytes());
+    let is_empty = elements.as_ref().is_ok_and(Vec::is_empty);
     match extension.extn_id {
-        ExtendedKeyUsage::OID | CertificatePolicies::OID | PolicyConstraints::OID => {
-            !is_well_formed(extension)
+        ExtendedKeyUsage::OID | CertificatePolicies::OID | CrlDistributionPoints::OID => {
+            !is_empty && !is_well_formed(extension)
         }
-        // The types of names are not decoded, because an otherName may have a `2.25.UUID`.
-        SubjectAltName::OID | CrlDistributionPoints::OID => !is_list(value),
-        _ => false,
+        PolicyConstraints::OID | NETSCAPE_CERTIFICATE_TYPE => !is_well_formed(extension),
+        // The names are not decoded, because an otherName may have a `2.25.UUID`.
+        SubjectAltName::OID => {
+            !elements.is_ok_and(|list| list.iter().all(|it| it.tag().is_context_specific()))
+        }
+        id => id == PROXY || (RESOURCES.contains(&id) && elements.is_err()),
     }
-}
-
-fn is_list(der: &[u8]) -> bool {
-    Vec::<AnyRef<'_>>::from_der(der).is_ok_and(|list| !list.is_empty())
 }
 
 fn is_well_formed(extension: &Extension) -> bool {
@@ -210,7 +210,10 @@ fn is_well_formed(extension: &Extension) -> bool {
         PolicyConstraints::OID => PolicyConstraints::from_der(value).is_ok_and(|it| {
             it.require_explicit_policy.is_some() || it.inhibit_policy_mapping.is_some()
         }),
-        CrlDistributionPoints::OID => CrlDistributionPoints::from_der(value).is_ok(),
+        CrlDistributionPoints::OID => CrlDistributionPoints::from_der(value).is_ok_and(|it| {
+            let mut points = it.0.iter();
+            points.all(|point| point.distribution_point.is_some() || point.crl_issuer.is_some())
+        }),
         NETSCAPE_CERTIFICATE_TYPE => BitStringRef::from_der(value).is_ok(),
         _ => AnyRef::from_der(value).is_ok(),
     }

@@ -12,7 +12,6 @@ use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
 use crate::csr::{self, Csr};
 use crate::error::Error;
-use crate::extensions::is_cached_and_malformed;
 use crate::path::{Link, Validation};
 use crate::public_key::{ACCEPTED_KEYS, key_identifier};
 use crate::signature::{SignatureError, Signed};
@@ -101,10 +100,11 @@ impl Issuer {
             )));
         }
         verify_path(&path)?;
-        Validation::of_chain(&issuer.chain).map_err(Error::Certificate)?;
+        issuer.validate().map_err(Error::Certificate)?;
         if issuer.validity.not_before > issuer.validity.not_after {
             return Err(Error::certificate(
-                "The certificate and its chain are never valid at the same time.",
+                "The certificate and its chain are never valid at the same time, because one of them \
+                 expires before another begins. Renew the expired one.",
             ));
         }
         Ok(path)
@@ -160,11 +160,28 @@ impl Issuer {
     }
 
     pub(crate) fn validation(&self) -> Result<Validation<'_>, Error> {
-        Validation::of_chain(&self.chain).map_err(|reason| {
+        self.validate().map_err(|reason| {
             Error::Issuer(format!(
                 "The CA issues nothing until you import a valid certificate and chain. {reason}"
             ))
         })
+    }
+
+    /// Applies the same rules to an imported chain and to a stored one. Errors are messages.
+    fn validate(&self) -> Result<Validation<'_>, String> {
+        // The root must identify itself, or it has its issuer's name but was signed by an earlier key.
+        let signers = self.chain.first().into_iter().chain(&self.chain);
+        for (fields, signer) in self.chain.iter().zip(signers) {
+            if !is_identified(fields, signer).unwrap_or(false) {
+                return Err(format!(
+                    "The authority key identifier of {} names another certificate of {}. Put that \
+                     one in CertificateChain.",
+                    fields.subject(),
+                    signer.subject()
+                ));
+            }
+        }
+        Validation::of_chain(&self.chain)
     }
 
     pub(crate) fn key_identifier(&self) -> AuthorityKeyIdentifier {
@@ -312,15 +329,6 @@ fn verify_path(path: &[Vec<u8>]) -> Result<(), Error> {
             }
             verify_signature(der, subject, signer.subject_public_key_info())?;
         }
-        // This also refuses an anchor that has its issuer's name, but was signed by an earlier key.
-        require_identified(fields, signer)?;
-        let mut extensions = fields.extensions().into_iter().flatten();
-        if let Some(extension) = extensions.find(|it| is_cached_and_malformed(it)) {
-            return Err(Error::certificate(format!(
-                "The extension {} of {subject} is empty or malformed.",
-                extension.extn_id
-            )));
-        }
     }
     Ok(())
 }
@@ -342,26 +350,17 @@ fn require_authority(fields: &TbsCertificate) -> Result<(), Error> {
 }
 
 /// Verifiers do not take a certificate for the issuer if the authority key identifier names another.
-fn require_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> Result<(), Error> {
+fn is_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> der::Result<bool> {
     let wanted = fields.get_extension::<AuthorityKeyIdentifier>();
-    let wanted = wanted.map_err(malformed)?.unwrap_or_default().1;
+    let wanted = wanted?.unwrap_or_default().1;
     let actual = signer.get_extension::<SubjectKeyIdentifier>();
-    let ids = wanted.key_identifier.zip(actual.map_err(malformed)?);
+    let ids = wanted.key_identifier.zip(actual?);
     let serial = wanted.authority_cert_serial_number;
     let mut names = wanted.authority_cert_issuer.iter().flatten();
     let is_other = |name: &GeneralName| matches!(name, GeneralName::DirectoryName(name) if !names::have_same_attributes(name, signer.issuer()));
-    match ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
+    Ok(ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
         && !names.any(is_other)
-        && serial.is_none_or(|serial| serial == *signer.serial_number())
-    {
-        true => Ok(()),
-        false => Err(Error::certificate(format!(
-            "The authority key identifier of {} names another certificate of {}. Put that one in \
-             CertificateChain.",
-            fields.subject(),
-            signer.subject()
-        ))),
-    }
+        && serial.is_none_or(|serial| serial == *signer.serial_number()))
 }
 
 fn verify_signature(der: &[u8], subject: &Name, key: &SubjectPublicKeyInfo) -> Result<(), Error> {

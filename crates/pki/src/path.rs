@@ -18,6 +18,7 @@ use x509_cert::ext::pkix::{
 };
 use x509_cert::name::Name;
 
+use crate::extensions::invalidates_authority;
 use policies::Policies;
 use subtrees::Subtrees;
 
@@ -41,12 +42,12 @@ const RECOGNIZED: [ObjectIdentifier; 12] = [
 pub(crate) const NETSCAPE_CERTIFICATE_TYPE: ObjectIdentifier =
     ObjectIdentifier::new_unwrap("2.16.840.1.113730.1.1");
 /// The IP addresses and AS numbers of RFC 3779. They restrict only certificates that have them too.
-const RESOURCES: [ObjectIdentifier; 2] = [
+pub(crate) const RESOURCES: [ObjectIdentifier; 2] = [
     ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.7"),
     ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.8"),
 ];
 /// RFC 3820: the extension of a proxy certificate, which no CA can issue.
-const PROXY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.14");
+pub(crate) const PROXY: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.1.14");
 
 /// The fields of a certificate that validation reads. The certificate may be a draft.
 #[derive(Clone, Copy)]
@@ -89,6 +90,9 @@ impl<'c> Validation<'c> {
                  below it. Make the extension non-critical.",
                 link.subject, extension.extn_id
             ));
+        }
+        if let Some(extension) = link.extensions.iter().find(|it| invalidates_authority(it)) {
+            return Err(link.malformed(extension.extn_id));
         }
         if !link.is_self_issued() {
             self.subtrees.check_authority(link)?;

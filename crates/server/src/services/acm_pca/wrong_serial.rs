@@ -23,7 +23,10 @@ pub(super) async fn check(
     let refuse = |message| Err(refuse_with(CertificateException::ResourceNotFound, message));
     let (records, issuer) = (&call.kms.records, authority.issuer()?);
     let serial = crl::serial_number(text).unwrap_or_default();
-    if serial.len() >= UNIQUE_SERIAL_BYTES_MIN && issuer.has_in_path(&serial) {
+    // Only a CA that adopted its key can have issued certificates with a counter.
+    let has_own_key = authority.key.as_str() == authority.name.id;
+    let is_unique = has_own_key || serial.len() >= UNIQUE_SERIAL_BYTES_MIN;
+    if is_unique && issuer.has_in_path(&serial) {
         let parent = true_issuer(call, authority, &serial).await?;
         return refuse(format!(
             "{text} is the serial number of a certificate in the CA's own chain. Revoke it at {}.",
@@ -35,9 +38,7 @@ pub(super) async fn check(
             "This CA did not issue the certificate {text}. Revoke it at {other}."
         ));
     }
-    if serial.len() >= UNIQUE_SERIAL_BYTES_MIN
-        && is_in_other_chain(call, authority, &serial).await?
-    {
+    if is_unique && is_in_other_chain(call, authority, &serial).await? {
         return refuse(format!(
             "This CA did not issue the certificate {text}, which is in the chain of another CA. \
              Revoke it at its issuer."
