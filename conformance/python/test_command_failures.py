@@ -35,18 +35,24 @@ def test_only_a_denial_may_shorten_a_result(tmp_path: pathlib.Path, operation: s
 class WebPage(http.server.BaseHTTPRequestHandler):
     """Answers every request with a page, as the wrong site behind a proxy does."""
 
+    body = b"<html>"
+
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
         self.send_response(200)
-        self.send_header("content-length", "6")
+        self.send_header("content-length", str(len(self.body)))
         self.send_header("connection", "close")
         self.end_headers()
-        self.wfile.write(b"<html>")
+        self.wfile.write(self.body)
 
 
-@pytest.mark.parametrize("command", ["alias delete files", "alias list", "key create", "key list"])
-def test_a_web_page_is_not_a_result(command: str) -> None:
-    with http.server.HTTPServer(("127.0.0.1", 0), WebPage) as site:
+@pytest.mark.parametrize(
+    ("command", "body"),
+    [("alias delete files", b"<html>")]
+    + [(command, body) for command in ["alias list", "key create", "key list"] for body in [b"<html>", b"", b"{}"]],
+)
+def test_a_web_page_is_not_a_result(command: str, body: bytes) -> None:
+    with http.server.HTTPServer(("127.0.0.1", 0), type("Page", (WebPage,), {"body": body})) as site:
         threading.Thread(target=site.serve_forever, daemon=True).start()
         result = run(f"http://127.0.0.1:{site.server_port}", *command.split())
         site.shutdown()

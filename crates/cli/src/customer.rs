@@ -26,6 +26,14 @@ pub(crate) use settings::{credentials_of_environment, region_of_environment};
 const PAGES_MAX: usize = 10_000;
 /// The names of the token of the next page in a response and in a request of KMS.
 const MARKERS: [&str; 2] = ["NextMarker", "Marker"];
+/// The member that proves the result of an operation. Without it, a command would print nothing and
+/// succeed against any web server.
+const RESULTS: [(&str, &str); 4] = [
+    ("CreateKey", "KeyMetadata"),
+    ("DescribeKey", "KeyMetadata"),
+    ("ListAliases", "Aliases"),
+    ("ListKeys", "Keys"),
+];
 
 /// Where the KMS API is, and whose certificates are trusted. Credentials come from the environment alone.
 #[derive(clap::Args)]
@@ -129,12 +137,17 @@ impl Customer {
     pub(crate) fn try_call(&mut self, operation: &str, input: &Value) -> Result<Value, NotDone> {
         let output = self.send(operation, input)?;
         // Operations without output answer with nothing.
-        if output.trim_ascii().is_empty() {
-            return Ok(Value::Null);
-        }
-        serde_json::from_slice(&output).map_err(|_| NotDone::Refused {
+        let output = match output.trim_ascii() {
+            [] => Some(Value::Null),
+            output => serde_json::from_slice(output).ok(),
+        };
+        let member = RESULTS.iter().find(|(name, _)| *name == operation);
+        let is_result = |output: &Value| member.is_none_or(|(_, name)| output.get(name).is_some());
+        output.filter(is_result).ok_or_else(|| NotDone::Refused {
             code: "InvalidResponse".to_owned(),
-            message: "the endpoint did not respond with JSON; check its URL".to_owned(),
+            message: format!(
+                "the endpoint did not respond with JSON of {operation}; check its URL"
+            ),
         })
     }
 
