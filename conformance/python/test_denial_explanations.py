@@ -291,6 +291,27 @@ def test_today_s_outcome_is_unknown_if_an_input_cannot_be_looked_up(own: Account
     assert current == dict.fromkeys(unknown, "unknown") | {"ListSecretVersionIds": "allowed"}
 
 
+def test_today_s_outcome_is_unknown_if_the_request_leads_to_another_resource(own: Account) -> None:
+    own.give(EVERYTHING | {"Action": "secretsmanager:*"})
+    own.iam.create_user(UserName="leaver")
+    denied(own.client("kms", own.user).encrypt, KeyId="alias/orders", Plaintext=b"a")
+    denied(own.client("secretsmanager", own.user).get_secret_value, SecretId="db")
+    denied(own.client("iam", own.user).list_access_keys, UserName="starter")
+    denied(own.client("iam", own.user).get_user, UserName="leaver")
+    events = list(own.events())
+
+    def current() -> set[str]:
+        return {own.api.explain_denial(event)["Denial"]["CurrentDecision"] for event in events}
+
+    assert (len(events), current()) == (5, {"implicit-deny"})
+    other = own.kms.create_key()["KeyMetadata"]["Arn"]
+    own.kms.update_alias(AliasName="alias/orders", TargetKeyId=other)
+    own.client("secretsmanager").update_secret(SecretId="db", KmsKeyId=other)
+    own.iam.update_user(UserName="starter", NewPath="/moved/")
+    own.iam.delete_user(UserName="leaver")
+    assert current() == {"unknown"}
+
+
 def test_a_session_s_denial_needs_permission_on_its_user_or_role(own: Account) -> None:
     own.give(EVERYTHING | {"Action": "sts:*"})
     sts = own.client("sts", own.user)

@@ -51,7 +51,10 @@ function recorded(denial) {
         ["Action", mono(denial.Action)],
         ["Resource", mono(denial.Resource)],
         denial.Policies.length > 0 && ["Policies without a matching Allow", chips(denial.Policies)],
-        denial.CurrentDecision.endsWith("-deny") && ["Today", `Still denied: ${denial.CurrentReason}.`],
+        denial.CurrentDecision.endsWith("-deny") && [
+          "Today",
+          `Still denied on this resource: ${denial.CurrentReason}.`,
+        ],
       ),
       !isExplicit && denial.Statements.length > 0 && note("The call did not meet the conditions of these statements:"),
       denial.Statements.map(statement),
@@ -65,7 +68,7 @@ function difference({ Action, CurrentDecision, CurrentReason }) {
     return notice(
       "warning",
       "The outcome would differ today",
-      `The same request now has ${Action}: ${CurrentReason}. The call may need other permissions too.`,
+      `The same request now has ${Action} on this resource: ${CurrentReason}. The call may need other permissions too.`,
     );
   }
   return CurrentDecision === "unknown" && notice("warning", "Today's outcome is unknown", sentence(CurrentReason));

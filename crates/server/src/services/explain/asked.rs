@@ -18,7 +18,9 @@ use crate::access::authorize::{
 use crate::access::resolve::{self, Naming, Reference};
 use crate::call::{Source, Via};
 use crate::failure::Failure;
-use crate::identity::{Bound, Caller, Identity, Role, Session, bound, policies_of};
+use crate::identity::{
+    Bound, Caller, Identity, Role, Session, bound, policies_of, policy_arn, role_arn, user_arn,
+};
 use crate::kms::Kms;
 use crate::operation::ResourceKind;
 use crate::services::operations;
@@ -585,9 +587,7 @@ impl Finding<'_> {
         let account = account.unwrap_or(self.caller.account);
         if self.is_on_trust() && arn.resource().starts_with("role/") {
             let role = records.role(&entity_name(account, arn))?;
-            let role = role.filter(|role| {
-                crate::identity::role_arn(arn.partition(), &role.record.entity) == text
-            });
+            let role = role.filter(|role| role_arn(arn.partition(), &role.record.entity) == text);
             return match role {
                 Some(role) => Ok(Resource::Role(text.to_owned(), role)),
                 None => Err(Unexplained::Question(format!(
@@ -600,8 +600,8 @@ impl Finding<'_> {
                 format!("{text}: principals can manage IAM resources of their own account only");
             return Err(Unexplained::Question(text));
         }
-        let tags = entity_tags(records, account, arn)?;
-        Ok(Resource::Own(text.to_owned(), tags.unwrap_or_default()))
+        let (_, tags) = entity(records, account, arn)?.unwrap_or_default();
+        Ok(Resource::Own(text.to_owned(), tags))
     }
 
     fn is_on_trust(&self) -> bool {
@@ -616,22 +616,33 @@ fn entity_name(account: AccountId, arn: &Arn) -> EntityName {
     EntityName::new(account, name)
 }
 
-/// Returns the tags of a user, role or policy, if there is one with this ARN.
-pub(super) fn entity_tags(
+/// Returns the ARN and tags of the user, role or policy with the name in `arn`, whatever its path.
+pub(super) fn entity(
     records: &Repository,
     account: AccountId,
     arn: &Arn,
-) -> Result<Option<Vec<TagRecord>>, Failure> {
-    let name = entity_name(account, arn);
+) -> Result<Option<(String, Vec<TagRecord>)>, Failure> {
+    let (name, partition) = (entity_name(account, arn), arn.partition());
     let (kind, _) = arn.resource().split_once('/').unwrap_or_default();
-    let tags = match kind {
-        "user" => records.user(&name)?.map(|user| user.record.tags.clone()),
-        "role" => records.role(&name)?.map(|role| role.record.tags.clone()),
-        "policy" => {
-            let policy = records.managed_policy(&name)?;
-            policy.map(|policy| policy.record.tags.clone())
-        }
+    Ok(match kind {
+        "user" => (records.user(&name)?).map(|it| {
+            (
+                user_arn(partition, &it.record.entity),
+                it.record.tags.clone(),
+            )
+        }),
+        "role" => (records.role(&name)?).map(|it| {
+            (
+                role_arn(partition, &it.record.entity),
+                it.record.tags.clone(),
+            )
+        }),
+        "policy" => (records.managed_policy(&name)?).map(|it| {
+            (
+                policy_arn(partition, &it.record.entity),
+                it.record.tags.clone(),
+            )
+        }),
         _ => None,
-    };
-    Ok(tags)
+    })
 }

@@ -1,5 +1,6 @@
-//! Evaluates a recorded denial again: the same caller, session and request, against the current
-//! policies, grants and resource.
+//! Evaluates the permission of a recorded denial again, for the same caller, session and request.
+//! The answer is "unknown" unless the request still leads to the same resource, and every input that
+//! a policy tests is either recorded or looked up.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use strongroom_aws::kms::EncryptionContextType;
 use strongroom_base::id::AccountId;
 use strongroom_policy::{Arn, Decision, MapContext, applicable};
 
-use super::asked::{Finding, Posed, Resource, entity_tags, region};
+use super::asked::{Finding, Posed, Resource, entity, region};
 use super::dependence::{Dependence, SessionGrants};
 use super::weighed::Weighed;
 use super::{Unexplained, name_of, reason};
@@ -18,6 +19,7 @@ use crate::failure::Failure;
 use crate::identity::{Caller, Session};
 use crate::kms::Kms;
 use crate::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
+use crate::storage::secrets::DEFAULT_KEY;
 
 /// Condition keys that a real call derives from records other than its resource's.
 const LOOKED_UP_KEYS: [&str; 3] = [
@@ -25,6 +27,8 @@ const LOOKED_UP_KEYS: [&str; 3] = [
     "kms:reencryptonsamekey",
     "secretsmanager:kmskeyarn",
 ];
+/// The actions on IAM resources that are decided before the resource exists.
+const IAM_CREATION: [&str; 3] = ["iam:CreatePolicy", "iam:CreateRole", "iam:CreateUser"];
 /// Condition keys that describe the stored state of a secret.
 const SECRET_KEYS: [&str; 2] = [
     "secretsmanager:resource/allowrotationlambdaarn",
@@ -39,66 +43,114 @@ pub(in crate::services) struct Repeated {
     pub reason: String,
 }
 
-/// Looks up the resource of `decision`. Returns `None` if it was deleted or replaced, or is not in
-/// the caller's account.
+/// The resource of a recorded denial, as it is now.
+pub(in crate::services) struct CurrentResource {
+    pub resource: Resource,
+    /// False for the types whose tags explanations do not look up.
+    pub has_tags: bool,
+}
+
+/// Looks up the resource of `decision`. Returns `None` unless it still has that ARN in the caller's
+/// account, or is of a type that needs no lookup.
 pub(in crate::services) fn current_resource(
     call: &Call<'_>,
     decision: &DecisionRecord,
-) -> Result<Option<Resource>, Failure> {
-    let (kms, account, arn) = (call.kms, call.caller.account, &decision.resource);
-    let look_up = |arn: &str| {
-        let found = region(arn, call.region.as_str()).and_then(|region| {
-            let finding = Finding {
-                kms,
-                caller: &call.caller,
-                region: &region,
-                action: &decision.action,
-            };
-            finding.resource(arn)
-        });
-        match found {
-            Ok(found) => Ok(Some(found)),
-            Err(Unexplained::Question(_) | Unexplained::Refused(_)) => Ok(None),
-            Err(Unexplained::Failed(failure)) => Err(failure),
-        }
+) -> Result<Option<CurrentResource>, Failure> {
+    let (account, arn) = (call.caller.account, decision.resource.as_str());
+    let parsed = arn.parse::<Arn>().ok();
+    let own = parsed.filter(|parsed| parsed.account() == account.as_str());
+    let untagged = || CurrentResource {
+        resource: Resource::Own(arn.to_owned(), Vec::new()),
+        has_tags: false,
     };
-    let is_secret = |found: &Resource| matches!(found, Resource::Secret(_));
-    let plain = |tags| Some(Resource::Own(arn.clone(), tags));
-    Ok(match (decision.resource_type, arn.parse::<Arn>()) {
+    let found = match (decision.resource_type, own.as_ref().map(Arn::service)) {
         (None, _) => None,
-        (Some(ResourceType::Key), _) => look_up(arn)?,
-        (Some(ResourceType::Role), _) => {
-            look_up(arn)?.filter(|it| matches!(it, Resource::Role(..)))
-        }
-        (Some(ResourceType::Bucket), _) => look_up(arn)?.filter(
-            |it| matches!(it, Resource::InBucket(_, bucket) if bucket.record.account == account),
-        ),
         (Some(ResourceType::Other), _) if arn == "*" => Some(Resource::Nothing),
-        (Some(ResourceType::Other), Ok(parsed)) if parsed.account() == account.as_str() => {
-            match (parsed.service(), arn.strip_suffix(UNKNOWN_SUFFIX)) {
-                // The secret did not exist, and would now have an ARN and perhaps a policy.
-                ("secretsmanager", Some(name)) => {
-                    let found = look_up(name.strip_suffix('-').unwrap_or(name))?;
-                    plain(Vec::new()).filter(|_| !found.as_ref().is_some_and(is_secret))
-                }
-                ("secretsmanager", None) => {
-                    look_up(arn)?.filter(|it| is_secret(it) && it.arn() == arn)
-                }
-                ("iam", _) => {
-                    plain(entity_tags(&kms.records, account, &parsed)?.unwrap_or_default())
-                }
-                _ => plain(Vec::new()),
+        (Some(ResourceType::Other), Some("iam")) if IAM_CREATION.contains(&&*decision.action) => {
+            return Ok(Some(untagged()));
+        }
+        (Some(ResourceType::Other), Some("iam")) => {
+            let found = own.map(|own| entity(&call.kms.records, account, &own));
+            (found.transpose()?.flatten()).map(|(arn, tags)| Resource::Own(arn, tags))
+        }
+        (Some(ResourceType::Other), Some("secretsmanager")) => {
+            // A secret that did not exist is recorded without its suffix.
+            let name = arn
+                .strip_suffix(UNKNOWN_SUFFIX)
+                .and_then(|it| it.strip_suffix('-'));
+            match look_up(call, decision, name.unwrap_or(arn))? {
+                None if name.is_some() => return Ok(Some(untagged())),
+                found => found,
             }
         }
-        (Some(ResourceType::Other), _) => plain(Vec::new()),
-    })
+        (Some(ResourceType::Other), _) => return Ok(Some(untagged())),
+        (Some(_), _) => look_up(call, decision, arn)?,
+    };
+    let is_recorded = |found: &Resource| match found {
+        Resource::InBucket(_, bucket) => bucket.record.account == account,
+        found => found.arn() == arn,
+    };
+    Ok(found.filter(is_recorded).map(|resource| CurrentResource {
+        resource,
+        has_tags: true,
+    }))
 }
 
-/// Decides the call of `decision` again. `resource` is the result of [`current_resource`].
+/// Returns the key, secret, role or bucket that `reference` names in the Region of `decision`.
+fn look_up(
+    call: &Call<'_>,
+    decision: &DecisionRecord,
+    reference: &str,
+) -> Result<Option<Resource>, Failure> {
+    let found = region(&decision.resource, call.region.as_str()).and_then(|region| {
+        let finding = Finding {
+            kms: call.kms,
+            caller: &call.caller,
+            region: &region,
+            action: &decision.action,
+        };
+        finding.resource(reference)
+    });
+    match found {
+        Ok(Resource::Own(..)) | Err(Unexplained::Question(_) | Unexplained::Refused(_)) => Ok(None),
+        Ok(found) => Ok(Some(found)),
+        Err(Unexplained::Failed(failure)) => Err(failure),
+    }
+}
+
+/// Returns whether the alias or secret through which the call reached a key still names that key.
+fn leads_to_same_key(
+    call: &Call<'_>,
+    decision: &DecisionRecord,
+    request: &RequestRecord,
+) -> Result<bool, Failure> {
+    let aliases = request
+        .keys
+        .iter()
+        .filter(|it| it.key == "kms:requestalias");
+    let mut references: Vec<_> = aliases.flat_map(|it| it.values.clone()).collect();
+    let pairs = request.encryption_context.iter();
+    for pair in pairs.filter(|pair| request.via.is_some() && pair.key == "SecretARN") {
+        let Some(secret) = call.kms.records.secret_with_arn(&pair.value)? else {
+            return Ok(false);
+        };
+        let key_id = secret.record.kms_key_id.as_deref();
+        references.push(key_id.unwrap_or(DEFAULT_KEY).to_owned());
+    }
+    for reference in references {
+        let found = look_up(call, decision, &reference)?;
+        if found.is_none_or(|found| found.arn() != decision.resource) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Decides the permission of `decision` again. `current` is the result of [`current_resource`].
 pub(in crate::services) fn repeat(
     call: &Call<'_>,
     decision: &DecisionRecord,
-    resource: Option<Resource>,
+    current: Option<CurrentResource>,
 ) -> Result<Repeated, Failure> {
     let unknown = |reason: &str| Repeated {
         decision: "unknown",
@@ -110,18 +162,25 @@ pub(in crate::services) fn repeat(
     let Some(request) = &decision.request else {
         return Ok(unknown("the audit log does not keep all of its inputs"));
     };
-    let Some(resource) = resource else {
+    let Some(CurrentResource { resource, has_tags }) = current else {
         return Ok(unknown(
-            "the resource was created or deleted after the call",
+            "the resource cannot be looked up under the recorded ARN",
         ));
     };
+    if matches!(resource, Resource::Key(..)) && !leads_to_same_key(call, decision, request)? {
+        return Ok(unknown(
+            "the alias or secret of the call does not name this key",
+        ));
+    }
     let Some(caller) = caller(call.kms, call.caller.account, request)? else {
         return Ok(unknown("the principal does not exist any more"));
     };
     let posed = pose(&decision.action, resource, caller, request);
     let requester = posed.requester(call.kms)?;
     let (current, grant) = posed.decide(&requester)?;
-    if let Some(input) = unknown_input(&posed, &requester, &current)? {
+    let is_unknown =
+        |key: &str| LOOKED_UP_KEYS.contains(&key) || (key.contains(":resourcetag/") && !has_tags);
+    if let Some(input) = unknown_input(&posed, &requester, &current, &is_unknown)? {
         return Ok(unknown(&format!(
             "it depends on {input}, which is not looked up again"
         )));
@@ -138,28 +197,16 @@ fn unknown_input(
     posed: &Posed,
     requester: &Requester<'_>,
     current: &Decision,
+    is_unknown: &dyn Fn(&str) -> bool,
 ) -> Result<Option<String>, Failure> {
     let (thing, fill) = (posed.resource.thing(), posed.fill());
     let context = requester.context(&posed.action, &thing, &fill);
     let weighed = Weighed::of(requester, &posed.resource)?;
-    let has_current_tags = match &posed.resource {
-        Resource::Own(arn, _) => match arn.parse::<Arn>() {
-            Ok(arn) if arn.service() == "iam" => {
-                entity_tags(&requester.kms.records, posed.caller.account, &arn)?.is_some()
-            }
-            _ => false,
-        },
-        _ => true,
-    };
     let statements = requester.statements(&posed.action, &thing, &context, applicable)?;
     let mut tested = statements
         .iter()
         .flat_map(|it| weighed.condition_keys(it.at));
-    let is_unknown = |key: &String| {
-        LOOKED_UP_KEYS.contains(&key.as_str())
-            || (key.contains(":resourcetag/") && !has_current_tags)
-    };
-    if let Some(key) = tested.find(is_unknown) {
+    if let Some(key) = tested.find(|key| is_unknown(key)) {
         return Ok(Some(key));
     }
     if posed.action != "kms:CreateGrant" {

@@ -79,25 +79,25 @@ async fn find(call: &Call<'_>, input: &ExplainDenialRequest) -> Result<Found, Fa
 }
 
 fn denial(call: &Call<'_>, decision: DecisionRecord) -> Result<RecordedDenial, Failure> {
-    let resource = current_resource(call, &decision)?;
+    let current = current_resource(call, &decision)?;
     let arn = &decision.resource;
-    match &resource {
-        Some(found) => permissions::require(call, EXPLAIN, &Thing::Own(arn, found.tags()), arn)?,
-        None => permissions::require_on_deleted(call, EXPLAIN, arn)?,
+    match current.as_ref().filter(|current| current.has_tags) {
+        Some(it) => permissions::require(call, EXPLAIN, &Thing::Own(arn, it.resource.tags()), arn)?,
+        None => permissions::require_without_tags(call, EXPLAIN, arn)?,
     }
     if let Some(holder) = &decision.holder {
         permissions::require_on_holder(call, holder)?;
     }
     // A decoded denial quotes the statements of resource policies as well as those of guardrails.
     let may_decode = permissions::may_read_guardrail(call)?;
-    let may_read_resource_policy = match &resource {
-        Some(resource) if !may_decode => permissions::may_read_policy(call, resource)?,
+    let may_read_resource_policy = match &current {
+        Some(it) if !may_decode => permissions::may_read_policy(call, &it.resource)?,
         _ => may_decode,
     };
     let Repeated {
         decision: current_decision,
         reason: current_reason,
-    } = repeat(call, &decision, resource)?;
+    } = repeat(call, &decision, current)?;
     let statements = decision.statements.into_iter().map(|recorded| {
         let is_readable = match recorded.policy_type.as_str() {
             id if id == PolicyType::Resource.id() => may_read_resource_policy,

@@ -51,13 +51,17 @@ pub(super) fn require_on_principal(call: &Call<'_>, principal: &str) -> Result<(
 pub(super) fn require_on_holder(call: &Call<'_>, holder: &HolderRecord) -> Result<(), Failure> {
     let (arn, tags) = principal_resource(call, &holder.id)?;
     match arn == holder.id {
-        true => require_on_deleted(call, SIMULATE, &holder.arn),
+        true => require_without_tags(call, SIMULATE, &holder.arn),
         false => require(call, SIMULATE, &Thing::Own(&arn, &tags), &holder.arn),
     }
 }
 
-/// Requires `action` on something whose tags are gone, so a statement that tests them denies.
-pub(super) fn require_on_deleted(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
+/// Requires `action` on something whose tags are unknown, so a statement that tests them denies.
+pub(super) fn require_without_tags(
+    call: &Call<'_>,
+    action: &str,
+    arn: &str,
+) -> Result<(), Failure> {
     let target = (&Thing::Own(arn, &[]), Where::Resource(arn));
     Requester::of_call(call)?.require(call, action, target, &|keys| {
         keys.undetermined_prefix("aws:resourcetag/");
