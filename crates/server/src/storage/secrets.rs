@@ -8,9 +8,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
-use super::records::secrets::{
-    SecretRecord, SecretTimerRecord, SecretValueRecord, TimerState, VersionRecord,
-};
+use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
 use super::records::{Millis, Stored, text};
 use crate::failure::Unreadable;
 
@@ -194,14 +192,11 @@ impl SecretRecord {
         (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
     }
 
-    /// Returns when the secret next needs attention.
+    /// Returns when the secret next needs attention, in domain time.
     pub(crate) fn timer(&self) -> Option<SecretTimerRecord> {
         let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none());
-        let state = match (self.deletion, rotation.and_then(|one| one.overdue_since)) {
-            (Some(_), _) => Some(TimerState::PendingDeletion),
-            (None, Some(_)) => Some(TimerState::RotationOverdue),
-            (None, None) => None,
-        };
+        let overdue = rotation.and_then(|one| one.overdue_since);
+        let is_overdue = (overdue.is_some() && self.deletion.is_none()).then_some(true);
         let (due, function) = if self.replicas.iter().any(|replica| replica.is_behind) {
             (Millis(0), None)
         } else if let Some(deletion) = self.deletion {
@@ -212,7 +207,7 @@ impl SecretRecord {
             (window.start, None)
         } else {
             // Without a schedule nothing is due, but an overdue rotation must be counted.
-            (state.map(|_| Millis(i64::MAX))?, None)
+            (is_overdue.map(|_| Millis(i64::MAX))?, None)
         };
         Some(SecretTimerRecord {
             account: self.account,
@@ -220,7 +215,7 @@ impl SecretRecord {
             name: self.name.clone(),
             due,
             function,
-            state,
+            is_overdue,
         })
     }
 }

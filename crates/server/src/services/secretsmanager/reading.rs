@@ -128,7 +128,7 @@ impl Operation for BatchGetSecretValue {
                 Ok(value) => values.push(value),
                 Err(Failure::Refused(refusal)) => errors.push(APIErrorType {
                     secret_id: Some(id),
-                    error_code: Some(refusal.exception.name().into()),
+                    error_code: Some(super::SERVICE.errors.name(refusal.exception).into()),
                     message: refusal.message.map(Into::into),
                 }),
                 Err(failure) => return Err(failure),

@@ -247,16 +247,16 @@ fn succeed(kms: &Kms, draft: &mut Draft, run: &RunRecord) -> Result<(), Failure>
         versions::detach(&mut draft.record, PENDING);
     }
     if let Some(rotation) = &mut draft.record.rotation {
-        rotation.last_rotated = Some(kms.later_time().into());
+        rotation.last_rotated = Some(kms.domain_time().into());
         rotation.overdue_since = None;
     }
-    schedule::plan(&mut draft.record, kms.later_time());
+    schedule::plan(&mut draft.record, kms.domain_time());
     end(kms, draft, "RotationSucceeded", None)
 }
 
 /// Ends a run whose attempts have all failed, and schedules another while its window is open.
 fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
-    let now = kms.later_time();
+    let now = kms.domain_time();
     mark_overdue(&mut draft.record, now.into());
     let retry = now.plus(WINDOW_RETRY).into();
     let rotation = draft.record.rotation.as_mut();
@@ -271,7 +271,7 @@ fn fail(kms: &Kms, draft: &mut Draft, reason: &str) -> Result<(), Failure> {
 
 /// Ends a run whose version has lost AWSPENDING. If a window was open, its rotation has not happened.
 fn abandon(kms: &Kms, draft: &mut Draft) -> Result<(), Failure> {
-    let now = kms.later_time().into();
+    let now = kms.domain_time().into();
     if has_window_opened(&draft.record, now) {
         mark_overdue(&mut draft.record, now);
     }
@@ -295,7 +295,7 @@ fn has_window_opened(record: &SecretRecord, now: Millis) -> bool {
 
 /// A window that is still ahead stays, so a failed manual rotation does not postpone the schedule.
 fn end(kms: &Kms, draft: &mut Draft, event: &str, reason: Option<&str>) -> Result<(), Failure> {
-    let now = kms.later_time();
+    let now = kms.domain_time();
     if has_window_opened(&draft.record, now.into()) {
         schedule::plan(&mut draft.record, now);
     }

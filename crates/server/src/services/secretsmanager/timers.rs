@@ -51,8 +51,7 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
 /// Does what is due to secrets, except invoking functions.
 pub(crate) async fn run_due(kms: &Kms) -> Result<(), Failure> {
     let timers = kms.records.secret_timers().await?;
-    let mut due = timers.due_deletions(kms.domain_time(), DUE_SECRETS_MAX);
-    due.extend(timers.due_changes(kms.later_time(), DUE_SECRETS_MAX));
+    let due = timers.due(kms.domain_time(), DUE_SECRETS_MAX);
     drop(timers);
     for name in due {
         match look_at(kms, &name).await {
@@ -74,17 +73,12 @@ pub(crate) async fn settle(kms: &Kms) -> Result<(), Failure> {
 async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     let _guard = lock_for_timer(kms, name).await;
     replication::synchronize(kms, name).await?;
-    let Some(secret) = kms.records.secret(name)? else {
+    let now = kms.domain_time().into();
+    let secret = kms.records.secret(name)?;
+    let Some(secret) = secret.filter(|it| it.record.timer().is_some_and(|timer| timer.due <= now))
+    else {
         return Ok(());
     };
-    // Only what cannot be undone waits for domain time.
-    let now = match secret.record.deletion {
-        Some(_) => kms.domain_time().into(),
-        None => kms.later_time().into(),
-    };
-    if secret.record.timer().is_none_or(|timer| timer.due > now) {
-        return Ok(());
-    }
     if let Some(mut deletion) = secret.record.deletion
         && let Some(deadline) = kms.extended_deadline(deletion.due)
     {

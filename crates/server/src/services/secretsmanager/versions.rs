@@ -32,6 +32,14 @@ const VERSION_AGE_MIN: Duration = Duration::from_secs(24 * 60 * 60);
 /// Adds a version with a value, or gives its value to a version that has none.
 pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: Millis) {
     record.versions.retain(|version| version.id != id);
+    // Rotation functions compare dates, so those that a wrong clock put in the future must move.
+    let mut limit = created;
+    for version in record.versions.iter_mut().rev() {
+        if version.created > created {
+            limit = Millis(limit.0.saturating_sub(1));
+            version.created = limit;
+        }
+    }
     record.last_number = record.last_number.saturating_add(1);
     record.versions.push(VersionRecord {
         id: id.to_owned(),

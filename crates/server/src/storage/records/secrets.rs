@@ -102,7 +102,7 @@ pub(crate) struct DeletionRecord {
     pub due: Millis,
 }
 
-/// The configuration and state of rotation.
+/// The configuration and state of rotation. Times are in domain time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct SecretRotationRecord {
     #[n(0)]
@@ -160,7 +160,7 @@ pub(crate) struct RunRecord {
     /// The number of failed attempts.
     #[n(3)]
     pub failures: u8,
-    /// When the step may be invoked, in domain time. While it is open, this is its deadline.
+    /// When the step may be invoked. While it is open, this is its deadline.
     #[n(4)]
     pub due: Millis,
     /// Whether the step was invoked and has no result yet.
@@ -270,18 +270,9 @@ pub(crate) struct SecretTimerRecord {
     /// The ARN of the function to invoke, if a step of a rotation is what is due.
     #[n(4)]
     pub function: Option<String>,
+    /// Present and true if the secret's rotation is overdue.
     #[n(5)]
-    pub state: Option<TimerState>,
-}
-
-/// The states of a secret that the index of timers tells apart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[cbor(index_only)]
-pub(crate) enum TimerState {
-    #[n(0)]
-    PendingDeletion,
-    #[n(1)]
-    RotationOverdue,
+    pub is_overdue: Option<bool>,
 }
 
 /// Values to delete, which were too many for the commit that removed their versions.

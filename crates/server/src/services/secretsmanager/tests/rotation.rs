@@ -247,24 +247,18 @@ async fn a_failed_rotation_starts_again_while_its_window_is_open() {
 }
 
 #[tokio::test]
-async fn only_deletion_waits_for_domain_time() {
+async fn a_clock_that_is_briefly_ahead_does_not_move_the_schedule() {
     let (bench, function) =
         rotating(json!({"RotationRules": {"AutomaticallyAfterDays": 30}})).await;
     function.perform(&bench, &STEPS, "two").await;
     idle(&bench).await;
-    let deleted = json!({"SecretId": bench.create_secret("deleted", "a").await});
-    bench
-        .secrets("DeleteSecret", deleted.clone())
-        .await
-        .unwrap();
-    bench.clock.jump(40 * DAY);
+    bench.clock.jump(400 * DAY);
+    timers::run_due(&bench.kms).await.unwrap();
+    assert_eq!(count_events(&bench, "RotationStarted"), 1);
+    bench.clock.jump_back(400 * DAY);
+    bench.clock.run(31 * DAY);
     timers::run_due(&bench.kms).await.unwrap();
     assert_eq!(count_events(&bench, "RotationStarted"), 2);
-    function.perform(&bench, &STEPS, "three").await;
-    idle(&bench).await;
-    timers::tick(&bench.kms).await.unwrap();
-    assert_eq!(count_events(&bench, "RotationStarted"), 2);
-    bench.secrets("RestoreSecret", deleted).await.unwrap();
 }
 
 #[tokio::test]
@@ -376,9 +370,6 @@ async fn the_backlog_of_a_function_is_apart_from_other_timers() {
         .unwrap();
     bench.clock.run(30 * DAY);
     let timers = bench.kms.records.secret_timers().await.unwrap();
-    assert_eq!(
-        timers.due_deletions(bench.kms.domain_time(), 1)[0].name,
-        "s"
-    );
+    assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
     assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
 }

@@ -288,3 +288,23 @@ async fn long_version_ids_leave_room_for_a_policy() {
         assert_eq!(result.is_ok(), number < 250);
     }
 }
+
+#[tokio::test]
+async fn a_new_version_is_the_latest_after_the_clock_was_ahead() {
+    let bench = Bench::new().await;
+    bench.create_secret("s", "one").await;
+    bench.clock.jump(400 * DAY);
+    for number in [2, 3] {
+        put(&bench, number, "early", Value::Null).await.unwrap();
+    }
+    bench.clock.jump_back(400 * DAY);
+    bench.clock.run(std::time::Duration::from_secs(1));
+    put(&bench, 4, "last", Value::Null).await.unwrap();
+    let mut dates = Vec::new();
+    for number in [2, 3, 4] {
+        let input = json!({"SecretId": "s", "VersionId": token(number)});
+        let version = bench.secrets("GetSecretValue", input).await.unwrap();
+        dates.push(version["CreatedDate"].as_f64().unwrap());
+    }
+    assert!(dates.is_sorted_by(|a, b| a < b), "{dates:?}");
+}

@@ -121,16 +121,19 @@ fn values_and_timers_have_fixed_bytes() {
         name: "n".into(),
         due: Millis(1),
         function: Some("f".into()),
-        state: None,
+        is_overdue: None,
     };
     check(
         &timer,
         "01856c3131313132323232333333336975732d656173742d31616e016166",
     );
-    let state = Some(TimerState::RotationOverdue);
+    let is_overdue = Some(true);
     check(
-        &SecretTimerRecord { state, ..timer },
-        "01866c3131313132323232333333336975732d656173742d31616e01616601",
+        &SecretTimerRecord {
+            is_overdue,
+            ..timer
+        },
+        "01866c3131313132323232333333336975732d656173742d31616e016166f5",
     );
     let values = vec![ValueId([1; 16])];
     check(

@@ -8,47 +8,23 @@ use strongroom_store::Cursor;
 
 use super::View;
 use crate::failure::Failure;
-use crate::storage::records::secrets::{SecretTimerRecord, TimerState};
+use crate::storage::records::secrets::SecretTimerRecord;
 use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
 use crate::storage::secrets::{Place, SecretName};
 
 type Queue = BTreeSet<(UnixMillis, SecretName)>;
 
-/// The timers of secrets.
+/// The timers of secrets. Each rotation function has a queue of its own, so that one that hangs
+/// delays nothing else.
 #[derive(Default)]
 pub(crate) struct SecretTimers {
-    queues: BTreeMap<Work, Queue>,
-    by_name: HashMap<SecretName, (Work, UnixMillis)>,
+    queues: BTreeMap<Option<String>, Queue>,
+    by_name: HashMap<SecretName, (Option<String>, UnixMillis)>,
     overdue: BTreeMap<Place, BTreeSet<String>>,
 }
 
-/// Selects the queue of a timer.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
-    Deletion,
-    /// The start of a rotation, or delayed replication.
-    Change,
-    /// Each rotation function has its own queue, so that one that hangs delays nothing else.
-    Step(String),
-}
-
 impl SecretTimers {
-    /// Returns the first `limit` secrets whose deletion is due at `now`.
-    pub(crate) fn due_deletions(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
-        self.due(now, limit, |work| *work == Work::Deletion)
-    }
-
-    /// Returns the first `limit` secrets with a rotation window or a replica that is due at `now`.
-    pub(crate) fn due_changes(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
-        self.due(now, limit, |work| *work == Work::Change)
-    }
-
-    /// Returns the first `limit` secrets of each function with a step that is due at `now`.
-    pub(crate) fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
-        self.due(now, limit, |work| matches!(work, Work::Step(_)))
-    }
-
     /// Returns the number of overdue rotations of each account and Region that has any.
     pub(crate) fn overdue(&self) -> impl Iterator<Item = (&Place, usize)> {
         self.overdue
@@ -56,8 +32,20 @@ impl SecretTimers {
             .map(|(place, names)| (place, names.len()))
     }
 
-    fn due(&self, now: UnixMillis, limit: usize, select: fn(&Work) -> bool) -> Vec<SecretName> {
-        let queues = self.queues.iter().filter(|(work, _)| select(work));
+    /// Returns the first `limit` secrets that are due at `now` and wait for no function.
+    pub(crate) fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queue = self.queues.get(&None).into_iter();
+        queue
+            .flat_map(|queue| first_due(queue, now, limit))
+            .collect()
+    }
+
+    /// Returns the first `limit` secrets of each function with a step that is due at `now`.
+    pub(crate) fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queues = self
+            .queues
+            .iter()
+            .filter(|(function, _)| function.is_some());
         queues
             .flat_map(|(_, queue)| first_due(queue, now, limit))
             .collect()
@@ -93,18 +81,14 @@ impl View for SecretTimers {
 
     fn insert(&mut self, timer: SecretTimerRecord) {
         let name = SecretName::at(&(timer.account, timer.region), &timer.name);
-        if timer.state == Some(TimerState::RotationOverdue) {
+        if timer.is_overdue == Some(true) {
             let names = self.overdue.entry(name.place()).or_default();
             names.insert(timer.name);
         }
-        let work = match (timer.function, timer.state) {
-            (Some(function), _) => Work::Step(function),
-            (None, Some(TimerState::PendingDeletion)) => Work::Deletion,
-            (None, Some(TimerState::RotationOverdue) | None) => Work::Change,
-        };
-        let queue = self.queues.entry(work.clone()).or_default();
+        let queue = self.queues.entry(timer.function.clone()).or_default();
         queue.insert((timer.due.into(), name.clone()));
-        self.by_name.insert(name, (work, timer.due.into()));
+        self.by_name
+            .insert(name, (timer.function, timer.due.into()));
     }
 
     fn remove(&mut self, name: &SecretName) {
@@ -114,8 +98,11 @@ impl View for SecretTimers {
                 self.overdue.remove(&name.place());
             }
         }
-        if let Some((name, (work, due))) = self.by_name.remove_entry(name) {
-            self.queues.entry(work).or_default().remove(&(due, name));
+        if let Some((name, (function, due))) = self.by_name.remove_entry(name) {
+            self.queues
+                .entry(function)
+                .or_default()
+                .remove(&(due, name));
         }
     }
 }
