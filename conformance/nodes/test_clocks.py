@@ -68,6 +68,8 @@ def test_material_expires_on_time_after_a_long_stop(nodes: Nodes, server: Node, 
     valid_to = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=120)
     importing.fill(kms, key, material, "RSAES_OAEP_SHA_256", valid_to=valid_to)
     blob = kms.encrypt(KeyId=key, Plaintext=b"a")["CiphertextBlob"]
+    secrets = server.connect("secretsmanager")
+    secrets.create_secret(Name="app", SecretString="first", KmsKeyId=key)
 
     clock.set_ahead(125)
     assert kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"] == "PendingImport"
@@ -77,6 +79,8 @@ def test_material_expires_on_time_after_a_long_stop(nodes: Nodes, server: Node, 
     refused(kms.decrypt, "KMSInvalidStateException", CiphertextBlob=blob)
     refused(kms.generate_data_key, "KMSInvalidStateException", KeyId=key, NumberOfBytes=16)
     refused(kms.enable_key, "KMSInvalidStateException", KeyId=key)
+    refused(secrets.get_secret_value, "DecryptionFailure", SecretId="app")
+    secrets.update_secret(SecretId="app", KmsKeyId="", SecretString="second")
 
     # A wrong clock destroys nothing, even if the key is changed meanwhile.
     kms.update_key_description(KeyId=key, Description="changed")

@@ -286,10 +286,9 @@ impl Keyring<'_> {
             return relay(failure).into();
         }
         // KMS reports the failures of a custom key store with the exception for key states.
-        match self.key(key_id) {
-            Ok(Some(key)) if key.record.state == KeyState::Enabled => {
-                KeyError::Transient(relay(failure))
-            }
+        let state = |key| self.call.kms.as_of_now(key).state();
+        match self.key(key_id).map(|key| key.map(state)) {
+            Ok(Some(KeyState::Enabled)) => KeyError::Transient(relay(failure)),
             Ok(_) => KeyError::Unusable(relay(failure)),
             Err(failure) => KeyError::Transient(failure),
         }
