@@ -227,6 +227,15 @@ def test_a_malformed_extension_is_neither_imported_nor_copied(pca: Client, root:
             root.issue(signed.public_bytes(Encoding.PEM), PASSING)
 
 
+def test_a_crl_url_that_is_not_ascii_is_imported(pca: Client, tmp_path: Path) -> None:
+    points = "http://pki.example/Müller CA.crl".encode()
+    for tag in (0x86, 0xA0, 0xA0, 0x30, 0x30):
+        points = bytes([tag, len(points)]) + points
+    external, issuer = External.root(), subordinate(pca)
+    external.certify(issuer, raw("2.5.29.31", points))
+    assert not openssl_error(tmp_path, [issuer.issue(), *chain(issuer)])
+
+
 def test_a_root_with_ip_resources_issues(pca: Client, tmp_path: Path) -> None:
     every_ipv4_address = bytes.fromhex("300b300904020001" + "3003030100")
     External.root(raw("1.3.6.1.5.5.7.1.7", every_ipv4_address)).certify(issuer := subordinate(pca))

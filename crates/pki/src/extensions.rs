@@ -161,14 +161,17 @@ pub(crate) fn critical<T: AssociatedOid + Encode>(value: &T) -> der::Result<Exte
     })
 }
 
-/// Returns whether OpenSSL rejects every path through a CA certificate that has `extension`. It
-/// tolerates empty lists, and ignores the extensions that it does not decode.
+/// Returns whether verifiers reject a CA certificate that has `extension`. They tolerate empty
+/// lists, and ignore the extensions that they do not decode.
 pub(crate) fn invalidates_authority(extension: &Extension) -> bool {
     let elements = Vec::<AnyRef<'_>>::from_der(extension.extn_value.as_bytes());
     let is_empty = elements.as_ref().is_ok_and(Vec::is_empty);
     match extension.extn_id {
-        ExtendedKeyUsage::OID | CertificatePolicies::OID | CrlDistributionPoints::OID => {
-            !is_empty && !is_well_formed(extension)
+        ExtendedKeyUsage::OID | CertificatePolicies::OID => !is_empty && !is_well_formed(extension),
+        // The names are not decoded, because Windows CAs write URLs that are not ASCII.
+        CrlDistributionPoints::OID => {
+            let is_point = |it: &AnyRef<'_>| it.tag() == Tag::Sequence && !it.value().is_empty();
+            !elements.is_ok_and(|list| list.iter().all(is_point))
         }
         PolicyConstraints::OID | NETSCAPE_CERTIFICATE_TYPE => !is_well_formed(extension),
         // The names are not decoded, because an otherName may have a `2.25.UUID`.

@@ -12,6 +12,7 @@ use x509_cert::{Certificate, SubjectPublicKeyInfo, TbsCertificate, Version};
 
 use crate::csr::{self, Csr};
 use crate::error::Error;
+use crate::extensions::invalidates_authority;
 use crate::path::{Link, Validation};
 use crate::public_key::{ACCEPTED_KEYS, key_identifier};
 use crate::signature::{SignatureError, Signed};
@@ -100,7 +101,8 @@ impl Issuer {
             )));
         }
         verify_path(&path)?;
-        issuer.validate().map_err(Error::Certificate)?;
+        issuer.check_interoperability()?;
+        Validation::of_chain(&issuer.chain).map_err(Error::Certificate)?;
         if issuer.validity.not_before > issuer.validity.not_after {
             return Err(Error::certificate(
                 "The certificate and its chain are never valid at the same time, because one of them \
@@ -160,28 +162,36 @@ impl Issuer {
     }
 
     pub(crate) fn validation(&self) -> Result<Validation<'_>, Error> {
-        self.validate().map_err(|reason| {
+        Validation::of_chain(&self.chain).map_err(|reason| {
             Error::Issuer(format!(
                 "The CA issues nothing until you import a valid certificate and chain. {reason}"
             ))
         })
     }
 
-    /// Applies the same rules to an imported chain and to a stored one. Errors are messages.
-    fn validate(&self) -> Result<Validation<'_>, String> {
+    /// Refuses a chain that RFC 5280 §6.1 allows, but that common verifiers cannot build or decode.
+    /// Verifiers differ in this, so a CA that is already stored is not stopped for it.
+    fn check_interoperability(&self) -> Result<(), Error> {
         // The root must identify itself, or it has its issuer's name but was signed by an earlier key.
         let signers = self.chain.first().into_iter().chain(&self.chain);
         for (fields, signer) in self.chain.iter().zip(signers) {
-            if !is_identified(fields, signer).unwrap_or(false) {
-                return Err(format!(
-                    "The authority key identifier of {} names another certificate of {}. Put that \
-                     one in CertificateChain.",
-                    fields.subject(),
+            let subject = fields.subject();
+            if !is_identified(fields, signer).map_err(malformed)? {
+                return Err(Error::certificate(format!(
+                    "The authority key identifier of {subject} names another certificate of {}. \
+                     Put that one in CertificateChain.",
                     signer.subject()
-                ));
+                )));
+            }
+            let mut extensions = fields.extensions().into_iter().flatten();
+            if let Some(extension) = extensions.find(|it| invalidates_authority(it)) {
+                return Err(Error::certificate(format!(
+                    "The extension {} of {subject} is malformed or not allowed in a CA certificate.",
+                    extension.extn_id
+                )));
             }
         }
-        Validation::of_chain(&self.chain)
+        Ok(())
     }
 
     pub(crate) fn key_identifier(&self) -> AuthorityKeyIdentifier {
@@ -356,10 +366,13 @@ fn is_identified(fields: &TbsCertificate, signer: &TbsCertificate) -> der::Resul
     let actual = signer.get_extension::<SubjectKeyIdentifier>();
     let ids = wanted.key_identifier.zip(actual?);
     let serial = wanted.authority_cert_serial_number;
-    let mut names = wanted.authority_cert_issuer.iter().flatten();
-    let is_other = |name: &GeneralName| matches!(name, GeneralName::DirectoryName(name) if !names::have_same_attributes(name, signer.issuer()));
+    let mut issuers = wanted.authority_cert_issuer.iter().flatten();
+    let issuer = issuers.find_map(|name| match name {
+        GeneralName::DirectoryName(name) => Some(name),
+        _ => None,
+    });
     Ok(ids.is_none_or(|(wanted, (_, actual))| wanted == actual.0)
-        && !names.any(is_other)
+        && issuer.is_none_or(|issuer| names::may_be_confused(issuer, signer.issuer()))
         && serial.is_none_or(|serial| serial == *signer.serial_number()))
 }
 

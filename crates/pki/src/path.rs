@@ -18,7 +18,6 @@ use x509_cert::ext::pkix::{
 };
 use x509_cert::name::Name;
 
-use crate::extensions::invalidates_authority;
 use policies::Policies;
 use subtrees::Subtrees;
 
@@ -90,9 +89,6 @@ impl<'c> Validation<'c> {
                  below it. Make the extension non-critical.",
                 link.subject, extension.extn_id
             ));
-        }
-        if let Some(extension) = link.extensions.iter().find(|it| invalidates_authority(it)) {
-            return Err(link.malformed(extension.extn_id));
         }
         if !link.is_self_issued() {
             self.subtrees.check_authority(link)?;

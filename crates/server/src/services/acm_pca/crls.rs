@@ -112,11 +112,6 @@ pub(super) fn url(authority: &AuthorityRecord) -> Option<String> {
     Some(format!("http://{host}/crl/{id}.crl"))
 }
 
-/// Returns the id of the CA in a URL that [`url`] returned.
-pub(super) fn id_in_url(url: &str) -> Option<&str> {
-    url.rsplit_once("/crl/")?.1.strip_suffix(".crl")
-}
-
 /// Returns the CRL of the CA with this id, if there is such a CA and it publishes one.
 pub(crate) async fn of_id(kms: &Kms, id: &str) -> Result<Option<Crl>, Failure> {
     let Some(name) = kms.records.authority_name(id)? else {

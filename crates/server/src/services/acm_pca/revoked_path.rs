@@ -4,9 +4,9 @@
 use strongroom_pki::Issuer;
 use strongroom_store::Cursor;
 
+use super::authority;
 use super::queries::scope;
 use super::records::{AuthorityRecord, ResourceName, RevocationRecord};
-use super::{authority, crls};
 use crate::failure::Failure;
 use crate::kms::Kms;
 use crate::storage::scan::{self, RECORDS_AT_ONCE};
@@ -52,11 +52,16 @@ async fn possible_parents(
     };
     for url in issuer.revocable().filter_map(|it| it.crl_url()) {
         let is_new = |id: &&str| parents.iter().all(|it| it.record.name.id != *id);
-        if let Some(id) = crls::id_in_url(&url).filter(is_new)
+        if let Some(id) = id_in_url(&url).filter(is_new)
             && let Some(name) = kms.records.authority_name(id)?
         {
             parents.extend(authority::read(kms, &name)?);
         }
     }
     Ok(parents.into_iter().map(|stored| stored.record).collect())
+}
+
+/// Returns the id of the CA in the URL of its CRL.
+fn id_in_url(url: &str) -> Option<&str> {
+    url.rsplit_once("/crl/")?.1.strip_suffix(".crl")
 }
