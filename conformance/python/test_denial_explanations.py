@@ -312,6 +312,15 @@ def test_today_s_outcome_is_unknown_if_the_request_leads_to_another_resource(own
     assert current() == {"unknown"}
 
 
+def test_a_secret_s_policy_does_not_allow_the_action_of_another_service(own: Account) -> None:
+    user = own.iam.get_user(UserName="dave")["User"]["Arn"]
+    opening = policy(EVERYTHING | {"Principal": {"AWS": user}})
+    own.client("secretsmanager").put_resource_policy(SecretId="db", ResourcePolicy=opening)
+    with pytest.raises(ClientError, match="AccessDenied"):
+        AccessApi(clients.ENDPOINT, own.user).explain(Principal=user, Action="kms:Decrypt", Resource=own.secret)
+    assert own.last_denial("ExplainAccess")["CurrentDecision"] == "implicit-deny"
+
+
 def test_a_session_s_denial_needs_permission_on_its_user_or_role(own: Account) -> None:
     own.give(EVERYTHING | {"Action": "sts:*"})
     sts = own.client("sts", own.user)

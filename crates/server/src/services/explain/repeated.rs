@@ -73,7 +73,10 @@ pub(in crate::services) fn current_resource(
             let found = own.map(|own| entity(&call.kms.records, account, &own));
             (found.transpose()?.flatten()).map(|(arn, tags)| Resource::Own(arn, tags))
         }
-        (Some(ResourceType::Other), Some("secretsmanager")) => {
+        // A secret's policy does not apply to the actions of other services.
+        (Some(ResourceType::Other), Some("secretsmanager"))
+            if decision.action.starts_with("secretsmanager:") =>
+        {
             // A secret that did not exist is recorded without its suffix.
             let name = arn
                 .strip_suffix(UNKNOWN_SUFFIX)
