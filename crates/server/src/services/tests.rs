@@ -78,6 +78,15 @@ fn every_row_needs_the_action_of_its_name() {
                     "iam:PassRole",
                 ],
             ) => {}
+            // ExplainDenial reveals no more than these actions do together.
+            (
+                ResourceKind::Named(_),
+                [
+                    "cloudtrail:LookupEvents",
+                    "strongroom:ExplainAccess",
+                    "iam:SimulatePrincipalPolicy",
+                ],
+            ) => {}
             // What is done to what the operation makes needs the action of the operation that does it alone.
             (
                 ResourceKind::Account

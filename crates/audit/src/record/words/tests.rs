@@ -39,6 +39,10 @@ const GOLDEN: &[(usize, &str)] = &[
         1047,
         "db8e3ab9af3305053cc0e81b63ad0d097e8fa2be330c91587308ec98565f2f70",
     ),
+    (
+        1050,
+        "4b712ae42fba6646af0dc06f0a1d213126e9a2b244c89a8bbc940a8e2f00097a",
+    ),
 ];
 
 /// A record that was written says the same for ever.

@@ -637,8 +637,7 @@ async fn new_material_waits_for_its_rotation() {
     assert_eq!(key.states(HOME).await, pairs(&[CURRENT, PENDING]));
     key.call("RotateKeyOnDemand", json!({})).await;
     assert_eq!(key.metadata(HOME).await["CurrentKeyMaterialId"], second);
-    assert_eq!(key.state(HOME).await, "Enabled");
-    let sealed_later = key.encrypt().await;
+    assert_eq!(key.state(HOME).await, "PendingImport");
     bench.run(Duration::ZERO).await;
     assert_eq!(
         key.states(HOME).await,
@@ -647,7 +646,7 @@ async fn new_material_waits_for_its_rotation() {
     let refused = key.try_decrypt(HOME, &sealed).await;
     assert_eq!(refused, Err("KMSInvalidStateException"));
     key.import(&[2; 32], json!({})).await;
-    for ciphertext in [sealed, sealed_later] {
+    for ciphertext in [sealed, key.encrypt().await] {
         assert_eq!(key.try_decrypt(HOME, &ciphertext).await, Ok(json!("QUJD")));
     }
     // All materials must be there.
