@@ -236,6 +236,19 @@ def test_a_crl_url_that_is_not_ascii_is_imported(pca: Client, tmp_path: Path) ->
     assert not openssl_error(tmp_path, [issuer.issue(), *chain(issuer)])
 
 
+def test_a_name_that_cannot_be_decoded_matters_only_to_constraints_of_its_form(pca: Client, tmp_path: Path) -> None:
+    uuid = x509.OtherName(x509.ObjectIdentifier(f"2.25.{2**127}"), b"\x05\x00")
+    External.root(permitting("example.internal")).certify(
+        issuer := subordinate(pca), x509.SubjectAlternativeName([uuid])
+    )
+    assert not openssl_error(tmp_path, [issuer.issue(csr(names=("web.example.internal",))), *chain(issuer)])
+    other = x509.OtherName(UNKNOWN.oid, b"\x05\x00")
+    with refused("MalformedCertificate", "cannot be applied to an alternative name"):
+        External.root(x509.NameConstraints(None, [other])).certify(
+            subordinate(pca), x509.SubjectAlternativeName([uuid])
+        )
+
+
 def test_a_root_with_ip_resources_issues(pca: Client, tmp_path: Path) -> None:
     every_ipv4_address = bytes.fromhex("300b300904020001" + "3003030100")
     External.root(raw("1.3.6.1.5.5.7.1.7", every_ipv4_address)).certify(issuer := subordinate(pca))

@@ -3,9 +3,10 @@
 
 use std::net::Ipv4Addr;
 
-use der::asn1::ObjectIdentifier;
+use der::asn1::{AnyRef, ObjectIdentifier};
+use der::oid::AssociatedOid;
 use der::oid::db::{rfc3280, rfc4519};
-use der::{Tag, Tagged};
+use der::{Decode, Encode, Tag, Tagged};
 use x509_cert::ext::pkix::constraints::name::GeneralSubtree;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
@@ -47,7 +48,7 @@ enum Form {
     Ip(Vec<u8>),
     Directory(Vec<Vec<(ObjectIdentifier, String)>>),
     // The RFC defines no comparison for the remaining forms.
-    Other(ObjectIdentifier),
+    Other(Option<ObjectIdentifier>),
     EdiParty,
     RegisteredId,
 }
@@ -205,7 +206,7 @@ impl Subtree {
             }
             (Form::Ip(address), Form::Ip(range)) => is_in_range(address, range),
             (Form::Directory(name), Form::Directory(base)) => Some(name.starts_with(base)),
-            (Form::Other(kind), Form::Other(base)) if kind == base => None,
+            (Form::Other(kind), Form::Other(base)) if kind.is_none() || kind == base => None,
             (Form::EdiParty, Form::EdiParty) | (Form::RegisteredId, Form::RegisteredId) => None,
             _ => return None,
         };
@@ -228,9 +229,19 @@ impl Form {
             GeneralName::OtherName(other) if other.type_id == SMTP_UTF8_MAILBOX => {
                 Self::email(&String::from_utf8_lossy(other.value.value()))
             }
-            GeneralName::OtherName(other) => Self::Other(other.type_id),
+            GeneralName::OtherName(other) => Self::Other(Some(other.type_id)),
             GeneralName::EdiPartyName(_) => Self::EdiParty,
             GeneralName::RegisteredId(_) => Self::RegisteredId,
+        }
+    }
+
+    /// Returns a name that only the constraints on its form refuse, such as an otherName of the type
+    /// `2.25.UUID` or an email address that is not ASCII.
+    fn undecodable(tag: Tag) -> Option<Self> {
+        match tag.is_context_specific().then(|| tag.number().0)? {
+            0 => Some(Self::Other(None)),
+            1 => Some(Self::Email(None, String::new())),
+            _ => None,
         }
     }
 
@@ -257,11 +268,28 @@ impl Form {
 
 /// Returns the names of a certificate to which constraints apply, each with its description.
 fn names_of(link: Link<'_>) -> Result<Vec<(Form, String)>, String> {
-    let alternative = link.get::<SubjectAltName>()?;
-    let alternative = alternative.iter().flat_map(|names| &names.0);
-    let mut all: Vec<_> = alternative
-        .map(|name| (Form::new(name), summary::text(name)))
-        .collect();
+    let malformed = || link.malformed(SubjectAltName::OID);
+    let alternative = link
+        .value(SubjectAltName::OID)?
+        .map(Vec::<AnyRef<'_>>::from_der);
+    let mut all = Vec::new();
+    for encoded in alternative
+        .transpose()
+        .map_err(|_| malformed())?
+        .unwrap_or_default()
+    {
+        let decoded = encoded.to_der().and_then(|der| GeneralName::from_der(&der));
+        all.push(match decoded {
+            Ok(name) => (Form::new(&name), summary::text(&name)),
+            Err(_) => {
+                let form = Form::undecodable(encoded.tag()).ok_or_else(malformed)?;
+                (
+                    form,
+                    "an alternative name that cannot be decoded".to_owned(),
+                )
+            }
+        });
+    }
     if !link.subject.is_empty() {
         let description = format!("the subject {}", link.subject);
         all.push((Form::directory(link.subject), description));
