@@ -249,6 +249,35 @@ def test_a_name_that_cannot_be_decoded_matters_only_to_constraints_of_its_form(p
         )
 
 
+def tagged(tag: int, content: bytes) -> bytes:
+    return bytes([tag, len(content)]) + content
+
+
+SMTP_UTF8_MAILBOX = bytes.fromhex("06082b06010505070809")
+# Each name, which the X.509 library cannot decode, with a subtree of its form.
+UNDECODABLE: dict[str, tuple[bytes, x509.GeneralName]] = {
+    "mailbox with a BER length": (
+        tagged(0xA0, SMTP_UTF8_MAILBOX + tagged(0xA0, b"\x0c\x81\x09" + "ü@bad.de".encode())),
+        x509.RFC822Name("bad.de"),
+    ),
+    "email address": (tagged(0x81, "ü@bad.de".encode()), x509.RFC822Name("bad.de")),
+    "DNS name": (tagged(0x82, "ü.bad.de".encode()), x509.DNSName("bad.de")),
+    "URI": (tagged(0x86, "http://bad.de/Müller".encode()), x509.UniformResourceIdentifier("bad.de")),
+    "registered ID": (tagged(0x88, bytes.fromhex("883701")), x509.RegisteredID(UNKNOWN.oid)),
+}
+
+
+@pytest.mark.parametrize("case", UNDECODABLE)
+def test_every_form_of_undecodable_name_follows_the_same_rule(pca: Client, case: str) -> None:
+    name, subtree = UNDECODABLE[case]
+    names = raw("2.5.29.17", tagged(0x30, name))
+    unrelated = x509.NameConstraints(None, [x509.OtherName(UNKNOWN.oid, b"\x05\x00")])
+    External.root(unrelated).certify(issuer := subordinate(pca), names)
+    issuer.issue()
+    with refused("MalformedCertificate", "cannot be applied to an alternative name"):
+        External.root(x509.NameConstraints(None, [subtree])).certify(subordinate(pca), names)
+
+
 def test_a_root_with_ip_resources_issues(pca: Client, tmp_path: Path) -> None:
     every_ipv4_address = bytes.fromhex("300b300904020001" + "3003030100")
     External.root(raw("1.3.6.1.5.5.7.1.7", every_ipv4_address)).certify(issuer := subordinate(pca))

@@ -20,6 +20,10 @@ use crate::{names, summary};
 const COMPARISONS_MAX: usize = 250_000;
 /// RFC 8398 §6: constraints on email addresses also apply to an otherName of this type.
 const SMTP_UTF8_MAILBOX: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.8.9");
+// Tag numbers of GeneralName.
+const OTHER_NAME: u32 = 0;
+const RFC822_NAME: u32 = 1;
+const REGISTERED_ID: u32 = 8;
 
 /// The name constraints of the CAs of a chain.
 #[derive(Default)]
@@ -48,9 +52,11 @@ enum Form {
     Ip(Vec<u8>),
     Directory(Vec<Vec<(ObjectIdentifier, String)>>),
     // The RFC defines no comparison for the remaining forms.
-    Other(Option<ObjectIdentifier>),
+    Other(ObjectIdentifier),
     EdiParty,
     RegisteredId,
+    /// A name of which only the tag number is known. Only constraints of that form refuse it.
+    Undecodable(u32),
 }
 
 /// The position of a name relative to a subtree of its form.
@@ -206,7 +212,8 @@ impl Subtree {
             }
             (Form::Ip(address), Form::Ip(range)) => is_in_range(address, range),
             (Form::Directory(name), Form::Directory(base)) => Some(name.starts_with(base)),
-            (Form::Other(kind), Form::Other(base)) if kind.is_none() || kind == base => None,
+            (Form::Other(kind), Form::Other(base)) if kind == base => None,
+            (Form::Undecodable(number), base) if *number == base.tag_number() => None,
             (Form::EdiParty, Form::EdiParty) | (Form::RegisteredId, Form::RegisteredId) => None,
             _ => return None,
         };
@@ -229,19 +236,37 @@ impl Form {
             GeneralName::OtherName(other) if other.type_id == SMTP_UTF8_MAILBOX => {
                 Self::email(&String::from_utf8_lossy(other.value.value()))
             }
-            GeneralName::OtherName(other) => Self::Other(Some(other.type_id)),
+            GeneralName::OtherName(other) => Self::Other(other.type_id),
             GeneralName::EdiPartyName(_) => Self::EdiParty,
             GeneralName::RegisteredId(_) => Self::RegisteredId,
         }
     }
 
-    /// Returns a name that only the constraints on its form refuse, such as an otherName of the type
-    /// `2.25.UUID` or an email address that is not ASCII.
-    fn undecodable(tag: Tag) -> Option<Self> {
-        match tag.is_context_specific().then(|| tag.number().0)? {
-            0 => Some(Self::Other(None)),
-            1 => Some(Self::Email(None, String::new())),
-            _ => None,
+    /// Returns `None` if even the form of the name is uncertain.
+    fn undecodable(name: AnyRef<'_>) -> Option<Self> {
+        let tag = name.tag();
+        let number = tag.is_context_specific().then(|| tag.number().0)?;
+        if number != OTHER_NAME {
+            return (number <= REGISTERED_ID).then_some(Self::Undecodable(number));
+        }
+        let (kind, _) = AnyRef::from_der_partial(name.value()).ok()?;
+        let is_mailbox = kind.value() == SMTP_UTF8_MAILBOX.as_bytes();
+        let number = if is_mailbox { RFC822_NAME } else { OTHER_NAME };
+        (kind.tag() == Tag::ObjectIdentifier).then_some(Self::Undecodable(number))
+    }
+
+    /// Returns the number of this form in the GeneralName choice (RFC 5280 §4.2.1.6).
+    fn tag_number(&self) -> u32 {
+        match self {
+            Self::Other(_) => OTHER_NAME,
+            Self::Email(..) => RFC822_NAME,
+            Self::Dns(_) => 2,
+            Self::Directory(_) => 4,
+            Self::EdiParty => 5,
+            Self::Uri(_) => 6,
+            Self::Ip(_) => 7,
+            Self::RegisteredId => REGISTERED_ID,
+            Self::Undecodable(number) => *number,
         }
     }
 
@@ -282,7 +307,7 @@ fn names_of(link: Link<'_>) -> Result<Vec<(Form, String)>, String> {
         all.push(match decoded {
             Ok(name) => (Form::new(&name), summary::text(&name)),
             Err(_) => {
-                let form = Form::undecodable(encoded.tag()).ok_or_else(malformed)?;
+                let form = Form::undecodable(encoded).ok_or_else(malformed)?;
                 (
                     form,
                     "an alternative name that cannot be decoded".to_owned(),
