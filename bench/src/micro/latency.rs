@@ -3,8 +3,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use strongroom_base::{Clock, Instant, UnixMillis};
+use strongroom_core::usage::latency_cost;
 use strongroom_server::services::operations;
-use strongroom_server::usage::latency_cost;
 
 use crate::Outcome;
 

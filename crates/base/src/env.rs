@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(feature = "moved-clock")]
+#[cfg(debug_assertions)]
 pub mod moved_clock;
 mod system;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::Env;
-use strongroom_server::nodes::files::NodeFile;
-use strongroom_server::server::domain::staged_seals;
+use strongroom_core::domain::staged_seals;
+use strongroom_core::nodes::files::NodeFile;
 use strongroom_store::Engine;
 use strongroom_store::replica::transfer;
 use strongroom_store_etcd::{Etcd, Location, Options};

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use strongroom_base::FileFault;
+use strongroom_core::key_process::Program;
 use strongroom_server::development::faults;
 use strongroom_server::http::cors::Origin;
 use strongroom_server::http::places::CONNECTIONS_MAX;
-use strongroom_server::key_process::Program;
 use strongroom_server::services::quotas;
 
 use crate::config_paths::{place_file, place_folder};

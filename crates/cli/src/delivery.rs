@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::{Env, FileFault, Secret, input, saved};
-use strongroom_server::delivery::Delivery;
-use strongroom_server::delivery::folder::FolderSink;
-use strongroom_server::delivery::s3::{S3Options, S3Sink};
-use strongroom_server::delivery::sink::Sink;
-use strongroom_server::delivery::syslog::{SyslogAddress, SyslogSink};
+use strongroom_service_cloudtrail::delivery::Delivery;
+use strongroom_service_cloudtrail::delivery::folder::FolderSink;
+use strongroom_service_cloudtrail::delivery::s3::{S3Options, S3Sink};
+use strongroom_service_cloudtrail::delivery::sink::Sink;
+use strongroom_service_cloudtrail::delivery::syslog::{SyslogAddress, SyslogSink};
 
 use crate::Failed;
 use crate::config_paths::{place_file, place_folder};
@@ -117,7 +117,7 @@ impl Configured {
             interval: interval(self.interval_seconds, usual)?,
             digest_interval: interval(
                 self.digest_seconds,
-                strongroom_server::delivery::DIGEST_INTERVAL,
+                strongroom_service_cloudtrail::delivery::DIGEST_INTERVAL,
             )?,
         }))
     }

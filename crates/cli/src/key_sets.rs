@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use strongroom_base::saved;
-use strongroom_server::identity::oidc::Providers;
+use strongroom_core::identity::oidc::Providers;
 
 use crate::Failed;
 use crate::config::IdentityProvider;

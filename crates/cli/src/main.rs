@@ -11,13 +11,11 @@ mod documents;
 mod envelope;
 mod ephemeral;
 mod files;
-mod input;
 mod key_sets;
 mod log_filter;
 mod name_lookups;
 mod object_backup;
 mod operator;
-mod output;
 mod ownership;
 mod pkcs11;
 mod pki_listeners;
@@ -28,8 +26,6 @@ mod secret_source;
 mod seed;
 mod server;
 mod table;
-mod terminal;
-mod unseal_secret;
 mod webhooks;
 mod xks_endpoints;
 mod xks_proxy;
@@ -39,7 +35,11 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use mimalloc::MiMalloc;
+use strongroom_cli_common::{Failed, input, output, terminal, unseal_secret};
+use strongroom_cloudhsm_cli as cloudhsm_cli;
 use strongroom_hsm::arena::Heap;
+
+use crate::commands::cloudhsm::LocalServer;
 
 /// Wipes what it frees; in the key process it is the secret arena.
 #[global_allocator]
@@ -113,15 +113,12 @@ enum Command {
     /// Count calls and keys of a period, as a price estimate needs them
     Usage(commands::usage::Arguments),
     /// Manage users and keys of an HSM, with the words of AWS's cloudhsm-cli
-    Cloudhsm(commands::cloudhsm::Arguments),
+    Cloudhsm(cloudhsm_cli::Arguments<LocalServer>),
     /// Print the script with which a shell completes these commands
     Completions(commands::completions::Arguments),
     /// Print the manual, or write its pages
     Man(commands::man::Arguments),
 }
-
-/// What a command failed with, for the person who ran it.
-type Failed = Box<dyn std::error::Error + Send + Sync>;
 
 fn main() -> ExitCode {
     // The key process, before anything else allocates or starts threads. Nobody starts it by hand, so it is no command.
@@ -136,8 +133,9 @@ fn main() -> ExitCode {
     if is_started_as(secret_source::errand::COMMAND) {
         return secret_source::errand::run();
     }
-    if commands::cloudhsm::is_invoked_as_cloudhsm_cli() {
-        return commands::cloudhsm::run_standalone().unwrap_or_else(|error| unparsed(&error));
+    if cloudhsm_cli::is_invoked_as_cloudhsm_cli() {
+        return cloudhsm_cli::run_standalone::<LocalServer>()
+            .unwrap_or_else(|error| unparsed(&error));
     }
     let command = match input::parse_arguments::<Arguments>(std::env::args_os()) {
         Ok(arguments) => arguments.command,
@@ -170,7 +168,7 @@ fn main() -> ExitCode {
         Command::Move(arguments) => commands::move_store::run(&arguments),
         Command::Audit(arguments) => return commands::audit::run(&arguments),
         Command::Usage(arguments) => commands::usage::run(&arguments),
-        Command::Cloudhsm(arguments) => return commands::cloudhsm::run(&arguments),
+        Command::Cloudhsm(arguments) => return cloudhsm_cli::run(&arguments),
         Command::Completions(arguments) => commands::completions::run(&arguments),
         Command::Man(arguments) => commands::man::run(&arguments),
     };
@@ -193,3 +191,6 @@ fn unparsed(error: &clap::Error) -> ExitCode {
         Err(error) => output::exit_code(&error, ExitCode::FAILURE),
     }
 }
+
+#[cfg(test)]
+mod tests;

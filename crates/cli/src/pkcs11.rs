@@ -6,7 +6,7 @@ mod library;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::Secret;
-use strongroom_server::hsm_hosting::{DEVELOPMENT, DevelopmentHsm, Hosting};
+use strongroom_service_cloudhsm::hsm_hosting::{DEVELOPMENT, DevelopmentHsm, Hosting};
 use strongroom_store::Folder;
 
 use self::library::Library;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
+use strongroom_core::kms::Settings;
 use strongroom_server::http::PkiListeners;
-use strongroom_server::kms::Settings;
 use tokio::net::TcpListener;
 
 use crate::input::{self, fields};

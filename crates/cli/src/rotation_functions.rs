@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_client::{Endpoint, roots};
-use strongroom_server::kms::{FunctionOptions, RotationFunctions};
+use strongroom_core::kms::{FunctionOptions, RotationFunctions};
 
 use crate::Failed;
 use crate::config_paths::place_file;

@@ -11,9 +11,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_core::key_process::{Exit, Program};
 use strongroom_server::http::Gateway;
 use strongroom_server::http::service_sockets::{PATH_BYTES_MAX, Reach, keeps_others_out};
-use strongroom_server::key_process::{Exit, Program};
 use strongroom_server::server::gateway_health::{GatewayHealth, GatewayState};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{FileFault, Secret, input, saved};
+use strongroom_core::keys::chosen::{self, Material};
 use strongroom_server::development::seeds::{KeyName, Seed};
-use strongroom_server::keys::chosen::{self, Material};
 
 use crate::documents::Lines;
 use crate::{Failed, documents};

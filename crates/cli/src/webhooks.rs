@@ -8,7 +8,7 @@ use http::Uri;
 use serde::Deserialize;
 use strongroom_base::Secret;
 use strongroom_client::{Endpoint, roots};
-use strongroom_server::kms::{WebhookOptions, Webhooks};
+use strongroom_core::kms::{WebhookOptions, Webhooks};
 
 use crate::Failed;
 use crate::config_paths::place_file;

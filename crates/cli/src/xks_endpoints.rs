@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use strongroom_base::input::address;
 use strongroom_client::{Endpoint, certificates, private_key, roots};
-use strongroom_server::kms::XksEndpoints;
+use strongroom_core::kms::XksEndpoints;
 
 use crate::Failed;
 use crate::config_paths::place_file;

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer};
 use strongroom_hsm_api::application::USER_NAME_LENGTH_MAX;
 use strongroom_hsm_client::Cluster;
-use strongroom_server::hsm_hosting::DEVELOPMENT;
 use strongroom_server::http::tls::{Acceptor, Certificate};
 use strongroom_server::http::xks;
 use strongroom_server::server::renewal::Renewal;
 use strongroom_server::xks_proxy::{KeyStore, KeyStoreOptions, Proxy};
+use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
 use strongroom_xks::{API_PATH, is_uri_path};
 
 use crate::Failed;

@@ -10,7 +10,7 @@ mod key;
 mod kind;
 mod material;
 mod recipient;
-#[cfg(feature = "reveal")]
+#[cfg(debug_assertions)]
 pub mod reveal;
 mod token;
 

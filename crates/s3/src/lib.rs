@@ -8,7 +8,7 @@ mod cors;
 mod dispatch;
 mod documents;
 mod drain;
-#[cfg(feature = "fuzzing")]
+#[cfg(debug_assertions)]
 pub mod fuzzing;
 mod gateway;
 mod headers;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
-use strongroom_server::metrics::{CallResult, Metrics};
+use strongroom_core::metrics::{CallResult, Metrics};
 use tokio::time::Instant;
 
 const ROUNDS: u32 = 4_000_000;

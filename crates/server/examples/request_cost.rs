@@ -19,11 +19,11 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_aws::sigv4::{Credentials, sign};
 use strongroom_base::env::SystemRandom;
 use strongroom_base::{Clock, Env, Instant, UnixMillis};
+use strongroom_core::identity::oidc::Providers;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm::core::{Core, NoMemory, Setup};
 use strongroom_hsm::serve::Server;
 use strongroom_server::fuzzing::World;
-use strongroom_server::identity::oidc::Providers;
 use strongroom_server::protocol::{Channel, Peer, Reply, Request};
 use strongroom_store::Memory;
 

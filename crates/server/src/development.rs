@@ -17,14 +17,14 @@ use arc_swap::ArcSwapOption;
 use serde::de::DeserializeOwned;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_base::{Env, UnixMillis};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::{FaultSubject, Hooks, Kms, SeenAlias};
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::GrantId;
+use strongroom_core::storage::repository::AliasName;
+use strongroom_core::usage::quotas::Quotas;
 
-use crate::failure::Failure;
-use crate::kms::{FaultSubject, Hooks, Kms, SeenAlias};
 use crate::server::Server;
-use crate::storage::key::KeyName;
-use crate::storage::records::GrantId;
-use crate::storage::repository::AliasName;
-use crate::usage::quotas::Quotas;
 
 use faults::Faults;
 use seeds::Seed;

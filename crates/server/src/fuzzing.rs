@@ -1,5 +1,5 @@
 //! What the fuzz targets reach of this crate and nobody else may: the request path without a server around it,
-//! tokens, stored records and where anchors are written. Compiled only with the feature `fuzzing`; changes nothing of what it shows.
+//! tokens, stored records and where anchors are written. Compiled only in debug builds or with the feature `fuzzing`; changes nothing of what it shows.
 
 pub mod secrets;
 
@@ -9,20 +9,24 @@ use std::sync::Arc;
 
 use strongroom_base::join::{count, join};
 use strongroom_base::{Env, Secret};
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::{AuditLog, AuditOptions};
+use strongroom_core::domain::{self, NewSeal};
+use strongroom_core::identity::oidc::{Providers, Registration, Unverified};
+use strongroom_core::key_process::anchor::{self, ANCHOR_FILE};
+use strongroom_core::key_process::{Client, KeyProcess};
+use strongroom_core::kms::{Kms, Settings};
+use strongroom_core::state::AccountRule;
+use strongroom_core::storage::records::{self, Reencode};
 use strongroom_hsm_api::command::GetStoreKeys;
+use strongroom_service_certificates::{acm, acm_pca};
+use strongroom_service_cloudhsm as cloudhsm;
+use strongroom_service_cloudwatch as cloudwatch;
+use strongroom_service_s3 as s3;
 use strongroom_store::{Engine, Folder, Kind};
 
-use crate::audit::log::{AuditLog, AuditOptions};
-use crate::identity::oidc::{Providers, Registration, Unverified};
-use crate::key_process::anchor::{self, ANCHOR_FILE};
-use crate::key_process::{Client, KeyProcess};
-use crate::kms::{Kms, Settings};
 use crate::protocol::{self, Reply, Request};
-use crate::server::audit_folder;
-use crate::server::domain::{self, NewSeal};
-use crate::services::{acm, acm_pca, cloudhsm, cloudwatch, s3};
-use crate::state::AccountRule;
-use crate::storage::records;
+use crate::services::CATALOG;
 
 /// An open service with a new domain: no listeners, no timers, every account of development there.
 pub struct World(Kms);
@@ -64,7 +68,15 @@ impl World {
             identity_providers: Arc::new(Arc::new(providers).into()),
             ..Settings::new(AccountRule::Every)
         };
-        let kms = Kms::open(env, settings, store, key_process, audit, Arc::default());
+        let kms = Kms::open(
+            &CATALOG,
+            env,
+            settings,
+            store,
+            key_process,
+            audit,
+            Arc::default(),
+        );
         let indexed = kms.records.index_grantees().await;
         indexed.map_err(|failure| format!("{failure:?}"))?;
         Ok(Self(kms))
@@ -93,9 +105,6 @@ pub fn takes_token(providers: &Providers, token: &str, now: i64) -> bool {
     unverified.and_then(verify).is_ok()
 }
 
-/// Reads the bytes of a stored record and writes them again.
-pub type Reencode = fn(&[u8]) -> Option<Vec<u8>>;
-
 /// Every type of stored record: its name, and how it is read.
 pub const RECORDS: &[(&str, Reencode)] = &join::<_, { count(RECORD_LISTS) }>(RECORD_LISTS);
 
@@ -108,5 +117,5 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     cloudhsm::records::ALL,
     cloudwatch::records::ALL,
     s3::object_store::ALL,
-    crate::identity::access_key_ids::ALL,
+    strongroom_core::identity::access_key_ids::ALL,
 ];

@@ -30,6 +30,7 @@ use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
+use strongroom_core::threads::unbroken::{Panicked, Unbroken};
 use strongroom_workers::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
@@ -50,7 +51,6 @@ use crate::operators::listening::ACCEPT_PAUSE;
 use crate::protocol::{self, Channel, Peer, Request};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
-use crate::threads::unbroken::{Panicked, Unbroken};
 
 pub use for_clients::for_clients;
 pub use gateway::Gateway;

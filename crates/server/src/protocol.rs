@@ -30,16 +30,17 @@ use strongroom_aws::sigv4::{AuthFailure, CommonError};
 use strongroom_aws::text;
 use strongroom_aws::xml::{self, QueryError};
 use strongroom_base::id::uuid;
+use strongroom_core::call::{Call, Source};
+use strongroom_core::catalog::Row;
+use strongroom_core::failure::{Failure, log_failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::metrics::Rejection;
+use strongroom_core::operation::{ErrorForm, Input, Service as AwsService};
+use strongroom_core::request;
+use strongroom_service_s3::messages;
 
-use crate::call::{Call, Source};
-use crate::failure::{Failure, log_failure};
-use crate::kms::Kms;
-use crate::metrics::Rejection;
-use crate::operation::{ErrorForm, Input, Service as AwsService};
-use crate::request;
 use crate::server::Server;
-use crate::services::s3::messages;
-use crate::services::{self, Row};
+use crate::services;
 
 use callers::Sent;
 pub(crate) use callers::authenticate;
@@ -246,7 +247,7 @@ pub(crate) fn reply(
 }
 
 /// Answers a request as [`answer`] does, without a service around the records: nothing is counted or logged.
-#[cfg(any(test, feature = "fuzzing"))]
+#[cfg(any(test, debug_assertions, feature = "fuzzing"))]
 pub(crate) async fn answer_alone(kms: &Kms, request: &Request) -> Reply {
     let request_id = uuid(&*kms.env.random);
     let (form, answer) = answer_with(Some(kms), request, &request_id).await;
@@ -303,7 +304,7 @@ impl ReplyForm {
     /// JSON, as of KMS.
     pub(crate) const JSON: Self = Self {
         protocol: Protocol::Json,
-        service: &services::kms::SERVICE,
+        service: &strongroom_service_kms::SERVICE,
     };
 
     fn reply(&self, answer: Result<Vec<u8>, Unanswered>, request_id: String) -> Reply {
@@ -471,7 +472,7 @@ fn parse_json<'r>(request: &'r Request, body: &'r [u8]) -> Result<Parsed<'r>, Un
     };
     let target = header(headers, &TARGET_HEADER).and_then(named_by_target);
     let target = target.filter(|(service, _)| is_json(service));
-    let (service, operation) = target.unwrap_or((&services::kms::SERVICE, ""));
+    let (service, operation) = target.unwrap_or((&strongroom_service_kms::SERVICE, ""));
     Ok(Parsed::Json {
         service,
         operation,
@@ -626,8 +627,10 @@ impl Protocol {
     fn usual_service(self) -> &'static AwsService {
         let speaks_cbor = |service: &AwsService| service.cbor.is_some();
         match self {
-            Self::Json | Self::Query => &services::sts::SERVICE,
-            Self::Cbor => services::service(speaks_cbor).unwrap_or(&services::sts::SERVICE),
+            Self::Json | Self::Query => &strongroom_service_iam::sts::SERVICE,
+            Self::Cbor => {
+                services::service(speaks_cbor).unwrap_or(&strongroom_service_iam::sts::SERVICE)
+            }
         }
     }
 

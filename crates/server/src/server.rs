@@ -1,28 +1,45 @@
 //! The life of the service: opening the data folder, keeping a key process running, and being open
 //! only while the domain is unsealed.
 
-pub mod domain;
 pub mod gateway_health;
 mod hsms;
 pub(crate) mod node;
 pub mod notices;
 pub(crate) mod readiness;
 pub mod renewal;
-pub mod timers;
 mod unsealing;
 
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use strongroom_base::{Env, Random};
+use strongroom_core::audit;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::{AuditLog, AuditOptions, AuditStatus, Durability};
+use strongroom_core::audit::server_events;
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::domain::{DomainError, Rotation};
+use strongroom_core::failure::Failure;
+use strongroom_core::key_process::anchor::{ANCHOR_FILE, AnchorError, Mismatch, StoreAnchor};
+use strongroom_core::key_process::{
+    CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program,
+    is_open, warn_without_secret_memory,
+};
+use strongroom_core::kms::{Hooks, Kms, Settings};
+use strongroom_core::metrics::Metrics;
+use strongroom_core::nodes::{NodeOptions, Nodes};
+use strongroom_core::threads::workers::Workers;
+use strongroom_core::{domain, timers};
 use strongroom_crypto::random::BackendRandom;
 use strongroom_hsm_api::command::{GetStatus, GetStoreKeys};
 use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_service_cloudhsm::hsm_hosting::{self, Hosting, Standby};
+use strongroom_service_cloudtrail::delivery::{self, Delivery};
 use strongroom_store::{
     Engine, Folder, FolderError, OpenError, SealedStore, Sqlite, SqliteOptions,
 };
@@ -31,32 +48,12 @@ use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Notify};
 use tokio::task::JoinHandle;
 
-use crate::audit;
-use crate::audit::log::{AuditLog, AuditOptions, AuditStatus, Durability};
-use crate::audit::server_events;
-use crate::audit::server_events::encoded;
-use crate::delivery::{self, Delivery};
-use crate::failure::Failure;
-use crate::hsm_hosting::{self, Hosting, Standby};
-use crate::key_process::anchor::{ANCHOR_FILE, AnchorError, Mismatch, StoreAnchor};
-use crate::key_process::{
-    CallError, Client, Connections, ExitWatch, KeyProcess, KeyProcesses, Launched, Program,
-    is_open, warn_without_secret_memory,
-};
-use crate::kms::{Hooks, Kms, Settings};
-use crate::metrics::Metrics;
-use crate::nodes::{NodeOptions, Nodes};
-use crate::server::domain::{DomainError, Rotation};
 use crate::server::gateway_health::GatewayHealth;
 use crate::server::notices::Notices;
 use crate::server::unsealing::ByItself;
-use crate::services::{OPS, cloudhsm};
-use crate::threads::workers::Workers;
+use crate::services::CATALOG;
 
 pub use unsealing::{Fetching, Secrets, Unsealing};
-
-/// The folder of the audit log, in the data folder.
-pub const AUDIT_FOLDER: &str = "audit";
 
 /// The pause before a key process that ended is started again: at first, and at most.
 const RESTART_PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -290,7 +287,7 @@ impl Server {
             gateway_health: Arc::default(),
             store_anchor,
             mismatch: ArcSwapOption::empty(),
-            metrics: Arc::new(Metrics::new(OPS.len())),
+            metrics: Arc::new(Metrics::new(CATALOG.rows().len())),
             open: ArcSwapOption::empty(),
             previous: std::sync::Mutex::default(),
             changing: Mutex::new(()),
@@ -626,6 +623,7 @@ impl Server {
             None => (None, store),
         };
         let kms = Arc::new(Kms::open(
+            &CATALOG,
             self.env.clone(),
             self.settings.clone(),
             store,
@@ -664,11 +662,8 @@ impl Server {
                 "grants cannot be indexed: those of earlier versions allow nothing until the next start"
             );
         }
-        if let Err(failure) = cloudhsm::sharing::migrate(kms).await {
-            tracing::error!(%failure, "backup policies of earlier versions share nothing until the next start");
-        }
-        if let Err(failure) = crate::services::s3::owned_keys::prepare(kms).await {
-            tracing::warn!(%failure, "the SSE-S3 key will be created on first use instead");
+        for definition in CATALOG.definitions() {
+            (definition.prepare)(kms).await;
         }
         match self.hooks() {
             Some(hooks) => hooks.prepare(kms).await.map_err(StartError::Seed),
@@ -690,17 +685,15 @@ impl Server {
         let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
         self.audit.set_signer(Arc::new(signer));
         tokio::spawn(timers::run(Arc::downgrade(&kms)));
-        tokio::spawn(crate::services::acm_pca::timers::run(Arc::downgrade(&kms)));
-        tokio::spawn(crate::services::cloudwatch::timers::run(Arc::downgrade(
-            &kms,
-        )));
         let audit_keys = timers::look_after_audit_keys(Arc::downgrade(&kms), log.clone());
         tokio::spawn(audit_keys);
         if let Some(delivery) = &self.delivery {
             let (kms, delivery) = (Arc::downgrade(&kms), Arc::clone(delivery));
             tokio::spawn(delivery::run(kms, delivery, log));
         }
-        crate::services::s3::messages::serve_nodes(&kms);
+        for definition in CATALOG.definitions() {
+            (definition.start)(&kms);
+        }
         if let Some(hosting) = &self.hosting {
             let standby = self.standby_hsms.take_all();
             hsm_hosting::start(&kms, self.itself.clone(), hosting, standby);
@@ -841,11 +834,6 @@ async fn heed_alarms(server: Weak<Server>, alarm: Arc<Notify>) {
         tracing::error!("the store is not what it was when it was closed");
         server.open_anew().await;
     }
-}
-
-/// The folder of the audit log in the data folder `data`.
-pub fn audit_folder(data: &Path) -> PathBuf {
-    data.join(AUDIT_FOLDER)
 }
 
 fn key_process_failed(error: CallError) -> StartError {

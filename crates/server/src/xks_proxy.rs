@@ -21,11 +21,11 @@ use http::request::Parts;
 use strongroom_audit::Tls;
 use strongroom_aws::sigv4::{self, AuthFailure};
 use strongroom_base::Secret;
+use strongroom_core::kms::Kms;
+use strongroom_core::metrics::Rejection;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Operation, RequestMetadata, Target};
 
-use crate::kms::Kms;
-use crate::metrics::Rejection;
 use crate::server::Server;
 
 pub use key_store::{KeyStore, KeyStoreOptions};

@@ -1,6 +1,8 @@
 //! What is fuzzed: a target for each parser and for each reader of bytes that others wrote. A target takes any bytes,
 //! and panics when something that must hold does not. It decides by its input alone: no clock, no disk but a folder of
 //! its own, no randomness but counted bytes.
+// The targets use entry points that other crates have only in debug builds.
+#![cfg(debug_assertions)]
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

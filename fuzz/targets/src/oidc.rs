@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use strongroom_core::identity::oidc::Providers;
 use strongroom_crypto::signature::Ed25519KeyPair;
 use strongroom_server::fuzzing::takes_token;
-use strongroom_server::identity::oidc::Providers;
 
 use crate::split::{text, zero};
 

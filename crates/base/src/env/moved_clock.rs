@@ -1,5 +1,5 @@
 //! A wall clock that a file beside the running binary moves, for tests that let the clock of whole processes jump. Never
-//! part of a build that anyone ships: only the feature `moved-clock` has it, and `cargo xtask tidy` keeps that to tests.
+//! part of a build that anyone ships: only builds with debug assertions have it.
 
 use std::ffi::OsString;
 use std::fs::File;

@@ -28,13 +28,13 @@ impl Clock for SystemClock {
 }
 
 /// The wall clock's time as it is told, which is as it is.
-#[cfg(not(feature = "moved-clock"))]
+#[cfg(not(debug_assertions))]
 fn moved(millis: i64) -> UnixMillis {
     UnixMillis(millis)
 }
 
 /// The wall clock's time as it is told where a test moves it.
-#[cfg(feature = "moved-clock")]
+#[cfg(debug_assertions)]
 fn moved(millis: i64) -> UnixMillis {
     UnixMillis(super::moved_clock::moved(millis))
 }

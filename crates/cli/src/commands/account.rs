@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
 use strongroom_base::{FileFault, input};
-use strongroom_server::access::guardrails::GUARDRAIL_BYTES_MAX;
+use strongroom_core::access::guardrails::GUARDRAIL_BYTES_MAX;
 use strongroom_server::operators::admin::{AccountAnswer, Answer, Question};
 
 use crate::operator::{Server, unexpected};

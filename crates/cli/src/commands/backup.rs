@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use strongroom_aws::s3;
 use strongroom_aws::time::iso8601;
 use strongroom_base::Env;
-use strongroom_server::nodes::files::NODE_FILE;
+use strongroom_core::nodes::files::NODE_FILE;
 use strongroom_server::operators::admin::{Answer, Question};
 use strongroom_server::operators::backup::{Backup, NotMade, Summary};
 

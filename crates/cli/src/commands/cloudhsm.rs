@@ -1,157 +1,22 @@
-//! `strongroom cloudhsm`, also available as `cloudhsm-cli`: manages the users and keys of an HSM
-//! cluster with the commands and output of AWS's CloudHSM CLI. Each command prints one JSON
-//! document. Single commands and the interactive shell run the same code.
+//! `strongroom cloudhsm`: connects the `cloudhsm-cli` crate to the admin socket, for its `backup`.
 
-mod approvals;
-mod arguments;
-mod attributes;
-mod backup;
-mod causes;
-mod cluster;
-mod configure;
-mod connection;
-mod credentials;
-mod crypto;
-mod error_messages;
-mod file_encryption;
-mod files;
-mod filter;
-mod hashes;
-mod key;
-mod key_info;
-mod login;
-mod mtls;
-mod quorum;
-mod replicate;
-mod response;
-mod session;
-mod shell;
-mod template;
-mod tokens;
-mod user;
-mod user_info;
+use strongroom_cloudhsm_cli::BackupServer;
+use strongroom_server::operators::admin::{Answer, Question};
 
-use std::ffi::OsStr;
-use std::path::PathBuf;
-use std::process::ExitCode;
-
-use clap::Parser;
-
-use self::response::{CommandResult, Response};
-use self::session::Session;
-use crate::{input, output};
-
-const PROGRAM: &str = "cloudhsm-cli";
-/// The exit code of a command that prints an error response.
-const EXIT_FAILED: u8 = 1;
+use crate::Failed;
+use crate::operator::{Server, unexpected};
 
 #[derive(clap::Args)]
-pub(crate) struct Arguments {
-    /// The ID or name of the cluster; required if several are configured
-    #[arg(long, global = true, value_name = "CLUSTER_ID")]
-    cluster_id: Option<String>,
-    #[command(subcommand)]
-    command: TopCommand,
-}
-
-#[derive(clap::Subcommand)]
-enum TopCommand {
-    /// Start an interactive shell, or read commands from a pipe
-    Interactive,
-    /// Configure the clusters that this machine uses
-    Configure(configure::Arguments),
-    /// Ask the local server to back up a cluster now, in addition to its daily backup
-    Backup(backup::Arguments),
+pub(crate) struct LocalServer {
     #[command(flatten)]
-    Command(Command),
+    server: Server,
 }
 
-/// The commands that also run in the shell.
-#[derive(clap::Subcommand)]
-enum Command {
-    /// Activate and manage a cluster
-    #[command(subcommand)]
-    Cluster(cluster::Command),
-    /// Log in to a cluster
-    Login(login::Arguments),
-    /// Log out of a cluster
-    Logout,
-    /// List, create and delete users, and change their credentials
-    #[command(subcommand)]
-    User(user::Command),
-    /// Generate, list, change, share and wrap keys
-    #[command(subcommand)]
-    Key(key::Command),
-    /// Create and verify signatures
-    #[command(subcommand)]
-    Crypto(crypto::Command),
-    /// Manage quorum authentication (M of N approval)
-    #[command(subcommand)]
-    Quorum(quorum::Command),
-    /// Encrypt a file with an AES key, as in older tutorials
-    Encrypt(file_encryption::Arguments),
-    /// Decrypt a file that was written by encrypt
-    Decrypt(file_encryption::Arguments),
-}
-
-/// Manage the users and keys of an HSM cluster
-#[derive(Parser)]
-#[command(name = PROGRAM, version, arg_required_else_help = true)]
-struct Standalone {
-    #[command(flatten)]
-    arguments: Arguments,
-}
-
-/// Returns whether the program was invoked as `cloudhsm-cli`.
-pub(crate) fn is_invoked_as_cloudhsm_cli() -> bool {
-    let program = std::env::args_os().next().map(PathBuf::from);
-    program.is_some_and(|program| program.file_name() == Some(OsStr::new(PROGRAM)))
-}
-
-/// Parses the command line as that of `cloudhsm-cli` and runs it.
-pub(crate) fn run_standalone() -> Result<ExitCode, clap::Error> {
-    input::parse_arguments::<Standalone>(std::env::args_os())
-        .map(|standalone| run(&standalone.arguments))
-}
-
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let session = || Session::open(arguments.cluster_id.clone());
-    match &arguments.command {
-        TopCommand::Configure(arguments) => report(arguments.run()),
-        TopCommand::Backup(backup) => report(backup.run(arguments.cluster_id.clone())),
-        TopCommand::Command(command) => {
-            report(session().and_then(|mut session| execute(command, &mut session)))
+impl BackupServer for LocalServer {
+    fn back_up(&self, cluster: String) -> Result<String, Failed> {
+        match self.server.ask(&Question::BackUpHsms { cluster })? {
+            Answer::HsmBackup { id } => Ok(id),
+            _ => Err(unexpected()),
         }
-        TopCommand::Interactive => match session().map(|mut session| shell::run(&mut session)) {
-            Ok(Ok(code)) => code,
-            Ok(Err(error)) => output::exit_code(&*error, ExitCode::FAILURE),
-            Err(error) => report(Err(error)),
-        },
-    }
-}
-
-/// Prints the response of a single command and returns its exit code.
-fn report(result: CommandResult) -> ExitCode {
-    let (response, code) = match result {
-        Ok(response) => (response, ExitCode::SUCCESS),
-        Err(error) => (Response::error(&error), ExitCode::from(EXIT_FAILED)),
-    };
-    match output::print(response.text()) {
-        Ok(()) => code,
-        Err(error) => output::exit_code(&error, ExitCode::FAILURE),
-    }
-}
-
-fn execute(command: &Command, session: &mut Session) -> CommandResult {
-    match command {
-        Command::Cluster(command) => command.run(session),
-        Command::Login(arguments) => arguments.run(session),
-        Command::Logout => login::log_out(session),
-        Command::User(command) => command.run(session),
-        Command::Key(command) => command.run(session),
-        Command::Crypto(command) => command.run(session),
-        Command::Quorum(command) => command.run(session),
-        Command::Encrypt(arguments) => arguments.encrypt(session),
-        Command::Decrypt(arguments) => arguments.decrypt(session),
     }
 }

@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use strongroom_aws::s3::PRINCIPAL;
 use strongroom_base::{Env, Secret};
-use strongroom_server::audit::log::AuditOptions;
-use strongroom_server::delivery::{Delivery, INTERVAL_IN_DEVELOPMENT};
+use strongroom_core::audit::log::AuditOptions;
+use strongroom_core::key_process::Program;
+use strongroom_core::kms::Settings;
+use strongroom_core::state::AccountRule;
+use strongroom_core::threads::workers::Threads;
 use strongroom_server::development::Development;
 use strongroom_server::http::Gateway;
 use strongroom_server::http::cors::AllowedOrigins;
 use strongroom_server::http::places::CONNECTIONS_MAX;
-use strongroom_server::key_process::Program;
-use strongroom_server::kms::Settings;
 use strongroom_server::operators::admin;
 use strongroom_server::server::{Options, Unsealing, renewal};
-use strongroom_server::state::AccountRule;
-use strongroom_server::threads::workers::Threads;
+use strongroom_service_cloudtrail::delivery::{Delivery, INTERVAL_IN_DEVELOPMENT};
 use strongroom_store::{Folder, Kind};
 use tracing::Level;
 

@@ -5,8 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use strongroom_base::{FileFault, Secret, hex};
+use strongroom_core::key_process::Program;
 use strongroom_hsm_api::command::UnsealOutcome;
-use strongroom_server::key_process::Program;
 use strongroom_server::operators::trial::Trial;
 
 use crate::secret_source::Source;

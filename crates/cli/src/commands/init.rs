@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret, input};
+use strongroom_core::domain::{self, NewSeal};
+use strongroom_core::key_process::Program;
+use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_hsm::share::UnsealShare;
-use strongroom_server::key_process::Program;
-use strongroom_server::key_process::anchor::ANCHOR_FILE;
 use strongroom_server::operators::bootstrap::{self, Draft, NotStored};
-use strongroom_server::server::domain::{self, NewSeal};
 use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;
 

@@ -4,8 +4,8 @@
 use std::path::PathBuf;
 
 use strongroom_base::Env;
-use strongroom_server::nodes::files::Invitation;
-use strongroom_server::server::domain::SEAL_FILE;
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::nodes::files::Invitation;
 use strongroom_store::replica::transfer;
 use strongroom_store::{FolderDraft, Kind, replace_file};
 

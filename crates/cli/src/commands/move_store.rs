@@ -6,7 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use strongroom_base::Env;
-use strongroom_server::nodes::files::{NodeFile, Standing, read_other_lease};
+use strongroom_core::nodes::files::{NodeFile, Standing, read_other_lease};
 use strongroom_store::replica::transfer::{self, Closing, TransferError};
 use strongroom_store::{Engine, Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
+use strongroom_core::key_process::{Exit, Program};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
 use strongroom_hsm_api::status::Status;
-use strongroom_server::key_process::{Exit, Program};
 use strongroom_server::server::{Fetching, Secrets};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;

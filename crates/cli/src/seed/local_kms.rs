@@ -16,8 +16,8 @@ use serde_saphyr::Spanned;
 use strongroom_aws::time::typed;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Secret, UnixMillis, input};
+use strongroom_core::keys::chosen::{self, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{KeyName, Seed, SeededKey};
-use strongroom_server::keys::chosen::{self, ChosenKey, Material, Rotation};
 
 use super::{Source, alias_name, of_hex, of_pem, told};
 use crate::input::fields;

@@ -10,10 +10,10 @@ use serde_json::{Map, Value, json};
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::{account_id, region, trim};
+use strongroom_core::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use strongroom_server::development::seeds::{
     KeyName, People, Seed, SeededAccessKey, SeededKey, SeededSecret, SeededUser,
 };
-use strongroom_server::keys::chosen::{ChosenAccessKey, ChosenKey, Material, Rotation};
 use toml::Spanned;
 
 use super::{DEFAULT_REGION, Source, alias_name, of_hex, of_pem, told};

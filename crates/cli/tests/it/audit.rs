@@ -7,8 +7,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use strongroom_audit::{Frame, LogReader, Record};
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::segments;
 use strongroom_testkit::{Client, Server};
 
 use crate::{program, scratch};

@@ -7,9 +7,9 @@ use std::process::Command;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use strongroom_base::hex;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_crypto::digest::sha256;
-use strongroom_server::audit::keys::PUBLIC_KEYS_FOLDER;
-use strongroom_server::server::audit_folder;
 use strongroom_testkit::Server;
 
 use crate::domain::domain;

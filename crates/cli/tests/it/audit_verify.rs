@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::segments;
 use strongroom_testkit::Server;
 
 use crate::{copy_folder, program, scratch, scratch_alone};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::segments;
 use strongroom_testkit::{Client, Server, eventually};
 
 use crate::{program, scratch};

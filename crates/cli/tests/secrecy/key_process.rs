@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock, Secret};
+use strongroom_core::key_process::{Client, Program};
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_crypto::key_wrap;
 use strongroom_crypto::one_time_codes::{OneTimeCodes, STEP_SECONDS};
@@ -21,7 +22,6 @@ use strongroom_hsm_api::scheme::{
     EncryptionScheme, SignatureInput, SignatureScheme, WrappingScheme,
 };
 use strongroom_hsm_api::status::SealKind;
-use strongroom_server::key_process::{Client, Program};
 use strongroom_testkit::with_own_secret_memory;
 
 use crate::memory::{assert_only, assert_searchable};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
-use strongroom_server::threads::workers::WORKERS_MAX;
+use strongroom_core::threads::workers::WORKERS_MAX;
 
 use crate::may_read_memory;
 use crate::server::Server;

@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use strongroom_base::env::{SystemClock, SystemRandom};
 use strongroom_base::{Env, Secret};
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::{AuditLog, AuditOptions};
+use strongroom_core::key_process::KeyProcess;
+use strongroom_core::kms::{Kms, Settings};
+use strongroom_core::state::AccountRule;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::core::{Core, Setup};
 use strongroom_hsm_api::Code;
@@ -14,11 +19,7 @@ use strongroom_hsm_api::command::{
 use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
 use strongroom_hsm_api::key::{Spec, TokenHeader};
 use strongroom_hsm_api::wire::{decode, encode};
-use strongroom_server::audit::log::{AuditLog, AuditOptions};
-use strongroom_server::key_process::KeyProcess;
-use strongroom_server::kms::{Kms, Settings};
-use strongroom_server::server::audit_folder;
-use strongroom_server::state::AccountRule;
+use strongroom_server::services::CATALOG;
 use strongroom_store::{Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys};
 use strongroom_testkit::OrdinaryMemory;
 
@@ -136,6 +137,7 @@ impl Truth {
         let audit = AuditLog::open(&audit_folder(data), &env, AuditOptions::DEVELOPMENT).unwrap();
         let settings = Settings::new(AccountRule::Every);
         let kms = Kms::open(
+            &CATALOG,
             env,
             settings,
             store,

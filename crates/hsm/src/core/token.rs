@@ -51,7 +51,7 @@ pub(super) fn unwrap<'a>(
 }
 
 /// The key that wraps the material of `token`.
-#[cfg(feature = "reveal")]
+#[cfg(debug_assertions)]
 pub(super) fn danger_wrapping_key(domain: &Domain, token: &[u8]) -> Option<Secret<[u8; 32]>> {
     let header = TokenHeader::read(token).ok()?;
     Some(wrapping_key(domain.key_of(header.epoch)?, &header.salt))

@@ -141,7 +141,7 @@ impl Domain {
     }
 
     /// The domain keys, by epoch.
-    #[cfg(feature = "reveal")]
+    #[cfg(debug_assertions)]
     pub(crate) fn danger_keys(&self) -> impl Iterator<Item = &Secret<[u8; 32]>> {
         self.ring.values().map(|key| &key.material)
     }

@@ -286,13 +286,13 @@ impl Seal {
     }
 
     /// The key that seals the ring of `domain` in this version.
-    #[cfg(feature = "reveal")]
+    #[cfg(debug_assertions)]
     pub(crate) fn danger_ring_key(&self, domain: &Domain) -> Secret<[u8; 32]> {
         ring_key(domain.root(), &self.ring_salt)
     }
 
     /// The key that seals the root key, of a key file's bytes.
-    #[cfg(feature = "reveal")]
+    #[cfg(debug_assertions)]
     pub(crate) fn danger_key_encryption_key(&self, key_file: &[u8]) -> Secret<[u8; 32]> {
         self.key_encryption_key(key_file)
     }

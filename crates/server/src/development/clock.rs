@@ -1,6 +1,7 @@
 //! Travel in time: domain time moves ahead, and everything that becomes due on the way happens at its time, one after
 //! another. Signatures, sessions and the dates of audit records stay with the real clock, which clients have, too.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -8,14 +9,15 @@ use serde_json::json;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::time::{iso8601, typed};
 use strongroom_base::UnixMillis;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
+use strongroom_core::request::Running;
+use strongroom_core::timers;
+use strongroom_service_cloudhsm::registry::HsmRegistry;
+use strongroom_service_cloudwatch as cloudwatch;
+use strongroom_service_secretsmanager as secretsmanager;
 
 use super::{ControlRequest, duration, invalid};
-use crate::failure::{Failure, refuse_with};
-use crate::kms::Kms;
-use crate::request::Running;
-use crate::server::timers;
-use crate::services::cloudhsm::registry::HsmRegistry;
-use crate::services::{cloudwatch, secretsmanager};
 
 /// How far the clock may be moved at once: every rotation and deletion on the way happens.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
@@ -75,7 +77,7 @@ pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, Stri
 }
 
 /// Lets time pass until `to`.
-async fn travel(kms: &Kms, to: UnixMillis) -> Result<(), Failure> {
+async fn travel(kms: &Arc<Kms>, to: UnixMillis) -> Result<(), Failure> {
     let (mut at, mut attempts) = (None, 0);
     while let Some(due) = timers::next_due(kms)?.filter(|due| *due <= to) {
         attempts = if at == Some(due) { attempts + 1 } else { 1 };

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::UnixMillis;
+use strongroom_core::kms::SeenAlias;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::GrantId;
+use strongroom_core::storage::repository::AliasName;
+use strongroom_core::threads::sharded::locked;
 
 use super::duration;
-use crate::kms::SeenAlias;
-use crate::storage::key::KeyName;
-use crate::storage::records::GrantId;
-use crate::storage::repository::AliasName;
-use crate::threads::sharded::locked;
 
 /// What is new and not seen yet; whatever comes on top is seen at once.
 const NEWS_MAX: usize = 10_000;

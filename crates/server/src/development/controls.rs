@@ -8,21 +8,20 @@ use serde_json::json;
 use strongroom_audit::Outcome;
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_base::id::{Region, uuid};
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events;
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::failure::{Cause, Failure, log_failure};
+use strongroom_core::identity::{Caller, Identity};
+use strongroom_core::kms::Kms;
+use strongroom_core::request::Running;
 
-use crate::audit::log::Durability;
-use crate::audit::server_events;
-use crate::audit::server_events::encoded;
 use crate::development::{ControlRequest, Development, clock, faults, reset};
-use crate::failure::{Cause, Failure, log_failure};
-use crate::identity::{Caller, Identity};
-use crate::kms::Kms;
 use crate::protocol::{
     self, Reply, ReplyForm, Request, Unanswered, authenticate, sealed, unavailable,
 };
-use crate::request::Running;
 use crate::server::Server;
 use crate::server::readiness;
-use crate::services;
 
 /// What the paths of controls begin with.
 pub(crate) const PREFIX: &str = "/_strongroom/";
@@ -106,7 +105,7 @@ async fn answer_named(
         return health(server).await;
     }
     let kms = server.kms().ok_or_else(sealed)?;
-    let (caller, region) = authenticate(&kms, request, &services::kms::SERVICE).await?;
+    let (caller, region) = authenticate(&kms, request, &strongroom_service_kms::SERVICE).await?;
     let control_request = ControlRequest {
         server: Some(server),
         kms: &kms,

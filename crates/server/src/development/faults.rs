@@ -8,15 +8,15 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use strongroom_base::Env;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::FaultSubject;
+use strongroom_core::request::Running;
+use strongroom_core::usage::quotas::Quotas;
 use strongroom_crypto::digest::sha256;
 
 use super::consistency::{self, Consistency};
 use super::{ControlRequest, invalid};
-use crate::failure::Failure;
-use crate::kms::FaultSubject;
-use crate::request::Running;
 use crate::services::quotas;
-use crate::usage::quotas::Quotas;
 
 use rule::Rule;
 

@@ -1,9 +1,10 @@
 //! Reset: a development server becomes what it was after its first start. The audit log goes on, and tells of it.
 
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::key_process::CallError;
+use strongroom_core::request::Running;
+
 use super::{ControlRequest, invalid};
-use crate::failure::{Cause, Failure};
-use crate::key_process::CallError;
-use crate::request::Running;
 use crate::server::StartError;
 
 /// `POST reset`. When it answers, no account has anything but what the seed gives it, and calls that were under way change

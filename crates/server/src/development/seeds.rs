@@ -9,22 +9,26 @@ use strongroom_aws::json;
 use strongroom_aws::query::Form;
 use strongroom_aws::xml;
 use strongroom_base::id::{AccountId, Region, uuid};
+use strongroom_core::call::{Call, Source};
+use strongroom_core::catalog::Row;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::identity::Caller;
+use strongroom_core::key_process::CallError;
+use strongroom_core::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::{Input, Service};
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::KeyState;
+use strongroom_core::storage::repository::AliasName;
+use strongroom_core::storage::secrets::SecretName;
+use strongroom_service_iam as iam;
+use strongroom_service_kms as kms;
+use strongroom_service_secretsmanager as secretsmanager;
 use tokio::task::JoinSet;
 
-use crate::call::{Call, Source};
-use crate::failure::{Cause, Failure};
-use crate::identity::Caller;
-use crate::key_process::CallError;
-use crate::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
-use crate::kms::Kms;
-use crate::operation::{Input, Service};
-use crate::services::{self, Row, iam, kms, secretsmanager};
-use crate::storage::key::Key;
-use crate::storage::records::KeyState;
-use crate::storage::repository::AliasName;
-use crate::storage::secrets::SecretName;
+use crate::services;
 
-pub use crate::storage::key::KeyName;
+pub use strongroom_core::storage::key::KeyName;
 
 /// How many keys are made at a time: their commits share a sync of the disk, and the store's queue has room for them.
 const KEYS_AT_ONCE_MAX: usize = 64;

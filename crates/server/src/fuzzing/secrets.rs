@@ -2,10 +2,10 @@
 
 use http::{Method, Uri};
 use strongroom_base::UnixMillis;
+use strongroom_core::storage::records::secrets::RulesRecord;
+use strongroom_service_secretsmanager::schedule::Schedule;
 
 use crate::protocol::vault::route::Route;
-use crate::services::secretsmanager::schedule::Schedule;
-use crate::storage::records::secrets::RulesRecord;
 
 /// Returns the start and the end of the first window after `time`, if the schedule is valid.
 pub fn next_window(

@@ -8,9 +8,9 @@ use strongroom_aws::error::{Origin, body as error_body};
 use strongroom_aws::kms::CONTENT_TYPE as JSON_CONTENT_TYPE;
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_core::metrics::Rejection;
 
 use super::{BODY_BYTES_MAX, HEADER_BYTES_MAX, HEADERS_MAX};
-use crate::metrics::Rejection;
 use crate::protocol::Reply;
 use crate::server::Server;
 

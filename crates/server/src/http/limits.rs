@@ -4,6 +4,7 @@
 use std::fmt::Write;
 
 use strongroom_aws::{json, query};
+use strongroom_core::operation::{Limit, Most};
 
 use super::bodies::BODY_ROOM_BYTES;
 use super::places::{CONNECTIONS_MAX, PKI_CONNECTIONS_MAX, SERVICE_CONNECTIONS_MAX};
@@ -11,7 +12,6 @@ use super::{
     BODY_BYTES_MAX, HANDSHAKE_TIME_MAX, HEADER_BYTES_MAX, HEADERS_MAX, IDLE_TIME_MAX,
     RECEIVE_TIME_MAX, STREAMS_PER_CONNECTION_MAX,
 };
-use crate::operation::{Limit, Most};
 use crate::services::services;
 
 const HEAD: &str = "\

@@ -11,9 +11,9 @@ use prometheus_client::encoding::{
 };
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::{Registry, Unit};
+use strongroom_core::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
+use strongroom_core::operation::Op;
 
-use crate::metrics::{CacheName, CallResult, CommitResult, Metrics, Rejection, Spread};
-use crate::operation::Op;
 use crate::server::Server;
 use crate::services::operations;
 

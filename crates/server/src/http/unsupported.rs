@@ -9,9 +9,9 @@ use hyper::body::Incoming;
 use strongroom_aws::sigv4::S3;
 use strongroom_aws::unsupported;
 use strongroom_base::id::uuid;
+use strongroom_core::metrics::Rejection;
 
 use crate::development::controls;
-use crate::metrics::Rejection;
 use crate::server::Server;
 use crate::{protocol, services};
 

@@ -3,19 +3,18 @@
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret};
+use strongroom_core::audit::server_events;
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::access_key_ids;
+use strongroom_core::identity::accounts::{LONG_TERM_PREFIX, new_secret};
+use strongroom_core::key_process::{CallError, KeyProcess};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{AccessKeyRecord, AccountRecord};
+use strongroom_core::storage::repository::Changes;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::key::TokenHeader;
 use strongroom_store::Expect;
-
-use crate::audit::server_events;
-use crate::failure::Failure;
-use crate::identity::access_key_ids;
-use crate::identity::accounts::{LONG_TERM_PREFIX, new_secret};
-use crate::key_process::{CallError, KeyProcess};
-use crate::kms::Kms;
-use crate::storage::records::{AccessKeyRecord, AccountRecord};
-use crate::storage::repository::Changes;
 
 /// An account with the credentials of its root: a draft until it is stored. The secret is shown this once.
 pub struct NewAccount {
@@ -32,7 +31,7 @@ pub struct NewAccount {
 /// What is stored of a [`NewAccount`]. It has no secret in clear.
 #[derive(Encode, Decode)]
 pub(super) struct Drafted {
-    #[cbor(n(0), with = "crate::storage::records::text")]
+    #[cbor(n(0), with = "strongroom_core::storage::records::text")]
     id: AccountId,
     #[n(1)]
     access_key_id: String,

@@ -13,9 +13,19 @@ use serde::{Deserialize, Serialize};
 use strongroom_aws::time::iso8601;
 use strongroom_base::file_fault::without_input;
 use strongroom_base::{UnixMillis, hex};
+use strongroom_core::access::guardrails::{self, Unchanged};
+use strongroom_core::access::strictness;
+use strongroom_core::audit::log::{AuditStatus, ReserveState};
+use strongroom_core::failure::Failure;
+use strongroom_core::key_process::anchor::Mismatch;
+use strongroom_core::key_process::{CallError, Exit};
+use strongroom_core::nodes::{ClusterStatus, NodeId, NodeStatus};
+use strongroom_core::storage::records::{AccountRecord, Strictness, TimerKind};
 use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, SealKind};
+use strongroom_service_cloudhsm::registry::HsmRegistry;
+use strongroom_service_s3::{adoption, object_store};
 use strongroom_store::Cursor;
 use strongroom_workers::BoxFuture;
 use tokio::io::{
@@ -23,13 +33,6 @@ use tokio::io::{
 };
 use tokio::net::{UnixListener, UnixStream};
 
-use crate::access::guardrails::{self, Unchanged};
-use crate::access::strictness;
-use crate::audit::log::{AuditStatus, ReserveState};
-use crate::failure::Failure;
-use crate::key_process::anchor::Mismatch;
-use crate::key_process::{CallError, Exit};
-use crate::nodes::{ClusterStatus, NodeId, NodeStatus};
 use crate::operators::accounts::{self, NewAccount};
 use crate::operators::backup;
 use crate::operators::clock::{self, ClockStatus};
@@ -40,11 +43,8 @@ use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
 use crate::server::Server;
 use crate::server::notices::ForClients;
-use crate::services::cloudhsm::registry::HsmRegistry;
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
-pub use crate::services::s3::adoption::Adoption;
-use crate::services::s3::{adoption, object_store};
-use crate::storage::records::{AccountRecord, Strictness, TimerKind};
+pub use strongroom_service_s3::adoption::Adoption;
 
 /// The socket's name in the data folder.
 pub const SOCKET_FILE: &str = "admin.sock";

@@ -12,15 +12,14 @@ pub(crate) use origin::go_back;
 pub use reading::{NotRead, read, restore};
 
 use strongroom_base::{UnixMillis, hex};
+use strongroom_core::audit::AUDIT_FOLDER;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::kms::deletion_grace;
 use strongroom_hsm_api::anchor::{Position, Statement};
 use strongroom_hsm_api::wire::decode;
+use strongroom_service_cloudhsm::hsm_hosting::roster;
 use strongroom_store::Head;
-
-use crate::audit::keys::PUBLIC_KEYS_FOLDER;
-use crate::hsm_hosting::roster;
-use crate::kms::deletion_grace;
-use crate::server::AUDIT_FOLDER;
-use crate::server::domain::SEAL_FILE;
 
 /// What a backup is of.
 #[derive(Clone, Debug, PartialEq, Eq)]

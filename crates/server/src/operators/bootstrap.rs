@@ -6,18 +6,20 @@ use std::sync::Arc;
 
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret};
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::{AuditLog, AuditOptions};
+use strongroom_core::domain::{self, DomainError, NewDomain, NewSeal};
+use strongroom_core::key_process::anchor::{AnchorFile, StoreAnchor};
+use strongroom_core::key_process::{Client, KeyProcess, KeyProcesses, Program};
+use strongroom_core::kms::{Kms, Settings};
+use strongroom_core::state::AccountRule;
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_store::{Engine, Folder, Sqlite, SqliteOptions};
 use tokio::task::JoinHandle;
 
-use crate::audit::log::{AuditLog, AuditOptions};
-use crate::key_process::anchor::{AnchorFile, StoreAnchor};
-use crate::key_process::{Client, KeyProcess, KeyProcesses, Program};
-use crate::kms::{Kms, Settings};
 use crate::operators::accounts::{self, NewAccount};
-use crate::server::domain::{self, DomainError, NewDomain, NewSeal};
-use crate::server::{StartError, audit_folder};
-use crate::state::AccountRule;
+use crate::server::StartError;
+use crate::services::CATALOG;
 
 /// What a data folder will have; nothing of it is stored yet. The key process that made it ends with this value.
 pub struct Draft {
@@ -109,6 +111,7 @@ impl Draft {
         let store = domain::sealed_store(keys, engine, env);
         let settings = Settings::new(AccountRule::Created);
         let kms = Kms::open(
+            &CATALOG,
             env.clone(),
             settings,
             store,

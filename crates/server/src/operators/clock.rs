@@ -4,13 +4,12 @@ use serde::{Deserialize, Serialize};
 use strongroom_audit::{Record, Value};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-
-use crate::access::guardrails::Unchanged;
-use crate::audit::server_events::{encoded, of_server};
-use crate::failure::Failure;
-use crate::kms::Kms;
-use crate::state::Clocks;
-use crate::storage::repository::Changes;
+use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::audit::server_events::{encoded, of_server};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::state::Clocks;
+use strongroom_core::storage::repository::Changes;
 
 /// The system clock and domain time, while they disagree.
 #[derive(Serialize, Deserialize)]

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
 use strongroom_hsm_api::command::{Unseal, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
+use strongroom_service_cloudhsm::registry::{HsmRegistry, RunState};
 
 use crate::server::Server;
-use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// An HSM.
 #[derive(Serialize, Deserialize)]

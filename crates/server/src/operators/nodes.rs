@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::{Record, Value};
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events::{self, encoded};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::files::Invitation;
+use strongroom_core::nodes::{Message, NodeId, Nodes};
 
-use crate::audit::log::Durability;
-use crate::audit::server_events::{self, encoded};
-use crate::failure::Failure;
-use crate::kms::Kms;
-use crate::nodes::files::Invitation;
-use crate::nodes::{Message, NodeId, Nodes};
 use crate::server::Server;
 use crate::server::node::{DRAIN_TIMEOUT, Drain};
 

@@ -4,16 +4,16 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strongroom_core::key_process::failures::Failures;
+use strongroom_core::key_process::{CallError, Exit};
 use strongroom_hsm_api::command::GetStatus;
 use strongroom_hsm_api::status::Protection;
+use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
+use strongroom_service_cloudhsm::registry::{HsmRegistry, RunState};
 use tokio::time::{Instant, timeout_at};
 
-use crate::hsm_hosting::DEVELOPMENT;
-use crate::key_process::failures::Failures;
-use crate::key_process::{CallError, Exit};
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
-use crate::services::cloudhsm::registry::{HsmRegistry, RunState};
 
 /// How long the HSMs together may take to report their protections.
 const PROTECTIONS_TIMEOUT: Duration = Duration::from_secs(3);

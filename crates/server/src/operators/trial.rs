@@ -5,13 +5,13 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::sync::Arc;
 
+use strongroom_core::domain::{self, DomainError, SEAL_BYTES_MAX, SEAL_FILE};
+use strongroom_core::key_process::{Client, KeyProcesses, Program};
 use strongroom_hsm_api::command::{GetStatus, LoadSeal, UnsealProgress};
 use strongroom_hsm_api::status::Status;
 use tokio::task::JoinHandle;
 
-use crate::key_process::{Client, KeyProcesses, Program};
 use crate::server::StartError;
-use crate::server::domain::{self, DomainError, SEAL_BYTES_MAX, SEAL_FILE};
 
 /// A key process that has the seal of a data folder, and nothing else of it. It ends with this value.
 pub struct Trial {

@@ -12,9 +12,8 @@ use serde::{Deserialize, Serialize};
 use strongroom_audit::{IdentityKind, Record};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::AccountId;
-
-use crate::storage::key::KeyName;
-use crate::storage::records::{KeyRecord, KeyState};
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::{KeyRecord, KeyState};
 
 use calls::Calls;
 use keys::{Keys, ROTATIONS_CHARGED};

@@ -5,16 +5,17 @@ use http::{Method, StatusCode};
 use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{LinkError, Message};
 use strongroom_pki::acme::{Problem, ProblemType};
+use strongroom_service_certificates::acm::acme::{self, Error, Response, Route};
+use strongroom_service_certificates::acm_pca::queries::CertificateQueries;
 use strongroom_store::StoreError;
 
 use super::forwarding::Forward;
 use super::{Reply, Request, header, log_failure, source};
-use crate::failure::Failure;
-use crate::kms::Kms;
-use crate::nodes::{LinkError, Message};
 use crate::server::Server;
-use crate::services::acm::acme::{self, Error, Response, Route};
 
 /// RFC 8555 §6.2.
 const JOSE_CONTENT_TYPE: &str = "application/jose+json";

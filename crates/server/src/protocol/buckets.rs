@@ -5,10 +5,10 @@ use strongroom_aws::s3::admission::{BucketResponse, Head, TlsVersion};
 use strongroom_aws::s3::{Code, Error, header_value, latin1};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_service_s3::messages;
 
 use super::{Channel, Request};
 use crate::server::Server;
-use crate::services::s3::messages;
 
 /// Answers a path-style S3 request. Any other operation fails with MethodNotAllowed.
 pub(crate) async fn answer(server: &Server, request: Request) -> Response<String> {

@@ -8,14 +8,14 @@ use strongroom_aws::sigv4::{AuthFailure, Claim, Expected, Request as SignedReque
 use strongroom_aws::text::auth as text;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
+use strongroom_core::failure::Cause;
+use strongroom_core::identity::Caller;
+use strongroom_core::identity::accounts::Unverified;
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::{Op, ResourceKind, Service as AwsService};
 use strongroom_crypto::digest::sha256;
 
 use super::{Channel, Request, Unanswered, service_headers};
-use crate::failure::Cause;
-use crate::identity::Caller;
-use crate::identity::accounts::Unverified;
-use crate::kms::Kms;
-use crate::operation::{Op, ResourceKind, Service as AwsService};
 
 /// Where unsigned requests are answered, and in whose partition the ARNs are of what is in no Region.
 const HOME_REGION: &str = "us-east-1";

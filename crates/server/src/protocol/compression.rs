@@ -4,11 +4,11 @@
 use http::header::CONTENT_ENCODING;
 use strongroom_audit::gzip;
 use strongroom_aws::unsupported;
+use strongroom_core::kms::Kms;
+use strongroom_service_cloudwatch::SERVICE;
 
 use super::callers::authenticate;
 use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
-use crate::kms::Kms;
-use crate::services::cloudwatch::SERVICE;
 
 /// The same limit as for a body that is not compressed.
 const BYTES_MAX: u64 = 1 << 20;

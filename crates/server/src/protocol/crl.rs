@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderValue, Method, Response, StatusCode};
+use strongroom_core::failure::Failure;
+use strongroom_service_certificates::acm_pca::crls;
 
 use super::Request;
-use crate::failure::Failure;
 use crate::server::Server;
-use crate::services::acm_pca::crls;
 
 /// RFC 2585 §4.2.
 const CRL_CONTENT_TYPE: &str = "application/pkix-crl";

@@ -10,18 +10,18 @@ use minicbor::{Decode, Encode};
 use strongroom_audit::Tls;
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Lead, LinkError, Message, Nodes};
+use strongroom_core::operation::{AuditClass, Op};
+use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_store::StoreError;
 
 use super::{
     Channel, Peer, Protocol, Reply, ReplyForm, Request, Unanswered, answer_with, form_of, reply,
     unavailable,
 };
-use crate::failure::Failure;
-use crate::kms::Kms;
-use crate::nodes::{Lead, LinkError, Message, Nodes};
-use crate::operation::{AuditClass, Op};
 use crate::server::Server;
-use crate::services::cloudhsm;
 
 /// The headers that a reply can have beside its type and its request ID.
 const REPLY_HEADERS: [&str; 4] = [

@@ -5,9 +5,9 @@ use strongroom_aws::cbor;
 use strongroom_aws::error::{self, Exception, KmsException, Origin, QueryException, Refusal};
 use strongroom_aws::sigv4::CommonError;
 use strongroom_aws::xml::QueryError;
+use strongroom_core::operation::Service;
 
 use super::{Protocol, Unanswered, in_query};
-use crate::operation::Service;
 
 pub(super) const HEADER: &str = "x-amzn-query-error";
 

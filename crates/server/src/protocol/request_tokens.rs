@@ -9,12 +9,11 @@ use std::sync::{Mutex, PoisonError};
 
 use http::HeaderMap;
 use strongroom_aws::error::{KmsException, QueryException};
+use strongroom_core::call::Call;
+use strongroom_core::failure::refuse_with;
+use strongroom_core::operation::AuditClass;
+use strongroom_core::request::{Run, Running};
 use strongroom_crypto::digest::sha256;
-
-use crate::call::Call;
-use crate::failure::refuse_with;
-use crate::operation::AuditClass;
-use crate::request::{Run, Running};
 
 const HEADER: &str = "x-strongroom-request-token";
 /// A resent request follows the original within milliseconds.

@@ -9,10 +9,10 @@ use http::header::AUTHORIZATION;
 use strongroom_aws::sigv4::AuthFailure;
 use strongroom_aws::text::auth as text;
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::call::Via;
 use strongroom_policy::Arn;
 
 use super::header;
-use crate::call::Via;
 
 const SCHEME: &str = "Strongroom-Service";
 /// The scheme of requests that S3's gateway makes for those whose requests it carries out.

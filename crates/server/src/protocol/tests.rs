@@ -1,10 +1,10 @@
 use strongroom_aws::text;
+use strongroom_core::failure::Failure;
+use strongroom_service_certificates::acm::acme;
+use strongroom_workbench::causes::CAUSES;
 
 use super::{Protocol, ReplyForm, Unanswered, unavailable};
-use crate::failure::Failure;
-use crate::failure::tests::CAUSES;
 use crate::services;
-use crate::services::acm::acme;
 
 /// Each protocol of each service, with the name of its internal error. S3 has its own test.
 const FORMS: &[(&str, Protocol, &str)] = &[

@@ -16,12 +16,12 @@ use serde_json::json;
 use strongroom_aws::sigv4::BearerToken;
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::metrics::Rejection;
 use strongroom_store::StoreError;
 
 use super::{Reply, Request, header, source};
-use crate::failure::Failure;
-use crate::kms::Kms;
-use crate::metrics::Rejection;
 use crate::server::Server;
 use client::Client;
 use error::Error;

@@ -4,9 +4,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use strongroom_core::key_process::failures::Failures;
 use tokio::time::Instant;
-
-use crate::key_process::failures::Failures;
 
 /// How often a separate gateway connects to the server.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);

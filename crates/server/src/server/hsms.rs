@@ -3,13 +3,13 @@
 use std::io::{self, ErrorKind};
 use std::os::fd::BorrowedFd;
 
+use strongroom_core::domain::{SEAL_BYTES_MAX, SEAL_FILE, sealed_to_key_process};
+use strongroom_core::key_process::Launched;
 use strongroom_hsm_api::status::Status;
+use strongroom_service_cloudhsm::certificates;
+use strongroom_service_cloudhsm::hsm_hosting::{FetchSecrets, HostContext, roster};
 
-use super::domain::{SEAL_BYTES_MAX, SEAL_FILE, sealed_to_key_process};
 use super::{Server, Unsealing};
-use crate::hsm_hosting::{FetchSecrets, HostContext, roster};
-use crate::key_process::Launched;
-use crate::services::cloudhsm::certificates;
 
 /// The root certificate of all HSMs.
 const ROOT_FILE: &str = "hsm-root.crt";

@@ -6,21 +6,24 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
+use strongroom_core::access::managed_keys;
+use strongroom_core::audit;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::domain::distribution;
+use strongroom_core::gathering;
+use strongroom_core::key_process::Client;
+use strongroom_core::key_process::anchor::AnchorError;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
+use strongroom_core::{domain, timers};
 use strongroom_hsm_api::command::{Fit, GetStoreKeys};
+use strongroom_service_cloudtrail::delivery;
 use strongroom_store::{
     Engine, Folder, Kind, SealedStore, Sqlite, SqliteOptions, StoreKeys, Table,
 };
 use tokio::sync::watch;
 
-use super::domain::distribution;
-use super::{Parts, Server, StartError, audit_folder, domain, key_process_failed, timers};
-use crate::access::managed_keys;
-use crate::key_process::Client;
-use crate::key_process::anchor::AnchorError;
-use crate::kms::Kms;
-use crate::nodes::{Lease, Message, NodeId, NodeOptions, NodeParts, Nodes, files};
-use crate::services::gathering;
-use crate::{audit, delivery};
+use super::{Parts, Server, StartError, key_process_failed};
 
 /// How long the removal of a node waits for it to deliver its audit log.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -154,7 +157,9 @@ impl Server {
         kms.records.join(nodes);
         managed_keys::register(kms);
         gathering::register(kms);
-        distribution::register(self);
+        self.handle(|server, _, stage: distribution::Stage| async move {
+            Some(stage.store(&*server.nodes()?, &server.folder).await)
+        });
         self.handle(|server, _, Drain| async move { server.drain().await });
         let weak = Arc::downgrade(kms);
         tokio::spawn(follow_records(

@@ -3,8 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
-
-use crate::key_process::failures::Failures;
+use strongroom_core::key_process::failures::Failures;
 
 /// What clients need besides their credentials.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use crate::audit::log::{AuditStatus, ReserveState};
+use strongroom_core::audit::log::{AuditStatus, ReserveState};
+
 use crate::server::Server;
 
 /// How long the key process may take to answer: it is asked for nothing but its status.

@@ -8,19 +8,19 @@ use std::sync::Mutex as Lock;
 
 use rustix::net::{Shutdown, shutdown};
 use strongroom_base::Secret;
+use strongroom_core::domain::NewSeal;
+use strongroom_core::key_process::StartError as LaunchError;
+use strongroom_core::state::AccountRule;
 use strongroom_hsm_api::command::Fit;
 use strongroom_store::{
     Anchor, Commit, Entry, Health, Kind, Measured, Memory, Outcome, Page, Pending, Statement,
     StoreError,
 };
+use strongroom_workbench::start_core;
 use tokio::sync::{Notify, oneshot};
 
 use super::*;
-use crate::key_process::StartError as LaunchError;
 use crate::operators::accounts;
-use crate::server::domain::NewSeal;
-use crate::state::AccountRule;
-use crate::workbench::start_core;
 
 const KEY: [u8; 32] = [7; 32];
 /// How long the next key process is given to take its place too early.

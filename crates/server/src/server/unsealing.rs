@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use strongroom_base::Secret;
+use strongroom_core::key_process::anchor::AnchorError;
+use strongroom_core::{domain, timers};
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_hsm_api::status::{Phase, Status};
 use tokio::sync::Notify;
 
-use super::{Server, StartError, domain, key_process_failed, timers};
-use crate::key_process::anchor::AnchorError;
+use super::{Server, StartError, key_process_failed};
 
 /// The pause before secrets are asked for again that did not come: at first, and at most.
 const FETCH_PAUSE_MIN: Duration = Duration::from_secs(1);

@@ -9,14 +9,14 @@ mod weighed;
 
 use serde::{Deserialize, Serialize};
 use strongroom_aws::error::Refusal;
+use strongroom_core::access::authorize::Requester;
+use strongroom_core::access::grants;
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::Identity;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::GrantId;
 use strongroom_policy::{Decision, Denial, Outcome, Word};
 
-use crate::access::authorize::Requester;
-use crate::access::grants;
-use crate::failure::Failure;
-use crate::identity::Identity;
-use crate::kms::Kms;
-use crate::storage::records::GrantId;
 use asked::Posed;
 use dependence::{Dependence, SessionGrants};
 use weighed::Weighed;

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use strongroom_core::usage::quotas::{Defaults, Quotas, Resources};
+use strongroom_service_cloudhsm as cloudhsm;
 
-use super::{cloudhsm, operations};
-use crate::usage::quotas::{Defaults, Quotas, Resources};
+use super::operations;
 
 /// Quotas as they are written: TOML in a configuration, JSON for a control of development.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]

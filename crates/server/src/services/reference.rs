@@ -3,9 +3,10 @@
 
 use strongroom_aws::s3::Executor;
 use strongroom_aws::s3::operation::{Level, ROUTES, Route};
+use strongroom_core::operation::{AuditClass, Op, ResourceKind, Service};
+use strongroom_service_s3 as s3;
 
-use super::{operations, s3, services};
-use crate::operation::{AuditClass, Op, ResourceKind, Service};
+use super::{operations, services};
 
 const INDEX_HEAD: &str = "\
 # API reference

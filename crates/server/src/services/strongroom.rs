@@ -4,16 +4,19 @@
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::strongroom as wire;
-
-use super::table;
-use crate::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
-use crate::request::json;
+use strongroom_core::catalog::Definition;
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::request::json;
+use strongroom_core::table;
 
 mod explain_access;
 mod explain_denial;
 mod list_access;
 mod permissions;
 mod question;
+
+/// The operations of Strongroom's own API.
+pub(super) static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
 
 /// The description of the service.
 pub(super) static SERVICE: Service = Service {

@@ -5,15 +5,18 @@ use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::tagging::{self as wire, PaginationToken};
 use strongroom_aws::text::tagging as text;
-
-use super::{page_tokens, table};
-use crate::call::Call;
-use crate::failure::{Failure, refuse_with};
-use crate::operation::{ErrorForm, JsonForm, Place, Service};
-use crate::request::each_protocol;
+use strongroom_core::call::Call;
+use strongroom_core::catalog::Definition;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::operation::{ErrorForm, JsonForm, Place, Service};
+use strongroom_core::request::each_protocol;
+use strongroom_core::{page_tokens, table};
 
 mod names;
 mod resources;
+
+/// The operations of the tagging API.
+pub(super) static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
 
 /// The description of the service.
 pub(super) static SERVICE: Service = Service {

@@ -1,13 +1,16 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use strongroom_core::operation::{Op, ResourceKind};
+use strongroom_core::request::ATTEMPTS_MAX;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::repository::Changes;
+use strongroom_service_iam::sts;
+use strongroom_service_kms as kms;
+use strongroom_workbench::all_at_once;
 
-use super::{SERVICES, find, kms, operations, services, sts};
-use crate::operation::{Op, ResourceKind};
-use crate::request::ATTEMPTS_MAX;
-use crate::storage::key::KeyName;
-use crate::storage::repository::Changes;
-use crate::workbench::{Bench, all_at_once};
+use super::{SERVICES, find, operations, services};
+use crate::workbench::Bench;
 
 mod lists;
 
@@ -22,7 +25,7 @@ fn the_tables_serve_exactly_the_shapes_there_are() {
 
 #[test]
 fn rows_are_sorted_unique_numbered_and_found() {
-    for rows in SERVICES.iter().flat_map(|(_, tables)| *tables) {
+    for rows in SERVICES.iter().flat_map(|service| service.tables) {
         let names: Vec<&str> = rows.iter().map(|row| row.op.name).collect();
         assert!(names.is_sorted(), "{names:?}");
     }

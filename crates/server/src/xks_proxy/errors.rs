@@ -2,12 +2,11 @@
 //! the error name; the message goes to the audit record and to the operator's own client.
 
 use strongroom_aws::sigv4::AuthFailure;
+use strongroom_core::failure::Failure;
+use strongroom_core::metrics::CallResult;
 use strongroom_hsm_api::error::ErrorCode;
+use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_xks::{ErrorName, ErrorResponse};
-
-use crate::failure::Failure;
-use crate::metrics::CallResult;
-use crate::services::cloudhsm::crypto_user::UserError;
 
 pub(super) fn unknown_path() -> ErrorResponse {
     let message = "No key store or operation has this path. Check uri_path.";

@@ -3,9 +3,8 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use strongroom_core::threads::sharded::locked;
 use tokio::time::Instant;
-
-use crate::threads::sharded::locked;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 

@@ -5,7 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use strongroom_base::Secret;
+use strongroom_core::kms::Kms;
+use strongroom_core::threads::sharded::locked;
 use strongroom_hsm_api::application::Command;
+use strongroom_service_cloudhsm::crypto_user::{CryptoUser, UserError};
+use strongroom_service_cloudhsm::queries::HsmQueries;
+use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_workers::BoxFuture;
 use strongroom_xks::{ErrorName, ErrorResponse};
 
@@ -13,10 +18,6 @@ use super::errors;
 use super::key_store::KeyStore;
 use super::log_limit::LogLimit;
 use super::secret_files::Password;
-use crate::kms::Kms;
-use crate::services::cloudhsm::crypto_user::{CryptoUser, UserError};
-use crate::services::cloudhsm::queries::ResourceName;
-use crate::threads::sharded::locked;
 
 /// A key store's crypto user, with one version of its password.
 pub(super) struct Login {

@@ -2,6 +2,8 @@
 //! that is deleted, unshared or relabelled is unavailable at once.
 
 use strongroom_base::Secret;
+use strongroom_core::failure::Cause;
+use strongroom_core::kms::Kms;
 use strongroom_hsm_api::application::{self as api, Object};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES, Parameter};
@@ -12,8 +14,6 @@ use strongroom_xks::{
 
 use super::login::Login;
 use super::{Outcome, errors};
-use crate::failure::Cause;
-use crate::kms::Kms;
 
 const KEY_BYTES: u64 = 32;
 const TAG_BITS: u8 = 128;

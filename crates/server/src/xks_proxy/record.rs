@@ -3,16 +3,16 @@
 
 use http::header::{HOST, HeaderName, USER_AGENT};
 use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Resource, Tls, Value};
+use strongroom_core::access::strictness;
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Strictness;
+use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_xks::{ErrorResponse, RequestMetadata, SERVICE};
 
 use super::{Authenticated, errors};
-use crate::access::strictness;
-use crate::audit::log::Durability;
-use crate::audit::server_events;
-use crate::failure::{Cause, Failure};
-use crate::kms::Kms;
-use crate::services::cloudhsm::queries::ResourceName;
-use crate::storage::records::Strictness;
 
 /// RFC 1035 §2.3.4 allows 255 bytes for a name; a port adds six.
 const HOST_BYTES_MAX: usize = 261;

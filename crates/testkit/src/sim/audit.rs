@@ -6,7 +6,7 @@ use std::io::BufReader;
 use std::path::Path;
 
 use strongroom_audit::{LogReader, Record};
-use strongroom_server::audit::log::segments;
+use strongroom_core::audit::log::segments;
 
 /// What must be in the log of a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

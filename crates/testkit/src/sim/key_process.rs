@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_base::{Clock, Random};
+use strongroom_core::key_process::{ExitWatch, KeyProcesses, Launched, StartError};
 use strongroom_hsm::core::{Core, NoMemory, Setup};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Command, GenerateKey};
 use strongroom_hsm_api::frame::{MESSAGE_LENGTH_MAX, RequestFrame, append_reply, frames};
-use strongroom_server::key_process::{ExitWatch, KeyProcesses, Launched, StartError};
 use tokio::net::UnixDatagram;
 
 const KEY_CACHE_BYTES: usize = 1 << 18;

@@ -14,7 +14,7 @@ use strongroom_audit::exported::{self, Exported, Object, PublicKeys, Report, Sco
 use strongroom_aws::time::iso8601;
 use strongroom_base::input::compact;
 use strongroom_base::{FileFault, UnixMillis};
-use strongroom_server::delivery::folder::METADATA_SUFFIX;
+use strongroom_service_cloudtrail::delivery::folder::METADATA_SUFFIX;
 
 use super::verify::Verdict;
 use crate::output::Standard;

@@ -5,13 +5,13 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use strongroom_audit::{LogError, LogReader, Record};
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::segments;
 
 use crate::Failed;
 
 /// The segments of a data folder.
-pub(in crate::commands) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, Failed> {
+pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, Failed> {
     let folder = audit_folder(data);
     let found = segments(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     Ok(found)
@@ -37,7 +37,7 @@ pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, Failed>
 
 /// Gives the records of a segment to `take`, up to what a crash tore off its end or is being written: what was answered
 /// comes before that. Errors: what cannot be read, and damage, with the segment's name; those of `take`.
-pub(in crate::commands) fn read(
+pub(crate) fn read(
     path: &Path,
     take: &mut impl FnMut(&Record) -> Result<(), Failed>,
 ) -> Result<(), Failed> {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use serde_json::json;
 use strongroom_base::hex;
+use strongroom_core::nodes::files::NodeFile;
+use strongroom_core::nodes::{Handlers, NodeOptions};
 use strongroom_crypto::digest::sha256;
-use strongroom_server::nodes::files::NodeFile;
-use strongroom_server::nodes::{Handlers, NodeOptions};
 use strongroom_store::{Folder, Kind, read_file};
 
 use crate::config::Config;

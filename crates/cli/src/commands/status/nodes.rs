@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use serde::Serialize;
-use strongroom_server::nodes::{ClusterStatus, NodeStatus};
+use strongroom_core::nodes::{ClusterStatus, NodeStatus};
 use strongroom_server::operators::admin::StatusAnswer;
 
 use crate::Failed;

@@ -26,7 +26,7 @@ pub(super) fn waiting(server: &Server) -> Result<Vec<HsmAnswer>, Failed> {
 }
 
 /// Names the HSMs of a newly opened server that still need a secret.
-pub(in crate::commands) fn report_sealed(server: &Server) -> Result<(), Failed> {
+pub(crate) fn report_sealed(server: &Server) -> Result<(), Failed> {
     let unseal = server.command("unseal");
     for hsm in waiting(server)? {
         writeln!(Standard, "{} is still sealed: run `{unseal}`.", hsm.id)?;

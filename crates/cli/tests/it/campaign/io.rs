@@ -83,7 +83,7 @@ impl Fault {
 }
 
 fn next_segment(data: &Path) -> PathBuf {
-    let segments = strongroom_server::audit::log::segments(&data.join("audit")).unwrap_or_default();
+    let segments = strongroom_core::audit::log::segments(&data.join("audit")).unwrap_or_default();
     let last = segments.last().map_or(0, |(number, _)| *number);
     format!("audit/{:012}.log", last + 1).into()
 }

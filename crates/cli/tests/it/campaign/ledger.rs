@@ -8,8 +8,8 @@ use std::path::Path;
 
 use serde_json::Value;
 use strongroom_audit::{Header, LogReader, Record};
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::log::segments;
 use strongroom_testkit::Reply;
 
 use super::finding::Finding;

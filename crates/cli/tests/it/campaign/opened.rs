@@ -11,6 +11,10 @@ use strongroom_audit::log::Item;
 use strongroom_audit::log::checkpoint_key_id;
 use strongroom_audit::{Begins, CheckpointKeyId, Fault, Record, Stop, Verifier};
 use strongroom_base::Env;
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::audit::log::segments;
+use strongroom_core::domain::SEAL_FILE;
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm::core::{Core, Setup};
@@ -20,10 +24,6 @@ use strongroom_hsm_api::command::{
 };
 use strongroom_hsm_api::frame::{ReplyFrame, RequestFrame};
 use strongroom_hsm_api::wire::{decode, encode};
-use strongroom_server::audit::keys::PUBLIC_KEYS_FOLDER;
-use strongroom_server::audit::log::segments;
-use strongroom_server::server::audit_folder;
-use strongroom_server::server::domain::SEAL_FILE;
 use strongroom_store::{
     Commit, Engine, Folder, Health, Kind, Outcome, SCAN_ENTRIES_MAX, SealedStore, Sqlite,
     SqliteOptions, StoreKeys, Table,

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use strongroom_server::key_process::anchor::ANCHOR_FILE;
+use strongroom_core::key_process::anchor::ANCHOR_FILE;
 use strongroom_testkit::{Image, Server, now};
 
 use super::opened::{Contents, Seals, recorded};

@@ -8,13 +8,14 @@ use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::text;
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_base::input;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::FaultSubject;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::repository::AliasName;
+use strongroom_service_kms as kms;
 
 use super::super::duration;
-use crate::failure::Failure;
-use crate::kms::FaultSubject;
-use crate::services::{self, kms};
-use crate::storage::key::KeyName;
-use crate::storage::repository::AliasName;
+use crate::services;
 
 /// Longer than any client waits.
 const LATENCY_MAX: Duration = Duration::from_secs(10 * 60);

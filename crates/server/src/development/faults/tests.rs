@@ -2,12 +2,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strongroom_base::Env;
+use strongroom_core::storage::records::PoliciesRecord;
+use strongroom_workbench::people::user;
 
 use super::super::Development;
 use super::{Faults, Written};
-use crate::storage::records::PoliciesRecord;
 use crate::workbench::Bench;
-use crate::workbench::people::user;
 
 const ACCOUNT: &str = "000000000000";
 

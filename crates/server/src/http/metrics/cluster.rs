@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use strongroom_core::nodes::{MemberState, Nodes};
+
 use super::Families;
-use crate::nodes::{MemberState, Nodes};
 
 /// The cluster as one node sees it.
 pub(super) struct Cluster {

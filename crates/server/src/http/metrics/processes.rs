@@ -4,11 +4,12 @@
 use std::fmt;
 use std::sync::atomic::Ordering;
 
+use strongroom_core::key_process::failures::Failures;
+use strongroom_service_cloudhsm::registry::{HsmEntry, HsmRegistry, RunState};
+
 use super::Families;
-use crate::key_process::failures::Failures;
 use crate::server::Server;
 use crate::server::gateway_health::GatewayState;
-use crate::services::cloudhsm::registry::{HsmEntry, HsmRegistry, RunState};
 
 /// The processes at the time of a scrape.
 pub(super) struct Processes {

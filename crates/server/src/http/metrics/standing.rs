@@ -4,13 +4,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_core::audit::log::{AuditStatus, ReserveState};
+use strongroom_core::kms::Kms;
+use strongroom_service_certificates::acm_pca::timers::{Expiries, expiries};
+use strongroom_service_cloudwatch as cloudwatch;
+use strongroom_service_secretsmanager as secretsmanager;
+
 use super::Families;
 use super::cluster::Cluster;
-use crate::audit::log::{AuditStatus, ReserveState};
-use crate::kms::Kms;
 use crate::server::Server;
-use crate::services::acm_pca::timers::{Expiries, expiries};
-use crate::services::{cloudwatch, secretsmanager};
 
 /// What is asked for at a scrape.
 pub(super) struct Standing {
@@ -186,7 +188,8 @@ impl Open {
             store_writable: kms.records.health().writable,
             outbox_records: kms.records.outbox_length().ok(),
             measurements_dropped: kms.measurements.dropped(),
-            keys_pending_deletion: timers.count(crate::storage::records::TimerKind::Deletion),
+            keys_pending_deletion: timers
+                .count(strongroom_core::storage::records::TimerKind::Deletion),
             clock_offset_seconds: clocks.map_or(0, |it| it.system.seconds() - it.domain.seconds()),
             certificates: expiries(kms),
             overdue_rotations: secretsmanager::overdue::total(kms),

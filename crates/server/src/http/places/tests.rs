@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
+use strongroom_core::metrics::Metrics;
 use tokio::sync::Semaphore;
 
 use super::{OWN_DESCRIPTORS, Places, places_within};
-use crate::metrics::Metrics;
 
 #[test]
 fn descriptors_are_kept_for_the_server_itself() {

@@ -7,10 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use strongroom_core::threads::sharded::locked;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-
-use crate::threads::sharded::locked;
 
 /// The maximum number of unauthenticated connections.
 const CONNECTIONS_MAX: usize = 512;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use strongroom_core::nodes::{LinkError, Message, Nodes};
 
 use super::{Answer, Question, not_created};
-use crate::nodes::{LinkError, Message, Nodes};
 use crate::operators::accounts::{self, Drafted, NewAccount};
 use crate::server::Server;
 

@@ -8,6 +8,12 @@ use std::path::{Path, PathBuf};
 
 use strongroom_audit::{LogError, LogReader};
 use strongroom_base::Env;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
+use strongroom_core::audit::log::segments;
+use strongroom_core::audit::{AUDIT_FOLDER, audit_folder};
+use strongroom_core::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
+use strongroom_core::kms::deletion_grace;
+use strongroom_service_cloudhsm::hsm_hosting::roster;
 use strongroom_store::{
     BackupWriter, FILE_BYTES_MAX, Folder, FolderError, Head, Kind, OpenError, Snapshot, StoreError,
     read_file,
@@ -15,12 +21,6 @@ use strongroom_store::{
 
 use super::disk::Disk;
 use super::{Part, Summary, domain_of, segment_name};
-use crate::audit::keys::PUBLIC_KEYS_FOLDER;
-use crate::audit::log::segments;
-use crate::hsm_hosting::roster;
-use crate::kms::deletion_grace;
-use crate::server::domain::{DomainError, SEAL_BYTES_MAX, SEAL_FILE};
-use crate::server::{AUDIT_FOLDER, audit_folder};
 
 /// How often the domain key may be replaced just when a backup begins.
 const ATTEMPTS_MAX: usize = 10;

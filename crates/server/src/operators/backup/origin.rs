@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_core::key_process::anchor::{AnchorError, Mismatch};
 use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::Fit;
 use strongroom_store::{read_file, replace_file};
 
 use super::Summary;
-use crate::key_process::anchor::{AnchorError, Mismatch};
 use crate::operators::admin::Answer;
 use crate::server::Server;
 

@@ -5,14 +5,14 @@ use std::fmt;
 use std::io::{self, Read};
 use std::path::Path;
 
+use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::keys::PUBLIC_KEYS_FOLDER;
 use strongroom_store::{
     BackupFault, BackupFile, BackupReader, FolderDraft, FolderError, Kind, folder_of, make_folder,
     make_store, replace_file,
 };
 
 use super::{Origin, Part, Summary, domain_of};
-use crate::audit::keys::PUBLIC_KEYS_FOLDER;
-use crate::server::audit_folder;
 
 /// Why a backup was not read, or no data folder made of it.
 #[derive(Debug)]

@@ -2,9 +2,8 @@
 //! asked for; where neither tells, it is unknown.
 
 use strongroom_audit::{Record, Value};
-
-use crate::storage::records::KeySpec;
-use crate::storage::spec::Family;
+use strongroom_core::storage::records::KeySpec;
+use strongroom_core::storage::spec::Family;
 
 /// A class of requests (AWS KMS pricing, key usage).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

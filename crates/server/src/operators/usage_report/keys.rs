@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, HashMap};
 
 use strongroom_audit::{IdentityKind, Outcome, Record};
 use strongroom_base::UnixMillis;
+use strongroom_core::storage::records::KeySpec;
 
 use super::class::parameter;
 use super::{By, Scope, StandingKey, TooMany};
-use crate::storage::records::KeySpec;
 
 /// The most keys held while counting; those deleted before the first moment are not.
 pub const KEYS_MAX: usize = 262_144;

@@ -1,10 +1,11 @@
 use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Resource, Session, Value};
 use strongroom_base::UnixMillis;
+use strongroom_core::operation::AuditClass;
+use strongroom_service_kms as kms;
 
 use super::seen::REMEMBERED_MAX;
 use super::*;
-use crate::operation::AuditClass;
-use crate::services::{kms, operations};
+use crate::services::operations;
 
 const FROM: i64 = 1_000_000;
 const TO: i64 = 2_000_000;
@@ -435,7 +436,7 @@ fn every_cryptographic_operation_has_its_class() {
         "GenerateRandom",
         "VerifyMac",
     ];
-    let cryptographic = |op: &&crate::operation::Op| {
+    let cryptographic = |op: &&strongroom_core::operation::Op| {
         op.service == &kms::SERVICE && op.audit == AuditClass::Cryptographic
     };
     for op in operations().filter(cryptographic) {

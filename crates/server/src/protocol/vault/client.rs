@@ -5,16 +5,17 @@ use std::sync::Arc;
 use strongroom_aws::json::{Json, Writer};
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::Region;
+use strongroom_core::call::{Call, Source};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::identity::Caller;
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::Input;
+use strongroom_core::request::{self, Run};
+use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_service_secretsmanager as secretsmanager;
 use zeroize::Zeroizing;
 
-use crate::call::{Call, Source};
-use crate::failure::{Cause, Failure};
-use crate::identity::Caller;
-use crate::kms::Kms;
-use crate::operation::Input;
-use crate::request::{self, Run};
-use crate::services::{self, secretsmanager};
-use crate::storage::secrets::{Secret, SecretName};
+use crate::services;
 
 /// An authenticated request.
 pub(super) struct Client<'c> {

@@ -3,8 +3,7 @@
 use http::StatusCode;
 use serde_json::json;
 use strongroom_aws::error::{Exception, KmsException, SecretsException};
-
-use crate::failure::{Cause, Failure, log_failure};
+use strongroom_core::failure::{Cause, Failure, log_failure};
 
 /// Why a request fails.
 #[derive(Debug)]

@@ -5,11 +5,11 @@ use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use strongroom_aws::text;
 use strongroom_base::id::uuid;
+use strongroom_core::nodes::{LinkError, Message};
 use strongroom_store::StoreError;
 
 use super::error::Error;
 use super::{answer_open, respond};
-use crate::nodes::{LinkError, Message};
 use crate::protocol::Request;
 use crate::protocol::forwarding::Forward;
 use crate::server::Server;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use strongroom_aws::json::{self, Json};
+use strongroom_core::failure::Cause;
 
 use super::client::{Client, string, text, write_json};
 use super::error::Error;
-use crate::failure::Cause;
 
 /// The maximum number of pages of ListSecrets in one list, of 100 secrets each.
 const PAGES_MAX: usize = 1_000;

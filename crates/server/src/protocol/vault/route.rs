@@ -2,9 +2,9 @@
 
 use http::{Method, Uri};
 use strongroom_aws::s3::address::percent_decode;
+use strongroom_service_secretsmanager::is_valid_name;
 
 use super::error::Error;
-use crate::services::secretsmanager::is_valid_name;
 
 /// What a request asks for. Names and prefixes are valid names of secrets.
 #[derive(Debug, PartialEq, Eq)]

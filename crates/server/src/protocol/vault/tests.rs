@@ -1,10 +1,10 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerToken;
+use strongroom_service_iam as iam;
+use strongroom_workbench::causes::CAUSES;
 
 use super::{Error, answer_open};
-use crate::failure::tests::CAUSES;
 use crate::protocol::{Channel, Peer, Request};
-use crate::services::iam;
 use crate::workbench::Bench;
 
 struct Database {

@@ -3,13 +3,13 @@
 use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::{self, Json, Writer};
 use strongroom_aws::text::secretsmanager::CHECK_AND_SET;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::request;
+use strongroom_service_secretsmanager::{CheckAndSet, EXPECTED_NUMBER, KEEP_VERSIONS_TAG};
 use zeroize::Zeroizing;
 
 use super::client::{Client, text, write_json};
 use super::error::Error;
-use crate::failure::{Cause, Failure, refuse_with};
-use crate::request;
-use crate::services::secretsmanager::{CheckAndSet, EXPECTED_NUMBER, KEEP_VERSIONS_TAG};
 
 /// Stores the `data` of `body` as the new current version.
 pub(super) async fn write(client: &Client<'_>, name: &str, body: &[u8]) -> Result<Vec<u8>, Error> {

@@ -7,14 +7,14 @@ use std::fs::File;
 
 use serde_json::{Value, json};
 use strongroom_audit::{LogReader, Record};
+use strongroom_core::audit::log::segments;
+use strongroom_core::domain::{DomainError, SEAL_FILE};
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::timers;
 use strongroom_store::Commit;
 
-use crate::audit::log::segments;
 use crate::protocol::forwarding::is_for_leader;
-use crate::server::domain::{DomainError, SEAL_FILE};
-use crate::server::timers;
 use crate::services::operations;
-use crate::storage::repository::Changes;
 use bench::{Cluster, Node, until};
 
 /// Returns the records of a node's audit log by request ID.

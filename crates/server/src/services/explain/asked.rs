@@ -8,27 +8,29 @@ use strongroom_aws::kms::EncryptionContextType;
 use strongroom_aws::s3::operation::ROUTES;
 use strongroom_aws::text::{self, Where};
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::access::authorize::{
+    Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
+};
+use strongroom_core::access::resolve::{self, Naming, Reference};
+use strongroom_core::call::{Source, Via};
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::{
+    Bound, Caller, Identity, Role, Session, bound, policies_of, policy_arn, role_arn, user_arn,
+};
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::ResourceKind;
+use strongroom_core::storage::buckets::Bucket;
+use strongroom_core::storage::key::{Key, alias_arn};
+use strongroom_core::storage::records::{
+    GrantId, KeyState, Millis, SessionOf, SessionRecord, TagRecord,
+};
+use strongroom_core::storage::repository::{EntityName, Repository};
+use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
 
 use super::question::CONTEXT_VALUES_MAX;
 use super::{ExplainQuestion, Unexplained};
-use crate::access::authorize::{
-    Denied, Keys, Requester, Thing, Verdict, denied_in_bucket, secrets,
-};
-use crate::access::resolve::{self, Naming, Reference};
-use crate::call::{Source, Via};
-use crate::failure::Failure;
-use crate::identity::{
-    Bound, Caller, Identity, Role, Session, bound, policies_of, policy_arn, role_arn, user_arn,
-};
-use crate::kms::Kms;
-use crate::operation::ResourceKind;
 use crate::services::operations;
-use crate::storage::buckets::Bucket;
-use crate::storage::key::{Key, alias_arn};
-use crate::storage::records::{GrantId, KeyState, Millis, SessionOf, SessionRecord, TagRecord};
-use crate::storage::repository::{EntityName, Repository};
-use crate::storage::secrets::Secret;
 
 /// The name of the session that a role is asked about as.
 const SESSION_NAME: &str = "explain";

@@ -4,20 +4,22 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use strongroom_core::access::authorize::Requester;
+use strongroom_core::access::grants;
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::Identity;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_core::storage::records::{
+    GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms,
+};
+use strongroom_core::storage::scan::RECORDS_AT_ONCE;
 use strongroom_policy::{
     Applicable, Decision, Denial, Effect, Outcome, PolicyType, Word, applicable, folded,
 };
 
 use super::asked::{Posed, Resource};
 use super::weighed::Weighed;
-use crate::access::authorize::Requester;
-use crate::access::grants;
-use crate::failure::Failure;
-use crate::identity::Identity;
-use crate::kms::Kms;
-use crate::storage::key::{Key, KeyName};
-use crate::storage::records::{GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms};
-use crate::storage::scan::RECORDS_AT_ONCE;
 
 /// The most grants that one explanation names.
 const GRANTS_MAX: usize = 20;

@@ -6,20 +6,20 @@ use std::sync::Arc;
 
 use strongroom_aws::kms::EncryptionContextType;
 use strongroom_base::id::AccountId;
+use strongroom_core::access::authorize::Requester;
+use strongroom_core::access::authorize::secrets::UNKNOWN_SUFFIX;
+use strongroom_core::call::{Call, Source, Via};
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::{Caller, Session};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
+use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_policy::{Arn, Decision, MapContext, applicable};
 
 use super::asked::{Finding, Posed, Resource, entity, region};
 use super::dependence::{Dependence, SessionGrants};
 use super::weighed::Weighed;
 use super::{Unexplained, name_of, reason};
-use crate::access::authorize::Requester;
-use crate::access::authorize::secrets::UNKNOWN_SUFFIX;
-use crate::call::{Call, Source, Via};
-use crate::failure::Failure;
-use crate::identity::{Caller, Session};
-use crate::kms::Kms;
-use crate::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
-use crate::storage::secrets::DEFAULT_KEY;
 
 /// Condition keys that a real call derives from records other than its resource's.
 const LOOKED_UP_KEYS: [&str; 3] = [

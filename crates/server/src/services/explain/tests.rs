@@ -1,12 +1,12 @@
 use serde_json::{Value, json};
-
-use super::{ExplainQuestion, Explanation, Unexplained, explain};
-use crate::identity::{documents_of, policies_of};
-use crate::storage::records::{
+use strongroom_core::identity::{documents_of, policies_of};
+use strongroom_core::storage::records::{
     GroupRecord, InlinePolicyRecord, PoliciesRecord, PolicyReference, UserRecord,
 };
+use strongroom_workbench::people::{self, entity};
+
+use super::{ExplainQuestion, Explanation, Unexplained, explain};
 use crate::workbench::Bench;
-use crate::workbench::people::{self, entity};
 
 const ACCOUNT: &str = "000000000000";
 const DAVE: &str = "arn:aws:iam::000000000000:user/staff/dave";
@@ -357,7 +357,7 @@ async fn a_guardrail_is_shown_too() {
     let (bench, key) = furnished().await;
     let only =
         r#"{"Statement":{"Sid":"Only","Effect":"Allow","Action":"kms:Encrypt","Resource":"*"}}"#;
-    crate::access::guardrails::change(&bench.kms, "000000000000", Some(only))
+    strongroom_core::access::guardrails::change(&bench.kms, "000000000000", Some(only))
         .await
         .unwrap();
     for (action, expected) in [

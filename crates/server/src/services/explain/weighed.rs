@@ -1,12 +1,12 @@
 //! The policies of a decision with their documents, so that the statement that decided can be shown.
 
+use strongroom_core::access::authorize::Requester;
+use strongroom_core::access::authorize::documents::PolicyDocument;
+use strongroom_core::failure::Failure;
 use strongroom_policy::{At, Decision, Denial, Outcome, Policy, PolicyType, folded};
 
 use super::asked::Resource;
 use super::{MatchedStatement, PolicyWeighed};
-use crate::access::authorize::Requester;
-use crate::access::authorize::documents::PolicyDocument;
-use crate::failure::Failure;
 
 /// Every policy that has a say, in the order in which a decision counts those of its type.
 pub(super) struct Weighed(Vec<One>);

@@ -6,15 +6,15 @@ use strongroom_aws::strongroom::{
     PolicyList, ResourceName, StatementList, StatementNumber,
 };
 use strongroom_base::id::AccountId;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::threads::aside::aside;
 use strongroom_policy::Principal;
 
 use super::permissions;
 use super::question::{Question, check_context, text_list};
-use crate::access::authorize::{Authorized, Operation, Target};
-use crate::call::Call;
-use crate::failure::{Failure, refuse_with};
 use crate::services::explain::{Explanation, MatchedStatement, PolicyWeighed, Resource};
-use crate::threads::aside::aside;
 
 pub(super) struct ExplainAccess;
 

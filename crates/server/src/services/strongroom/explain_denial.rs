@@ -8,18 +8,19 @@ use strongroom_aws::strongroom::{
     StatementList, StatementNumber, TestedKey, TestedKeyList,
 };
 use strongroom_base::UnixMillis;
+use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
+use strongroom_core::audit::history::{Found, Query};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::gathering;
+use strongroom_core::storage::records::decisions::{DecisionRecord, StatementRecord};
+use strongroom_core::threads::aside::aside;
 use strongroom_policy::PolicyType;
+use strongroom_service_cloudtrail as cloudtrail;
 
 use super::permissions;
 use super::question::text_list;
-use crate::access::authorize::{Authorized, Operation, Target, Thing};
-use crate::audit::history::{Found, Query};
-use crate::call::Call;
-use crate::failure::{Cause, Failure, refuse_with};
 use crate::services::explain::{Repeated, current_resource, repeat};
-use crate::services::{cloudtrail, gathering};
-use crate::storage::records::decisions::{DecisionRecord, StatementRecord};
-use crate::threads::aside::aside;
 
 /// The permission to read explanations, which is the same for past and hypothetical calls.
 const EXPLAIN: &str = "strongroom:ExplainAccess";

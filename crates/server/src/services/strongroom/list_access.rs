@@ -6,19 +6,19 @@ use strongroom_aws::strongroom::{
     PrincipalAccess, PrincipalAccessList, PrincipalType,
 };
 use strongroom_base::hex;
+use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::{role_arn, root_arn, user_arn};
+use strongroom_core::page_tokens;
+use strongroom_core::storage::records::{RoleRecord, UserRecord};
+use strongroom_core::storage::repository::EntityRecord;
+use strongroom_core::threads::aside::aside;
 use strongroom_store::Cursor;
 
 use super::permissions;
 use super::question::{Question, check_context, text_list};
-use crate::access::authorize::{Authorized, Entity, Operation, Target};
-use crate::call::Call;
-use crate::failure::{Failure, refuse_with};
-use crate::identity::{role_arn, root_arn, user_arn};
 use crate::services::explain::Explanation;
-use crate::services::page_tokens;
-use crate::storage::records::{RoleRecord, UserRecord};
-use crate::storage::repository::EntityRecord;
-use crate::threads::aside::aside;
 
 const PAGE_SIZE_DEFAULT: usize = 50;
 

@@ -3,15 +3,17 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text::Where;
+use strongroom_core::access::authorize::{
+    Entity, NamedResource, Requester, Target, Thing, Verdict,
+};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::{Bound, bound, role_arn, root_arn, user_arn};
+use strongroom_core::storage::records::TagRecord;
+use strongroom_core::storage::records::decisions::HolderRecord;
 use strongroom_policy::{Arn, Principal};
 
-use crate::access::authorize::{Entity, NamedResource, Requester, Target, Thing, Verdict};
-use crate::call::Call;
-use crate::failure::{Failure, refuse_with};
-use crate::identity::{Bound, bound, role_arn, root_arn, user_arn};
 use crate::services::explain::{Finding, Resource, Unexplained, bucket_of};
-use crate::storage::records::TagRecord;
-use crate::storage::records::decisions::HolderRecord;
 
 /// AWS requires this action to evaluate the policies of a principal.
 const SIMULATE: &str = "iam:SimulatePrincipalPolicy";

@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{ContextEntry, ContextEntryList, TextList};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::{Bound, bound};
 use strongroom_policy::folded;
 
 use super::permissions;
-use crate::call::Call;
-use crate::failure::{Failure, refuse_with};
-use crate::identity::{Bound, bound};
 use crate::services::explain::{
     ExplainQuestion, Explainer, Explanation, PAIR_PREFIXES, Resource, Unexplained,
 };

@@ -6,12 +6,12 @@ use strongroom_aws::tagging::{
     GetTagKeysInput, GetTagKeysOutput, GetTagValuesInput, GetTagValuesOutput, PaginationToken,
     TagKeyList, TagValuesOutputList,
 };
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::repository::views::tags::TagIndex;
 
 use super::List;
-use crate::access::authorize::{Authorized, Operation, Target};
-use crate::call::Call;
-use crate::failure::Failure;
-use crate::storage::repository::views::tags::TagIndex;
 
 const PAGE_SIZE: usize = 1_000;
 

@@ -5,14 +5,14 @@ use strongroom_aws::tagging::{
     ResourceARNListForGet, ResourceTagMapping, ResourceTagMappingList, Tag, TagKeyList, TagList,
 };
 use strongroom_aws::text::tagging as text;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::repository::views::tags::{TagFilter, Tagged};
+use strongroom_core::storage::secrets::SecretName;
+use strongroom_core::threads::aside::aside;
 
 use super::{List, invalid};
-use crate::access::authorize::{Authorized, Operation, Target};
-use crate::call::Call;
-use crate::failure::Failure;
-use crate::storage::repository::views::tags::{TagFilter, Tagged};
-use crate::storage::secrets::SecretName;
-use crate::threads::aside::aside;
 
 const KEYS: [&str; 2] = ["kms", "kms:key"];
 const SECRETS: [&str; 2] = ["secretsmanager", "secretsmanager:secret"];

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::json;
 use strongroom_base::Secret;
+use strongroom_core::storage::scan::RECORDS_AT_ONCE;
+use strongroom_service_iam as iam;
 use strongroom_store::{
     Anchor, Commit, Engine, Entry, Health, Measured, Memory, Page, Pending, Statement, StoreError,
 };
 
-use crate::services::iam;
-use crate::storage::scan::RECORDS_AT_ONCE;
 use crate::workbench::Bench;
 
 /// Lists have this many records, of which only some may be read before others go first. The end of a list and the beginning of the

@@ -1,4 +1,4 @@
-use crate::failure::tests::CAUSES;
+use strongroom_workbench::causes::CAUSES;
 
 #[test]
 fn internal_errors_name_their_cause() {

@@ -9,7 +9,12 @@ use http::{HeaderMap, Method, Uri};
 use serde_json::Value;
 use strongroom_aws::sigv4::{self, Credentials};
 use strongroom_base::{Env, Secret};
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::nodes::files::NodeFile;
+use strongroom_core::nodes::{Handlers, NodeOptions, Nodes};
+use strongroom_core::operation::Service;
 use strongroom_crypto::digest::sha256;
+use strongroom_service_kms as kms;
 use strongroom_store::replica::transfer;
 use strongroom_store::{
     Feed, Folder, Kind, MemoryShared, Revision, SharedCall, SharedPage, SharedStore,
@@ -20,14 +25,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
 use super::super::{Cores, KEY, LONG, make_domain, start_as};
-use crate::nodes::files::NodeFile;
-use crate::nodes::{Handlers, NodeOptions, Nodes};
-use crate::operation::Service;
 use crate::operators::accounts::{self, NewAccount};
 use crate::protocol::{self, Channel, Peer, Reply, Request};
-use crate::server::domain::SEAL_FILE;
 use crate::server::{Server, Unsealing};
-use crate::services::kms;
 
 /// Short, so that tests which wait for its end are.
 const LEASE: Duration = Duration::from_secs(3);

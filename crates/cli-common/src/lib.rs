@@ -1,0 +1,12 @@
+//! Input and output that `strongroom` and `cloudhsm-cli` share: arguments, prompts and printing.
+
+#![expect(missing_docs, reason = "public only to this workspace")]
+
+pub mod input;
+pub mod output;
+pub mod public_keys;
+pub mod terminal;
+pub mod unseal_secret;
+
+/// The error of a command, which is printed for the user.
+pub type Failed = Box<dyn std::error::Error + Send + Sync>;

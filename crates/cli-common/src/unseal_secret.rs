@@ -1,0 +1,118 @@
+//! Unseal secrets as people and files have them: a passphrase, or shares.
+
+pub mod shares;
+
+use std::io::Read;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use strongroom_base::{FileFault, Secret, input, saved};
+use strongroom_hsm::share::UnsealShare;
+use strongroom_hsm_api::status::{SealKind, Status};
+
+use crate::Failed;
+
+/// The longest secret, in bytes: what KMS encrypts.
+pub(crate) const SECRET_BYTES_MAX: u64 = 4096;
+/// What some editors write before a text.
+const BYTE_ORDER_MARK: char = '\u{feff}';
+const NOT_A_SHARE: &str = "this is not a share: it is mistyped or cut off";
+
+/// What unseals a domain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Kind {
+    Passphrase,
+    Shares,
+}
+
+impl Kind {
+    /// What unseals the domain that a key process tells of.
+    pub fn of(status: &Status) -> Self {
+        match status.seal_kind.0.first() {
+            Some(SealKind::Shares) => Self::Shares,
+            _ => Self::Passphrase,
+        }
+    }
+
+    /// What people are asked for.
+    pub(crate) fn prompt(self) -> &'static str {
+        match self {
+            Self::Passphrase => "Passphrase",
+            Self::Shares => "Share",
+        }
+    }
+
+    /// What the key process is to be offered of `text`, one after the other, until it opens. Errors name `file`, if `text` is from
+    /// one.
+    pub fn parts(self, text: &str, file: Option<&Path>) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+        match self {
+            Self::Passphrase => Ok(passphrase_candidates(text)),
+            Self::Shares => match (shares::parse(text), file) {
+                (Ok(shares), _) => Ok(shares.iter().map(UnsealShare::to_bytes).collect()),
+                (Err(error), Some(file)) => Err(FileFault::new(file, NOT_A_SHARE)
+                    .at_line(error.line())
+                    .into()),
+                (Err(_), None) => Err(NOT_A_SHARE.into()),
+            },
+        }
+    }
+}
+
+/// Returns the passphrase as given, then without the white space that `init` does not allow in one.
+fn passphrase_candidates(text: &str) -> Vec<Secret<Vec<u8>>> {
+    let lines = text
+        .split(['\r', '\n'])
+        .map(|line| line.trim_matches(input::is_blank));
+    let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
+    let mut candidates = vec![Secret::new(text.as_bytes().to_vec())];
+    // A line may have been wrapped at a space or inside a word.
+    for separator in [" ", ""] {
+        let joined = Secret::new(lines.join(separator));
+        let cleaned = Secret::new(
+            joined
+                .expose()
+                .replace(char::is_whitespace, " ")
+                .into_bytes(),
+        );
+        if !lines.is_empty()
+            && !candidates
+                .iter()
+                .any(|known| known.matches(cleaned.expose()))
+        {
+            candidates.push(cleaned);
+        }
+    }
+    // Version 0.1.0 took a byte-order mark in a file for part of the passphrase: what it sealed so still opens.
+    candidates.push(format!("{BYTE_ORDER_MARK}{text}").into_bytes().into());
+    candidates
+}
+
+/// The secret in the file at `path`, which is open as `file`.
+pub fn read(file: impl Read, path: &Path) -> Result<Secret<String>, FileFault> {
+    let read = saved::read_text(file, SECRET_BYTES_MAX);
+    let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
+    let text = without_last_break(text);
+    match text.expose().is_empty() {
+        true => Err(FileFault::new(path, "there is nothing in it")),
+        false => Ok(text),
+    }
+}
+
+/// The same without the line breaks at its end, which are no part of a secret.
+pub(crate) fn without_last_break(mut text: Secret<String>) -> Secret<String> {
+    let length = text.expose().trim_end_matches(['\r', '\n']).len();
+    text.expose_mut().truncate(length);
+    text
+}
+
+/// Whether a passphrase would easily become another where it is typed or saved again.
+pub fn is_fragile(passphrase: &str) -> bool {
+    let is_unseen = |character: char| {
+        let is_white = character.is_whitespace() && character != ' ';
+        is_white || character.is_control() || character == BYTE_ORDER_MARK
+    };
+    passphrase.trim() != passphrase || passphrase.contains(is_unseen)
+}
+
+#[cfg(test)]
+mod tests;

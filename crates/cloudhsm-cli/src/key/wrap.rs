@@ -1,0 +1,161 @@
+//! `key wrap`.
+
+use std::path::PathBuf;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Serialize;
+use strongroom_base::hex;
+use strongroom_hsm_api::application as api;
+use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES};
+
+use super::wrap_algorithm::{Algorithm, WrapMechanism};
+use crate::attributes::reference;
+use crate::filter::{self, Condition};
+use crate::response::{CommandError, CommandResult, Response};
+use crate::session::Session;
+use crate::{approvals, files};
+
+/// The key arguments of `key wrap`.
+#[derive(clap::Args)]
+pub(crate) struct WrapKeys {
+    /// Selects the key to wrap: key-reference=0x…, or one or more attr.NAME=VALUE
+    #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
+    payload_filter: Vec<Condition>,
+    /// Selects the wrapping key
+    #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
+    wrapping_filter: Vec<Condition>,
+    /// A file to write the wrapped key to
+    #[arg(long, value_name = "FILE")]
+    path: Option<PathBuf>,
+    /// A signed token file, if the key to wrap requires quorum approval
+    #[arg(long, value_name = "FILE")]
+    payload_approval: Option<PathBuf>,
+    /// A signed token file, if the wrapping key requires quorum approval
+    #[arg(long, value_name = "FILE")]
+    wrapping_approval: Option<PathBuf>,
+}
+
+/// Wrapping takes no IV argument, because the HSM generates the IV.
+#[derive(clap::Args)]
+pub(crate) struct NoIv {}
+
+/// The response for AES algorithms.
+#[derive(Serialize)]
+struct AesResponse {
+    payload_key_reference: String,
+    wrapping_key_reference: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    iv: Option<String>,
+    wrapped_key_data: String,
+}
+
+/// The response for RSA algorithms, whose field names AWS writes with hyphens.
+#[derive(Serialize)]
+#[serde(rename_all = "kebab-case")]
+struct RsaResponse {
+    payload_key_reference: String,
+    wrapping_key_reference: String,
+    wrapped_key_data: String,
+}
+
+/// A wrapped key.
+struct Wrapped {
+    payload: String,
+    wrapping: String,
+    data: Vec<u8>,
+}
+
+pub(super) type Wrap = Algorithm<WrapKeys, NoIv>;
+
+impl Wrap {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        match self {
+            Self::AesGcm { gcm, keys, .. } => {
+                let mut wrapped = keys.wrap(session, &WrapMechanism::gcm_prefixed(gcm))?;
+                let end = GCM_IV_BYTES.min(wrapped.data.len());
+                let iv: Vec<u8> = wrapped.data.drain(..end).collect();
+                keys.aes_response(wrapped, Some(format!("0x{}", hex::encode(&iv))))
+            }
+            Self::CloudhsmAesGcm { gcm, keys } => {
+                let wrapped = keys.wrap(session, &WrapMechanism::gcm_prefixed(gcm))?;
+                keys.aes_response(wrapped, None)
+            }
+            Self::AesNoPad { keys } => {
+                let mechanism = WrapMechanism::plain(ckm::AES_KEY_WRAP);
+                keys.aes_response(keys.wrap(session, &mechanism)?, None)
+            }
+            Self::AesPkcs5Pad { keys } => {
+                let mechanism = WrapMechanism::plain(ckm::AES_KEY_WRAP_PKCS7);
+                keys.aes_response(keys.wrap(session, &mechanism)?, None)
+            }
+            Self::AesZeroPad { keys } => {
+                let mechanism = WrapMechanism::plain(ckm::AES_KEY_WRAP_KWP);
+                keys.aes_response(keys.wrap(session, &mechanism)?, None)
+            }
+            Self::RsaAes { oaep, keys } => {
+                keys.rsa_response(keys.wrap(session, &WrapMechanism::rsa_aes(oaep))?)
+            }
+            Self::RsaOaep { oaep, keys } => {
+                keys.rsa_response(keys.wrap(session, &WrapMechanism::oaep(oaep))?)
+            }
+            Self::RsaPkcs { keys } => {
+                keys.rsa_response(keys.wrap(session, &WrapMechanism::plain(ckm::RSA_PKCS))?)
+            }
+        }
+    }
+}
+
+impl WrapKeys {
+    fn wrap(
+        &self,
+        session: &mut Session,
+        mechanism: &WrapMechanism<'_>,
+    ) -> Result<Wrapped, CommandError> {
+        let connection = session.crypto_user()?;
+        let payload = filter::find_one(&connection.hsm, &self.payload_filter)?.handle;
+        let wrapping = filter::find_one(&connection.hsm, &self.wrapping_filter)?;
+        for approval in [&self.payload_approval, &self.wrapping_approval] {
+            approvals::submit(connection, approval.as_deref())?;
+        }
+        let wrapped = connection.call_as_owner(
+            payload,
+            &api::WrapKey {
+                mechanism: mechanism.number,
+                parameter: mechanism.parameter.clone(),
+                wrapping: wrapping.handle,
+                key: payload,
+            },
+        );
+        let wrapped = wrapped.map_err(|error| mechanism.explain(&wrapping, error))?;
+        Ok(Wrapped {
+            payload: reference(payload),
+            wrapping: reference(wrapping.handle),
+            data: wrapped.data.expose().clone(),
+        })
+    }
+
+    fn save(&self, data: &[u8]) -> Result<String, CommandError> {
+        if let Some(path) = &self.path {
+            files::write(path, data)?;
+        }
+        Ok(STANDARD.encode(data))
+    }
+
+    fn aes_response(&self, wrapped: Wrapped, iv: Option<String>) -> CommandResult {
+        Response::success(&AesResponse {
+            wrapped_key_data: self.save(&wrapped.data)?,
+            payload_key_reference: wrapped.payload,
+            wrapping_key_reference: wrapped.wrapping,
+            iv,
+        })
+    }
+
+    fn rsa_response(&self, wrapped: Wrapped) -> CommandResult {
+        Response::success(&RsaResponse {
+            wrapped_key_data: self.save(&wrapped.data)?,
+            payload_key_reference: wrapped.payload,
+            wrapping_key_reference: wrapped.wrapping,
+        })
+    }
+}

@@ -1,0 +1,194 @@
+//! `user change-mfa` and `user change-quorum`. A user has one RSA key for both MFA and quorum
+//! approval. The HSM stores only its public half.
+
+use std::path::{Path, PathBuf};
+
+use strongroom_hsm_api::application as api;
+
+use crate::arguments::{Approval, UserArguments};
+use crate::connection::Connection;
+use crate::credentials::{self, Password, Role};
+use crate::public_keys;
+use crate::response::{CommandError, CommandResult};
+use crate::session::Session;
+use crate::tokens;
+
+#[derive(clap::Subcommand)]
+pub(crate) enum ChangeMfa {
+    /// Use the token-sign strategy
+    TokenSign {
+        #[command(flatten)]
+        target: UserArguments,
+        /// Also set a new password. Other users of this machine can see it in the process list
+        #[arg(long, allow_hyphen_values = true, value_parser = Password::read)]
+        change_password: Option<Password>,
+        #[command(flatten)]
+        key: MfaAction,
+        /// Also use the key for quorum approval; this is always the case, as a user has one key for
+        /// both
+        #[arg(long)]
+        change_quorum: bool,
+        #[command(flatten)]
+        approval: Approval,
+    },
+}
+
+#[derive(clap::Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct MfaAction {
+    /// Enable MFA: the token file to write, for the user to sign
+    #[arg(long, value_name = "FILE")]
+    token: Option<PathBuf>,
+    /// Disable MFA
+    #[arg(long)]
+    deregister: bool,
+}
+
+#[derive(clap::Subcommand)]
+pub(crate) enum ChangeQuorum {
+    /// Use the token-sign strategy
+    #[command(subcommand)]
+    TokenSign(Register),
+}
+
+#[derive(clap::Subcommand)]
+pub(crate) enum Register {
+    /// Register your public key for quorum approval
+    Register {
+        /// The public key, a PEM file
+        #[arg(long, value_name = "FILE")]
+        public_key: PathBuf,
+        /// The signed token file from quorum token-sign generate --service registration
+        #[arg(long, value_name = "FILE")]
+        signed_token: PathBuf,
+    },
+}
+
+impl ChangeMfa {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let Self::TokenSign {
+            target,
+            change_password,
+            key,
+            approval,
+            ..
+        } = self;
+        let connection = session.logged_in()?;
+        if let Some(password) = change_password {
+            super::check_password(connection, &credentials::new_password(Some(password))?)?;
+            check_single_approval_suffices(connection, target)?;
+        }
+        match &key.token {
+            Some(token) => {
+                let digest = connection.call(&api::NewChallenge {})?.digest;
+                let signature = tokens::request_signature(token, &digest)?;
+                let public = tokens::prompt_path("Enter public key PEM file path")?;
+                let public =
+                    public.ok_or_else(|| CommandError::new("No public key file was entered"))?;
+                let public = public_key(&public)?;
+                approval.submit(connection)?;
+                set_key(connection, target, &public, true, &signature)?;
+            }
+            None => {
+                approval.submit(connection)?;
+                deregister(connection, target)?;
+            }
+        }
+        if let Some(password) = change_password {
+            let password = credentials::new_password(Some(password))?;
+            super::change_password(connection, target, &password)?;
+        }
+        target.response()
+    }
+}
+
+/// Refuses to change both the key and the password of another user under a quorum. They are
+/// separate HSM commands, and each consumes an approval.
+pub(super) fn check_single_approval_suffices(
+    connection: &Connection,
+    target: &UserArguments,
+) -> Result<(), CommandError> {
+    let is_self = connection.is(target.role, &target.username);
+    let policies = connection.call(&api::GetPolicies {})?;
+    let needed = match target.role {
+        Role::Admin => policies.user.max(policies.quorum).max(policies.cluster),
+        Role::CryptoUser => policies.user,
+    };
+    match is_self || needed == 0 {
+        true => Ok(()),
+        false => Err(CommandError::new(
+            "Each approval covers one change: change this user's password and key with separate commands",
+        )),
+    }
+}
+
+/// Removes a user's key, which disables both MFA and quorum approval.
+pub(super) fn deregister(
+    connection: &Connection,
+    target: &UserArguments,
+) -> Result<(), CommandError> {
+    set_key(connection, target, &[], false, &[])
+}
+
+impl ChangeQuorum {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let Self::TokenSign(Register::Register {
+            public_key: path,
+            signed_token,
+        }) = self;
+        let connection = session.logged_in()?;
+        let current = connection.user.as_ref();
+        let current = current.ok_or(strongroom_hsm_api::error::ErrorCode::UserNotLoggedIn)?;
+        let target = UserArguments {
+            username: current.name.clone(),
+            role: current.role,
+        };
+        let users = connection.list_users()?;
+        let is_self = |user: &&api::User| {
+            user.name == target.username && Role::from(user.role) == target.role
+        };
+        // The key serves both purposes, so a user with MFA keeps it.
+        let is_for_login = users.iter().find(is_self).is_some_and(|user| user.has_mfa);
+        let signature = tokens::read_proof(signed_token)?;
+        set_key(
+            connection,
+            &target,
+            &public_key(path)?,
+            is_for_login,
+            &signature,
+        )?;
+        target.response()
+    }
+}
+
+fn set_key(
+    connection: &Connection,
+    target: &UserArguments,
+    public: &[u8],
+    is_for_login: bool,
+    signature: &[u8],
+) -> Result<(), CommandError> {
+    connection.call(&api::SetMfaKey {
+        role: target.role.into(),
+        name: target.username.as_bytes(),
+        public,
+        is_for_login,
+        signature,
+    })
+}
+
+/// Reads the public key in a PEM file as a DER SubjectPublicKeyInfo.
+fn public_key(path: &Path) -> Result<Vec<u8>, CommandError> {
+    let keys = public_keys::in_file(path).map_err(|error| {
+        CommandError::new(format!(
+            "{error}; `openssl pkey -in PRIVATE_KEY -pubout` writes the expected file"
+        ))
+    })?;
+    let [key] = keys.as_slice() else {
+        return Err(CommandError::new(format!(
+            "{}: the file contains more than one key",
+            path.display()
+        )));
+    };
+    Ok(key.clone())
+}

@@ -1,0 +1,10 @@
+//! Who may do what.
+
+pub mod attestation;
+pub mod authorize;
+pub mod grants;
+pub mod guardrails;
+pub mod managed_keys;
+pub mod resolve;
+pub mod strictness;
+pub mod trails;

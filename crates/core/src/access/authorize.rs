@@ -1,0 +1,783 @@
+//! Decides who may do what. Only this module makes an [`Authorized`]; every error means no.
+
+mod buckets;
+mod conditions;
+mod decision;
+mod denial;
+pub mod documents;
+mod entities;
+mod recorded;
+mod roles;
+pub mod secrets;
+mod told;
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use strongroom_aws::error::{KmsException, Refusal};
+use strongroom_aws::kms::KeyIdType;
+use strongroom_aws::shape::{Model, Shape};
+use strongroom_aws::text::{self, Where};
+use strongroom_base::id::Region;
+use strongroom_base::{Env, UnixMillis};
+use strongroom_hsm_api::ciphertext;
+
+use crate::access::grants;
+use crate::access::guardrails::PERMISSIONS_LOCK;
+use crate::access::resolve::{self, Naming, Reference};
+use crate::call::Call;
+use crate::failure::{Cause, Failure, refuse, refuse_with};
+use crate::identity::{Caller, Role};
+use crate::keys::multi_region;
+use crate::kms::{Kms, SeenAlias};
+use crate::storage::buckets::Bucket;
+use crate::storage::key::{Key, KeyName, alias_arn};
+use crate::storage::records::{AliasRecord, GrantRecord, Stored};
+use crate::storage::repository::{AliasName, Changes};
+use crate::storage::secrets::Secret;
+
+pub use buckets::denied_in_bucket;
+pub use conditions::{Keys, RequestContext};
+pub use decision::{Denied, Requester, Thing, Verdict};
+pub use entities::{Entity, NamedResource};
+pub use secrets::{require_on_arn, require_on_secret};
+
+/// An operation as authorization needs it: its types, what it needs permission for, and what it does with that.
+pub trait Operation: Sized + Send + Sync + 'static {
+    /// The request.
+    type Input: Shape + Send + Sync;
+    /// The reply.
+    type Output: Shape;
+
+    /// What the input names.
+    fn targets(input: &Self::Input) -> Vec<Target<'_>>;
+
+    /// The condition keys that the input has for the target at `index`; keys of caller, request and resource are
+    /// known without.
+    fn condition_keys<'i>(_input: &'i Self::Input, _index: usize, _keys: &mut Keys<'i>) {}
+
+    /// Refuses input that no key or caller could make valid, before anything is looked up.
+    fn check(_: &Self::Input) -> Result<(), Refusal> {
+        Ok(())
+    }
+
+    /// Does what the decision rests on and can be done only once, before the first decision. The call is not told of
+    /// what it may then.
+    fn prepare(
+        _call: &Call<'_>,
+        _input: &Self::Input,
+    ) -> impl Future<Output = Result<(), Failure>> + Send {
+        std::future::ready(Ok(()))
+    }
+
+    /// Does it. Key state comes first, then usage and algorithm, then cryptography.
+    fn run(
+        request: Authorized<'_, Self>,
+    ) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
+}
+
+/// What an operation acts on, as its input names it. The n-th target needs the n-th action of the
+/// operation's row in `OPS`, or its last.
+pub enum Target<'i> {
+    /// The caller's account, in the Region where something is made or listed; only identity policies decide.
+    Account,
+    /// The caller's account, for what has no resource and whose denial names none; only identity policies decide.
+    AccountUnnamed,
+    /// The caller's account in another Region, where a replica of the first target is to be made; only identity
+    /// policies decide.
+    AccountIn {
+        /// The Region, as the client wrote it.
+        region: &'i str,
+    },
+    /// A key that is still to be made, for what is done to it at once; only identity policies decide.
+    NewKey {
+        /// The Region of a replica, as the client wrote it.
+        region: Option<&'i str>,
+    },
+    /// An alias that is still to be made; only identity policies decide.
+    NewAlias {
+        /// The name.
+        name: &'i str,
+    },
+    /// What IAM, STS and other services act on; only identity policies decide.
+    Entity(Entity<'i>),
+    /// A role to be assumed, by ARN; its trust policy decides.
+    Role(&'i str),
+    /// A role to be assumed by whom a token vouches for; its trust policy decides.
+    RoleForToken {
+        /// The ARN.
+        arn: &'i str,
+        /// The token, which is verified first.
+        token: &'i str,
+    },
+    /// A key.
+    Key {
+        /// As the client wrote it.
+        reference: &'i str,
+        /// How it may be named.
+        naming: Naming,
+    },
+    /// The key in another Region that a key is related to. Where there is none, nothing is decided.
+    RelatedKey {
+        /// The key, as the client wrote it.
+        reference: &'i str,
+        /// The other Region.
+        region: &'i str,
+    },
+    /// The key that made a ciphertext, unless the client names it.
+    Ciphertext {
+        /// The blob; nothing where the name alone counts.
+        ciphertext: &'i [u8],
+        /// As the client wrote it, if it did.
+        reference: Option<&'i str>,
+    },
+    /// An existing alias and the key it names; on the alias only identity policies decide.
+    Alias {
+        /// The name.
+        name: &'i str,
+    },
+    /// A grant, which itself says who may end it; the key's policy has no say.
+    Grant {
+        /// Its key, which must be named by ARN.
+        key_arn: &'i str,
+        /// Its id.
+        id: &'i str,
+    },
+    /// A bucket that exists.
+    Bucket {
+        /// Its name.
+        name: &'i str,
+        /// The account that must own it, if the client says so.
+        owner: Option<&'i str>,
+    },
+    /// A bucket that is still to be made, by name; only identity policies decide.
+    NewBucket {
+        /// Its name.
+        name: &'i str,
+        /// One of the operation's actions; the input decides which of them are needed.
+        action: &'static str,
+    },
+    /// A secret by name or ARN, which need not exist.
+    Secret(&'i str),
+    /// A secret that is to be created; only identity policies decide.
+    NewSecret {
+        /// Its name.
+        name: &'i str,
+        /// One of the operation's actions; the input decides which of them are needed.
+        action: &'static str,
+    },
+    /// A grant like [`Target::Grant`], named by one of its tokens.
+    GrantOfToken {
+        /// As the client wrote it.
+        token: &'i str,
+    },
+}
+
+impl<'i> Target<'i> {
+    /// A key named by id or ARN.
+    pub fn key(id: &'i KeyIdType) -> Self {
+        Self::Key {
+            reference: id.as_str(),
+            naming: Naming::Key,
+        }
+    }
+
+    /// A key named by id or ARN, of an operation that has an error of its own for aliases.
+    pub fn key_no_alias(id: &'i KeyIdType) -> Self {
+        Self::Key {
+            reference: id.as_str(),
+            naming: Naming::KeyNoAlias,
+        }
+    }
+
+    /// A key named by id, ARN or alias.
+    pub fn key_or_alias(id: &'i KeyIdType) -> Self {
+        Self::Key {
+            reference: id.as_str(),
+            naming: Naming::KeyOrAlias,
+        }
+    }
+
+    /// kms:RequestAlias: the alias by which the client names the key, without the rest of its ARN.
+    fn alias(&self) -> Option<&'i str> {
+        let reference = match *self {
+            Self::Key {
+                reference,
+                naming: Naming::KeyOrAlias,
+            } => reference,
+            Self::Ciphertext { reference, .. } => reference?,
+            _ => return None,
+        };
+        let name = match reference.starts_with("arn:") {
+            true => reference.splitn(6, ':').nth(5)?,
+            false => reference,
+        };
+        name.starts_with("alias/").then_some(name)
+    }
+
+    /// Whether it stands for a replica that is still to be made.
+    fn is_replica(&self) -> bool {
+        match self {
+            Self::AccountIn { .. } => true,
+            Self::NewKey { region } => region.is_some(),
+            _ => false,
+        }
+    }
+}
+
+/// A target after its look-up.
+enum Resource {
+    Account,
+    NoRelatedKey,
+    Key(Arc<Key>),
+    Alias(AliasName, Arc<Stored<AliasRecord>>, Arc<Key>),
+    /// The grant, and the key that it is on.
+    Grant(Box<GrantRecord>, Arc<Key>),
+    Role(Arc<Role>),
+    Bucket(Arc<Bucket>),
+    /// `None` if the secret does not exist.
+    Secret(Option<Arc<Secret>>),
+}
+
+impl Resource {
+    fn key(&self) -> Option<&Arc<Key>> {
+        match self {
+            Self::Key(key) | Self::Alias(_, _, key) | Self::Grant(_, key) => Some(key),
+            Self::Account
+            | Self::NoRelatedKey
+            | Self::Role(_)
+            | Self::Bucket(_)
+            | Self::Secret(_) => None,
+        }
+    }
+}
+
+/// The permission to run operation `O` on what was resolved, for one caller and input.
+pub struct Authorized<'r, O: Operation> {
+    call: &'r Call<'r>,
+    input: &'r O::Input,
+    resources: Vec<Resource>,
+}
+
+/// Resolves the `targets` that `input` names and decides whether the caller may. Errors in this order:
+/// InvalidGrantTokenException, for any grant token in the input whatever else it names; then for each
+/// target NotFoundException, AccessDeniedException.
+pub fn authorize<'r, O: Operation>(
+    call: &'r Call<'r>,
+    input: &'r O::Input,
+    targets: &[Target<'r>],
+) -> Result<Authorized<'r, O>, Failure> {
+    let condition_keys = |index, keys: &mut Keys<'r>| O::condition_keys(input, index, keys);
+    let resources = authorize_targets(call, O::Input::MODEL, targets, &condition_keys)?;
+    Ok(Authorized {
+        call,
+        input,
+        resources,
+    })
+}
+
+/// Authorizes a call again, with the type of its operation erased.
+pub(crate) type AccessCheck<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
+
+/// The body of [`authorize`], which is not generic so that it is compiled once.
+fn authorize_targets<'r>(
+    call: &'r Call<'r>,
+    model: &Model,
+    targets: &[Target<'r>],
+    condition_keys: &dyn Fn(usize, &mut Keys<'r>),
+) -> Result<Vec<Resource>, Failure> {
+    grants::require_tokens(call, model)?;
+    let requester = Requester::of_call(call)?;
+    let mut resources = Vec::with_capacity(targets.len());
+    for (index, target) in targets.iter().enumerate() {
+        let actions = call.op.actions;
+        let action = actions.get(index).or(actions.last());
+        let fill = |keys: &mut Keys<'r>| {
+            keys.maybe("kms:requestalias", target.alias());
+            condition_keys(index, keys);
+            if let (true, Some(Resource::Key(primary))) = (target.is_replica(), resources.first()) {
+                keys.replica_of(primary);
+            }
+        };
+        let asking = Asking {
+            call,
+            requester: &requester,
+            action: action.ok_or_else(no_such_resource)?,
+            fill: &fill,
+        };
+        resources.push(match asking.target(target)? {
+            Resource::Key(key) => Resource::Key(call.kms.as_of_now(key)),
+            resource => resource,
+        });
+    }
+    Ok(resources)
+}
+
+/// One target of a call, being decided on.
+struct Asking<'r, 'a> {
+    call: &'r Call<'r>,
+    requester: &'a Requester<'r>,
+    action: &'static str,
+    fill: &'a dyn Fn(&mut Keys<'r>),
+}
+
+impl<'r> Asking<'r, '_> {
+    fn target(&self, target: &Target<'_>) -> Result<Resource, Failure> {
+        let records = &self.call.kms.records;
+        match *target {
+            Target::Account => self.own("*", Where::Resource("*")),
+            Target::AccountUnnamed => self.own("*", Where::Nowhere),
+            Target::AccountIn { region } => self.own_in(region, Where::Resource("*")),
+            Target::NewKey { region: None } => self.own("*", Where::Nowhere),
+            Target::NewKey {
+                region: Some(region),
+            } => self.own_in(region, Where::Nowhere),
+            Target::NewAlias { name } => {
+                let (region, account) = (&self.call.region, &self.call.caller.account);
+                self.own_alias(alias_arn(region, account, name))
+            }
+            Target::Entity(ref entity) => self.entity(entity),
+            Target::Role(arn) => self.role(arn).map(Resource::Role),
+            Target::RoleForToken { arn, token } => {
+                self.role_for_token(arn, token).map(Resource::Role)
+            }
+            Target::Key { reference, naming } => self
+                .key_of(&self.reference(reference, naming)?)
+                .map(Resource::Key),
+            Target::RelatedKey { reference, region } => {
+                let reference = self.reference(reference, Naming::KeyNoAlias)?;
+                let key = self.look_up(&reference)?;
+                let region: Option<Region> = region.parse().ok();
+                match region.map(|region| multi_region::related_in(records, &key, &region)) {
+                    Some(related) => self.related(related?),
+                    None => Ok(Resource::NoRelatedKey),
+                }
+            }
+            Target::Ciphertext {
+                ciphertext,
+                reference: None,
+            } => self.key_of_ciphertext(ciphertext).map(Resource::Key),
+            Target::Ciphertext {
+                ciphertext,
+                reference: Some(reference),
+            } => self.source(ciphertext, reference),
+            Target::Alias { name } => self.alias(name),
+            Target::Bucket { name, owner } => self.bucket(name, owner).map(Resource::Bucket),
+            Target::NewBucket { name, action } => Asking { action, ..*self }.new_bucket(name),
+            Target::Secret(reference) => self.secret(reference),
+            Target::NewSecret { name, action } => Asking { action, ..*self }.new_secret(name),
+            Target::Grant { key_arn, id } => {
+                let key = self.key_of_grant(key_arn)?;
+                let grant = match grants::parse_id(id) {
+                    Some(id) => records.grant(&key, &id)?,
+                    None => None,
+                };
+                self.grant(&key, grant)
+            }
+            Target::GrantOfToken { token } => {
+                let absent = || refuse(KmsException::InvalidGrantToken);
+                let named = grants::parse_token(self.call, token).ok_or_else(absent)?;
+                let key = named.key_name();
+                let grant = records.grant(&key, &named.id)?.ok_or_else(absent)?;
+                self.grant(&key, Some(grant))
+            }
+        }
+    }
+
+    /// What `text` names. An account that is none is another one.
+    fn reference(&self, text: &str, naming: Naming) -> Result<Reference, Failure> {
+        let (caller, region) = (&self.call.caller, &self.call.region);
+        let reference = Reference::parse(text, naming, caller, region);
+        reference.map_err(|refusal| match resolve::is_nobodys(text, region) {
+            true => self.unseen(),
+            false => refusal.into(),
+        })
+    }
+
+    /// Decides on something of the caller's own account that only identity policies speak of.
+    fn own(&self, resource: &str, place: Where<'_>) -> Result<Resource, Failure> {
+        self.decide_own(&Thing::Own(resource, &[]), place)
+    }
+
+    /// Decides on what is to be made in another Region. What is no Region has nothing made in it, so there it
+    /// makes no difference.
+    fn own_in(&self, region: &str, place: Where<'_>) -> Result<Resource, Failure> {
+        match region.parse() {
+            Ok(region) => self.decide_own(&Thing::OwnIn(&region), place),
+            Err(_) => self.own("*", place),
+        }
+    }
+
+    fn decide_own(&self, thing: &Thing<'_>, place: Where<'_>) -> Result<Resource, Failure> {
+        self.account(thing, place, self.fill)
+    }
+
+    fn account(
+        &self,
+        thing: &Thing<'_>,
+        place: Where<'_>,
+        fill: &dyn Fn(&mut Keys<'r>),
+    ) -> Result<Resource, Failure> {
+        self.requester
+            .require(self.call, self.action, (thing, place), fill)?;
+        Ok(Resource::Account)
+    }
+
+    /// Decides on what IAM acts on, with its tags and, where the action is about them, its boundary.
+    fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
+        let known = entity.look_up(self.call)?;
+        let boundary = known.boundary_for(self.call, self.action)?;
+        let fill = |keys: &mut Keys<'r>| {
+            (self.fill)(keys);
+            keys.maybe("iam:permissionsboundary", boundary.clone());
+        };
+        let thing = match &known.shared {
+            Some((owner, policy)) => Thing::Shared(&known.arn, *owner, policy, &known.tags),
+            None => Thing::Own(&known.arn, &known.tags),
+        };
+        self.account(&thing, known.place(), &fill)
+    }
+
+    fn own_alias(&self, arn: String) -> Result<Resource, Failure> {
+        let decided = self.own(&arn, Where::Resource(&arn));
+        self.call.note_alias(arn);
+        decided
+    }
+
+    /// A key, unless it is another account's and its owner does not let the caller in: then it makes no
+    /// difference whether it exists.
+    fn key_of(&self, reference: &Reference) -> Result<Arc<Key>, Failure> {
+        let key = self.look_up(reference)?;
+        self.allow(&key, || self.unseen())?;
+        Ok(key)
+    }
+
+    fn look_up(&self, reference: &Reference) -> Result<Arc<Key>, Failure> {
+        let find = || {
+            let seen = self.as_seen(reference)?;
+            resolve::key(&self.call.kms.records, &seen)
+        };
+        if reference.account() == self.call.caller.account {
+            return find();
+        }
+        if !self.call.op.resource.reaches_other_accounts() {
+            return Err(self.unseen());
+        }
+        match find() {
+            Err(Failure::Refused(_)) => Err(self.unseen()),
+            found => found,
+        }
+    }
+
+    /// What `reference` names as far as it is seen: on a development server an alias may be too new. Errors: NotFoundException.
+    fn as_seen<'n>(&self, reference: &'n Reference) -> Result<Cow<'n, Reference>, Failure> {
+        let kms = self.call.kms;
+        let (Some(hooks), Reference::Alias(name)) = (kms.hooks(), reference) else {
+            return Ok(Cow::Borrowed(reference));
+        };
+        match hooks.alias_as_seen(kms.domain_time(), name) {
+            SeenAlias::Itself => Ok(Cow::Borrowed(reference)),
+            SeenAlias::Key(before) => Ok(Cow::Owned(Reference::Key(before))),
+            SeenAlias::Nothing => {
+                let arn = alias_arn(&name.region, &name.account, &name.name);
+                let text = text::alias_not_found(&arn);
+                Err(refuse_with(KmsException::NotFound, text))
+            }
+        }
+    }
+
+    /// Decides on a key; `unseen` makes the failure of one that the caller may not know of.
+    fn allow(&self, key: &Key, unseen: impl Fn() -> Failure) -> Result<(), Failure> {
+        let is_own = key.name.account == self.call.caller.account;
+        if is_own {
+            self.call.note_key(key);
+        }
+        let denial = match self
+            .requester
+            .decide(self.action, &Thing::Key(key), self.fill)?
+        {
+            Verdict::Allowed => {
+                self.call.note_key(key);
+                return Ok(());
+            }
+            Verdict::Denied(denial) => denial,
+        };
+        if is_own && Thing::Key(key).is_reserved(self.action) {
+            let text = format!(
+                "{} is the key of a certificate authority, so no policy or grant allows kms:Sign \
+                 on it. Use acm-pca:IssueCertificate.",
+                key.arn
+            );
+            return Err(refuse_with(KmsException::AccessDenied, text));
+        }
+        // Of another account's key nothing is told but its name.
+        let (thing, place) = if is_own {
+            (Thing::Key(key), Where::Resource(&key.arn))
+        } else if denial.is_of_callers_side() {
+            (Thing::Own(&key.arn, &[]), Where::ThisResource)
+        } else {
+            return Err(unseen());
+        };
+        self.note_denial(self.action, &thing, &denial.0, self.fill);
+        Err(self.requester.refusal(self.action, place, &denial))
+    }
+
+    fn unseen(&self) -> Failure {
+        self.call.note_unseen();
+        let text = text::denied_unseen(&self.call.caller.arn, self.action);
+        refuse_with(KmsException::AccessDenied, text)
+    }
+
+    fn unseen_ciphertext(&self) -> Failure {
+        self.call.note_unseen();
+        let text = text::denied_ciphertext(&self.call.caller.arn, self.action);
+        refuse_with(KmsException::AccessDenied, text)
+    }
+
+    fn related(&self, related: Option<Arc<Key>>) -> Result<Resource, Failure> {
+        let Some(key) = related else {
+            return Ok(Resource::NoRelatedKey);
+        };
+        self.allow(&key, || self.unseen())?;
+        Ok(Resource::Key(key))
+    }
+
+    fn key_of_ciphertext(&self, ciphertext: &[u8]) -> Result<Arc<Key>, Failure> {
+        let (records, region) = (&self.call.kms.records, &self.call.region);
+        let key = resolve::key_of_ciphertext(records, ciphertext, region)?;
+        let key = key.ok_or_else(|| self.unseen_ciphertext())?;
+        self.allow(&key, || self.unseen_ciphertext())?;
+        Ok(key)
+    }
+
+    /// The key that the client names for a ciphertext. AWS finds the key that made it first: if that is not here, or not for
+    /// the caller, the name of another Region or of another key changes nothing about the answer.
+    fn source(&self, ciphertext: &[u8], reference: &str) -> Result<Resource, Failure> {
+        let named = self.named_source(reference);
+        let Some(material) = ciphertext::material_id(ciphertext) else {
+            return named;
+        };
+        let is_other = match &named {
+            Ok(resource) => (resource.key()).is_none_or(|key| key.material(material).is_none()),
+            Err(_) => resolve::is_elsewhere(reference, &self.call.region),
+        };
+        if is_other {
+            self.key_of_ciphertext(ciphertext)?;
+        }
+        named
+    }
+
+    /// The key that the client names for a ciphertext. A related key of another Region is the right key in the
+    /// wrong place: IncorrectKeyException, where other operations do not find it.
+    fn named_source(&self, reference: &str) -> Result<Resource, Failure> {
+        let (records, caller) = (&self.call.kms.records, &self.call.caller);
+        let related = resolve::related_elsewhere(records, reference, caller, &self.call.region)?;
+        if let Some(key) = related {
+            self.allow(&key, || self.unseen())?;
+            return Err(refuse_with(KmsException::IncorrectKey, text::INCORRECT_KEY));
+        }
+        let naming = Naming::KeyOrAlias;
+        self.target(&Target::Key { reference, naming })
+    }
+
+    fn alias(&self, name: &str) -> Result<Resource, Failure> {
+        let name = AliasName {
+            account: self.call.caller.account,
+            region: self.call.region.clone(),
+            name: name.to_owned(),
+        };
+        let (alias, key) = resolve::alias(&self.call.kms.records, &name)?;
+        self.own_alias(alias_arn(&name.region, &name.account, &name.name))?;
+        self.allow(&key, || self.unseen())?;
+        Ok(Resource::Alias(name, alias, key))
+    }
+
+    /// KMS API, RetireGrant: the key is named by its ARN, and may be another account's.
+    fn key_of_grant(&self, key_arn: &str) -> Result<KeyName, Failure> {
+        let invalid = || refuse_with(KmsException::NotFound, text::invalid_arn(key_arn));
+        if !key_arn.starts_with("arn:") {
+            return Err(invalid());
+        }
+        match self.reference(key_arn, Naming::Key)? {
+            Reference::Key(name) => Ok(name),
+            Reference::Alias(_) => Err(invalid()),
+        }
+    }
+
+    /// Decides whether the caller may end `grant` on `key`. CAP: an absent grant is denied as what the caller may not see;
+    /// on another account's key so is a grant that is not for the caller to end, and the key.
+    fn grant(&self, key: &KeyName, grant: Option<GrantRecord>) -> Result<Resource, Failure> {
+        let is_own = key.account == self.call.caller.account;
+        let records = &self.call.kms.records;
+        let found = match resolve::key(records, &Reference::Key(key.clone())) {
+            Err(Failure::Refused(_)) if !is_own => return Err(self.unseen()),
+            found => found?,
+        };
+        let Some(grant) = grant else {
+            return Err(self.unseen());
+        };
+        match self.requester.decide_retire(self.action, &found, &grant)? {
+            Verdict::Allowed => {
+                self.call.note_key(&found);
+                Ok(Resource::Grant(Box::new(grant), found))
+            }
+            Verdict::Denied(denial) if is_own => {
+                self.call.note_key(&found);
+                let noted =
+                    self.requester
+                        .describe_retirement(self.action, &found, &grant, &denial.0);
+                self.call.note_denial(noted);
+                let place = Where::Resource(&found.arn);
+                Err(self.requester.refusal(self.action, place, &denial))
+            }
+            Verdict::Denied(denial) if denial.is_of_callers_side() => {
+                Err(self
+                    .requester
+                    .refusal(self.action, Where::ThisResource, &denial))
+            }
+            Verdict::Denied(_) => Err(self.unseen()),
+        }
+    }
+}
+
+impl<'r, O: Operation> Authorized<'r, O> {
+    /// The input.
+    pub fn input(&self) -> &'r O::Input {
+        self.input
+    }
+
+    /// The service.
+    pub fn kms(&self) -> &'r Kms {
+        self.call.kms
+    }
+
+    /// The environment.
+    pub fn env(&self) -> &'r Env {
+        &self.call.kms.env
+    }
+
+    /// The call, for its caller, Region and trail.
+    pub fn call(&self) -> &'r Call<'r> {
+        self.call
+    }
+
+    /// Who calls.
+    pub fn caller(&self) -> &'r Caller {
+        &self.call.caller
+    }
+
+    /// The only key of the operation, or its first.
+    pub fn key(&self) -> Result<&Arc<Key>, Failure> {
+        self.key_at(0)
+    }
+
+    /// The key of the target at `index`; asking for one that is none is a bug and fails the request.
+    pub fn key_at(&self, index: usize) -> Result<&Arc<Key>, Failure> {
+        let found = self.resources.get(index).and_then(Resource::key);
+        found.ok_or_else(no_such_resource)
+    }
+
+    /// The key of the operation's [`Target::RelatedKey`] at `index`, unless there is none.
+    pub fn related_key_at(&self, index: usize) -> Result<Option<&Arc<Key>>, Failure> {
+        match self.resources.get(index) {
+            Some(Resource::NoRelatedKey) => Ok(None),
+            _ => self.key_at(index).map(Some),
+        }
+    }
+
+    /// The alias of the operation.
+    pub fn alias(&self) -> Result<(&AliasName, &Stored<AliasRecord>, &Arc<Key>), Failure> {
+        let found = self.resources.iter().find_map(|resource| match resource {
+            Resource::Alias(name, alias, key) => Some((name, &**alias, key)),
+            Resource::Key(_)
+            | Resource::Account
+            | Resource::NoRelatedKey
+            | Resource::Grant(..)
+            | Resource::Role(_)
+            | Resource::Bucket(_)
+            | Resource::Secret(_) => None,
+        });
+        found.ok_or_else(no_such_resource)
+    }
+
+    /// The role of the operation.
+    pub fn role(&self) -> Result<&Arc<Role>, Failure> {
+        match self.resources.first() {
+            Some(Resource::Role(role)) => Ok(role),
+            _ => Err(no_such_resource()),
+        }
+    }
+
+    /// The bucket of the operation.
+    pub fn bucket(&self) -> Result<&Arc<Bucket>, Failure> {
+        match self.resources.first() {
+            Some(Resource::Bucket(bucket)) => Ok(bucket),
+            _ => Err(no_such_resource()),
+        }
+    }
+
+    /// The secret of the operation, if it exists.
+    pub fn secret(&self) -> Result<Option<&Arc<Secret>>, Failure> {
+        match self.resources.first() {
+            Some(Resource::Secret(secret)) => Ok(secret.as_ref()),
+            _ => Err(no_such_resource()),
+        }
+    }
+
+    /// The grant of the operation.
+    pub fn grant(&self) -> Result<&GrantRecord, Failure> {
+        let found = self.resources.iter().find_map(|resource| match resource {
+            Resource::Grant(grant, _) => Some(&**grant),
+            Resource::Key(_)
+            | Resource::Account
+            | Resource::NoRelatedKey
+            | Resource::Alias(..)
+            | Resource::Role(_)
+            | Resource::Bucket(_)
+            | Resource::Secret(_) => None,
+        });
+        found.ok_or_else(no_such_resource)
+    }
+
+    /// Commits `changes` together with the audit record of this call's success.
+    pub async fn commit(&self, changes: Changes) -> Result<(), Failure> {
+        self.commit_at(self.env().clock.now(), changes).await
+    }
+
+    /// As [`Authorized::commit`], the record being of `time`: for changes that decide by their time what is told.
+    pub async fn commit_at(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
+        let (call, input) = (self.call, self.input);
+        let check_access = || authorize::<O>(call, input, &O::targets(input)).map(drop);
+        commit_if_allowed(call, &self.resources, &check_access, time, changes).await
+    }
+}
+
+/// Commits `changes` unless the caller has lost its permission. Errors: as [`authorize`].
+// INVARIANT: a revoked permission changes nothing once the revoking call has returned. A key's
+// policy changes with its version, on which the commit relies. The account's policies are locked
+// and evaluated again.
+async fn commit_if_allowed(
+    call: &Call<'_>,
+    resources: &[Resource],
+    check_access: AccessCheck<'_>,
+    time: UnixMillis,
+    changes: Changes,
+) -> Result<(), Failure> {
+    let keys = resources.iter().filter_map(Resource::key);
+    let changes = keys.fold(changes, |changes, key| changes.relying_on_key(key));
+    // A call that changes permissions holds the lock exclusively, and was authorized under it.
+    let _permissions = match call.op.service.changes_rights {
+        true => None,
+        false => {
+            let account = &call.caller.account;
+            let guard = call.kms.locks.read(PERMISSIONS_LOCK, account).await;
+            check_access()?;
+            Some(guard)
+        }
+    };
+    call.commit(time, changes).await
+}
+
+fn no_such_resource() -> Failure {
+    Cause::Invariant("an operation asked for a resource that it did not name").into()
+}

@@ -1,0 +1,72 @@
+//! Buckets of S3: their policies let in whom those of identities do not, and other accounts need both.
+
+use std::sync::Arc;
+
+use strongroom_aws::s3::Code;
+use strongroom_aws::text::Where;
+
+use super::decision::Denied;
+use super::{Asking, Requester, Resource, Thing, Verdict};
+use crate::failure::{Failure, refuse_with};
+use crate::identity::Identity;
+use crate::storage::buckets::{Bucket, bucket_arn};
+
+impl Asking<'_, '_> {
+    /// The bucket with this name. Errors: NoSuchBucket, whoever asks; AccessDenied.
+    pub(super) fn bucket(&self, name: &str, owner: Option<&str>) -> Result<Arc<Bucket>, Failure> {
+        let bucket = self.call.kms.records.bucket(name)?;
+        let absent = || refuse_with(Code::NoSuchBucket, Code::NoSuchBucket.message());
+        let bucket = bucket.ok_or_else(absent)?;
+        let arn = bucket.arn();
+        self.call.note_resource(arn.clone());
+        self.call.note_bucket_owner(bucket.record.account);
+        // S3 API, x-amz-expected-bucket-owner.
+        if owner.is_some_and(|owner| owner != bucket.record.account.as_str()) {
+            return Err(refuse_with(
+                Code::AccessDenied,
+                Code::AccessDenied.message(),
+            ));
+        }
+        let thing = Thing::InBucket(&arn, &bucket);
+        match self.requester.decide(self.action, &thing, self.fill)? {
+            Verdict::Allowed => Ok(bucket),
+            Verdict::Denied(denied) => {
+                self.note_denial(self.action, &thing, &denied.0, self.fill);
+                let requester = self.requester;
+                Err(denied_in_bucket(requester, self.action, &thing, &denied))
+            }
+        }
+    }
+
+    /// The right to make a bucket with this name.
+    pub(super) fn new_bucket(&self, name: &str) -> Result<Resource, Failure> {
+        let arn = bucket_arn(&self.call.region, name);
+        self.call.note_resource(arn.clone());
+        self.own(&arn, Where::Resource(&quoted(&arn)))
+    }
+}
+
+/// The refusal of `action` on something in a bucket. Only callers of the owner's account learn why (S3 User Guide, "Troubleshoot
+/// access denied (403 Forbidden) errors").
+pub fn denied_in_bucket(
+    requester: &Requester<'_>,
+    action: &str,
+    thing: &Thing<'_>,
+    denied: &Denied,
+) -> Failure {
+    let caller = &requester.caller;
+    match thing {
+        Thing::InBucket(arn, bucket)
+            if bucket.record.account == caller.account
+                && !matches!(caller.identity, Identity::Anonymous) =>
+        {
+            requester.refusal(action, Where::Resource(&quoted(arn)), denied)
+        }
+        _ => refuse_with(Code::AccessDenied, Code::AccessDenied.message()),
+    }
+}
+
+/// S3 alone writes ARNs so.
+fn quoted(arn: &str) -> String {
+    format!("\"{arn}\"")
+}

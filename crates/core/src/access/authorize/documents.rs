@@ -1,0 +1,157 @@
+//! The documents of the policies that a decision evaluates, so that its statements can be quoted.
+
+use strongroom_policy::{Grammar, Policy, PolicyType, default_key_policy, statement_places};
+
+use super::{Requester, Thing, roles};
+use crate::failure::{Cause, Failure, Unreadable};
+use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
+use crate::kms::Kms;
+use crate::storage::key::{Key, KeyName};
+use crate::storage::managed_keys;
+use crate::storage::records::PolicyKind;
+
+/// A policy as its owner would read it.
+pub struct PolicyDocument {
+    /// A description such as `inline policy p of user dave`.
+    pub name: String,
+    text: String,
+    grammar: Grammar,
+}
+
+impl PolicyDocument {
+    /// Parses the document.
+    pub fn parse(&self) -> Result<Policy, Unreadable> {
+        Policy::parse_kept(&self.text, self.grammar).map_err(|_| Unreadable)
+    }
+
+    /// Returns the text of the statement at `index`.
+    pub fn statement(&self, index: usize) -> Option<&str> {
+        let places = statement_places(&self.text).ok()?;
+        self.text.get(places.get(index)?.text.clone())
+    }
+}
+
+impl Requester<'_> {
+    /// Returns the policies of one type for a decision on `thing`, in the order of evaluation.
+    pub fn documents(
+        &self,
+        thing: &Thing<'_>,
+        policy_type: PolicyType,
+    ) -> Result<Vec<PolicyDocument>, Failure> {
+        let own = || documents_of(&self.kms.records, &self.caller);
+        let documents = match policy_type {
+            PolicyType::Guardrail => return Ok(Vec::from_iter(self.guardrail_document()?)),
+            PolicyType::Resource => return Ok(Vec::from_iter(self.resource_document(thing)?)),
+            PolicyType::Identity => own()?.identity,
+            PolicyType::Boundary => Vec::from_iter(own()?.boundary),
+            PolicyType::Session => own()?.session.unwrap_or_default(),
+        };
+        let documents = documents.into_iter().map(|document| PolicyDocument {
+            name: name_of(&document),
+            text: document.text,
+            grammar: Grammar::Identity,
+        });
+        Ok(documents.collect())
+    }
+
+    fn guardrail_document(&self) -> Result<Option<PolicyDocument>, Failure> {
+        if matches!(self.caller.identity, Identity::Service | Identity::Web(_)) {
+            return Ok(None);
+        }
+        let account = self.caller.account;
+        let stored = self.kms.records.account(&account)?;
+        let text = stored.and_then(|stored| stored.record.guardrail);
+        Ok(text.map(|text| PolicyDocument {
+            name: format!("guardrail of account {account}"),
+            text,
+            grammar: Grammar::Identity,
+        }))
+    }
+
+    fn resource_document(&self, thing: &Thing<'_>) -> Result<Option<PolicyDocument>, Failure> {
+        let records = &self.kms.records;
+        let (name, stored, grammar) = match *thing {
+            Thing::Own(..) | Thing::OwnIn(_) | Thing::KeyUnder(..) => return Ok(None),
+            Thing::Key(key) => {
+                return Ok(Some(PolicyDocument {
+                    name: format!("key policy of {}", key.arn),
+                    text: key_policy_document(self.kms, key)?,
+                    grammar: Grammar::Key,
+                }));
+            }
+            Thing::Guarded(arn, ..) => {
+                let role = roles::named(arn).map(|(_, name)| records.role(&name));
+                let trust = role
+                    .transpose()?
+                    .flatten()
+                    .map(|it| it.record.trust.clone());
+                (format!("trust policy of {arn}"), trust, Grammar::Trust)
+            }
+            Thing::InBucket(_, bucket) => {
+                let name = format!("bucket policy of {}", bucket.arn());
+                (name, bucket.record.policy.clone(), Grammar::Key)
+            }
+            Thing::Shared(arn, ..) => {
+                let secret = records.secret_with_arn(arn)?;
+                let policy = secret.and_then(|secret| secret.record.policy.clone());
+                (format!("resource policy of {arn}"), policy, Grammar::Key)
+            }
+        };
+        let Some(stored) = stored else {
+            return Ok(None);
+        };
+        let policy = Policy::parse_kept(&stored, grammar).map_err(|_| Unreadable)?;
+        let text = show(records, &policy, self.region.partition())?.to_pretty();
+        Ok(Some(PolicyDocument {
+            name,
+            text,
+            grammar,
+        }))
+    }
+}
+
+/// The policy of `key` as GetKeyPolicy shows it.
+pub fn key_policy_document(kms: &Kms, key: &Key) -> Result<String, Failure> {
+    let stored = match key.record.policy {
+        PolicyKind::Default | PolicyKind::AwsManaged => None,
+        PolicyKind::EquivalentToDefault | PolicyKind::Custom => kms.records.policy(&key.name)?,
+    };
+    match (stored, key.record.policy) {
+        (Some(stored), _) => {
+            let policy = Policy::parse_kept(&stored.record.document, Grammar::Key);
+            let policy = policy.map_err(|_| Unreadable)?;
+            Ok(show(&kms.records, &policy, key.name.region.partition())?.to_pretty())
+        }
+        (None, PolicyKind::Default) => Ok(default_key_policy_document(&key.name)),
+        (None, PolicyKind::AwsManaged) => {
+            let service = key.record.managed_for.as_ref();
+            let service =
+                service.ok_or(Cause::Inconsistent("an AWS managed key names no service"))?;
+            Ok(managed_keys::policy(service, &key.name))
+        }
+        // The key's record and its policy are written together.
+        (None, PolicyKind::EquivalentToDefault | PolicyKind::Custom) => {
+            Err(Cause::Inconsistent("a key's policy is missing").into())
+        }
+    }
+}
+
+/// The policy of a key that was made without one.
+pub fn default_key_policy_document(key: &KeyName) -> String {
+    default_key_policy(key.region.partition(), &key.account)
+}
+
+fn name_of(document: &Document) -> String {
+    let holder = match &document.holder {
+        Holder::User(name) => format!("user {name}"),
+        Holder::Group(name) => format!("group {name}"),
+        Holder::Role(name) => format!("role {name}"),
+        Holder::Session => "the session".to_owned(),
+        Holder::Root => "the root".to_owned(),
+    };
+    match &document.name {
+        PolicyName::Inline(name) => format!("inline policy {name} of {holder}"),
+        PolicyName::Managed(arn) => format!("{arn} of {holder}"),
+        PolicyName::Session => "inline policy of the session".to_owned(),
+    }
+}

@@ -1,0 +1,237 @@
+//! Secrets. In the owner's account either an identity policy or the resource policy suffices; other
+//! accounts need both, and do not learn whether a secret exists.
+
+use std::sync::Arc;
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::text::{self, Where};
+use strongroom_base::id::{AccountId, Region};
+use strongroom_policy::{Case, Denial, Outcome, ResourcePolicy};
+
+use super::{Asking, Denied, Keys, Requester, Resource, Thing, Verdict};
+use crate::call::Call;
+use crate::failure::{Failure, refuse_with};
+use crate::kms::Kms;
+use crate::storage::records::TagRecord;
+use crate::storage::secrets::{Secret, SecretName};
+
+/// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
+pub const UNKNOWN_SUFFIX: &str = "??????";
+
+impl<'r> Asking<'r, '_> {
+    /// Decides on the secret that `reference` names: by name, by ARN, or by ARN without its suffix.
+    pub(super) fn secret(&self, reference: &str) -> Result<Resource, Failure> {
+        let call = self.call;
+        let named = SecretName::of_partial_arn(reference);
+        let is_own = named.is_none_or(|name| name.account == call.caller.account);
+        let Some(secret) = look_up(call.kms, (call.caller.account, &call.region), reference)?
+        else {
+            return match is_own {
+                true => self.absent_secret(reference),
+                false => Err(self.unseen()),
+            };
+        };
+        let thing = match (&secret.policy, is_own) {
+            (None, false) => return Err(self.unseen()),
+            _ => thing(&secret),
+        };
+        if is_own {
+            call.note_resource(secret.arn.clone());
+        }
+        let fill = |keys: &mut Keys<'r>| {
+            (self.fill)(keys);
+            condition_keys(&secret, keys);
+        };
+        let denied = match decide(self.requester, self.action, &secret, &fill)? {
+            Verdict::Allowed if is_own => return Ok(Resource::Secret(Some(secret))),
+            Verdict::Allowed => {
+                call.note_foreign_resource(secret.arn.clone(), secret.record.account);
+                return Ok(Resource::Secret(Some(secret)));
+            }
+            Verdict::Denied(denied) => denied,
+        };
+        if is_own {
+            self.note_denial(self.action, &thing, &denied.0, &fill);
+        } else if denied.is_of_callers_side() {
+            self.note_denial(
+                self.action,
+                &Thing::Own(reference, &[]),
+                &denied.0,
+                self.fill,
+            );
+        } else {
+            return Err(self.unseen());
+        }
+        Err((self.requester).refusal(self.action, Where::Resource(reference), &denied))
+    }
+
+    /// Decides on a secret of the caller's account that does not exist.
+    fn absent_secret(&self, reference: &str) -> Result<Resource, Failure> {
+        let place = (self.call.caller.account, self.call.region.clone());
+        let arn = match SecretName::of_partial_arn(reference) {
+            Some(_) if SecretName::of_arn(reference).is_some() => reference.to_owned(),
+            Some(name) => name.arn(UNKNOWN_SUFFIX),
+            None => SecretName::at(&place, reference).arn(UNKNOWN_SUFFIX),
+        };
+        self.planned_secret(&arn, reference, &[])
+    }
+
+    /// Decides on a secret that is to be created. The tags of the request count as its own (IAM User
+    /// Guide, "Define permissions to access AWS resources based on tags").
+    pub(super) fn new_secret(&self, name: &str) -> Result<Resource, Failure> {
+        let place = (self.call.caller.account, self.call.region.clone());
+        let mut keys = Keys::default();
+        (self.fill)(&mut keys);
+        let tags = keys
+            .request_tag_pairs()
+            .iter()
+            .map(|&(key, value)| TagRecord {
+                key: key.to_owned(),
+                value: value.to_owned(),
+            });
+        let arn = SecretName::at(&place, name).arn(UNKNOWN_SUFFIX);
+        self.planned_secret(&arn, name, &tags.collect::<Vec<_>>())
+    }
+
+    fn planned_secret(
+        &self,
+        arn: &str,
+        reference: &str,
+        tags: &[TagRecord],
+    ) -> Result<Resource, Failure> {
+        let fill = |keys: &mut Keys<'r>| {
+            (self.fill)(keys);
+            keys.one("secretsmanager:secretid", arn.to_owned());
+        };
+        self.account(&Thing::Own(arn, tags), Where::Resource(reference), &fill)?;
+        Ok(Resource::Secret(None))
+    }
+}
+
+/// Requires a further permission on `secret`, as it is or as a change would leave it. `fill` adds
+/// the condition keys of the request. Errors: AccessDeniedException.
+pub fn require_on_secret<'i>(
+    call: &Call<'_>,
+    action: &str,
+    secret: &Secret,
+    fill: &dyn Fn(&mut Keys<'i>),
+) -> Result<(), Failure> {
+    let fill = |keys: &mut Keys<'i>| {
+        fill(keys);
+        condition_keys(secret, keys);
+    };
+    let is_own = secret.record.account == call.caller.account;
+    if !is_own && secret.policy.is_none() {
+        let text = text::denied_unseen(&call.caller.arn, action);
+        return Err(refuse_with(KmsException::AccessDenied, text));
+    }
+    let requester = Requester::of_call(call)?;
+    match decide(&requester, action, secret, &fill)? {
+        Verdict::Allowed => Ok(()),
+        Verdict::Denied(denied) => {
+            if is_own {
+                call.note_denial(requester.describe(action, &thing(secret), &denied.0, &fill));
+            }
+            Err(requester.refusal(action, Where::Resource(&secret.arn), &denied))
+        }
+    }
+}
+
+/// Requires a further permission that only identity policies can give, on `arn` or on `*`. Errors:
+/// AccessDeniedException.
+pub fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
+    let (requester, thing) = (Requester::of_call(call)?, Thing::Own(arn, &[]));
+    let place = thing.arn().map_or(Where::Nowhere, Where::Resource);
+    requester.require(call, action, (&thing, place), &|_| {})
+}
+
+/// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
+/// applies to the replica too, also after its promotion.
+pub fn decide<'i>(
+    requester: &Requester<'_>,
+    action: &str,
+    secret: &Secret,
+    fill: &dyn Fn(&mut Keys<'i>),
+) -> Result<Verdict, Failure> {
+    let record = &secret.record;
+    let verdict = requester.decide(action, &thing(secret), fill)?;
+    let (Some(policy), Verdict::Allowed) = (&secret.policy, &verdict) else {
+        return Ok(verdict);
+    };
+    let primary = record.primary.as_ref().map(|primary| &primary.arn);
+    let primary = primary.filter(|_| record.primary_region().is_some());
+    for arn in record.policy_origins.iter().flatten().chain(primary) {
+        let as_primary = Thing::Shared(arn, record.account, policy, &record.tags);
+        let fill = |keys: &mut Keys<'i>| {
+            // The first value of a key counts.
+            keys.one("secretsmanager:secretid", arn.clone());
+            fill(keys);
+        };
+        // Only the resource policy is copied. Any other policy speaks of the replica by its own ARN.
+        let decision = strongroom_policy::decide(&Case {
+            action,
+            resource: strongroom_policy::Resource {
+                arn: Some(arn),
+                owner: record.account,
+            },
+            caller: &requester.caller.principal(),
+            context: &requester.context(action, &as_primary, &fill),
+            guardrails: &[],
+            resource_policy: ResourcePolicy::Beside(policy),
+            identity: &[],
+            boundary: None,
+            session: None,
+            grants: &[],
+        });
+        if let Outcome::Denied(denial @ (Denial::Explicit(_) | Denial::Undetermined)) =
+            decision.outcome
+        {
+            return Ok(Verdict::Denied(Denied(denial)));
+        }
+    }
+    Ok(verdict)
+}
+
+/// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN
+/// comes first, because a name may itself end like a suffix.
+pub fn look_up(
+    kms: &Kms,
+    (account, region): (AccountId, &Region),
+    reference: &str,
+) -> Result<Option<Arc<Secret>>, Failure> {
+    let Some(name) = SecretName::of_partial_arn(reference) else {
+        return kms
+            .records
+            .secret(&SecretName::at(&(account, region.clone()), reference));
+    };
+    if name.region != *region {
+        return Ok(None);
+    }
+    match kms.records.secret_with_arn(reference)? {
+        Some(secret) => Ok(Some(secret)),
+        None => kms.records.secret(&name),
+    }
+}
+
+/// Returns a secret as decisions take it. One without a policy must belong to the caller's account.
+pub fn thing(secret: &Secret) -> Thing<'_> {
+    let record = &secret.record;
+    match &secret.policy {
+        Some(policy) => Thing::Shared(&secret.arn, record.account, policy, &record.tags),
+        None => Thing::Own(&secret.arn, &record.tags),
+    }
+}
+
+/// Service Authorization Reference, "Condition keys for AWS Secrets Manager".
+pub fn condition_keys(secret: &Secret, keys: &mut Keys<'_>) {
+    let record = &secret.record;
+    keys.one("secretsmanager:secretid", secret.arn.clone());
+    keys.maybe(
+        "secretsmanager:secretprimaryregion",
+        record.primary_region().map(|region| region.to_string()),
+    );
+    keys.maybe(
+        "secretsmanager:resource/allowrotationlambdaarn",
+        record.rotation_function().map(str::to_owned),
+    );
+}

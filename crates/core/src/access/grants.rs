@@ -1,0 +1,112 @@
+//! Grants: whom they speak for and when, their tokens, and their end with their key. What comes of a grant that
+//! speaks is decided in `policy`; one that cannot be read is an error, and so a denial.
+
+mod constraints;
+mod speaking;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::kms::GrantTokenList;
+use strongroom_aws::shape::{self, Kind, Model};
+use strongroom_base::hex;
+
+use crate::call::Call;
+use crate::failure::{Failure, refuse};
+use crate::kms::Kms;
+use crate::operation::Input;
+use crate::storage::key::KeyName;
+use crate::storage::records::{GrantId, GrantRecord, GrantReference};
+use crate::storage::repository::{Changes, Repository};
+use crate::threads::locks::LockClass;
+
+pub use speaking::{names, operation};
+pub(crate) use speaking::{retiring, speaking_for};
+
+/// Locks the grants of a key, by key name: each change replaces their count.
+pub const GRANTS_LOCK: LockClass = LockClass("kms:grants");
+
+/// The grants removed by one commit: a grant is up to four records, and a commit has at most 256.
+pub const REMOVED_AT_ONCE: usize = 60;
+const TOKENS_MEMBER: &str = "GrantTokens";
+
+/// The GrantId of a grant.
+pub fn id_text(id: &GrantId) -> String {
+    hex::encode(id)
+}
+
+/// The grant id that a client wrote; `None` when no grant can have it.
+pub fn parse_id(text: &str) -> Option<GrantId> {
+    let id = GrantId::try_from(hex::decode(text)?).ok()?;
+    (id_text(&id) == text).then_some(id)
+}
+
+/// A new GrantToken of a grant: KMS API, CreateGrant, has every reply carry another one.
+pub fn new_token(records: &Repository, grant: &GrantRecord) -> String {
+    STANDARD.encode(records.seal_grant_token(&grant.reference()))
+}
+
+/// What a grant token says; `None` when no grant of this Region ever had it.
+pub(crate) fn parse_token(call: &Call<'_>, token: &str) -> Option<GrantReference> {
+    let token = STANDARD.decode(token).ok()?;
+    let named = call.kms.records.open_grant_token(&token)?;
+    (named.region == call.region).then_some(named)
+}
+
+/// Refuses a request with a grant token that no grant ever had, whatever its operation is: every shape with a
+/// member GrantTokens is asked. That of a grant that has ended is as good as none. Errors: InvalidGrantTokenException.
+pub(crate) fn require_tokens(call: &Call<'_>, model: &Model) -> Result<(), Failure> {
+    if !has_tokens(&model.kind) {
+        return Ok(());
+    }
+    let Input::Json(input) = &call.input else {
+        return Ok(());
+    };
+    let given = input.get(TOKENS_MEMBER);
+    let Some(given) = given.filter(|given| !matches!(given, Json::Null)) else {
+        return Ok(());
+    };
+    let tokens = shape::decode_json(given).map_err(|error| error.json());
+    let GrantTokenList(tokens) = tokens?;
+    let mut shown = Vec::with_capacity(tokens.len());
+    for token in tokens {
+        let named = parse_token(call, token.as_str());
+        let named = named.ok_or_else(|| refuse(KmsException::InvalidGrantToken))?;
+        shown.push(named.id);
+    }
+    call.note_shown_grants(shown);
+    Ok(())
+}
+
+fn has_tokens(kind: &Kind) -> bool {
+    match kind {
+        Kind::Structure(members) => members.iter().any(|member| member.name == TOKENS_MEMBER),
+        _ => false,
+    }
+}
+
+/// The changes that remove some grants of a key that is being deleted, for a commit of their own; nothing once there are
+/// none.
+pub(crate) fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    let page = kms.records.list_grants(key, None, REMOVED_AT_ONCE)?;
+    if page.records.is_empty() {
+        return Ok(None);
+    }
+    let changes = kms
+        .records
+        .remove_grants(Changes::default(), key, &page.records)?;
+    Ok(Some(changes))
+}
+
+/// What is left of a key's grants once [`remove_some`] finds none.
+pub(crate) fn remove_count(
+    records: &Repository,
+    key: &KeyName,
+    changes: Changes,
+) -> Result<Changes, Failure> {
+    Ok(match records.grant_count(key)? {
+        Some(count) => changes.delete_grant_count(key, count.version),
+        None => changes,
+    })
+}

@@ -1,0 +1,168 @@
+//! AWS managed keys: the keys behind `alias/aws/NAME`, which come into being when they are first named.
+//! Never made for any account but the caller's own.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_aws::text;
+use strongroom_base::id::KeyId;
+use strongroom_store::{Expect, StoreError};
+
+use crate::access::authorize::Target;
+use crate::access::resolve::{Naming, Reference};
+use crate::audit::server_events;
+use crate::audit::server_events::encoded;
+use crate::call::Call;
+use crate::failure::Failure;
+use crate::keys::life_cycle::creation;
+use crate::keys::material;
+use crate::kms::Kms;
+use crate::nodes::Message;
+use crate::storage::key::Key;
+use crate::storage::managed_keys::{self, PREFIX};
+use crate::storage::records::{
+    AliasRecord, KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, PolicyKind, RotationRecord,
+};
+use crate::storage::repository::AliasName;
+
+/// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
+const ROTATION_DAYS: u32 = 365;
+
+/// Asks the leader to create the key behind an alias. The call that needs it stays on its node,
+/// which alone may know the caller.
+#[derive(Encode, Decode)]
+struct Create(#[n(0)] AliasName);
+
+impl Message for Create {
+    const KIND: &'static str = "create-managed-key";
+    /// The leader's index afterwards.
+    type Reply = Option<u64>;
+}
+
+/// Has `kms` create keys for other nodes while it leads.
+pub fn register(kms: &Arc<Kms>) {
+    kms.handle(|kms, Create(alias)| async move {
+        let _lead = kms.lead()?;
+        match create(&kms, managed_keys::service(&alias.name)?, &alias).await {
+            Err(failure) if failure.is_not_leader() => return None,
+            Ok(()) => {}
+            Err(Failure::Conflict) => kms.nodes()?.settle().await,
+            Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
+        }
+        Some(kms.nodes()?.index())
+    });
+}
+
+/// Makes the AWS managed keys that `targets` name by alias and that do not exist yet, before they are
+/// looked up.
+pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failure> {
+    for target in targets {
+        let Some((name, alias)) = named_by(call, target) else {
+            continue;
+        };
+        if call.kms.records.alias(&alias)?.is_some() {
+            continue;
+        }
+        // Boxed, so that this rare path does not enlarge the future of every call.
+        match Box::pin(create_anywhere(call.kms, name, &alias)).await {
+            // Somebody else was first, and there is but one.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(other) => return Err(other),
+        }
+    }
+    Ok(())
+}
+
+fn named_by(call: &Call<'_>, target: &Target<'_>) -> Option<(&'static str, AliasName)> {
+    let reference = match *target {
+        Target::Key {
+            reference,
+            naming: Naming::KeyOrAlias,
+        } => reference,
+        Target::Ciphertext {
+            reference: Some(reference),
+            ..
+        } => reference,
+        _ => return None,
+    };
+    let is_alias = match reference.starts_with("arn:") {
+        true => reference.contains(PREFIX),
+        false => reference.starts_with(PREFIX),
+    };
+    if !is_alias {
+        return None;
+    }
+    let parsed = Reference::parse(reference, Naming::KeyOrAlias, &call.caller, &call.region);
+    let Ok(Reference::Alias(alias)) = parsed else {
+        return None;
+    };
+    let service = managed_keys::service(&alias.name)?;
+    (alias.account == call.caller.account).then_some((service, alias))
+}
+
+async fn create_anywhere(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
+    let Some(nodes) = kms.nodes() else {
+        return create(kms, name, alias).await;
+    };
+    // Without an answer the caller's own call has not run, so its outcome is certain.
+    let index = nodes.ask_leader(&Create(alias.clone())).await;
+    nodes.catch_up(index.unwrap_or(0)).await;
+    match kms.records.alias(alias)? {
+        Some(_) => Ok(()),
+        None => Err(StoreError::Busy.into()),
+    }
+}
+
+/// The commit expects the alias to be absent, so there is never a second key behind it.
+async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure> {
+    let _making = kms.making_token().await;
+    let mut record = blank_record(kms, name, alias);
+    let made = material::generate(kms, &record).await?;
+    record.materials.push(made);
+    let alias_record = AliasRecord {
+        name: alias.name.clone(),
+        target: record.id.clone(),
+        created: record.created,
+        updated: record.created,
+    };
+    let key = Key::new(record, 1);
+    let event = server_events::of_key(&kms.env, "CreateKey", &key);
+    let changes = creation(&key.record, None)
+        .put_alias(alias, Expect::Absent, &alias_record)
+        .put_key_alias(&key.name, &alias.name)
+        .put_outbox(&event.event_id, &encoded(&event)?);
+    kms.records.commit(changes).await?;
+    tracing::info!(key = %key.arn, alias = alias.name, "AWS managed key made");
+    Ok(())
+}
+
+fn blank_record(kms: &Kms, name: &str, alias: &AliasName) -> KeyRecord {
+    let now = kms.env.clock.now();
+    let year = Duration::from_secs(u64::from(ROTATION_DAYS) * 24 * 60 * 60);
+    KeyRecord {
+        account: alias.account,
+        region: alias.region.clone(),
+        id: KeyId::generate(&*kms.env.random),
+        created: now.into(),
+        description: text::managed_key_description(name),
+        state: KeyState::Enabled,
+        deletion: None,
+        tags: Vec::new(),
+        policy: PolicyKind::AwsManaged,
+        materials: Vec::new(),
+        spec: KeySpec::SymmetricDefault,
+        usage: KeyUsage::EncryptDecrypt,
+        origin: KeyOrigin::AwsKms,
+        managed_for: Some(name.to_owned()),
+        rotation: Some(RotationRecord {
+            period_days: ROTATION_DAYS,
+            next: now.plus(year).into(),
+        }),
+        multi_region: None,
+        pending_window_days: None,
+        on_demand_rotations: 0,
+        certificate_authority: None,
+        key_store: None,
+    }
+}

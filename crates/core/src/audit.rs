@@ -1,0 +1,20 @@
+//! The audit: what is recorded of calls and of the server itself, the log that holds it, and where that is delivered to.
+
+use std::path::{Path, PathBuf};
+
+pub mod data_event;
+pub mod history;
+pub mod keys;
+pub mod log;
+pub mod outbox;
+pub mod pending_events;
+pub mod recorded;
+pub mod server_events;
+
+/// The folder of the audit log, in the data folder.
+pub const AUDIT_FOLDER: &str = "audit";
+
+/// The folder of the audit log in the data folder `data`.
+pub fn audit_folder(data: &Path) -> PathBuf {
+    data.join(AUDIT_FOLDER)
+}

@@ -1,0 +1,124 @@
+//! The position at which a lookup continues, and its encoding in NextToken. A token is bound to its
+//! query. It is not secret and grants nothing: a forged one returns only the caller's own events.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use minicbor::{Decode, Encode};
+use strongroom_crypto::digest::sha256;
+
+use crate::storage::records::Millis;
+
+/// The format of tokens. Format 2 is that of a cluster.
+const FORMAT: u8 = 3;
+/// The format of version 0.2: a segment and an offset, big endian.
+const PLACE_FORMAT: u8 = 1;
+const DIGEST_BYTES: usize = 16;
+
+/// A position in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct Place {
+    /// The number of the segment.
+    #[n(0)]
+    pub segment: u64,
+    /// Bytes from its start.
+    #[n(1)]
+    pub offset: u64,
+}
+
+impl Place {
+    /// Returns the first position after this one.
+    pub(super) fn successor(self) -> Self {
+        let offset = self.offset.saturating_add(1);
+        Self { offset, ..self }
+    }
+}
+
+/// The sort key of an event. Lookups return events in descending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct Rank {
+    #[n(0)]
+    pub time: Millis,
+    #[n(1)]
+    pub place: Place,
+}
+
+/// The events that a lookup has not yet returned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Cursor {
+    /// They precede this position.
+    #[n(0)]
+    pub before: Place,
+    /// The exceptions, where the log is not in the order of time.
+    #[n(1)]
+    pub returned: Option<Returned>,
+}
+
+/// The events that a lookup has returned although they precede its cursor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Returned {
+    /// None of them precedes this position.
+    #[n(0)]
+    pub from: Place,
+    /// From there on, they are exactly the events of this rank or higher.
+    #[n(1)]
+    pub down_to: Rank,
+}
+
+impl Cursor {
+    /// Returns the cursor of all events that precede `before`.
+    pub(crate) fn at(before: Place) -> Self {
+        let returned = None;
+        Self { before, returned }
+    }
+
+    /// Returns the token for the query that `asked` describes.
+    pub fn token(self, asked: &[u8]) -> Option<String> {
+        encode_token(FORMAT, asked, &self)
+    }
+
+    /// Decodes a token, unless it is malformed or belongs to another query than `asked`.
+    pub fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
+        decode_token(FORMAT, asked, token).or_else(|| {
+            let payload = token_payload(PLACE_FORMAT, asked, token)?;
+            let (segment, offset) = payload.split_first_chunk()?;
+            Some(Self::at(Place {
+                segment: u64::from_be_bytes(*segment),
+                offset: u64::from_be_bytes(offset.try_into().ok()?),
+            }))
+        })
+    }
+}
+
+/// Returns the token that carries `value` for the query that `asked` describes.
+pub(crate) fn encode_token(format: u8, asked: &[u8], value: &impl Encode<()>) -> Option<String> {
+    let payload = minicbor::to_vec(value).ok()?;
+    Some(URL_SAFE_NO_PAD.encode([&[format][..], &digest(asked), &payload].concat()))
+}
+
+/// Reverses [`encode_token`]. Returns `None` for another format or query, and for trailing bytes.
+pub(crate) fn decode_token<T>(format: u8, asked: &[u8], token: &str) -> Option<T>
+where
+    T: for<'b> Decode<'b, ()>,
+{
+    let payload = token_payload(format, asked, token)?;
+    let mut decoder = minicbor::Decoder::new(&payload);
+    let value = decoder.decode().ok()?;
+    (decoder.position() == payload.len()).then_some(value)
+}
+
+fn token_payload(format: u8, asked: &[u8], token: &str) -> Option<Vec<u8>> {
+    let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+    let rest = bytes.strip_prefix(&[format])?;
+    Some(rest.strip_prefix(&digest(asked))?.to_vec())
+}
+
+/// Ties a token to the query that `asked` describes.
+pub(super) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
+    let whole = sha256(&[b"strongroom lookup v1\0", asked]);
+    let mut digest = [0; DIGEST_BYTES];
+    digest
+        .iter_mut()
+        .zip(whole)
+        .for_each(|(to, from)| *to = from);
+    digest
+}

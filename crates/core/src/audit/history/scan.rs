@@ -1,0 +1,277 @@
+//! Reads the segments of the log backwards, part by part. What is damaged is passed over, as the verifier's business.
+
+use std::fs::File;
+use std::io::{self, BufReader};
+use std::path::Path;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::cloudtrail::{Event, events};
+use strongroom_audit::{LogError, LogReader, Record};
+use strongroom_base::UnixMillis;
+
+use super::Query;
+use super::cursor::{Cursor, Place, Rank};
+use super::known::{Known, Segment, StoredRecord};
+use super::selection::Selection;
+use crate::audit::log::segments;
+
+/// The most records that one look-up reads; the part in which it is reached is read to its end.
+const RECORDS_MAX: usize = 262_144;
+/// What a segment that is passed over counts as, in records: opening it and reading its first record.
+const PASSED_OVER: usize = 64;
+/// How much later than a later one a record may have been appended: changes wait in the outbox.
+const DISORDER_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// An event that was found, in the words of LookupEvents.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Found {
+    /// EventId.
+    #[n(0)]
+    pub id: String,
+    /// EventName.
+    #[n(1)]
+    pub name: String,
+    /// EventSource.
+    #[n(2)]
+    pub source: String,
+    /// EventTime.
+    #[cbor(n(3), with = "millis")]
+    pub time: UnixMillis,
+    /// ReadOnly.
+    #[n(4)]
+    pub is_read_only: bool,
+    /// AccessKeyId.
+    #[n(5)]
+    pub access_key_id: Option<String>,
+    /// Username.
+    #[n(6)]
+    pub username: Option<String>,
+    /// Type and name of each of the Resources.
+    #[n(7)]
+    pub resources: Vec<(Option<String>, String)>,
+    /// CloudTrailEvent.
+    #[n(8)]
+    pub json: String,
+    /// The access decision, if policies denied the call.
+    #[n(9)]
+    pub decision: Option<String>,
+}
+
+impl Found {
+    fn of(event: &Event<'_>) -> Self {
+        let resources = event.named_resources().into_iter();
+        Self {
+            id: event.id.clone(),
+            name: event.name().to_owned(),
+            source: event.source(),
+            time: event.time(),
+            is_read_only: event.is_read_only(),
+            access_key_id: event.access_key_id().map(str::to_owned),
+            username: event.username().map(str::to_owned),
+            resources: resources
+                .map(|named| (named.kind.map(str::to_owned), named.name))
+                .collect(),
+            json: event.json(),
+            decision: event.decision().map(str::to_owned),
+        }
+    }
+}
+
+/// Part of what was asked for.
+#[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Page {
+    /// Newest first, each with the cursor that starts at it. It can be empty although there is more.
+    #[n(0)]
+    pub found: Vec<(Found, Cursor)>,
+    /// Where it goes on, if it does.
+    #[n(1)]
+    pub next: Option<Cursor>,
+}
+
+/// At most `limit` events of `cursor` that `query` asks for, newest first. Errors: a folder or segment that cannot
+/// be read.
+pub(super) fn page(
+    known: &mut Known,
+    folder: &Path,
+    query: &Query,
+    cursor: Option<Cursor>,
+    limit: usize,
+) -> io::Result<Page> {
+    let before = cursor.map(|cursor| cursor.before);
+    let mut scan = Scan {
+        known,
+        query,
+        before,
+        budget: RECORDS_MAX,
+        newer: None,
+        selection: Selection::new(limit, cursor.and_then(|cursor| cursor.returned)),
+    };
+    let mut segments = segments(folder)?;
+    segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
+    let mut unread = None;
+    while let Some((number, path)) = segments.pop() {
+        match scan.look_at(number, &path)? {
+            Ahead::More => {}
+            Ahead::Nothing => break,
+            Ahead::Unread(place) => {
+                unread = Some(place);
+                break;
+            }
+        }
+    }
+    let (found, next) = scan.selection.finish(unread);
+    Ok(Page { found, next })
+}
+
+/// What follows a segment: all of it is still to be read.
+fn after(segment: u64) -> Place {
+    Place {
+        segment,
+        offset: u64::MAX,
+    }
+}
+
+/// What may be found in older segments.
+enum Ahead {
+    /// More.
+    More,
+    /// The records before this place, which are left for the next page.
+    Unread(Place),
+    /// Nothing that is asked for.
+    Nothing,
+}
+
+struct Scan<'q> {
+    known: &'q mut Known,
+    query: &'q Query,
+    before: Option<Place>,
+    budget: usize,
+    /// The segment that was read before this one.
+    newer: Option<u64>,
+    selection: Selection<Found>,
+}
+
+impl Scan<'_> {
+    fn look_at(&mut self, number: u64, path: &Path) -> io::Result<Ahead> {
+        if self.budget == 0 {
+            return Ok(Ahead::Unread(after(number)));
+        }
+        let Some(began) = beginning(path)? else {
+            self.spend(PASSED_OVER);
+            return Ok(Ahead::More);
+        };
+        let is_later = began > self.query.end.plus(DISORDER_MAX);
+        if is_later {
+            self.spend(PASSED_OVER);
+            return Ok(Ahead::More);
+        }
+        let segment = self.known.take(number, path)?;
+        let ahead = self.read(number, path, &segment);
+        self.known.put(number, segment);
+        self.newer = Some(number);
+        let ahead = ahead?;
+        let is_last = began.plus(DISORDER_MAX) < self.query.start;
+        Ok(if is_last && matches!(ahead, Ahead::More) {
+            Ahead::Nothing
+        } else {
+            ahead
+        })
+    }
+
+    /// Scans a segment backwards until the page is complete or the budget is spent.
+    fn read(&mut self, number: u64, path: &Path, segment: &Segment) -> io::Result<Ahead> {
+        let before = self.before.filter(|before| before.segment == number);
+        let mut end = before.unwrap_or(after(number));
+        for index in (0..segment.parts_before(end.offset)).rev() {
+            if self.budget == 0 {
+                return Ok(Ahead::Unread(end));
+            }
+            let mut part = segment.part(path, index)?;
+            part.retain(|stored| stored.offset < end.offset);
+            self.spend(part.len());
+            while let Some(stored) = part.pop() {
+                if !self.offer(number, segment, &stored) {
+                    return Ok(Ahead::Unread(end));
+                }
+                end.offset = stored.offset;
+                // The rest of a part is at hand, and may show that no further page is needed.
+                let may_stop = self.selection.has_overflowed() || part.is_empty() && index > 0;
+                if may_stop && self.selection.is_complete(end, stored.newest_before) {
+                    return Ok(Ahead::Unread(end));
+                }
+            }
+        }
+        Ok(Ahead::More)
+    }
+
+    /// Offers the event of a record to the page, if it matches. Returns false if the scan must stop before it.
+    fn offer(&mut self, number: u64, segment: &Segment, stored: &StoredRecord) -> bool {
+        // Whoever cannot read it passes it over.
+        let Ok(record) = Record::decode(&stored.payload) else {
+            return true;
+        };
+        // No account is told of one call twice.
+        let mut events = events(&record).into_iter();
+        let Some(event) = events.find(|event| self.query.asks_for(event)) else {
+            return true;
+        };
+        let rank = Rank {
+            time: event.time().into(),
+            place: Place {
+                segment: number,
+                offset: stored.offset,
+            },
+        };
+        let (known, newer) = (&*self.known, self.newer);
+        self.selection.offer(rank, stored.payload.len(), || {
+            // A record that is in the log twice is returned from its later place.
+            let is_duplicate = segment.comes_again(stored.number)
+                || newer.is_some_and(|newer| known.has(newer, segment, stored.number));
+            (!is_duplicate).then(|| Found::of(&event))
+        })
+    }
+
+    fn spend(&mut self, records: usize) {
+        self.budget = self.budget.saturating_sub(records);
+    }
+}
+
+/// The time of the first record of a segment; nothing if it has none.
+fn beginning(path: &Path) -> io::Result<Option<UnixMillis>> {
+    for frame in LogReader::new(BufReader::new(File::open(path)?)) {
+        match frame {
+            Ok(frame) if frame.is_record() => {
+                if let Ok(record) = Record::decode(&frame.payload) {
+                    return Ok(Some(record.time));
+                }
+            }
+            Ok(_) | Err(LogError::Torn { .. } | LogError::Damaged { .. }) => {}
+            Err(LogError::Read(error)) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+/// A time as milliseconds since the epoch.
+mod millis {
+    use minicbor::decode::Error as DecodeError;
+    use minicbor::encode::{Error as EncodeError, Write};
+    use minicbor::{Decoder, Encoder};
+    use strongroom_base::UnixMillis;
+
+    pub(super) fn encode<C, W: Write>(
+        time: &UnixMillis,
+        encoder: &mut Encoder<W>,
+        _: &mut C,
+    ) -> Result<(), EncodeError<W::Error>> {
+        encoder.i64(time.0)?.ok()
+    }
+
+    pub(super) fn decode<C>(
+        decoder: &mut Decoder<'_>,
+        _: &mut C,
+    ) -> Result<UnixMillis, DecodeError> {
+        decoder.i64().map(UnixMillis)
+    }
+}

@@ -1,0 +1,225 @@
+//! Sees to it that there are keys to sign the audit log with: made when missing, replaced before they expire,
+//! their public halves laid beside the log. It never makes a key while those that exist cannot be read.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use strongroom_audit::log::checkpoint_key_id;
+use strongroom_aws::pem;
+use strongroom_base::{UnixMillis, hex};
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::{GenerateKey, GetPublicKey};
+use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+use strongroom_store::{Expect, make_folder, replace_file};
+
+use super::{AuditKeys, PUBLIC_KEYS_FOLDER};
+use crate::failure::Failure;
+use crate::key_process::CallError;
+use crate::state::State;
+use crate::storage::records::{AuditKeyRecord, AuditKeyUse, Stored};
+use crate::storage::repository::{AUDIT_KEYS_MAX, Changes};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// CloudTrail user guide, "Validating CloudTrail log file integrity": of public keys, each is good for so long.
+const DIGEST_KEY_VALID: Duration = Duration::from_secs(30 * DAY.as_secs());
+/// A digest key is replaced when it is good for no longer than this.
+const DIGEST_KEY_LEFT: Duration = Duration::from_secs(2 * DAY.as_secs());
+/// How long after its end the private half of a digest key is kept, for digests that are late.
+const DIGEST_KEY_KEPT: Duration = Duration::from_secs(30 * DAY.as_secs());
+
+/// Makes a checkpoint key unless there is one that signs, and lays the public halves of all beside the log.
+pub async fn look_after_checkpoint_keys(
+    state: &State,
+    keys: &AuditKeys,
+    log: &Path,
+) -> Result<(), Failure> {
+    let lead = state.lead();
+    let found = Found::read(state, keys)?;
+    let current = found.newest(AuditKeyUse::Checkpoints, |_| true);
+    if lead.is_some() && !signs(state, current).await? {
+        make(state, keys, &found, AuditKeyUse::Checkpoints, current).await?;
+    }
+    let keys = state.records.list_audit_keys()?;
+    if let Err(error) = publish(&keys, log) {
+        tracing::warn!(%error, "the public keys of the audit log could not be written; it is tried again");
+    }
+    Ok(())
+}
+
+/// Makes a digest key unless there is one that is good for long enough, and gives up the private halves of
+/// those whose time is long over.
+pub async fn look_after_digest_keys(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
+    let Some(_lead) = state.lead() else {
+        return Ok(());
+    };
+    let found = Found::read(state, keys)?;
+    let now = state.env.clock.now();
+    let soon = now.plus(DIGEST_KEY_LEFT);
+    let current = found.newest(AuditKeyUse::Digests, |key| {
+        UnixMillis::from(key.created) <= now && end_of(key).is_some_and(|end| soon < end)
+    });
+    if !signs(state, current).await? {
+        make(state, keys, &found, AuditKeyUse::Digests, current).await?;
+    }
+    give_up_expired(state, keys).await
+}
+
+/// The keys as they were read.
+struct Found(Vec<Stored<AuditKeyRecord>>);
+
+impl Found {
+    fn read(state: &State, keys: &AuditKeys) -> Result<Self, Failure> {
+        keys.refresh(&state.records)?;
+        Ok(Self(state.records.list_audit_keys()?))
+    }
+
+    /// The newest with a private half that `fits`.
+    fn newest(
+        &self,
+        signs: AuditKeyUse,
+        fits: impl Fn(&AuditKeyRecord) -> bool,
+    ) -> Option<&Stored<AuditKeyRecord>> {
+        let all = self.0.iter();
+        all.filter(|stored| stored.record.signs == signs && stored.record.token.is_some())
+            .filter(|stored| fits(&stored.record))
+            .max_by_key(|stored| stored.record.created)
+    }
+
+    /// The digest key that must go before one more is stored in place of `lost`: the oldest, rather one that
+    /// signs no more.
+    fn surplus(&self, lost: Option<&Stored<AuditKeyRecord>>) -> Option<&Stored<AuditKeyRecord>> {
+        if self.0.len() < AUDIT_KEYS_MAX {
+            return None;
+        }
+        let is_lost = |key: &AuditKeyRecord| lost.is_some_and(|lost| lost.record.id == key.id);
+        let keys = self.0.iter();
+        keys.filter(|stored| stored.record.signs == AuditKeyUse::Digests)
+            .filter(|stored| !is_lost(&stored.record))
+            .min_by_key(|stored| (stored.record.token.is_some(), stored.record.created))
+    }
+}
+
+fn end_of(key: &AuditKeyRecord) -> Option<UnixMillis> {
+    key.expires.map(UnixMillis::from)
+}
+
+/// Whether there is a key, and the key process opens its token: not that of a domain key that was retired, as
+/// in a store brought back from an old copy.
+async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bool, Failure> {
+    let Some(token) = key.and_then(|stored| stored.record.token.as_deref()) else {
+        return Ok(false);
+    };
+    match state.key_process.call(&GetPublicKey { token }).await {
+        Ok(_) => Ok(true),
+        Err(CallError::Refused(Code::TokenRefused)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Makes a key in place of `lost`, whose token is worthless.
+async fn make(
+    state: &State,
+    keys: &AuditKeys,
+    found: &Found,
+    signs: AuditKeyUse,
+    lost: Option<&Stored<AuditKeyRecord>>,
+) -> Result<(), Failure> {
+    let _making = state.making_token().await;
+    let record = generate(state, signs).await?;
+    let mut changes = Changes::default().put_audit_key(Expect::Absent, &record);
+    if let Some(lost) = lost {
+        changes = changes.put_audit_key(Expect::At(lost.version), &without_token(lost));
+    }
+    if let Some(surplus) = found.surplus(lost) {
+        changes = changes.delete_audit_key(surplus);
+    }
+    state.records.commit(changes).await?;
+    let signs = match record.signs {
+        AuditKeyUse::Checkpoints => "checkpoints",
+        AuditKeyUse::Digests => "digests",
+    };
+    tracing::info!(
+        signs,
+        id = hex::encode(&record.id),
+        "key for the audit log made"
+    );
+    keys.refresh(&state.records)
+}
+
+async fn generate(state: &State, signs: AuditKeyUse) -> Result<AuditKeyRecord, Failure> {
+    let attributes = attributes(signs);
+    let made = state.key_process.call(&GenerateKey { attributes }).await?;
+    let token = made.token;
+    let public = state
+        .key_process
+        .call(&GetPublicKey { token: &token })
+        .await?;
+    let created = state.env.clock.now();
+    let expires = (signs == AuditKeyUse::Digests).then(|| created.plus(DIGEST_KEY_VALID).into());
+    Ok(AuditKeyRecord {
+        id: checkpoint_key_id(&public.der),
+        signs,
+        token: Some(token),
+        public: public.der,
+        created: created.into(),
+        expires,
+    })
+}
+
+fn attributes(signs: AuditKeyUse) -> Attributes<'static> {
+    let (identity, spec): (&[u8], _) = match signs {
+        AuditKeyUse::Checkpoints => (b"audit/checkpoints", Spec::Ed25519),
+        AuditKeyUse::Digests => (b"audit/digests", Spec::Rsa2048),
+    };
+    Attributes {
+        identity,
+        placement: b"",
+        owner: 0,
+        spec,
+        usage: Usage::SignAudit,
+        origin: Origin::Generated,
+        state: TokenState::Enabled,
+        version: 1,
+        wrapping: None,
+    }
+}
+
+fn without_token(stored: &Stored<AuditKeyRecord>) -> AuditKeyRecord {
+    AuditKeyRecord {
+        token: None,
+        ..stored.record.clone()
+    }
+}
+
+/// What nobody can sign with any more, nobody can forge with.
+async fn give_up_expired(state: &State, keys: &AuditKeys) -> Result<(), Failure> {
+    let now = state.env.clock.now();
+    let is_over = |key: &AuditKeyRecord| {
+        key.token.is_some() && end_of(key).is_some_and(|end| end.plus(DIGEST_KEY_KEPT) < now)
+    };
+    for stored in state.records.list_audit_keys()? {
+        if is_over(&stored.record) {
+            let record = without_token(&stored);
+            let changes = Changes::default().put_audit_key(Expect::At(stored.version), &record);
+            state.records.commit(changes).await?;
+            keys.refresh(&state.records)?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes the public halves of all checkpoint keys as `log`/keys/ID.pem, where the files are not so already.
+fn publish(keys: &[Stored<AuditKeyRecord>], log: &Path) -> io::Result<()> {
+    let folder = log.join(PUBLIC_KEYS_FOLDER);
+    make_folder(&folder)?;
+    let keys = keys.iter().map(|stored| &stored.record);
+    for key in keys.filter(|key| key.signs == AuditKeyUse::Checkpoints) {
+        let name = format!("{}.pem", hex::encode(&key.id));
+        let pem = pem::encode(pem::PUBLIC_KEY, &key.public);
+        if std::fs::read(folder.join(&name)).ok().as_deref() != Some(pem.as_bytes()) {
+            replace_file(&folder, &name, pem.as_bytes())?;
+        }
+    }
+    Ok(())
+}

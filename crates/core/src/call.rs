@@ -1,0 +1,494 @@
+//! One authenticated call on its way through the service, and the trail it leaves for the audit.
+
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+use strongroom_audit::cloudtrail::{DECISION, foreign_bucket_details};
+use strongroom_audit::record::RecordView;
+use strongroom_audit::{Outcome, Record, RecordError, Resource, Tls, Value};
+use strongroom_base::UnixMillis;
+use strongroom_base::id::{AccountId, Region, uuid};
+use strongroom_hsm_api::key::MaterialId;
+
+use crate::audit::recorded;
+use crate::failure::Failure;
+use crate::identity::oidc::WebIdentity;
+use crate::identity::{Caller, Identity};
+use crate::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
+use crate::kms::{FaultSubject, Kms};
+use crate::operation::{Answer, Input, Op};
+use crate::storage::key::{Key, KeyName};
+use crate::storage::managed_keys::service_endpoint;
+use crate::storage::records::decisions::DecisionRecord;
+use crate::storage::records::{DenialRecord, GrantId};
+use crate::storage::repository::Changes;
+
+mod address;
+pub mod identity;
+
+pub use identity::audit_identity;
+
+/// The principal of this service, where it passes a call on.
+const SELF: &str = "kms.amazonaws.com";
+
+/// Where a call came from.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// The peer's address.
+    pub address: IpAddr,
+    /// Its User-Agent header, possibly empty.
+    pub user_agent: String,
+    /// Whether nobody on the way could read it: it came over TLS, or from a process of this machine through a socket of its own.
+    pub is_secure: bool,
+    /// TLS as it was spoken, if it was.
+    pub tls: Option<Tls>,
+    /// The service that sent it over its own socket, for itself or for the caller.
+    pub via: Option<Via>,
+    /// Condition keys that come from the HTTP request rather than the operation's input, such as
+    /// `aws:referer`. Names are lowercase.
+    pub condition_keys: Vec<(&'static str, String)>,
+}
+
+impl Source {
+    /// The source as the audit records it (CloudTrail User Guide, sourceIPAddress: of services their names).
+    pub fn recorded_address(&self) -> String {
+        match &self.via {
+            Some(via) => via.principal.clone(),
+            None => address::to_text(self.address),
+        }
+    }
+}
+
+/// What a service on its own socket states of a request. Over any other way in, nobody can.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Via {
+    /// The service's principal, such as `s3.amazonaws.com`.
+    pub principal: String,
+    /// The resource on whose behalf it asks.
+    pub source_arn: Option<String>,
+    /// The account of that resource.
+    pub source_account: Option<String>,
+}
+
+impl Via {
+    /// KMS Developer Guide, "kms:ViaService": the service's endpoint in `region`.
+    pub fn endpoint(&self, region: &Region) -> String {
+        let service = self.principal.split('.').next().unwrap_or_default();
+        service_endpoint(service, region)
+    }
+}
+
+/// An authenticated call.
+pub struct Call<'c> {
+    /// The service.
+    pub kms: &'c Kms,
+    /// The operation.
+    pub op: &'static Op,
+    /// Who calls.
+    pub caller: Caller,
+    /// The Region called.
+    pub region: Region,
+    /// The x-amzn-RequestId.
+    pub request_id: &'c str,
+    /// The id of the call's audit record; exists before the reply.
+    pub event_id: String,
+    /// Where it came from.
+    pub source: Source,
+    /// The input.
+    pub input: Input<'c>,
+    /// Whether changes are discarded instead of committed.
+    pub is_dry_run: bool,
+    /// Whom the token of an unsigned request vouches for, once it is verified.
+    pub web_identity: OnceLock<Arc<WebIdentity>>,
+    /// When the code was verified that the request brings of its caller's device, if it brings one.
+    pub second_factor: OnceLock<UnixMillis>,
+    /// The grants whose tokens the caller shows.
+    shown_grants: OnceLock<Vec<GrantId>>,
+    /// Whether the caller is to get no answer, for a fault that is wanted.
+    is_answer_lost: AtomicBool,
+    /// What a development server lets the caller choose.
+    chosen: OnceLock<Chosen>,
+    /// What may be recorded of the input, once it is decoded.
+    parameters: OnceLock<Value>,
+    /// What it touched.
+    trail: Mutex<Trail>,
+}
+
+/// What the audit record says of a call besides who made it.
+#[derive(Default)]
+pub(crate) struct Trail {
+    resources: Vec<Resource>,
+    names: Vec<KeyName>,
+    foreign_bucket_owner: Option<AccountId>,
+    foreign_owner: Option<AccountId>,
+    alias: Option<String>,
+    response: Option<Value>,
+    additional: Vec<(String, Value)>,
+    committed: bool,
+    unseen: bool,
+    denial: Option<NotedDenial>,
+}
+
+/// Why the policies denied a call.
+pub struct NotedDenial {
+    /// The content of the encoded message in the response.
+    pub message: DenialRecord,
+    /// The decision for the audit record, if the caller's account may learn it.
+    pub decision: Option<DecisionRecord>,
+}
+
+impl<'c> Call<'c> {
+    /// A call that has not touched anything yet.
+    pub fn new(
+        kms: &'c Kms,
+        op: &'static Op,
+        caller: Caller,
+        region: Region,
+        request_id: &'c str,
+        source: Source,
+        input: Input<'c>,
+    ) -> Self {
+        let event_id = uuid(&*kms.env.random);
+        Self {
+            kms,
+            op,
+            caller,
+            region,
+            request_id,
+            event_id,
+            source,
+            input,
+            is_dry_run: false,
+            web_identity: OnceLock::new(),
+            second_factor: OnceLock::new(),
+            shown_grants: OnceLock::new(),
+            is_answer_lost: AtomicBool::new(false),
+            chosen: OnceLock::new(),
+            parameters: OnceLock::new(),
+            trail: Mutex::default(),
+        }
+    }
+
+    /// Has what is made be as chosen. In production nothing is.
+    pub fn choose(&self, chosen: Chosen) {
+        if self.kms.settings.development.is_some() {
+            // A call makes one thing.
+            let _ = self.chosen.set(chosen);
+        }
+    }
+
+    /// What is chosen of the key that the call makes.
+    pub fn chosen_key(&self) -> Option<&ChosenKey> {
+        match self.chosen.get()? {
+            Chosen::Key(chosen) => Some(chosen),
+            Chosen::AccessKey(_) => None,
+        }
+    }
+
+    /// What is chosen of the access key that the call makes.
+    pub fn chosen_access_key(&self) -> Option<&ChosenAccessKey> {
+        match self.chosen.get()? {
+            Chosen::AccessKey(chosen) => Some(chosen),
+            Chosen::Key(_) => None,
+        }
+    }
+
+    /// Forgets what an earlier attempt touched: the next one may resolve other keys.
+    pub fn begin_attempt(&self) {
+        *self.trail() = Trail::default();
+    }
+
+    /// Notes whose tokens the caller shows.
+    pub(crate) fn note_shown_grants(&self, shown: Vec<GrantId>) {
+        // An input shows the same at every attempt.
+        let _ = self.shown_grants.set(shown);
+    }
+
+    /// The grants whose tokens the caller shows.
+    pub(crate) fn shown_grants(&self) -> &[GrantId] {
+        self.shown_grants.get().map_or(&[], Vec::as_slice)
+    }
+
+    /// The call as faults know it that somebody wants to happen.
+    pub(crate) fn fault_subject(&self) -> FaultSubject<'_> {
+        FaultSubject {
+            kms: self.kms,
+            op: self.op,
+            account: self.caller.account,
+            callers: [&self.caller.arn, self.caller.principal_arn()],
+            keys: self.trail().names.clone(),
+            is_answer_lost: AtomicBool::new(false),
+        }
+    }
+
+    /// Notes whether the answer is lost on its way.
+    pub(crate) fn set_answer_lost(&self, is_lost: bool) {
+        self.is_answer_lost.store(is_lost, Ordering::Relaxed);
+    }
+
+    /// Whether the answer is lost on its way.
+    pub fn is_answer_lost(&self) -> bool {
+        self.is_answer_lost.load(Ordering::Relaxed)
+    }
+
+    /// Notes that `key` was resolved.
+    pub fn note_key(&self, key: &Key) {
+        let mut trail = self.trail();
+        if !trail.resources.iter().any(|noted| noted.arn == key.arn) {
+            trail.resources.push(Resource::new(&key.arn));
+            trail.names.push(key.name.clone());
+        }
+    }
+
+    /// Passes the names of the resolved keys to `visit`, which must not use this call's trail.
+    pub fn with_touched_keys(&self, visit: impl FnOnce(&[KeyName])) {
+        visit(&self.trail().names);
+    }
+
+    /// The other accounts whose keys or bucket were resolved.
+    pub(crate) fn other_owners(&self) -> Vec<AccountId> {
+        let trail = self.trail();
+        let owners = trail.names.iter().map(|name| name.account);
+        owners
+            .filter(|owner| *owner != self.caller.account)
+            .chain(trail.foreign_bucket_owner)
+            .chain(trail.foreign_owner)
+            .collect()
+    }
+
+    /// The bare id of the first key that was resolved: related multi-Region keys have the same.
+    pub(crate) fn first_key_id(&self) -> Option<String> {
+        let trail = self.trail();
+        let (_, id) = trail.resources.first()?.arn.rsplit_once('/')?;
+        Some(id.to_owned())
+    }
+
+    /// Notes that `material` of `key` was used.
+    pub fn note_material(&self, key: &Key, material: &MaterialId) {
+        let mut trail = self.trail();
+        if let Some(noted) = trail
+            .resources
+            .iter_mut()
+            .find(|noted| noted.arn == key.arn)
+        {
+            noted.material_id = Some(*material);
+        }
+    }
+
+    /// Notes what ReEncrypt decrypted with and encrypted with, which may be one key.
+    pub fn note_sides(&self, source: Resource, destination: Resource) {
+        self.trail().resources = vec![source, destination];
+    }
+
+    /// Notes the ARN of the alias that the call is about.
+    pub(crate) fn note_alias(&self, arn: String) {
+        self.trail().alias = Some(arn);
+    }
+
+    /// Notes the ARN of the role or bucket that the call is about.
+    pub fn note_resource(&self, arn: String) {
+        self.trail().resources = vec![Resource::new(arn)];
+    }
+
+    /// Notes the ARN and the owner of another account's resource that the call is about.
+    pub(crate) fn note_foreign_resource(&self, arn: String, owner: AccountId) {
+        self.note_resource(arn);
+        self.trail().foreign_owner = Some(owner);
+    }
+
+    /// Notes the owner of the call's bucket, so that its account gets the event too.
+    pub(crate) fn note_bucket_owner(&self, owner: AccountId) {
+        self.trail().foreign_bucket_owner = (owner != self.caller.account).then_some(owner);
+    }
+
+    /// Notes what may be recorded of the input.
+    pub fn note_parameters(&self, parameters: Value) {
+        // An input is decoded once.
+        let _ = self.parameters.set(parameters);
+    }
+
+    /// Notes what may be recorded of the answer: before a commit, as the record is part of it.
+    pub fn note_response(&self, response: Value) {
+        self.trail().response = Some(response);
+    }
+
+    /// Notes something else that is recorded, under this name.
+    pub fn note_additional(&self, name: &str, value: Value) {
+        self.trail().additional.push((name.to_owned(), value));
+    }
+
+    /// Notes why the call is denied.
+    pub fn note_denial(&self, denial: NotedDenial) {
+        self.trail().denial = Some(denial);
+    }
+
+    /// Removes the noted denial and returns it.
+    pub fn take_denial(&self) -> Option<NotedDenial> {
+        self.trail().denial.take()
+    }
+
+    /// Makes the denial of `inner`, a call on behalf of the same caller, the cause of this one's.
+    pub fn adopt_denial(&self, inner: &Call<'_>) {
+        if let Some(denial) = inner.take_denial().filter(|_| !inner.is_unseen()) {
+            self.note_denial(denial);
+        }
+    }
+
+    /// Why the call was denied, as a message that only administrators of the caller's account can decode. There is none where
+    /// the caller may not learn whether what was named exists.
+    pub fn encoded_denial(&self) -> Option<String> {
+        let denial = self.take_denial().filter(|_| !self.is_unseen())?;
+        self.kms.records.encode_denial(denial.message)
+    }
+
+    /// Notes that the caller may not learn whether what was named exists.
+    pub(crate) fn note_unseen(&self) {
+        self.trail().unseen = true;
+    }
+
+    /// Whether the caller may not learn whether what was named exists.
+    pub(crate) fn is_unseen(&self) -> bool {
+        self.trail().unseen
+    }
+
+    /// Commits `changes` with the audit record of this call's success at `time`: neither exists without the other.
+    pub async fn commit(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
+        if self.is_dry_run {
+            return Ok(());
+        }
+        let record = self.encoded_record(time, &Outcome::Success)?;
+        let changes = changes.put_outbox(&self.event_id, &record);
+        self.kms.records.commit(changes).await?;
+        self.trail().committed = true;
+        Ok(())
+    }
+
+    /// Whether the record is already durable.
+    pub fn is_committed(&self) -> bool {
+        self.trail().committed
+    }
+
+    /// Whether nobody is known to have made it: an unsigned request whose token does not verify leaves no audit
+    /// record, as one with a wrong signature leaves none. Nobody without credentials fills the log.
+    pub(crate) fn is_nobodys(&self) -> bool {
+        match self.caller.identity {
+            Identity::Web(_) => self.web_identity.get().is_none(),
+            Identity::Anonymous => true,
+            _ => false,
+        }
+    }
+
+    /// The audit record of this call, completed at `time`.
+    pub fn record(&self, time: UnixMillis, outcome: Outcome) -> Record {
+        self.with_view(time, &outcome, |view| view.to_record())
+    }
+
+    /// The bytes of that record, made without copies of what is in it.
+    ///
+    /// # Errors
+    /// As of [`Record::encode`].
+    pub(crate) fn encoded_record(
+        &self,
+        time: UnixMillis,
+        outcome: &Outcome,
+    ) -> Result<Vec<u8>, RecordError> {
+        self.with_view(time, outcome, |view| view.encode())
+    }
+
+    /// Has `make` make something of the audit record of this call.
+    fn with_view<T>(
+        &self,
+        time: UnixMillis,
+        outcome: &Outcome,
+        make: impl FnOnce(&RecordView<'_>) -> T,
+    ) -> T {
+        let trail = self.trail();
+        let response = match outcome {
+            Outcome::Success => self.recorded_response(&trail),
+            Outcome::Exception { .. } => None,
+        };
+        let copied;
+        let identity = match self.recorded_identity_view() {
+            Some(identity) => identity,
+            None => {
+                copied = self.recorded_identity();
+                copied.view()
+            }
+        };
+        let mut additional = trail.additional.clone();
+        if let (Outcome::Exception { code, .. }, Some(denial)) = (outcome, &trail.denial)
+            && code.contains("AccessDenied")
+            && let Some(text) = denial.decision.as_ref().and_then(DecisionRecord::to_text)
+        {
+            additional.push((DECISION.to_owned(), text.into()));
+        }
+        let additional = (!additional.is_empty()).then_some(Value::Object(additional));
+        let details = trail.foreign_bucket_owner.map(foreign_bucket_details);
+        make(&RecordView {
+            event_id: &self.event_id,
+            request_id: self.request_id,
+            time,
+            service: self.op.service.name,
+            operation: self.op.name,
+            region: &self.region,
+            account: &self.caller.account,
+            identity,
+            source_address: &self.source.recorded_address(),
+            user_agent: &self.source.user_agent,
+            tls: self.source.tls.as_ref(),
+            resources: &trail.resources,
+            alias: trail.alias.as_deref(),
+            parameters: self.parameters.get(),
+            response: response.as_ref(),
+            additional: additional.as_ref(),
+            details: details.as_ref(),
+            outcome,
+            read_only: self.op.audit.is_read_only(),
+        })
+    }
+
+    fn recorded_response(&self, trail: &Trail) -> Option<Value> {
+        let key = |resource: &Resource| recorded::key_id(&resource.arn);
+        match self.op.answer {
+            Answer::Unrecorded => None,
+            Answer::FirstKey => trail.resources.first().map(key),
+            Answer::LastKey => trail.resources.last().map(key),
+            Answer::KeyAsTyped => {
+                let typed = self.parameters.get()?.get("keyId")?;
+                typed.as_text().map(recorded::key_id)
+            }
+            Answer::Arn => {
+                let resource = trail.resources.first()?;
+                Some(Value::texts([("arn", resource.arn.as_str())]))
+            }
+            Answer::Noted => trail.response.clone(),
+        }
+    }
+
+    /// The record of what this call did to `key` in another Region, as an event of its own there: the service passes it
+    /// on, with these parameters.
+    pub fn record_elsewhere(
+        &self,
+        time: UnixMillis,
+        operation: &str,
+        key: &Key,
+        parameters: Option<Value>,
+    ) -> Record {
+        Record {
+            event_id: uuid(&*self.kms.env.random),
+            operation: operation.to_owned(),
+            region: key.name.region.clone(),
+            source_address: SELF.to_owned(),
+            tls: None,
+            resources: vec![Resource::new(&key.arn)],
+            parameters,
+            response: None,
+            ..self.record(time, Outcome::Success)
+        }
+    }
+
+    fn trail(&self) -> MutexGuard<'_, Trail> {
+        self.trail.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

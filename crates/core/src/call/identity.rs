@@ -1,0 +1,104 @@
+//! Who called, as the audit records it. Nothing here decides anything.
+
+use strongroom_audit::record::IdentityView;
+use strongroom_audit::{Identity as RecordedIdentity, IdentityKind, Issuer, Session};
+
+use super::Call;
+use crate::identity::oidc::WebIdentity;
+use crate::identity::{Caller, Identity, User, root_arn, user_arn};
+use crate::storage::records::SessionRecord;
+
+impl Call<'_> {
+    /// Who called, as the audit records it: CloudTrail User Guide, userIdentity.
+    pub(super) fn recorded_identity(&self) -> RecordedIdentity {
+        match self.web_identity.get() {
+            Some(who) => self.identity_of_token(who),
+            None => audit_identity(&self.caller),
+        }
+    }
+
+    /// The same of a caller without a session, borrowed; of others `None`.
+    pub(super) fn recorded_identity_view(&self) -> Option<IdentityView<'_>> {
+        let caller = &self.caller;
+        if self.web_identity.get().is_some() || caller.session.is_some() {
+            return None;
+        }
+        Some(IdentityView {
+            kind: kind(&caller.identity),
+            principal_id: &caller.user_id,
+            arn: &caller.arn,
+            access_key_id: &caller.access_key_id,
+            session: None,
+        })
+    }
+
+    /// Whom a token vouches for: the subject, and `PROVIDER:audience:subject`.
+    fn identity_of_token(&self, who: &WebIdentity) -> RecordedIdentity {
+        let provider = who.provider_arn(self.caller.partition(), &self.caller.account);
+        RecordedIdentity {
+            kind: IdentityKind::WebIdentityUser,
+            principal_id: who.subject.clone(),
+            arn: format!("{provider}:{}:{}", who.audience, who.subject),
+            access_key_id: String::new(),
+            session: None,
+        }
+    }
+}
+
+/// Returns `caller` as an audit record describes it.
+pub fn audit_identity(caller: &Caller) -> RecordedIdentity {
+    RecordedIdentity {
+        kind: kind(&caller.identity),
+        principal_id: caller.user_id.clone(),
+        arn: caller.arn.clone(),
+        access_key_id: caller.access_key_id.clone(),
+        session: session(caller),
+    }
+}
+
+fn kind(identity: &Identity) -> IdentityKind {
+    match identity {
+        Identity::Root => IdentityKind::Root,
+        Identity::User(_) => IdentityKind::IamUser,
+        Identity::Role(..) | Identity::FormerRole(_) => IdentityKind::AssumedRole,
+        Identity::FederatedUser(_) => IdentityKind::FederatedUser,
+        Identity::Service => IdentityKind::AwsService,
+        Identity::Web(_) => IdentityKind::WebIdentityUser,
+        Identity::Anonymous => IdentityKind::Anonymous,
+    }
+}
+
+pub fn session(caller: &Caller) -> Option<Session> {
+    let record: &SessionRecord = &caller.session.as_deref()?.record;
+    let (role, federated_by) = match &caller.identity {
+        Identity::Role(_, arn) | Identity::FormerRole(arn) => (Some(arn.clone()), None),
+        Identity::FederatedUser(user) => (None, Some(issuer(caller, user.as_deref()))),
+        Identity::Root
+        | Identity::User(_)
+        | Identity::Service
+        | Identity::Web(_)
+        | Identity::Anonymous => (None, None),
+    };
+    Some(Session {
+        created: record.issued.into(),
+        mfa: record.second_factor.is_some(),
+        role,
+        federated_by,
+        source_identity: record.source_identity.clone(),
+        provider: record.provider.clone(),
+    })
+}
+
+/// Whose federated user `caller` is: of `user`, or of the root.
+fn issuer(caller: &Caller, user: Option<&User>) -> Issuer {
+    match user {
+        Some(User { record, .. }) => Issuer {
+            principal_id: record.entity.id.clone(),
+            arn: user_arn(caller.partition(), &record.entity),
+        },
+        None => Issuer {
+            principal_id: caller.account.to_string(),
+            arn: root_arn(caller.partition(), &caller.account),
+        },
+    }
+}

@@ -1,0 +1,151 @@
+//! How a service describes itself to the core, and the index of all services and operations.
+
+use std::collections::HashMap;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::operation::{Op, Service};
+use crate::request::Run;
+
+/// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
+pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
+
+/// A service with its operations and background work. Declare it as a `static`: a `const` would be
+/// compiled again, with every operation, in the crate that lists it.
+pub struct Definition {
+    /// Names, protocols and limits.
+    pub service: &'static Service,
+    /// The operations, as written by [`table!`](crate::table).
+    pub tables: &'static [&'static [Row]],
+    /// Migrates or creates records after unsealing, before any call is served.
+    pub prepare: fn(&Arc<Kms>) -> Task<'_, ()>,
+    /// Spawns long-running tasks, and registers handlers for messages from other nodes.
+    pub start: fn(&Arc<Kms>),
+    /// Periodic work, which [`crate::timers`] runs on every node.
+    pub jobs: &'static [Job],
+}
+
+impl Definition {
+    /// Returns the definition of a service without background work.
+    pub const fn new(service: &'static Service, tables: &'static [&'static [Row]]) -> Self {
+        Self {
+            service,
+            tables,
+            prepare: |_| Box::pin(async {}),
+            start: |_| {},
+            jobs: &[],
+        }
+    }
+}
+
+/// Periodic work of a service. A job that changes records holds `kms.lead()` meanwhile.
+pub struct Job {
+    /// Names the job in the log if it fails.
+    pub name: &'static str,
+    /// When the job runs.
+    pub schedule: Schedule,
+    /// Runs the job once.
+    pub run: fn(&Arc<Kms>) -> Task<'_, Result<(), Failure>>,
+}
+
+/// When a [`Job`] runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Schedule {
+    /// Twice a second.
+    Tick,
+    /// About once a minute.
+    Minute,
+    /// Before the server seals or stops, to write to this node's own files.
+    LocalFlush,
+    /// Before the server seals or stops, to write to the store. Skipped if there is no leader.
+    StoreFlush,
+}
+
+/// An operation and its handler.
+#[derive(Clone, Copy)]
+pub struct Row {
+    /// The operation.
+    pub op: Op,
+    /// Decodes, authorizes and runs it.
+    pub run: Run,
+}
+
+/// The services of a server. An operation that is not in the catalog does not exist.
+pub struct Catalog {
+    definitions: &'static [&'static Definition],
+    /// Indexed by [`Op::number`], as metrics are.
+    rows: Vec<Row>,
+    numbers: HashMap<(usize, &'static str), usize>,
+}
+
+impl Catalog {
+    /// Numbers the operations of `definitions` in their order.
+    pub fn new(definitions: &'static [&'static Definition]) -> Self {
+        let tables = definitions.iter().flat_map(|definition| definition.tables);
+        let mut rows: Vec<Row> = tables.copied().flatten().copied().collect();
+        let mut numbers = HashMap::with_capacity(rows.len());
+        for (number, row) in rows.iter_mut().enumerate() {
+            row.op.number = number;
+            numbers.insert((address(row.op.service), row.op.name), number);
+        }
+        Self {
+            definitions,
+            rows,
+            numbers,
+        }
+    }
+
+    /// Returns the definitions in the order in which they were listed.
+    pub fn definitions(&self) -> impl Iterator<Item = &'static Definition> + use<> {
+        self.definitions.iter().copied()
+    }
+
+    /// Returns all operations in the order of their numbers.
+    pub fn rows(&self) -> &[Row] {
+        &self.rows
+    }
+
+    /// Looks up the operation `name` of `service`.
+    pub fn find(&self, service: &Service, name: &str) -> Option<&Row> {
+        self.rows.get(*self.numbers.get(&(address(service), name))?)
+    }
+
+    pub(crate) fn jobs(&self, schedule: Schedule) -> impl Iterator<Item = &'static Job> + use<> {
+        let jobs = self.definitions().flat_map(|definition| definition.jobs);
+        jobs.filter(move |job| job.schedule == schedule)
+    }
+}
+
+/// Identifies a service more cheaply than its name does.
+fn address(service: &Service) -> usize {
+    std::ptr::from_ref(service).addr()
+}
+
+/// Writes a table of operations of the `SERVICE` in scope. A row has the operation's name, what carries it out, on what it needs permission for which
+/// actions, its [`AuditClass`](crate::operation::AuditClass), what the audit records of its answer, if anything, and how many calls a
+/// second AWS lets an account make, if that is counted for this operation alone.
+#[macro_export]
+macro_rules! table {
+    (@answer) => { $crate::operation::Answer::Unrecorded };
+    (@answer $answer:ident) => { $crate::operation::Answer::$answer };
+    (@calls) => { None };
+    (@calls $calls:literal) => { Some($calls) };
+    ($($name:literal $run:expr, $resource:ident $(($description:expr))? [$($action:literal),*], $audit:ident $(, $answer:ident)? $(, $calls:literal)?;)*) => {
+        /// The operations that this module serves, by name.
+        pub const OPERATIONS: &[$crate::catalog::Row] = &[$($crate::catalog::Row {
+            op: $crate::operation::Op {
+                name: $name,
+                service: &SERVICE,
+                actions: &[$($action),*],
+                resource: $crate::operation::ResourceKind::$resource $(($description))?,
+                audit: $crate::operation::AuditClass::$audit,
+                answer: $crate::table!(@answer $($answer)?),
+                calls_per_second: $crate::table!(@calls $($calls)?),
+                number: 0,
+            },
+            run: $run,
+        }),*];
+    };
+}

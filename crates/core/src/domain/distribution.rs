@@ -1,0 +1,169 @@
+//! Brings a new `hsm.seal` to all nodes. It travels over the node link, never through etcd, whose
+//! snapshots would keep retired keys. Every node first stores it beside the present one; it takes
+//! effect when a commit names its digest.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::hex;
+use strongroom_crypto::digest::sha256;
+use strongroom_hsm_api::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
+use strongroom_store::Folder;
+
+use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, write_audit_record};
+use crate::key_process::KeyProcess;
+use crate::kms::Kms;
+use crate::nodes::{MemberState, Message, Nodes, SealVersion};
+
+/// The pause before a failed installation is tried again.
+pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const STAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Begins the name of a seal that has not taken effect. Its digest follows.
+const STAGED: &str = "hsm.seal.staged-";
+
+/// Asks a node to store a seal durably, once it has the commit `index`.
+#[derive(Encode, Decode)]
+pub struct Stage {
+    #[cbor(n(0), with = "minicbor::bytes")]
+    seal: Vec<u8>,
+    #[n(1)]
+    index: u64,
+}
+
+impl Message for Stage {
+    const KIND: &'static str = "stage-seal";
+    type Reply = Option<Result<(), String>>;
+}
+
+impl Stage {
+    /// Stores the seal in `folder`, beside the one in use.
+    pub async fn store(self, nodes: &Nodes, folder: &Folder) -> Result<(), String> {
+        // Installing an earlier seal would remove this one.
+        if !nodes.catch_up(self.index).await {
+            return Err("it has not caught up".to_owned());
+        }
+        let staged = folder.replace_file(&staged_name(version(&self.seal)), &self.seal);
+        staged.map_err(|error| error.to_string())
+    }
+}
+
+/// Has the key process use the folder's `hsm.seal`, which may be newer than the one it started with.
+pub async fn load(key_process: &KeyProcess, folder: &Folder) -> Result<SealVersion, DomainError> {
+    let seal = folder.read_file(SEAL_FILE, SEAL_BYTES_MAX)?;
+    let seal = seal.ok_or(DomainError::NoSeal)?;
+    key_process.call(&AdoptSeal { seal: &seal }).await?;
+    Ok(version(&seal))
+}
+
+/// Installs the seal that the cluster requires, unless this node has it.
+pub async fn install(kms: &Kms, nodes: &Nodes, folder: &Folder) -> Result<(), DomainError> {
+    let Some(required) = nodes.missing_seal() else {
+        return Ok(());
+    };
+    let staged = folder.read_file(&staged_name(required), SEAL_BYTES_MAX)?;
+    if let Some(seal) = staged.filter(|seal| version(seal) == required) {
+        folder.replace_file(SEAL_FILE, &seal)?;
+    }
+    if load(&kms.key_process, folder).await? != required {
+        let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");
+        return Err(DomainError::Nodes(text));
+    }
+    // What was derived from a retired key goes with it.
+    kms.signers.forget_keys();
+    // The anchor must know the new seal, so that a return to the old one is noticed.
+    kms.records
+        .restate()
+        .await
+        .map_err(DomainError::NotStated)?;
+    for staged in staged_seals(folder.path())? {
+        std::fs::remove_file(staged)?;
+    }
+    nodes.set_seal(required);
+    Ok(())
+}
+
+/// Has `change` take effect on all nodes, or on none.
+pub(super) async fn commit(
+    kms: &Kms,
+    nodes: &Arc<Nodes>,
+    change: &PendingChange,
+    operation: &str,
+) -> Result<(), DomainError> {
+    // The leader installs it as the other nodes do.
+    let abandon = Abandon {
+        version: change.version,
+    };
+    kms.key_process.call(&abandon).await?;
+    let refuse = |cause: String| {
+        DomainError::Nodes(format!(
+            "domain keys change only while all nodes are unsealed and no invitation is open, but \
+             {cause}; start it, or use `strongroom node remove`"
+        ))
+    };
+    // An earlier change may have been installed only after this one was made.
+    let is_current = nodes.catch_up(nodes.index()).await;
+    let installed = kms.key_process.call(&GetStatus {}).await?.seal_version;
+    if !is_current || installed >= change.version {
+        let text = "an earlier change of the domain keys was still under way; try again";
+        return Err(DomainError::Nodes(text.to_owned()));
+    }
+    if let Some(name) = nodes.open_invitation() {
+        return Err(refuse(format!("{name} is open")));
+    }
+    let stage = Stage {
+        seal: change.seal.clone(),
+        index: nodes.index(),
+    };
+    let members = nodes.members();
+    if let Some(away) = members.iter().find(|it| it.state != MemberState::Present) {
+        return Err(refuse(format!("node {} is absent", away.name)));
+    }
+    let ids = members.iter().map(|member| member.id).collect();
+    for (id, reply) in nodes.ask_each(ids, &stage, STAGE_TIMEOUT).await {
+        let cause = match reply {
+            Ok(Some(Ok(()))) => continue,
+            Ok(Some(Err(cause))) => cause,
+            Ok(None) => "it is sealed".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let name = members
+            .iter()
+            .find(|it| it.id == id)
+            .map_or("", |it| &it.name);
+        return Err(refuse(format!(
+            "node {name} did not store the seal ({cause})"
+        )));
+    }
+    let required = nodes.require_seal(version(&change.seal)).await;
+    required.map_err(|error| DomainError::Nodes(error.to_string()))?;
+    let recorded = write_audit_record(kms, operation).await;
+    if !nodes.catch_up(nodes.index()).await {
+        return Err(DomainError::NotConfirmed);
+    }
+    nodes.settle().await;
+    recorded
+}
+
+fn version(seal: &[u8]) -> SealVersion {
+    let digest = sha256(&[seal]);
+    SealVersion { digest }
+}
+
+fn staged_name(seal: SealVersion) -> String {
+    format!("{STAGED}{}", hex::encode(&seal.digest))
+}
+
+/// Returns the seals in the data folder `folder` that the records may need, but `hsm.seal` is not.
+pub fn staged_seals(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut staged = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(STAGED) {
+            staged.push(entry.path());
+        }
+    }
+    Ok(staged)
+}

@@ -1,0 +1,251 @@
+//! Why an operation did not succeed: what the client is told, kept apart from what the log is told.
+
+use std::fmt;
+use std::io;
+
+use strongroom_audit::RecordError;
+use strongroom_aws::error::{Exception, KmsException, Refusal};
+use strongroom_aws::text;
+use strongroom_hsm_api::Code;
+use strongroom_store::StoreError;
+
+use crate::key_process::CallError;
+use crate::metrics::CallResult;
+
+/// The end of an operation that did not succeed.
+#[derive(Debug)]
+pub enum Failure {
+    /// The client is told why.
+    Refused(Refusal),
+    /// Something the operation relied on changed meanwhile: it is tried again from the start.
+    Conflict,
+    /// It takes more reading than may be done where others wait: it is tried again aside.
+    Long,
+    /// The key process refused a token, perhaps because it was replaced meanwhile: it is tried again from
+    /// the start, and a token that stays refused is damaged.
+    Stale(CallError),
+    /// The client is told only the kind of the cause.
+    Internal(Cause),
+}
+
+/// Stored bytes are not a record of the expected kind, or of a newer version. Every other fault has
+/// its own [`Cause`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Unreadable;
+
+/// What went wrong inside. The texts of the variants go to the log, and never to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The store could not be read or written.
+    Store(StoreError),
+    /// The key process did not answer, or answered what cannot be.
+    KeyProcess(CallError),
+    /// A record opened but could not be read.
+    Unreadable,
+    /// Stored records contradict each other, as in "a user's group is missing".
+    Inconsistent(&'static str),
+    /// A task panicked or was cancelled. The text names its work, as in "hashing a password".
+    Task(&'static str),
+    /// Something that the server built, as in "a CRL", cannot be encoded or read back.
+    Encoding(&'static str),
+    /// The code broke one of its own rules, as in "a rotation has no key".
+    Invariant(&'static str),
+    /// The key process or an HSM sent something impossible, as in "an empty signature".
+    Reply(&'static str),
+    /// The audit record could not be written.
+    Audit,
+    /// The audit record could not be made.
+    Record(RecordError),
+    /// The audit log could not be read.
+    Log(io::ErrorKind),
+    /// Another node did not answer a read that needs all nodes.
+    SilentNode,
+    /// The operation conflicted with others too often.
+    Contention,
+}
+
+impl Failure {
+    /// Returns whether nothing was changed because this node does not lead.
+    pub fn is_not_leader(&self) -> bool {
+        matches!(self, Self::Internal(Cause::Store(StoreError::NotLeader)))
+    }
+
+    /// Returns whether the change may have taken effect all the same.
+    pub fn is_uncertain(&self) -> bool {
+        matches!(self, Self::Internal(Cause::Store(StoreError::Uncertain)))
+    }
+
+    /// Returns whether a concurrent commit can cause this failure. Related records are read one at
+    /// a time, so a commit between two reads looks like corruption.
+    pub(crate) fn may_be_torn_read(&self) -> bool {
+        matches!(
+            self,
+            Self::Internal(Cause::Unreadable | Cause::Inconsistent(_))
+        )
+    }
+
+    /// What the client is told.
+    pub fn refusal(&self) -> Refusal {
+        match self {
+            Self::Refused(refusal) => refusal.clone(),
+            Self::Conflict | Self::Long => Cause::Contention.refusal(),
+            Self::Stale(error) => Cause::KeyProcess(*error).refusal(),
+            Self::Internal(cause) => cause.refusal(),
+        }
+    }
+}
+
+impl Cause {
+    /// Returns whether the cause is load rather than a fault, so that the client is throttled.
+    pub(crate) fn is_overload(self) -> bool {
+        self.refusal().exception == Exception::from(KmsException::Throttling)
+    }
+
+    fn refusal(self) -> Refusal {
+        let internal = |text: &str| Refusal::new(KmsException::KmsInternal, text);
+        match self {
+            Self::Store(StoreError::Full) => internal(text::DISK_FULL),
+            Self::Store(StoreError::SharedFull) => internal(text::SHARED_STORE_FULL),
+            Self::Store(StoreError::NotLeader) => internal(text::NO_LEADER),
+            Self::Store(StoreError::Uncertain) => internal(text::UNCERTAIN),
+            // KMS developer guide, request quotas: a key that is changed too fast is throttled, too.
+            Self::Store(StoreError::Busy)
+            | Self::Contention
+            | Self::KeyProcess(CallError::Overloaded | CallError::Refused(Code::Busy)) => {
+                Refusal::new(KmsException::Throttling, text::THROTTLED)
+            }
+            Self::Store(StoreError::Damaged) | Self::Unreadable | Self::Inconsistent(_) => {
+                internal(text::STORE_DAMAGED)
+            }
+            Self::Task(_) => internal(text::TASK_FAILED),
+            Self::Encoding(_) => internal(text::ENCODING_FAILED),
+            Self::Invariant(_) => internal(text::DEFECT),
+            Self::Reply(_) => internal(text::INVALID_REPLY),
+            Self::KeyProcess(CallError::Ended(_) | CallError::Lost) => {
+                internal(text::KEY_PROCESS_UNAVAILABLE)
+            }
+            Self::Store(StoreError::TooLarge | StoreError::Closed | StoreError::Unanchored)
+            | Self::KeyProcess(CallError::Refused(_)) => internal(text::INTERNAL),
+            Self::Audit | Self::Record(_) => internal(text::AUDIT_UNAVAILABLE),
+            Self::SilentNode => internal(text::SILENT_NODE),
+            Self::Log(_) => internal(text::AUDIT_UNREADABLE),
+        }
+    }
+}
+
+/// For operators and the log. A refusal's message is omitted, because it may quote the request.
+impl fmt::Display for Failure {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Refused(refusal) => write!(out, "refused with {}", refusal.exception.name()),
+            Self::Conflict | Self::Long => Cause::Contention.fmt(out),
+            Self::Stale(error) => error.fmt(out),
+            Self::Internal(cause) => cause.fmt(out),
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Store(error) => error.fmt(out),
+            Self::KeyProcess(error) => error.fmt(out),
+            Self::Unreadable => {
+                out.write_str("a record is damaged or was written by a newer version")
+            }
+            Self::Inconsistent(fault) => write!(out, "stored records are inconsistent: {fault}"),
+            Self::Task(work) => write!(out, "a task ended unexpectedly while {work}"),
+            Self::Encoding(value) => write!(out, "{value} cannot be encoded; report this bug"),
+            Self::Invariant(fault) => write!(out, "{fault}; report this bug"),
+            Self::Reply(reply) => write!(out, "the key process or an HSM sent {reply}"),
+            Self::Audit => out.write_str("the audit log cannot be written; check its disk"),
+            Self::Record(error) => write!(out, "the audit record cannot be encoded: {error}"),
+            Self::Log(kind) => write!(out, "the audit log cannot be read: {kind}"),
+            Self::SilentNode => out.write_str("another node did not answer"),
+            Self::Contention => out.write_str("a concurrent change conflicted with it; try again"),
+        }
+    }
+}
+
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<Cause> for Failure {
+    fn from(cause: Cause) -> Self {
+        Self::Internal(cause)
+    }
+}
+
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        Self::Internal(Cause::Store(error))
+    }
+}
+
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Self {
+        match error {
+            // The token was replaced since it was read: its state changed, or its epoch was retired.
+            CallError::Refused(Code::TokenRefused | Code::KeyStateRefused) => Self::Stale(error),
+            other => Self::Internal(Cause::KeyProcess(other)),
+        }
+    }
+}
+
+impl From<RecordError> for Failure {
+    fn from(error: RecordError) -> Self {
+        Self::Internal(Cause::Record(error))
+    }
+}
+
+impl From<Unreadable> for Failure {
+    fn from(Unreadable: Unreadable) -> Self {
+        Self::Internal(Cause::Unreadable)
+    }
+}
+
+/// What a call that ended so counts as.
+impl<T> From<&Result<T, Failure>> for CallResult {
+    fn from(result: &Result<T, Failure>) -> Self {
+        match result {
+            Ok(_) => Self::Success,
+            Err(Failure::Refused(refusal)) => Self::of_exception(refusal.exception),
+            Err(failure) => Self::of_exception(failure.refusal().exception),
+        }
+    }
+}
+
+/// Logs what the client is not told. Refusals are the client's affair, and their texts may repeat what it sent.
+pub fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
+    let cause = match failure {
+        Failure::Refused(_) => return,
+        Failure::Conflict | Failure::Long => Cause::Contention,
+        Failure::Stale(error) => Cause::KeyProcess(*error),
+        Failure::Internal(cause) => *cause,
+    };
+    // Metrics and the audit log report throttled calls, and a line for each would add to the load.
+    // A request without an operation has no audit record, so the log is its only trace.
+    if cause.is_overload() && !operation.is_empty() {
+        tracing::debug!(request_id, operation, %cause, "request throttled");
+    } else {
+        tracing::error!(request_id, operation, %cause, "request failed");
+    }
+}
+
+/// A refusal without text, as a failure.
+pub fn refuse(exception: impl Into<Exception>) -> Failure {
+    Refusal::bare(exception).into()
+}
+
+/// A refusal with a text, as a failure.
+pub fn refuse_with(exception: impl Into<Exception>, message: impl Into<String>) -> Failure {
+    Refusal::new(exception, message).into()
+}
+
+#[cfg(test)]
+mod tests;
+
+pub mod pki;

@@ -1,0 +1,31 @@
+//! Reads of what each node keeps for itself: events, metrics and recent uses. In a cluster they ask
+//! every present node; what an absent node has appears when it returns.
+
+pub mod events;
+mod metrics;
+mod uses;
+
+use std::sync::Arc;
+
+use strongroom_aws::error::Exception;
+use strongroom_aws::text;
+
+pub use events::{Cursors, event, events};
+pub use metrics::{samples, series};
+pub use uses::{access_key_use, key_use};
+
+use crate::failure::{Failure, refuse_with};
+use crate::kms::Kms;
+
+/// Has `kms` answer these reads for other nodes.
+pub fn register(kms: &Arc<Kms>) {
+    events::register(kms);
+    metrics::register(kms);
+    uses::register(kms);
+}
+
+/// Returns the failure of a read that another node did not answer. `exception` is the service's
+/// server error, which clients retry.
+fn silent_node(exception: impl Into<Exception>) -> Failure {
+    refuse_with(exception, text::SILENT_NODE)
+}

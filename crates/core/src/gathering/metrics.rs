@@ -1,0 +1,189 @@
+//! The CloudWatch series of all nodes, summed when they are read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use minicbor::bytes::ByteVec;
+use minicbor::{Decode, Encode};
+use strongroom_aws::error::QueryException;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_store::Cursor;
+
+use crate::failure::Failure;
+use crate::kms::Kms;
+use crate::nodes::{Message, Nodes};
+use crate::storage::records::{Sample, SeriesRecord, text};
+use crate::storage::repository::{Repository, Series};
+use crate::storage::scan::{self, Listed};
+use crate::usage::series::{self, Minute, Minutes, Place};
+
+/// Asks for the samples of one series.
+#[derive(Encode, Decode)]
+struct Samples(#[n(0)] SeriesRecord, #[n(1)] Minutes);
+
+impl Message for Samples {
+    const KIND: &'static str = "samples";
+    type Reply = Option<BTreeMap<Minute, Sample>>;
+}
+
+/// Asks for the first `limit` series of an account in a Region after a place.
+#[derive(Encode, Decode)]
+struct List {
+    #[cbor(n(0), with = "text")]
+    account: AccountId,
+    #[cbor(n(1), with = "text")]
+    region: Region,
+    #[n(2)]
+    after: Option<ByteVec>,
+    #[n(3)]
+    limit: usize,
+}
+
+impl Message for List {
+    const KIND: &'static str = "series";
+    type Reply = Option<Part>;
+}
+
+/// The first series of a list, by their places.
+#[derive(Default, Encode, Decode)]
+struct Part {
+    #[n(0)]
+    series: BTreeMap<ByteVec, SeriesRecord>,
+    /// Whether others follow. If so, `series` is full.
+    #[n(1)]
+    has_more: bool,
+}
+
+impl Part {
+    /// Merges two parts of at most `limit` series.
+    fn merge(&mut self, other: Self, limit: usize) {
+        for (place, record) in other.series {
+            let last = record.last;
+            let known = self.series.entry(place).or_insert(record);
+            known.last = known.last.max(last);
+        }
+        self.has_more |= other.has_more || self.series.len() > limit;
+        while self.series.len() > limit {
+            self.series.pop_last();
+        }
+    }
+}
+
+impl List {
+    /// Returns the part that this node has measured.
+    async fn own(&self, kms: &Kms) -> Result<Part, Failure> {
+        let _reading = kms.measurements.reading().await;
+        let mut all = self.stored(kms.local_records()).await?;
+        let last = kms.env.clock.now().into();
+        let start = Place::default();
+        let (noted, _) =
+            (kms.measurements).noted_in(&self.account, &self.region, &start, usize::MAX);
+        for chunk in noted.chunks(scan::RECORDS_AT_ONCE) {
+            let records = chunk.iter().map(|it| SeriesRecord {
+                last,
+                ..it.unmeasured()
+            });
+            all.merge(self.part(&kms.records, records)?, self.limit);
+            tokio::task::yield_now().await;
+        }
+        Ok(all)
+    }
+
+    async fn stored(&self, records: &Repository) -> Result<Part, Failure> {
+        let after = self.after.as_ref().map(|after| Cursor::from_bytes(after));
+        let read = |after: Option<&Cursor>, limit| {
+            records.list_series(&self.account, &self.region, after, limit)
+        };
+        let page = scan::page(after, self.limit, read).await?;
+        Ok(Part {
+            has_more: page.next.is_some(),
+            ..self.part(records, page.records)?
+        })
+    }
+
+    fn part(
+        &self,
+        records: &Repository,
+        series: impl IntoIterator<Item = SeriesRecord>,
+    ) -> Result<Part, Failure> {
+        let mut part = Part::default();
+        for record in series {
+            let place = ByteVec::from(records.place_of_series(&Series::of(&record))?);
+            if self.after.as_ref().is_none_or(|after| place > *after) {
+                part.series.insert(place, record);
+            }
+        }
+        Ok(part)
+    }
+}
+
+pub(super) fn register(kms: &Arc<Kms>) {
+    kms.handle(|kms, Samples(record, minutes)| async move {
+        let measured = own_samples(&kms, &Series::of(&record), &minutes).await;
+        Some(measured.ok()?.0)
+    });
+    kms.handle(|kms, list: List| async move { list.own(&kms).await.ok() });
+}
+
+/// Returns what `series` measured in `minutes`, and how many records this node read for it. A
+/// minute can appear once for each node.
+pub async fn samples(
+    kms: &Kms,
+    series: &Series,
+    minutes: &Minutes,
+) -> Result<(Vec<(Minute, Sample)>, usize), Failure> {
+    let others = match kms.nodes() {
+        Some(nodes) => gather(nodes, &Samples(series.unmeasured(), *minutes)).await?,
+        None => Vec::new(),
+    };
+    let (own, read) = own_samples(kms, series, minutes).await?;
+    let (earlier, read_earlier) = series::measured_earlier(kms, series, minutes)?;
+    let all = others.into_iter().chain([own, earlier]).flatten();
+    Ok((all.collect(), read + read_earlier))
+}
+
+/// Returns at most `limit` series of an account in a Region that follow `after`, each once.
+pub async fn series(
+    kms: &Kms,
+    (account, region): (AccountId, &Region),
+    after: Option<Cursor>,
+    limit: usize,
+) -> Result<Listed<SeriesRecord>, Failure> {
+    let list = List {
+        account,
+        region: region.clone(),
+        after: after.map(|after| after.as_bytes().to_vec().into()),
+        limit,
+    };
+    let mut all = list.own(kms).await?;
+    if let Some(records) = kms.earlier_records() {
+        all.merge(list.stored(records).await?, limit);
+    }
+    if let Some(nodes) = kms.nodes() {
+        for part in gather(nodes, &list).await? {
+            all.merge(part, limit);
+        }
+    }
+    let last = all.series.last_key_value().filter(|_| all.has_more);
+    Ok(Listed {
+        next: last.map(|(place, _)| Cursor::from_bytes(place)),
+        records: all.series.into_values().collect(),
+    })
+}
+
+async fn gather<M: Message<Reply = Option<R>>, R>(
+    nodes: &Arc<Nodes>,
+    message: &M,
+) -> Result<Vec<R>, Failure> {
+    let replies = nodes.gather(message).await;
+    replies.map_err(|_| super::silent_node(QueryException::InternalServiceError))
+}
+
+async fn own_samples(
+    kms: &Kms,
+    series: &Series,
+    minutes: &Minutes,
+) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
+    let _reading = kms.measurements.reading().await;
+    series::measured(kms, &kms.measurements, series, minutes)
+}

@@ -1,0 +1,498 @@
+//! Accounts, access keys and sessions: who signed a request. A secret access key never comes here but to be
+//! handed out once: the key process gives the day's signing key, which is kept for a while.
+
+mod bearer;
+
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quick_cache::sync::Cache;
+use strongroom_aws::s3::SignatureV2;
+use strongroom_aws::sigv4::{AuthFailure, Claim, SigningKey, TERMINATOR};
+use strongroom_base::id::{AccountId, Region};
+use strongroom_base::{Env, Secret, UnixMillis};
+use strongroom_crypto::digest::sha256;
+use strongroom_crypto::hmac::verify_sha1;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::{DeriveSigningKey, GenerateSecret, VerifyLink};
+use strongroom_hsm_api::key::{Attributes, Origin, Spec, State as TokenState, Usage};
+
+use crate::failure::{Cause, Failure};
+use crate::identity::{Caller, Session};
+use crate::key_process::{CallError, KeyProcess};
+use crate::keys::chosen::ChosenAccessKey;
+use crate::metrics::CacheName;
+use crate::state::{AccountRule, State};
+use crate::storage::records::{AccessKeyRecord, SessionRecord, Stored};
+
+/// The most signing keys kept.
+const SIGNING_KEYS_MAX: usize = 16_384;
+/// The most access keys whose last use is kept.
+const ACCESS_KEY_USES_MAX: usize = 65_536;
+/// The most sessions kept.
+const SESSIONS_MAX: usize = 16_384;
+/// The longest session token taken, in characters: as long as all headers of a request.
+const SESSION_TOKEN_LENGTH_MAX: usize = 32 * 1024;
+
+/// The service that tells everybody who they are, even once their role is gone.
+const IDENTITY_SERVICE: &str = "sts";
+
+/// The account of `test`/`test`, and of every other access key id that is its own secret.
+const DEVELOPMENT_ACCOUNT: &str = "000000000000";
+const DEVELOPMENT_KEY_ID: &str = "test";
+/// The secret of access key ids that are accounts.
+const DEVELOPMENT_SECRET: &str = "test";
+
+/// What the ids of long-term access keys begin with (IAM User Guide, "Unique identifiers").
+pub const LONG_TERM_PREFIX: &str = "AKIA";
+/// What the ids of temporary access keys begin with.
+pub const TEMPORARY_PREFIX: &str = "ASIA";
+pub(super) const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const UNIQUE_ID_RANDOM_LENGTH: usize = 17;
+
+/// Signing keys by the credential of requests: access key, date, Region and service.
+/// A session's key is kept with the SHA-256 of its token, because two sessions can have the same access key ID.
+struct SigningKeys(Cache<Box<str>, (Option<TokenDigest>, Arc<SigningKey>)>);
+
+type TokenDigest = [u8; 32];
+
+impl SigningKeys {
+    fn get(&self, claim: &Claim<'_>) -> Option<Arc<SigningKey>> {
+        let (token, key) = self.0.get(claim.credential)?;
+        (token == claim.session_token.map(token_digest)).then_some(key)
+    }
+
+    fn insert(&self, claim: &Claim<'_>, key: SigningKey) {
+        let entry = (claim.session_token.map(token_digest), Arc::new(key));
+        self.0.insert(claim.credential.into(), entry);
+    }
+}
+
+/// Sessions by access key id, each with the SHA-256 of its token.
+struct Sessions(Cache<String, ([u8; 32], Arc<Session>)>);
+
+impl Default for Sessions {
+    fn default() -> Self {
+        Self(Cache::new(SESSIONS_MAX))
+    }
+}
+
+/// What long-term access keys were last used for, since the server started.
+struct AccessKeyUses(Cache<String, Arc<AccessKeyUse>>);
+
+impl Default for AccessKeyUses {
+    fn default() -> Self {
+        Self(Cache::new(ACCESS_KEY_USES_MAX))
+    }
+}
+
+impl AccessKeyUses {
+    /// Notes a use, unless one of the same second is known.
+    fn note(&self, access_key_id: &str, (service, region): (&str, &Region), time: UnixMillis) {
+        let used = self.0.get(access_key_id);
+        let is_known = |used: &Arc<AccessKeyUse>| {
+            let is_same_second = used.time.seconds() == time.seconds();
+            is_same_second && used.service == service && used.region == *region
+        };
+        if used.as_ref().is_some_and(is_known) {
+            return;
+        }
+        let used = AccessKeyUse {
+            time,
+            service: service.to_owned(),
+            region: region.clone(),
+        };
+        self.0.insert(access_key_id.to_owned(), Arc::new(used));
+    }
+}
+
+/// A request that an access key signed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccessKeyUse {
+    /// When it came.
+    pub time: UnixMillis,
+    /// The service called, as in `kms`.
+    pub service: String,
+    /// The Region called.
+    pub region: Region,
+}
+
+impl Default for SigningKeys {
+    fn default() -> Self {
+        Self(Cache::new(SIGNING_KEYS_MAX))
+    }
+}
+
+/// Why a claim could not be verified.
+pub enum Unverified {
+    /// The signature is wrong.
+    Refused(AuthFailure),
+    /// The key it should have been made with is not to be had now.
+    Failed(Failure),
+}
+
+impl From<AuthFailure> for Unverified {
+    fn from(failure: AuthFailure) -> Self {
+        Self::Refused(failure)
+    }
+}
+
+impl From<Failure> for Unverified {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+enum Owner {
+    Development(AccountId),
+    /// On a development server, whoever has an access key id that nobody has.
+    Anybody(AccountId),
+    AccessKey(Arc<Stored<AccessKeyRecord>>),
+    Session(Arc<Session>),
+}
+
+/// Who signed requests lately: what would otherwise be derived, opened or asked for again with each.
+pub struct Signers {
+    keys: SigningKeys,
+    sessions: Sessions,
+    uses: AccessKeyUses,
+    /// Sessions that began earlier are nobody's: everything was reset since.
+    since: UnixMillis,
+}
+
+impl Signers {
+    /// Nobody yet, and nobody whose session began before `since`.
+    pub(crate) fn since(since: UnixMillis) -> Self {
+        Self {
+            keys: SigningKeys::default(),
+            sessions: Sessions::default(),
+            uses: AccessKeyUses::default(),
+            since,
+        }
+    }
+
+    /// The last use of a long-term access key since the server started, if there was one.
+    pub(crate) fn last_use(&self, access_key_id: &str) -> Option<Arc<AccessKeyUse>> {
+        self.uses.0.get(access_key_id)
+    }
+
+    /// Forgets all signing keys: each is derived again when it is next asked for.
+    pub(crate) fn forget_keys(&self) {
+        self.keys.0.clear();
+    }
+
+    /// The key that a claim was verified with lately.
+    pub fn key_of(&self, claim: &Claim<'_>) -> Option<Arc<SigningKey>> {
+        self.keys.get(claim)
+    }
+
+    /// Verifies `claim`: who signed, or `None` when there is no such access key or session. The caller's ARN is in the
+    /// partition of `home`. A signing key or session is kept only once a signature was right: others must not drive it out.
+    pub async fn verify(
+        &self,
+        state: &State,
+        claim: &Claim<'_>,
+        home: &Region,
+    ) -> Result<Option<Caller>, Unverified> {
+        let Some(owner) = self.owner(state, claim.access_key_id, claim.session_token)? else {
+            return Ok(None);
+        };
+        let refused = |failure| match owner {
+            Owner::Anybody(_) => AuthFailure::UnknownAccessKey,
+            Owner::Development(_) | Owner::AccessKey(_) | Owner::Session(_) => failure,
+        };
+        if let Some(key) = self.keys.get(claim) {
+            state.metrics.note_hit(CacheName::SigningKeys);
+            claim.verify(&key).map_err(refused)?;
+        } else {
+            state.metrics.note_miss(CacheName::SigningKeys);
+            let key = Box::pin(signing_key(state, &owner, claim)).await?;
+            claim.verify(&key).map_err(refused)?;
+            self.keys.insert(claim, key);
+        }
+        match owner {
+            Owner::Development(account) | Owner::Anybody(account) => {
+                let key_id = claim.access_key_id.to_owned();
+                Ok(Some(Caller::root(account, key_id, home)))
+            }
+            Owner::AccessKey(key) => {
+                let (id, scope) = (claim.access_key_id, (claim.service, &claim.region));
+                self.uses.note(id, scope, state.env.clock.now());
+                let (records, key) = (&state.records, &key.record);
+                Ok(Caller::of_access_key(records, key, home)?)
+            }
+            Owner::Session(session) => self.session_caller(state, session, claim, home),
+        }
+    }
+
+    /// Verifies a link of S3's Signature Version 2, which covers `message`: who signed, or `None` when there is no such access key or
+    /// session. The caller's ARN is in the partition of `home`.
+    pub async fn verify_link(
+        &self,
+        state: &State,
+        link: &SignatureV2<'_>,
+        message: &[u8],
+        home: &Region,
+    ) -> Result<Option<Caller>, Unverified> {
+        let id = link.access_key_id;
+        let Some(owner) = self.owner(state, id, link.session_token)? else {
+            return Ok(None);
+        };
+        let signature = STANDARD.decode(link.signature);
+        let signature = signature.map_err(|_| AuthFailure::SignatureMismatch)?;
+        match owner {
+            Owner::Development(account) | Owner::Anybody(account) => {
+                let secret = development_secret(id).as_bytes();
+                let verified = verify_sha1(secret, message, &signature);
+                verified.map_err(|_| AuthFailure::SignatureMismatch)?;
+                Ok(Some(Caller::root(account, id.to_owned(), home)))
+            }
+            Owner::AccessKey(key) => {
+                verify_message(state, &key.record.token, message, &signature).await?;
+                Ok(Caller::of_access_key(&state.records, &key.record, home)?)
+            }
+            Owner::Session(session) => {
+                verify_message(state, &session.record.secret, message, &signature).await?;
+                if state.has_expired(&session.record) {
+                    return Err(AuthFailure::ExpiredSession.into());
+                }
+                Ok(Caller::of_session(&state.records, session, home)?)
+            }
+        }
+    }
+
+    /// The caller of a session whose signature was right.
+    fn session_caller(
+        &self,
+        state: &State,
+        session: Arc<Session>,
+        claim: &Claim<'_>,
+        home: &Region,
+    ) -> Result<Option<Caller>, Unverified> {
+        if state.has_expired(&session.record) {
+            return Err(AuthFailure::ExpiredSession.into());
+        }
+        if let Some(token) = claim.session_token {
+            let entry = (token_digest(token), Arc::clone(&session));
+            let key_id = claim.access_key_id.to_owned();
+            self.sessions.0.insert(key_id, entry);
+        }
+        let found = Caller::of_session(&state.records, Arc::clone(&session), home)?;
+        Ok(match found {
+            None if claim.service == IDENTITY_SERVICE => Caller::of_former_role(session, home),
+            found => found,
+        })
+    }
+
+    fn owner(
+        &self,
+        state: &State,
+        id: &str,
+        session_token: Option<&str>,
+    ) -> Result<Option<Owner>, Failure> {
+        let is_development = state.accounts == AccountRule::Every;
+        match session_token {
+            // moto has its users set all three variables to one text.
+            Some(token) if is_development && token == id => {}
+            Some(token) => return Ok(self.session(state, id, token)?.map(Owner::Session)),
+            None => {}
+        }
+        if is_development {
+            let account = match id {
+                DEVELOPMENT_KEY_ID => DEVELOPMENT_ACCOUNT,
+                other => other,
+            };
+            if let Ok(account) = account.parse() {
+                return Ok(Some(Owner::Development(account)));
+            }
+        }
+        match state.records.access_key(id)? {
+            Some(key) => Ok((!key.record.inactive).then_some(Owner::AccessKey(key))),
+            None => Ok(anybody(id).filter(|_| is_development)),
+        }
+    }
+
+    /// The session that `token` is of; `None` unless it is one of ours, with this access key.
+    fn session(
+        &self,
+        state: &State,
+        access_key_id: &str,
+        token: &str,
+    ) -> Result<Option<Arc<Session>>, Failure> {
+        let digest = token_digest(token);
+        if let Some((known, session)) = self.sessions.0.get(access_key_id)
+            && known == digest
+        {
+            state.metrics.note_hit(CacheName::Sessions);
+            return Ok(Some(session));
+        }
+        state.metrics.note_miss(CacheName::Sessions);
+        if token.len() > SESSION_TOKEN_LENGTH_MAX {
+            return Ok(None);
+        }
+        let Ok(sealed) = STANDARD.decode(token) else {
+            return Ok(None);
+        };
+        let opened = state.records.open_session(&sealed);
+        let is_it = |one: &SessionRecord| {
+            one.access_key_id == access_key_id && UnixMillis::from(one.issued) >= self.since
+        };
+        let Some(record) = opened.filter(is_it) else {
+            return Ok(None);
+        };
+        Ok(Some(Arc::new(Session::new(record)?)))
+    }
+}
+
+/// Has the key process verify what a secret access key signed.
+async fn verify_message(
+    state: &State,
+    token: &[u8],
+    message: &[u8],
+    signature: &[u8],
+) -> Result<(), Unverified> {
+    let command = VerifyLink {
+        token,
+        message,
+        signature,
+    };
+    match state.key_process.call(&command).await {
+        Ok(()) => Ok(()),
+        Err(CallError::Refused(Code::SignatureRefused | Code::InputRefused)) => {
+            Err(AuthFailure::SignatureMismatch.into())
+        }
+        Err(error) => Err(Failure::from(error).into()),
+    }
+}
+
+/// A session's secret that the key process does not open, because the epoch it was wrapped in is retired, is
+/// nobody's any more.
+async fn signing_key(
+    state: &State,
+    owner: &Owner,
+    claim: &Claim<'_>,
+) -> Result<SigningKey, Unverified> {
+    match (owner, derive(state, owner, claim).await) {
+        (Owner::Session(_), Err(Failure::Stale(_))) => Err(AuthFailure::UnknownAccessKey.into()),
+        (_, derived) => Ok(derived?),
+    }
+}
+
+async fn derive(state: &State, owner: &Owner, claim: &Claim<'_>) -> Result<SigningKey, Failure> {
+    let (date, region, service) = (claim.date, claim.region.as_str(), claim.service);
+    let token = match owner {
+        Owner::Development(_) | Owner::Anybody(_) => {
+            let secret = development_secret(claim.access_key_id).as_bytes();
+            return Ok(SigningKey::derive(secret, date, region, service));
+        }
+        Owner::AccessKey(key) => &key.record.token,
+        Owner::Session(session) => &session.record.secret,
+    };
+    let command = DeriveSigningKey {
+        token,
+        prefix: SigningKey::PREFIX,
+        first: date.as_bytes(),
+        second: region.as_bytes(),
+        third: service.as_bytes(),
+        fourth: TERMINATOR.as_bytes(),
+    };
+    Ok(SigningKey::new(state.key_process.call(&command).await?.key))
+}
+
+/// Who signs with an access key id that nobody has, on a development server. Ids in AWS's form stay unknown: they are of
+/// deleted keys, or of real accounts whose requests were never meant to come here.
+fn anybody(id: &str) -> Option<Owner> {
+    let of_aws = [LONG_TERM_PREFIX, TEMPORARY_PREFIX];
+    let is_of_aws = of_aws.iter().any(|prefix| id.starts_with(prefix));
+    let account = DEVELOPMENT_ACCOUNT.parse().ok();
+    account.filter(|_| !is_of_aws).map(Owner::Anybody)
+}
+
+/// The secret of an access key id that nothing is stored of. It is no secret, but a page in a browser that sends requests to
+/// this machine cannot sign them.
+fn development_secret(id: &str) -> &str {
+    match id.parse::<AccountId>() {
+        Ok(_) => DEVELOPMENT_SECRET,
+        Err(_) => id,
+    }
+}
+
+/// Takes in the secret of an access key that was chosen. Held by whoever stores it: [`State::making_token`].
+pub async fn take_secret(
+    state: &State,
+    account: &AccountId,
+    chosen: &ChosenAccessKey,
+) -> Result<NewSecret, Failure> {
+    let identity = format!("{account}/{}", chosen.id);
+    let attributes = Attributes {
+        origin: Origin::Imported,
+        ..secret_attributes(&identity)
+    };
+    Ok(NewSecret {
+        secret: Secret::new(chosen.secret.expose().clone()),
+        token: chosen.wrapped(state, attributes).await?,
+    })
+}
+
+/// Makes a secret access key and its wrapped form. Held by whoever stores it: [`State::making_token`].
+pub async fn new_secret(
+    key_process: &KeyProcess,
+    account: &AccountId,
+    access_key_id: &str,
+) -> Result<NewSecret, Failure> {
+    let identity = format!("{account}/{access_key_id}");
+    let command = GenerateSecret {
+        attributes: secret_attributes(&identity),
+    };
+    let made = key_process.call(&command).await?;
+    Ok(NewSecret {
+        secret: text(&made.secret)?,
+        token: made.token,
+    })
+}
+
+/// What the token of a secret access key is bound to; `identity` is its account, `/` and its id.
+fn secret_attributes(identity: &str) -> Attributes<'_> {
+    Attributes {
+        identity: identity.as_bytes(),
+        placement: b"",
+        owner: 0,
+        spec: Spec::SigningSecret,
+        usage: Usage::DeriveSigningKey,
+        origin: Origin::Generated,
+        state: TokenState::Enabled,
+        version: 1,
+        wrapping: None,
+    }
+}
+
+/// A secret access key that was just made.
+pub struct NewSecret {
+    /// The secret, for whoever asked for it.
+    pub secret: Secret<String>,
+    /// The secret as the key process wrapped it, for the store.
+    pub token: Vec<u8>,
+}
+
+fn text(secret: &Secret<Vec<u8>>) -> Result<Secret<String>, Cause> {
+    let text = str::from_utf8(secret.expose())
+        .map_err(|_| Cause::Reply("a secret access key that is not text"))?;
+    Ok(Secret::new(text.to_owned()))
+}
+
+/// A new unique id of an entity: its four-letter prefix and 17 random letters and digits.
+pub fn new_unique_id(env: &Env, prefix: &str) -> String {
+    format!("{prefix}{}", random_letters::<UNIQUE_ID_RANDOM_LENGTH>(env))
+}
+
+fn random_letters<const LENGTH: usize>(env: &Env) -> String {
+    let drawn = env.random_bytes::<LENGTH>();
+    let letters = drawn.iter();
+    let letters = letters.filter_map(|byte| ID_ALPHABET.get(usize::from(byte & 31)));
+    letters.map(|letter| char::from(*letter)).collect()
+}
+
+fn token_digest(token: &str) -> [u8; 32] {
+    sha256(&[token.as_bytes()])
+}

@@ -1,0 +1,129 @@
+//! The managed policies that every account has, as the texts beside this file describe them: their names are AWS's, their
+//! documents are not. Never changed at run time, and never allows more than AWS's policy of that name.
+
+mod statements;
+
+use std::cmp::Ordering;
+use std::ops::Deref;
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use strongroom_policy::{CompiledPolicy, Grammar};
+
+/// Policies, with an empty line between two. The first line of each has the name, with a path if that is not `/`, and the id; the
+/// second says what it is for; then come the statements. Lines of `#` are comments.
+pub const TEXTS: &[&str] = &[
+    include_str!("aws_managed/general.txt"),
+    include_str!("aws_managed/security.txt"),
+    include_str!("aws_managed/compute.txt"),
+    include_str!("aws_managed/data.txt"),
+    include_str!("aws_managed/operations.txt"),
+];
+
+/// All of them, in the order of their names, case ignored.
+pub static AWS_MANAGED_POLICIES: LazyLock<Vec<AwsManagedPolicy>> = LazyLock::new(|| {
+    let mut all: Vec<_> = DOCUMENTS
+        .iter()
+        .filter_map(AwsManagedPolicy::read)
+        .collect();
+    all.sort_by(|one, other| compare(one.name, other.name));
+    all
+});
+
+static DOCUMENTS: LazyLock<Vec<Document>> = LazyLock::new(|| {
+    let policies = TEXTS.iter().flat_map(|text| text.split("\n\n"));
+    let policies = policies.filter(|policy| !policy.starts_with('#'));
+    policies.map(Document::of).collect()
+});
+
+/// A managed policy that every account has.
+pub struct AwsManagedPolicy {
+    /// Its name, which no other has, whatever the path.
+    pub name: &'static str,
+    /// Its path, `/` or `/…/`.
+    pub path: &'static str,
+    /// Its unique id.
+    pub id: &'static str,
+    /// What it is for.
+    pub description: &'static str,
+    /// The document.
+    pub document: &'static Document,
+    compiled: OnceLock<Option<Arc<CompiledPolicy>>>,
+}
+
+impl AwsManagedPolicy {
+    /// The one with this name, whatever its case.
+    pub fn named(name: &str) -> Option<&'static Self> {
+        let all = &*AWS_MANAGED_POLICIES;
+        let place = all.binary_search_by(|policy| compare(policy.name, name));
+        place.ok().and_then(|place| all.get(place))
+    }
+
+    /// Its ARN.
+    pub fn arn(&self, partition: &str) -> String {
+        format!("arn:{partition}:iam::aws:policy{}{}", self.path, self.name)
+    }
+
+    /// The document, compiled; none if it were broken, which a test excludes.
+    pub fn compiled(&self) -> Option<&Arc<CompiledPolicy>> {
+        let compile = || {
+            let policy = super::compile(self.document, Grammar::Identity);
+            policy.ok().map(Arc::new)
+        };
+        self.compiled.get_or_init(compile).as_ref()
+    }
+
+    fn read(document: &'static Document) -> Option<Self> {
+        let (place, id) = document.head.split_once(' ')?;
+        let (path, name) = match place.rfind('/') {
+            Some(end) => place.split_at_checked(end + 1)?,
+            None => ("/", place),
+        };
+        Some(Self {
+            name,
+            path,
+            id,
+            description: document.description.trim(),
+            document,
+            compiled: OnceLock::new(),
+        })
+    }
+}
+
+/// A policy's document, as JSON. Few are ever asked for, so each is written when that happens.
+pub struct Document {
+    head: &'static str,
+    description: &'static str,
+    statements: &'static str,
+    json: OnceLock<String>,
+}
+
+impl Document {
+    fn of(policy: &'static str) -> Self {
+        let (head, rest) = policy.split_once('\n').unwrap_or_default();
+        let (description, statements) = rest.split_once('\n').unwrap_or_default();
+        Self {
+            head,
+            description,
+            statements,
+            json: OnceLock::new(),
+        }
+    }
+}
+
+impl Deref for Document {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        self.json
+            .get_or_init(|| statements::to_json(self.statements).unwrap_or_default())
+    }
+}
+
+/// Orders names as lists have them, whatever their case.
+fn compare(one: &str, other: &str) -> Ordering {
+    folded(one).cmp(folded(other))
+}
+
+fn folded(name: &str) -> impl Iterator<Item = u8> {
+    name.bytes().map(|byte| byte.to_ascii_lowercase())
+}

@@ -1,0 +1,222 @@
+//! Identity providers (OpenID Connect) whose tokens AssumeRoleWithWebIdentity takes. Their keys are read from
+//! files when the server starts; nothing is ever fetched. Whom the tokens of a provider may be for, the configuration says to
+//! all accounts, and each account to itself once it created the provider in IAM.
+
+mod jwk;
+mod jwt;
+mod registered;
+mod web_identity;
+
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::json::Json;
+use strongroom_aws::text::sts as text;
+
+use jwk::Key;
+use jwt::Token;
+pub use registered::{host_in_arn, provider_arn, provider_with_arn, providers_of};
+pub use web_identity::WebIdentity;
+
+/// The most providers.
+const PROVIDERS_MAX: usize = 100;
+/// The most audiences of a provider (IAM quotas, "Client IDs per OpenID Connect provider").
+pub const AUDIENCES_MAX: usize = 100;
+/// The longest issuer, in characters (IAM API, OpenIDConnectProviderUrlType).
+const ISSUER_LENGTH_MAX: usize = 255;
+/// How far the clock of a provider may be off, in seconds.
+const SKEW: i64 = 300;
+const SCHEME: &str = "https://";
+
+/// The identity providers of a server.
+#[derive(Default)]
+pub struct Providers(Vec<Provider>);
+
+struct Provider {
+    issuer: String,
+    audiences: Vec<String>,
+    keys: Vec<Key>,
+}
+
+/// Why an identity provider cannot be taken, in words for an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct InvalidProvider(&'static str);
+
+impl std::fmt::Display for InvalidProvider {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(self.0)
+    }
+}
+
+impl std::error::Error for InvalidProvider {}
+
+/// What an account itself says of a provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Registration {
+    /// Nothing: the configuration counts.
+    None,
+    /// Whom tokens may be for, whatever the configuration says.
+    ClientIds(Vec<String>),
+    /// That it takes none of its tokens.
+    Deleted,
+}
+
+/// A token of which nothing is known but who is said to have issued it.
+pub struct Unverified<'t> {
+    token: Token<'t>,
+    issuer: String,
+}
+
+impl<'t> Unverified<'t> {
+    /// Errors: InvalidIdentityToken.
+    pub fn read(token: &'t str) -> Result<Self, Refusal> {
+        let token = Token::parse(token).ok_or_else(|| invalid(text::NOT_A_JWT))?;
+        let issuer = token.claim_text("iss").map(str::to_owned);
+        let issuer = issuer.ok_or_else(|| invalid(text::missing_claim("iss")))?;
+        Ok(Self { token, issuer })
+    }
+
+    /// The iss claim; nothing of what cannot be the URL of a provider.
+    pub(crate) fn issuer(&self) -> Option<&str> {
+        Some(self.issuer.as_str()).filter(|issuer| is_issuer(issuer))
+    }
+}
+
+impl Providers {
+    /// Adds the provider `issuer`, an https URL as its tokens write it, with the audiences it may issue tokens to
+    /// and its keys as a JWK set (RFC 7517 §5). Keys of other kinds than tokens are verified with are passed over.
+    pub fn add(
+        &mut self,
+        issuer: &str,
+        audiences: Vec<String>,
+        keys: &[u8],
+    ) -> Result<(), InvalidProvider> {
+        if !is_issuer(issuer) {
+            return Err(InvalidProvider(
+                "the issuer is no https URL of a host and a path",
+            ));
+        }
+        if audiences.is_empty() || audiences.len() > AUDIENCES_MAX {
+            return Err(InvalidProvider("there must be 1 to 100 audiences"));
+        }
+        if self.0.len() == PROVIDERS_MAX {
+            return Err(InvalidProvider("there are too many identity providers"));
+        }
+        if self.named(issuer).is_some() {
+            return Err(InvalidProvider("the issuer is configured twice"));
+        }
+        self.0.push(Provider {
+            issuer: issuer.to_owned(),
+            audiences,
+            keys: jwk::read_set(keys)?,
+        });
+        Ok(())
+    }
+
+    /// Whether the configuration has the provider with this host and path.
+    pub fn has_host(&self, host: &str) -> bool {
+        let mut providers = self.0.iter();
+        providers.any(|provider| host_of(&provider.issuer) == host)
+    }
+
+    fn named(&self, issuer: &str) -> Option<&Provider> {
+        self.0.iter().find(|provider| provider.issuer == issuer)
+    }
+
+    /// Whom the token vouches for at `now`, in seconds since the epoch, in an account that says this of its issuer. Errors:
+    /// InvalidIdentityToken, ExpiredTokenException, IDPRejectedClaim. Of an unverified token nothing is told but its issuer.
+    pub fn verify(
+        &self,
+        unverified: Unverified<'_>,
+        registration: &Registration,
+        now: i64,
+    ) -> Result<Arc<WebIdentity>, Refusal> {
+        let Unverified { token, issuer } = unverified;
+        let provider = self.named(&issuer);
+        let audiences = match (registration, provider) {
+            (Registration::ClientIds(ids), _) => ids,
+            (Registration::None, Some(provider)) => &provider.audiences,
+            (Registration::None, None) | (Registration::Deleted, _) => {
+                return Err(invalid(text::unknown_identity_provider(&issuer)));
+            }
+        };
+        let key = provider.and_then(|provider| token.key_among(&provider.keys));
+        let key = key.ok_or_else(|| invalid(text::UNKNOWN_VERIFICATION_KEY))?;
+        token
+            .verify(key)
+            .map_err(|_| invalid(text::WRONG_TOKEN_SIGNATURE))?;
+        check_times(&token, now)?;
+        let audience = audience(&token, audiences)?;
+        WebIdentity::new(issuer, audience, token.into_claims()).map(Arc::new)
+    }
+}
+
+/// Returns the token's client ID, which must be in `known`. If a token has both claims, STS uses
+/// `azp` instead of `aud` (IAM User Guide, "Create an OpenID Connect identity provider in IAM").
+fn audience(token: &Token<'_>, known: &[String]) -> Result<String, Refusal> {
+    let audiences = token.audiences();
+    let audiences = audiences.ok_or_else(|| invalid(text::missing_claim("aud")))?;
+    let party = match token.claim("azp") {
+        None | Some(Json::Null) => "",
+        Some(Json::String(party)) => party.as_ref(),
+        Some(_) => return Err(invalid(text::WRONG_AUDIENCE)),
+    };
+    let meant = match (party, audiences.as_slice()) {
+        ("", [only]) => Some(*only),
+        ("", _) | (_, []) => None,
+        (party, _) => Some(party),
+    };
+    let known = meant.filter(|meant| known.iter().any(|known| known == meant));
+    let known = known.ok_or_else(|| invalid(text::WRONG_AUDIENCE))?;
+    Ok(known.to_owned())
+}
+
+/// RFC 7519 §4.1.4 to 4.1.6: exp and iat must be there, nbf may.
+fn check_times(token: &Token<'_>, now: i64) -> Result<(), Refusal> {
+    let required = |name| {
+        let time = token.claim_time(name);
+        time.ok_or_else(|| invalid(text::missing_claim(name)))
+    };
+    let (expiry, issued) = (required("exp")?, required("iat")?);
+    if now >= expiry.saturating_add(SKEW) {
+        let text = text::token_expired(now, expiry);
+        return Err(Refusal::new(QueryException::ExpiredToken, text));
+    }
+    let begins = match token.claim("nbf") {
+        Some(_) => required("nbf")?.max(issued),
+        None => issued,
+    };
+    if begins > now.saturating_add(SKEW) {
+        let text = text::TOKEN_NOT_YET_VALID;
+        return Err(Refusal::new(QueryException::IdpRejectedClaim, text));
+    }
+    Ok(())
+}
+
+/// Host and path of an issuer, as ARNs, trust policies and condition keys write it.
+pub fn host_of(issuer: &str) -> &str {
+    issuer.strip_prefix(SCHEME).unwrap_or(issuer)
+}
+
+/// OpenID Connect Core §2: https, a host, and possibly a path; here without a port.
+pub fn is_issuer(issuer: &str) -> bool {
+    let rest = issuer.strip_prefix(SCHEME).unwrap_or_default();
+    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let in_host =
+        |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-".contains(&byte);
+    let in_path = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
+    issuer.len() <= ISSUER_LENGTH_MAX
+        && !host.is_empty()
+        && host.bytes().all(in_host)
+        && path.bytes().all(in_path)
+}
+
+fn decode(text: &str) -> Option<Vec<u8>> {
+    URL_SAFE_NO_PAD.decode(text).ok()
+}
+
+fn invalid(text: impl Into<String>) -> Refusal {
+    Refusal::new(QueryException::InvalidIdentityToken, text)
+}

@@ -1,0 +1,243 @@
+//! Whom a verified token vouches for, and how its claims bind the session that it begins.
+
+use std::borrow::Cow;
+
+use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::json::Json;
+use strongroom_aws::shape::{Path, Shape, Violations};
+use strongroom_aws::sts::{
+    RoleDurationSecondsType, RoleSessionNameType, SourceIdentityType, TagKeyListType, TagListType,
+};
+use strongroom_aws::text::sts as text;
+use strongroom_base::id::AccountId;
+use strongroom_policy::{Undetermined, Values, folded};
+
+use super::{host_of, invalid};
+use crate::storage::records::SessionClaimsRecord;
+
+/// The longest subject, in characters (STS API, WebIdentitySubjectType).
+const SUBJECT_LENGTH_MAX: usize = 255;
+/// Maximum total size of the `amr` claim, which the session token must hold.
+const METHODS_BYTES_MAX: usize = 4096;
+/// The claims that carry session tags and a source identity (IAM User Guide, "Passing session tags using
+/// AssumeRoleWithWebIdentity").
+const TAGS_CLAIM: &str = "https://aws.amazon.com/tags";
+const SOURCE_IDENTITY_CLAIM: &str = "https://aws.amazon.com/source_identity";
+/// The claims by which a provider limits sessions (STS API, AssumeRoleWithWebIdentity).
+const ROLES_CLAIM: &str = "https://aws.amazon.com/roles";
+const SESSION_DURATION_CLAIM: &str = "https://aws.amazon.com/session_duration";
+const SESSION_NAME_CLAIM: &str = "https://aws.amazon.com/role_session_name";
+
+type Claims = [(Cow<'static, str>, Json<'static>)];
+
+/// Whom a verified token vouches for.
+pub struct WebIdentity {
+    /// The iss claim.
+    pub issuer: String,
+    /// The sub claim.
+    pub subject: String,
+    /// The client ID: the azp claim if there is one, otherwise the aud claim.
+    pub audience: String,
+    /// Session tags.
+    pub tags: Option<TagListType>,
+    /// The keys of those that further sessions inherit.
+    pub transitive: Option<TagKeyListType>,
+    /// The source identity.
+    pub source_identity: Option<SourceIdentityType>,
+    /// The name of the session, if the provider gives it.
+    pub session_name: Option<RoleSessionNameType>,
+    /// How long the session may last at most, if the provider says.
+    pub session_duration: Option<RoleDurationSecondsType>,
+    /// The ARNs of the roles that it may be one of, if the provider says.
+    roles: Option<Vec<String>>,
+    claims: Vec<(Cow<'static, str>, Json<'static>)>,
+}
+
+impl WebIdentity {
+    /// Errors: InvalidIdentityToken and IDPRejectedClaim for claims that no session could have.
+    pub(super) fn new(
+        issuer: String,
+        audience: String,
+        claims: Vec<(Cow<'static, str>, Json<'static>)>,
+    ) -> Result<Self, Refusal> {
+        let subject = match claim(&claims, "sub") {
+            Some(Json::String(subject)) => subject.to_string(),
+            _ => return Err(invalid(text::missing_claim("sub"))),
+        };
+        if subject.is_empty() || subject.chars().count() > SUBJECT_LENGTH_MAX {
+            return Err(rejected("sub"));
+        }
+        let tags = claim(&claims, TAGS_CLAIM);
+        let source_identity = claim(&claims, SOURCE_IDENTITY_CLAIM);
+        let session_name = claim(&claims, SESSION_NAME_CLAIM);
+        let session_duration = claim(&claims, SESSION_DURATION_CLAIM);
+        Ok(Self {
+            tags: tags.map(tags_of).transpose()?,
+            transitive: tags.map(transitive_of).transpose()?.flatten(),
+            source_identity: source_identity.map(source_identity_of).transpose()?,
+            session_name: session_name.map(session_name_of).transpose()?,
+            session_duration: session_duration.map(session_duration_of).transpose()?,
+            roles: claim(&claims, ROLES_CLAIM).map(roles_of).transpose()?,
+            issuer,
+            subject,
+            audience,
+            claims,
+        })
+    }
+
+    /// Host and path of the issuer, as trust policies and condition keys write it.
+    pub fn host(&self) -> &str {
+        host_of(&self.issuer)
+    }
+
+    /// The ARN of the provider in `account`.
+    pub fn provider_arn(&self, partition: &str, account: &AccountId) -> String {
+        super::provider_arn(partition, account, self.host())
+    }
+
+    /// Whether the provider lets the token begin sessions of `role` by naming it; nothing when it names no roles.
+    pub fn names_role(&self, role: &str) -> Option<bool> {
+        let roles = self.roles.as_ref()?;
+        Some(roles.iter().any(|named| named == role))
+    }
+
+    /// Returns the claims that policies can test during the session. Errors: IDPRejectedClaim.
+    pub fn session_claims(&self) -> Result<SessionClaimsRecord, Refusal> {
+        let methods = match claim(&self.claims, "amr").map_or(Values::Absent, values_of) {
+            Values::Absent => Vec::new(),
+            Values::One(method) => vec![method.into_owned()],
+            Values::Many(methods) => methods.into_iter().map(Cow::into_owned).collect(),
+        };
+        let bytes: usize = methods.iter().map(|method| method.len() + 1).sum();
+        if bytes > METHODS_BYTES_MAX {
+            return Err(rejected("amr"));
+        }
+        Ok(SessionClaimsRecord {
+            key_prefix: format!("{}:", folded(self.host())),
+            audience: self.audience.clone(),
+            subject: self.subject.clone(),
+            methods,
+        })
+    }
+
+    /// The values of the condition key `HOST:CLAIM`, in lower case; `None` when it is another's. Two claims that
+    /// differ in nothing but case determine nothing.
+    pub fn values(&self, key: &str) -> Option<Result<Values<'_>, Undetermined>> {
+        let name = key.strip_prefix(&folded(self.host()))?.strip_prefix(':')?;
+        // `oaud` is the original `aud` claim, even if `azp` takes its place.
+        if name == "oaud" {
+            let original = match claim(&self.claims, "aud") {
+                Some(Json::Array(audiences)) if audiences.len() == 1 => audiences.first(),
+                other => other,
+            };
+            return Some(Ok(original.map_or(Values::Absent, values_of)));
+        }
+        let mut named = self
+            .claims
+            .iter()
+            .filter(|(claim, _)| folded(claim) == name);
+        Some(match (named.next(), named.next()) {
+            (None, _) => Ok(Values::Absent),
+            (Some(_), Some(_)) => Err(Undetermined),
+            (Some(_), None) if name == "aud" => Ok(Values::One(self.audience.as_str().into())),
+            (Some((_, value)), None) => Ok(values_of(value)),
+        })
+    }
+}
+
+/// Texts, numbers and truths, and lists of texts; all else has no value that policies could compare.
+fn values_of<'j>(value: &'j Json<'_>) -> Values<'j> {
+    match value {
+        Json::String(text) | Json::Number(text) => Values::One(text.as_ref().into()),
+        Json::Bool(true) => Values::One("true".into()),
+        Json::Bool(false) => Values::One("false".into()),
+        Json::Array(items) => {
+            let texts = items.iter().map(|item| match item {
+                Json::String(text) => Some(text.as_ref().into()),
+                _ => None,
+            });
+            texts
+                .collect::<Option<Vec<_>>>()
+                .map_or(Values::Absent, Values::Many)
+        }
+        Json::Null | Json::Object(_) => Values::Absent,
+    }
+}
+
+/// `{"principal_tags": {"key": ["value"]}}`: each key has one value.
+fn tags_of(claim: &Json<'_>) -> Result<TagListType, Refusal> {
+    let Some(Json::Object(tags)) = claim.get("principal_tags") else {
+        return Err(rejected(TAGS_CLAIM));
+    };
+    let tags = tags.iter().map(|(key, values)| match values {
+        Json::Array(values) if values.len() == 1 => Some(Json::Object(vec![
+            ("Key".into(), Json::String(key.clone())),
+            ("Value".into(), values.first()?.clone()),
+        ])),
+        _ => None,
+    });
+    let tags = tags.collect::<Option<Vec<_>>>();
+    let tags = tags.ok_or_else(|| rejected(TAGS_CLAIM))?;
+    shaped(&Json::Array(tags)).ok_or_else(|| rejected(TAGS_CLAIM))
+}
+
+fn transitive_of(claim: &Json<'_>) -> Result<Option<TagKeyListType>, Refusal> {
+    let keys = claim.get("transitive_tag_keys");
+    keys.map(|keys| shaped(keys).ok_or_else(|| rejected(TAGS_CLAIM)))
+        .transpose()
+}
+
+/// STS API, AssumeRole: names that begin with aws: are reserved.
+fn source_identity_of(claim: &Json<'_>) -> Result<SourceIdentityType, Refusal> {
+    let source: Option<SourceIdentityType> = shaped(claim);
+    let source = source.filter(|source| match source.as_str().get(..4) {
+        Some(start) => !start.eq_ignore_ascii_case("aws:"),
+        None => true,
+    });
+    source.ok_or_else(|| rejected(SOURCE_IDENTITY_CLAIM))
+}
+
+/// A list of ARNs, which are compared as they are written.
+fn roles_of(claim: &Json<'_>) -> Result<Vec<String>, Refusal> {
+    let unusable = || invalid(text::rejected_claim(ROLES_CLAIM));
+    let Json::Array(roles) = claim else {
+        return Err(unusable());
+    };
+    let roles = roles.iter().map(|role| match role {
+        Json::String(arn) => Some(arn.to_string()),
+        _ => None,
+    });
+    roles.collect::<Option<_>>().ok_or_else(unusable)
+}
+
+fn session_name_of(claim: &Json<'_>) -> Result<RoleSessionNameType, Refusal> {
+    shaped(claim).ok_or_else(|| invalid(text::rejected_claim(SESSION_NAME_CLAIM)))
+}
+
+/// A whole number of seconds, as a number or as a text.
+fn session_duration_of(claim: &Json<'_>) -> Result<RoleDurationSecondsType, Refusal> {
+    let seconds = match claim {
+        Json::String(text) => shaped(&Json::Number(text.clone())),
+        other => shaped(other),
+    };
+    seconds.ok_or_else(|| invalid(text::rejected_claim(SESSION_DURATION_CLAIM)))
+}
+
+/// A claim as the shape that a parameter of AssumeRole would have.
+fn shaped<S: Shape>(json: &Json<'_>) -> Option<S> {
+    let mut violations = Violations::default();
+    let shape = S::decode(json, &Path::Root, &mut violations).ok()?;
+    shape.filter(|_| violations.is_empty())
+}
+
+fn claim<'c>(claims: &'c Claims, name: &str) -> Option<&'c Json<'static>> {
+    let found = claims.iter().find(|(known, _)| known == name);
+    found.map(|(_, value)| value)
+}
+
+fn rejected(claim: &str) -> Refusal {
+    Refusal::new(
+        QueryException::IdpRejectedClaim,
+        text::rejected_claim(claim),
+    )
+}

@@ -1,0 +1,15 @@
+//! The service's side of the key process: starting it, talking to it, starting it again.
+
+pub mod anchor;
+pub mod client;
+mod exit;
+pub mod failures;
+mod supervisor;
+pub mod waiting;
+
+pub use client::{Answer, CallError, Client};
+pub use exit::{Exit, ExitWatch};
+pub use supervisor::{
+    Connections, KeyProcess, KeyProcesses, Launched, Program, StartError, Started,
+};
+pub use supervisor::{is_open, warn_without_secret_memory};

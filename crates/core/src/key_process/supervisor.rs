@@ -1,0 +1,298 @@
+//! Starts the key process and holds the connections to the one that runs now.
+
+use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+
+use arc_swap::ArcSwapOption;
+use rustix::io::Errno;
+use rustix::net::sockopt::{set_socket_recv_buffer_size, set_socket_send_buffer_size};
+use rustix::net::{
+    AddressFamily, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketFlags,
+    SocketType, recv, sendmsg, socketpair,
+};
+use strongroom_hsm_api::command::Command as HsmCommand;
+use strongroom_hsm_api::frame::CHANNELS_MAX;
+use strongroom_hsm_api::launch::{
+    RAISE_LOCK_LIMIT, REQUIRE_SECRET_MEMORY, SECRET_MEMORY, SecretMemory,
+};
+use strongroom_hsm_api::status::Status;
+use tokio::process::{Child, Command};
+
+use super::client::{Answer, Client};
+use super::exit::ExitWatch;
+use crate::threads::workers;
+
+/// Room for several messages of the largest size in each direction.
+const SOCKET_BUFFER_BYTES: usize = 1 << 20;
+
+/// What a process of its own may be for: the keys of the KMS, or an HSM for applications.
+const KEYS: &str = "keys";
+const PARTITION: &str = "partition";
+
+/// The file that is executed as key process, and for what else needs a process of its own.
+#[derive(Clone, Debug)]
+pub struct Program {
+    path: PathBuf,
+    secret_memory: SecretMemory,
+}
+
+/// Why there is no key process.
+pub type StartError = io::Error;
+
+/// The key process that runs now, if one does.
+#[derive(Clone, Default)]
+pub struct KeyProcess {
+    current: Arc<ArcSwapOption<Connections>>,
+}
+
+/// The connections to one key process: one for everybody, and one more for each worker.
+pub struct Connections {
+    first: Client,
+    of_workers: Vec<Client>,
+}
+
+impl Connections {
+    /// `first` for everybody but those workers that have one of their own, the first worker first.
+    pub fn new(first: Client, of_workers: Vec<Client>) -> Self {
+        Self { first, of_workers }
+    }
+
+    /// The one that serves this thread.
+    fn of_this_thread(&self) -> &Client {
+        let own = workers::number().checked_sub(1);
+        let own = own.and_then(|index| self.of_workers.get(index));
+        own.unwrap_or(&self.first)
+    }
+}
+
+impl KeyProcess {
+    /// Sends `command` to the process that runs now; [`CallError::Lost`](super::CallError::Lost) when none does.
+    pub fn call<'a, C: HsmCommand<'a>>(&self, command: &C) -> Answer<C::Reply> {
+        match &*self.current.load() {
+            Some(connections) => connections.of_this_thread().call(command),
+            None => Answer::lost(),
+        }
+    }
+
+    /// A connection to the process that runs now.
+    pub fn current(&self) -> Option<Client> {
+        let connections = self.current.load();
+        Some(connections.as_ref()?.first.clone())
+    }
+
+    /// How many calls wait for a reply of the process that runs now.
+    pub fn calls_in_flight(&self) -> usize {
+        let connections = self.current.load();
+        connections.as_ref().map_or(0, |connections| {
+            let of_workers = connections.of_workers.iter().map(Client::calls_in_flight);
+            connections.first.calls_in_flight() + of_workers.sum::<usize>()
+        })
+    }
+
+    /// Makes `client` the one connection that calls use.
+    pub fn connect(&self, client: Client) {
+        self.connect_all(Connections::new(client, Vec::new()));
+    }
+
+    /// Makes `connections` those that calls use.
+    pub fn connect_all(&self, connections: Connections) {
+        self.current.store(Some(Arc::new(connections)));
+    }
+
+    /// Whether a process runs.
+    pub fn is_connected(&self) -> bool {
+        self.current.load().is_some()
+    }
+
+    /// Says that no process runs.
+    pub fn disconnect(&self) {
+        self.current.store(None);
+    }
+}
+
+/// A started process: its handle, and our ends of its sockets.
+pub struct Started {
+    /// Ends with the process; dropping it kills the process.
+    pub child: Child,
+    /// Our end of the first.
+    pub socket: OwnedFd,
+    /// Our ends of the others.
+    pub more: Vec<OwnedFd>,
+}
+
+/// Where key processes come from.
+pub trait KeyProcesses: Send + Sync {
+    /// Starts a key process whose whole world are the other ends of at most `sockets` sockets, at least one, and which
+    /// ends when ours close.
+    fn launch(&self, sockets: usize) -> Result<Launched, StartError>;
+
+    /// Starts an HSM for applications, which connect to `listener`. It has two more sockets: it answers on the first, and tells on
+    /// the second what it wants to keep.
+    fn launch_hsm(&self, _listener: BorrowedFd<'_>) -> Result<Launched, StartError> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+/// A key process that was started, whatever it is.
+pub struct Launched {
+    /// Dropping it ends the process.
+    pub process: Box<dyn Send + Sync>,
+    /// Reports how it ended.
+    pub exit: ExitWatch,
+    /// Our end of the first of its sockets.
+    pub socket: OwnedFd,
+    /// Our ends of the others. Some may turn out to be closed once the first command is answered: there was no room
+    /// for them.
+    pub more: Vec<OwnedFd>,
+}
+
+impl KeyProcesses for Program {
+    fn launch(&self, sockets: usize) -> Result<Launched, StartError> {
+        Ok(self.start(sockets)?.into())
+    }
+
+    fn launch_hsm(&self, listener: BorrowedFd<'_>) -> Result<Launched, StartError> {
+        let (ours, theirs) = pair()?;
+        let brought = [theirs.as_fd(), listener];
+        let mut started = self.start_as(PARTITION, &brought)?;
+        started.more.push(ours);
+        Ok(started.into())
+    }
+}
+
+impl From<Started> for Launched {
+    fn from(started: Started) -> Self {
+        let child = Arc::new(Mutex::new(started.child));
+        Self {
+            exit: ExitWatch::of(&child),
+            process: Box::new(child),
+            socket: started.socket,
+            more: started.more,
+        }
+    }
+}
+
+impl Program {
+    /// The file that runs now, even if another has taken its name since: both processes must speak the
+    /// same commands.
+    pub fn itself() -> Self {
+        Self::at("/proc/self/exe".into())
+    }
+
+    /// The file at `path`, for tests that are not the binary themselves.
+    pub fn at(path: PathBuf) -> Self {
+        Self {
+            path,
+            secret_memory: SecretMemory::Preferred,
+        }
+    }
+
+    /// Sets whether its key processes and HSMs may keep keys outside secret memory.
+    #[must_use]
+    pub fn with_secret_memory(self, secret_memory: SecretMemory) -> Self {
+        Self {
+            secret_memory,
+            ..self
+        }
+    }
+
+    /// Another process of the same program, which does `what`.
+    pub fn command(&self, what: &str) -> Command {
+        let mut command = Command::new(&self.path);
+        command.arg0("strongroom").arg(what);
+        command
+    }
+
+    /// Starts a key process whose whole world are `sockets` sockets, at most [`CHANNELS_MAX`]: one on its standard
+    /// input, and those that are sent through it. It inherits standard error and nothing else, and ends when our end of
+    /// a socket closes.
+    pub fn start(&self, sockets: usize) -> Result<Started, StartError> {
+        let others = (1..sockets.min(CHANNELS_MAX)).map(|_| pair());
+        let others = others.collect::<io::Result<Vec<_>>>()?;
+        let (more, brought): (Vec<_>, Vec<_>) = others.into_iter().unzip();
+        let brought: Vec<BorrowedFd<'_>> = brought.iter().map(AsFd::as_fd).collect();
+        let started = self.start_as(KEYS, &brought)?;
+        Ok(Started { more, ..started })
+    }
+
+    /// Starts a process with this role, which has a new socket on its standard input, and those of `brought` that come through it.
+    fn start_as(&self, role: &str, brought: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
+        let (ours, theirs) = pair()?;
+        let child = self
+            .command("hsm")
+            .arg((1 + brought.len()).to_string())
+            .arg(role)
+            .args((self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY))
+            .env_clear()
+            .current_dir("/")
+            // What a terminal sends to the service's group is not meant for it: requests under way end first.
+            .process_group(0)
+            .stdin(Stdio::from(theirs))
+            // It closes this and says nothing there. There may be no /dev/null.
+            .stdout(Stdio::from(io::stderr()))
+            .stderr(Stdio::inherit())
+            .kill_on_drop(true)
+            .spawn()?;
+        if !brought.is_empty() {
+            bring(&ours, brought)?;
+        }
+        Ok(Started {
+            child,
+            socket: ours,
+            more: Vec::new(),
+        })
+    }
+}
+
+/// Logs a warning if a process that has just started has no secret memory.
+pub fn warn_without_secret_memory(process: &str, status: &Status) {
+    let mut protections = status.protections.0.iter();
+    if protections.any(|protection| protection.name == SECRET_MEMORY && !protection.held) {
+        tracing::warn!(
+            "{process} has no secret memory, so root can read its keys; check that the kernel \
+             allows memfd_secret, and {RAISE_LOCK_LIMIT}"
+        );
+    }
+}
+
+/// Our end of a socket, and theirs.
+fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
+    let (ours, theirs) = socketpair(
+        AddressFamily::UNIX,
+        SocketType::SEQPACKET,
+        SocketFlags::CLOEXEC,
+        None,
+    )?;
+    for socket in [&ours, &theirs] {
+        set_socket_send_buffer_size(socket, SOCKET_BUFFER_BYTES)?;
+        set_socket_recv_buffer_size(socket, SOCKET_BUFFER_BYTES)?;
+    }
+    Ok((ours, theirs))
+}
+
+/// Sends `sockets` to whoever is behind `socket`.
+fn bring(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(CHANNELS_MAX))];
+    let mut ancillary = SendAncillaryBuffer::new(&mut space);
+    if !ancillary.push(SendAncillaryMessage::ScmRights(sockets)) {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    // A message without a byte would look like the end.
+    let word = [IoSlice::new(&[0])];
+    match sendmsg(socket, &word, &mut ancillary, SendFlags::NOSIGNAL) {
+        // If the process has already ended, the first call reports its exit.
+        Ok(_) | Err(Errno::PIPE) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether the other end of `socket`, which nobody reads, is open.
+pub fn is_open(socket: &OwnedFd) -> bool {
+    let mut byte = [0];
+    let looked = recv(socket, &mut byte, RecvFlags::DONTWAIT | RecvFlags::PEEK);
+    !matches!(looked, Ok((_, 0)))
+}

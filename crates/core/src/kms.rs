@@ -1,0 +1,271 @@
+//! The open service: everything that exists only while the domain is unsealed.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use strongroom_attestation::TrustRoots;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_base::{Env, UnixMillis};
+use strongroom_store::{SealedStore, StoreError};
+
+use crate::audit::data_event::DataEvent;
+use crate::audit::history::Lookups;
+use crate::audit::keys::AuditKeys;
+use crate::audit::log::AuditLog;
+use crate::audit::outbox::Outbox;
+use crate::audit::pending_events::PendingEvents;
+use crate::catalog::Catalog;
+use crate::failure::Failure;
+use crate::identity::accounts::Signers;
+use crate::identity::forwards::Forwards;
+use crate::identity::oidc::Providers;
+use crate::key_process::KeyProcess;
+use crate::metrics::Metrics;
+use crate::nodes::Message;
+use crate::operation::Op;
+use crate::state::{AccountRule, State};
+use crate::storage::records::Strictness;
+use crate::storage::timers::Timers;
+use crate::storage_priority::StoragePriority;
+use crate::threads::extensions::Extensions;
+use crate::threads::locks::LockTable;
+use crate::usage::last_use::LastUses;
+use crate::usage::quotas::Quotas;
+use crate::usage::series::Measurements;
+
+pub mod deletion_grace;
+mod hooks;
+mod rotation_functions;
+mod webhooks;
+mod xks_endpoints;
+
+use deletion_grace::DeletionGrace;
+pub use hooks::{FaultSubject, Hooks, SeenAlias};
+pub use rotation_functions::{FunctionOptions, RotationFunctions};
+pub use webhooks::DeliveryError;
+pub use webhooks::{WebhookOptions, Webhooks};
+pub use xks_endpoints::XksEndpoint;
+pub use xks_endpoints::XksEndpoints;
+
+/// What is fixed while the service runs, but for identity providers, whose keys are read again.
+#[derive(Clone)]
+pub struct Settings {
+    /// Which accounts there are.
+    pub accounts: AccountRule,
+    /// Whose enclaves may be recipients of answers.
+    pub attestation_roots: Arc<TrustRoots>,
+    /// Whose tokens begin sessions of roles.
+    pub identity_providers: Arc<ArcSwap<Providers>>,
+    /// The services that have a socket here.
+    pub services: Arc<[String]>,
+    /// How strict the audit of every account is.
+    pub strictness: Strictness,
+    /// How often accounts may call, and how much they may have. A development server has its own.
+    pub quotas: Option<Arc<Quotas>>,
+    /// The functions that rotate secrets.
+    pub rotation_functions: Arc<RotationFunctions>,
+    /// The webhooks that alarms can notify.
+    pub webhooks: Arc<Webhooks>,
+    /// The scheme, host and port at which clients reach the ACME listener, if there is one.
+    pub acme_url: Option<Arc<str>>,
+    /// The proxies that external key stores may use.
+    pub xks_endpoints: Arc<XksEndpoints>,
+    /// What a development server does otherwise; production has none.
+    pub development: Option<Arc<dyn Hooks>>,
+}
+
+impl Settings {
+    /// Settings with these accounts, AWS's root of all Nitro Enclaves, no identity providers and no sockets of services.
+    pub fn new(accounts: AccountRule) -> Self {
+        Self {
+            accounts,
+            attestation_roots: Arc::new(TrustRoots::aws_nitro()),
+            identity_providers: Arc::default(),
+            services: Arc::default(),
+            strictness: Strictness::default(),
+            quotas: None,
+            rotation_functions: Arc::default(),
+            webhooks: Arc::default(),
+            acme_url: None,
+            xks_endpoints: Arc::default(),
+            development: None,
+        }
+    }
+}
+
+/// The open service. Who needs no more than its [`State`] is given that.
+pub struct Kms {
+    pub state: State,
+    /// What is fixed.
+    pub settings: Settings,
+    /// The services, for calls that one makes to another.
+    pub catalog: &'static Catalog,
+    pub signers: Signers,
+    pub forwards: Forwards,
+    /// Data events of S3 requests that are still running.
+    pub pending_events: PendingEvents<DataEvent>,
+    pub audit: Arc<AuditLog>,
+    pub outbox: Arc<Outbox>,
+    pub audit_keys: Arc<AuditKeys>,
+    pub locks: LockTable,
+    /// The in-memory state of services, by type.
+    pub extensions: Extensions,
+    pub lookups: Lookups,
+    pub last_uses: LastUses,
+    pub measurements: Measurements,
+    deletion_grace: DeletionGrace,
+}
+
+impl Deref for Kms {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl Kms {
+    /// Opens the service over an unsealed store. What cannot be read of timers and domain time holds
+    /// deletion back; everything else goes on.
+    pub fn open(
+        catalog: &'static Catalog,
+        env: Env,
+        settings: Settings,
+        store: SealedStore,
+        key_process: KeyProcess,
+        audit: Arc<AuditLog>,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        let state = State::open(
+            env,
+            settings.accounts,
+            Arc::clone(&settings.services),
+            store,
+            key_process,
+            metrics,
+        );
+        if let Some(start) = settings
+            .development
+            .as_deref()
+            .and_then(|hooks| hooks.start())
+        {
+            state.move_domain_time(start);
+        }
+        Self::over(catalog, state, settings, audit)
+    }
+
+    fn over(
+        catalog: &'static Catalog,
+        state: State,
+        settings: Settings,
+        audit: Arc<AuditLog>,
+    ) -> Self {
+        Timers::load(&state.records);
+        let grace_file = audit.folder().with_file_name(deletion_grace::FILE);
+        Self {
+            settings,
+            catalog,
+            signers: Signers::since(UnixMillis(0)),
+            forwards: Forwards::default(),
+            pending_events: PendingEvents::new(),
+            audit,
+            outbox: Arc::default(),
+            audit_keys: Arc::new(AuditKeys::new(state.key_process.clone())),
+            locks: LockTable::default(),
+            extensions: Extensions::default(),
+            lookups: Lookups::default(),
+            last_uses: LastUses::default(),
+            measurements: Measurements::default(),
+            deletion_grace: DeletionGrace::open(grace_file),
+            state,
+        }
+    }
+
+    /// Deletes everything that accounts have, and opens the service over what is left in the same store. Calls under way go
+    /// on with this one, and change nothing any more.
+    pub async fn begin_again(&self, store: SealedStore) -> Result<Self, Failure> {
+        self.records.clear().await?;
+        let state = self.state.begin_again(store);
+        let next = Self::over(
+            self.catalog,
+            state,
+            self.settings.clone(),
+            Arc::clone(&self.audit),
+        );
+        Ok(Self {
+            signers: Signers::since(self.env.clock.now()),
+            // Two who moved the same records to the audit log would write some twice.
+            outbox: Arc::clone(&self.outbox),
+            ..next
+        })
+    }
+
+    /// Has `handle` answer the messages `M` of other nodes for as long as these records are open.
+    pub fn handle<M, R, F>(
+        self: &Arc<Self>,
+        handle: impl Fn(Arc<Self>, M) -> F + Send + Sync + 'static,
+    ) where
+        M: Message<Reply = Option<R>>,
+        F: Future<Output = Option<R>> + Send + 'static,
+    {
+        let (Some(nodes), kms) = (self.nodes(), Arc::downgrade(self)) else {
+            return;
+        };
+        nodes.handle(move |_, message| {
+            let running = kms.upgrade().map(|kms| handle(kms, message));
+            async move { running?.await }
+        });
+    }
+
+    /// What a development server does otherwise; nothing in production.
+    pub fn hooks(&self) -> Option<&dyn Hooks> {
+        self.settings.development.as_deref()
+    }
+
+    /// The quotas in force; nothing where none are.
+    pub fn quotas(&self) -> Option<Arc<Quotas>> {
+        match self.hooks() {
+            Some(hooks) => hooks.quotas(),
+            None => self.settings.quotas.clone(),
+        }
+    }
+
+    /// Takes room for one key more of `account` in `region`. Errors: LimitExceededException.
+    pub async fn take_room_for_key(
+        &self,
+        account: AccountId,
+        region: &Region,
+    ) -> Result<(), Failure> {
+        match self.quotas() {
+            Some(quotas) => quotas.take_key(self, account, region).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Errors when there is no room for changes: they need the audit log's reserve whole, for what is left of a full disk is for
+    /// telling of the rest.
+    pub fn check_room(&self) -> Result<(), Failure> {
+        match self.audit.has_room() {
+            true => Ok(self.nodes().map_or(Ok(()), |nodes| nodes.check_room())?),
+            false => Err(StoreError::Full.into()),
+        }
+    }
+
+    /// As [`Self::check_room`], for a change that ends access. It may use the reserve of etcd.
+    pub(crate) fn check_reserve(&self) -> Result<(), Failure> {
+        match self.nodes() {
+            Some(nodes) if self.audit.has_room() => Ok(nodes.check_reserve()?),
+            _ => self.check_room(),
+        }
+    }
+
+    /// Errors when there is no room for a change by `op`.
+    pub fn check_room_for(&self, op: &Op) -> Result<(), Failure> {
+        match StoragePriority::of(op) {
+            StoragePriority::Ordinary => self.check_room(),
+            StoragePriority::Withdrawal => self.check_reserve(),
+            StoragePriority::Cancellation => Ok(()),
+        }
+    }
+}

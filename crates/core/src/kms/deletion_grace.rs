@@ -1,0 +1,197 @@
+//! A full store refuses the calls that cancel a deletion. No scheduled deletion therefore begins
+//! while the store is full, or within a day after it.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+
+use super::Kms;
+use crate::storage::records::Millis;
+use crate::threads::sharded::locked;
+
+/// The file in the data folder that keeps the [`Phase`] across a restart.
+pub const FILE: &str = "deletion-grace";
+/// The largest size of that file.
+pub const BYTES_MAX: u64 = 64;
+/// How long a deletion can be cancelled once the store has room again.
+const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// There is no file.
+    Normal,
+    /// The file is empty, so that it needs no free block.
+    Full,
+    /// The file has one line: the end of the grace period, in milliseconds of domain time.
+    Until(UnixMillis),
+}
+
+/// Whether this server's store is full, or recently was.
+pub(super) struct DeletionGrace {
+    file: PathBuf,
+    phases: Mutex<Phases>,
+}
+
+struct Phases {
+    current: Phase,
+    saved: Phase,
+}
+
+impl DeletionGrace {
+    pub(super) fn open(file: PathBuf) -> Self {
+        let parse = |text: String| text.strip_suffix('\n')?.parse().ok().map(UnixMillis);
+        let saved = match fs::read_to_string(&file) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Phase::Normal,
+            read => read.ok().and_then(parse).map_or(Phase::Full, Phase::Until),
+        };
+        let current = saved;
+        let phases = Mutex::new(Phases { current, saved });
+        Self { file, phases }
+    }
+
+    /// Notes whether the store is full at the domain time `now`, and returns the end of the grace
+    /// period if one is running. A new period counts from `start`.
+    fn observe(&self, is_full: bool, now: UnixMillis, start: UnixMillis) -> Option<UnixMillis> {
+        let (mut phases, latest) = (locked(&self.phases), start.plus(GRACE));
+        let next = match phases.current {
+            _ if is_full => Phase::Full,
+            Phase::Full => Phase::Until(latest),
+            Phase::Until(end) if end <= now => Phase::Normal,
+            // The end came from a wall clock that was far ahead. If it is this clock that is more than
+            // a day behind instead, its correction holds domain time for a day.
+            Phase::Until(end) if end > latest.plus(GRACE) => Phase::Until(latest),
+            unchanged => unchanged,
+        };
+        let has_changed = std::mem::replace(&mut phases.current, next) != next;
+        if phases.saved != next {
+            match self.save(next) {
+                Ok(()) => phases.saved = next,
+                Err(error) if has_changed => {
+                    tracing::warn!(%error, "{FILE} cannot be updated; retrying");
+                }
+                Err(_) => {}
+            }
+        }
+        match next {
+            Phase::Normal => None,
+            Phase::Full => Some(latest),
+            Phase::Until(end) => Some(end),
+        }
+    }
+
+    fn save(&self, phase: Phase) -> io::Result<()> {
+        let content = match phase {
+            Phase::Normal => {
+                return fs::remove_file(&self.file).or_else(|error| match error.kind() {
+                    ErrorKind::NotFound => Ok(()),
+                    _ => Err(error),
+                });
+            }
+            Phase::Full => String::new(),
+            Phase::Until(end) => format!("{}\n", end.0),
+        };
+        let mut options = File::options();
+        options.write(true).create(true).truncate(true).mode(0o600);
+        let mut file = options.open(&self.file)?;
+        file.write_all(content.as_bytes())?;
+        file.sync_all()
+    }
+}
+
+impl Kms {
+    /// Checks whether the store is full, and returns the end of the grace period if one is running.
+    pub fn observe_deletion_grace(&self) -> Option<UnixMillis> {
+        self.update_deletion_grace(self.records.is_full() || !self.audit.has_room())
+    }
+
+    /// Starts a grace period, because the store may have been full without this server's knowledge.
+    pub fn start_deletion_grace(&self) {
+        self.update_deletion_grace(true);
+    }
+
+    fn update_deletion_grace(&self, is_full: bool) -> Option<UnixMillis> {
+        // Domain time lags after a restart, because a full store could not record it.
+        let (now, start) = (self.domain_time(), self.later_time());
+        self.deletion_grace.observe(is_full, now, start)
+    }
+
+    /// Returns the later date of a deletion that is due at `deadline`, if a full store postpones it.
+    pub fn extended_deadline(&self, deadline: Millis) -> Option<Millis> {
+        let end = self.observe_deletion_grace().map(Millis::from);
+        end.filter(|_| deadline != Millis::DELETION_BEGUN)
+    }
+
+    /// Returns whether a deletion that was scheduled for `deadline` can no longer be cancelled.
+    pub fn is_window_over(&self, deadline: Millis) -> bool {
+        UnixMillis::from(deadline) <= self.domain_time()
+            && self.extended_deadline(deadline).is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hour(number: i64) -> UnixMillis {
+        UnixMillis(number * 3_600_000)
+    }
+
+    #[test]
+    fn the_grace_period_ends_a_day_after_there_is_room_with_or_without_restarts() {
+        for restarts in [false, true] {
+            let folder = tempfile::tempdir().unwrap();
+            let file = folder.path().join(FILE);
+            let mut grace = DeletionGrace::open(file.clone());
+            for (is_full, now, end) in [
+                (false, 1, None),
+                (true, 2, Some(26)),
+                (false, 100, Some(124)),
+                (false, 123, Some(124)),
+                (false, 124, None),
+            ] {
+                if restarts {
+                    grace = DeletionGrace::open(file.clone());
+                }
+                let observed = grace.observe(is_full, hour(now), hour(now));
+                assert_eq!(observed, end.map(hour), "{now}");
+                assert_eq!(file.exists(), end.is_some());
+            }
+        }
+    }
+
+    #[test]
+    fn a_corrected_clock_shortens_the_grace_period_to_a_day() {
+        let folder = tempfile::tempdir().unwrap();
+        let grace = DeletionGrace::open(folder.path().join(FILE));
+        grace.observe(true, hour(1), hour(9000));
+        assert_eq!(grace.observe(false, hour(2), hour(9001)), Some(hour(9025)));
+        assert_eq!(grace.observe(false, hour(3), hour(3)), Some(hour(27)));
+        assert_eq!(grace.observe(false, hour(27), hour(27)), None);
+    }
+
+    #[test]
+    fn a_clock_that_is_hours_behind_does_not_shorten_the_grace_period() {
+        let folder = tempfile::tempdir().unwrap();
+        let grace = DeletionGrace::open(folder.path().join(FILE));
+        grace.observe(true, hour(1), hour(23));
+        for wall in [23, 1, 24] {
+            assert_eq!(grace.observe(false, hour(1), hour(wall)), Some(hour(47)));
+        }
+    }
+
+    #[test]
+    fn a_failed_save_is_retried() {
+        let parent = tempfile::tempdir().unwrap();
+        let (folder, now) = (parent.path().join("late"), UnixMillis(1));
+        let grace = DeletionGrace::open(folder.join(FILE));
+        grace.observe(true, now, now);
+        fs::create_dir(&folder).unwrap();
+        grace.observe(true, now, now);
+        assert!(folder.join(FILE).exists());
+    }
+}

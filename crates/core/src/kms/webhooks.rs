@@ -1,0 +1,178 @@
+//! The webhooks of the configuration, which receive the notifications of alarms. A caller names one
+//! by its topic ARN and never supplies an address. Redirects are not followed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
+use http::uri::PathAndQuery;
+use http::{HeaderValue, Request, StatusCode};
+use http_body_util::Full;
+use strongroom_base::Secret;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_client::Endpoint;
+
+use super::rotation_functions::bearer;
+
+const WEBHOOKS_MAX: usize = 1024;
+/// The timeout of one attempt, including the connection.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// SNS API, CreateTopic.
+const NAME_LENGTH_MAX: usize = 256;
+
+/// A `[[webhook]]` table.
+pub struct WebhookOptions {
+    /// The SNS topic ARN by which alarms name the webhook.
+    pub topic: String,
+    /// The scheme, host and port.
+    pub endpoint: Endpoint,
+    /// The path and query. They can contain a secret, and are never logged.
+    pub target: PathAndQuery,
+    /// The bearer token that authenticates the server to the webhook.
+    pub token: Option<Secret<Vec<u8>>>,
+}
+
+/// The configured webhooks, by topic ARN.
+#[derive(Default)]
+pub struct Webhooks(BTreeMap<String, Webhook>);
+
+struct Webhook {
+    account: AccountId,
+    region: Region,
+    endpoint: Endpoint,
+    target: PathAndQuery,
+    authorization: Option<HeaderValue>,
+}
+
+/// Why a notification was not delivered. Accounts see this, so it reveals nothing of the address.
+#[derive(Clone, Copy, Debug)]
+pub enum DeliveryError {
+    Expired,
+    NotConfigured,
+    NoResponse,
+    Status(StatusCode),
+}
+
+impl DeliveryError {
+    /// Returns whether the webhook rejected the message itself, so that a retry would only delay
+    /// the following ones.
+    pub fn is_final(self) -> bool {
+        matches!(self, Self::Status(status) if [400, 413, 422].contains(&status.as_u16()))
+    }
+}
+
+impl fmt::Display for DeliveryError {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Expired => out.write_str("The notification is older than 24 hours."),
+            Self::NotConfigured => out.write_str("No [[webhook]] table has this topic."),
+            Self::NoResponse => out.write_str("The webhook did not respond."),
+            Self::Status(code) => {
+                write!(out, "The webhook returned HTTP status {}.", code.as_u16())
+            }
+        }
+    }
+}
+
+impl Webhooks {
+    /// Adds a webhook.
+    ///
+    /// # Errors
+    /// A message that names the invalid setting.
+    pub fn add(&mut self, options: WebhookOptions) -> Result<(), String> {
+        let (region, account) = parse_topic(&options.topic).ok_or(
+            "the topic must be arn:aws:sns:REGION:ACCOUNT:NAME, where NAME has letters, digits, \
+             hyphens or underscores",
+        )?;
+        if self.0.contains_key(&options.topic) {
+            return Err("the topic is configured twice".into());
+        }
+        if self.0.len() == WEBHOOKS_MAX {
+            return Err(format!("at most {WEBHOOKS_MAX} webhooks can be configured"));
+        }
+        let webhook = Webhook {
+            account,
+            region,
+            endpoint: options.endpoint,
+            target: options.target,
+            authorization: options.token.as_ref().map(bearer).transpose()?,
+        };
+        self.0.insert(options.topic, webhook);
+        Ok(())
+    }
+
+    /// Returns the topics of all webhooks.
+    pub fn topics(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
+    /// Returns whether the alarms of `account` in `region` may notify `topic`.
+    pub fn serves(&self, topic: &str, account: AccountId, region: &Region) -> bool {
+        let webhook = self.0.get(topic);
+        webhook.is_some_and(|webhook| webhook.account == account && webhook.region == *region)
+    }
+
+    /// Posts a message once. Any 2xx status is a success.
+    pub async fn post(&self, topic: &str, id: &str, body: &str) -> Result<(), DeliveryError> {
+        let webhook = self.0.get(topic).ok_or(DeliveryError::NotConfigured)?;
+        let exchange = tokio::time::timeout(TIMEOUT, webhook.exchange(topic, id, body)).await;
+        let (error, cause) = match exchange {
+            Ok(Ok(status)) if status.is_success() => return Ok(()),
+            Ok(Ok(status)) => (
+                DeliveryError::Status(status),
+                format!("HTTP status {status}"),
+            ),
+            Ok(Err(cause)) => (DeliveryError::NoResponse, cause),
+            Err(_) => (
+                DeliveryError::NoResponse,
+                "the request timed out".to_owned(),
+            ),
+        };
+        tracing::warn!(
+            topic,
+            cause,
+            "a webhook did not accept an alarm notification"
+        );
+        Err(error)
+    }
+}
+
+impl Webhook {
+    async fn exchange(&self, topic: &str, id: &str, body: &str) -> Result<StatusCode, String> {
+        let request = self.request(topic, id, body).map_err(|it| it.to_string())?;
+        let connection = self.endpoint.connect().await.map_err(|it| it.to_string())?;
+        let status = connection.send_for_status(request).await;
+        status.map_err(|it| it.to_string())
+    }
+
+    /// The headers are those of SNS with raw message delivery.
+    fn request(&self, topic: &str, id: &str, body: &str) -> http::Result<Request<Full<Bytes>>> {
+        let mut request = Request::post(self.target.as_str())
+            .header(HOST, self.endpoint.authority())
+            .header(USER_AGENT, "Strongroom")
+            .header(CONTENT_TYPE, "application/json")
+            .header("x-amz-sns-message-type", "Notification")
+            .header("x-amz-sns-message-id", id)
+            .header("x-amz-sns-topic-arn", topic)
+            .header("x-amz-sns-rawdelivery", "true");
+        if let Some(authorization) = &self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        request.body(Full::from(body.to_owned()))
+    }
+}
+
+fn parse_topic(arn: &str) -> Option<(Region, AccountId)> {
+    let parts: Vec<&str> = arn.split(':').collect();
+    let ["arn", partition, "sns", region, account, name] = parts[..] else {
+        return None;
+    };
+    let region: Region = region.parse().ok()?;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_valid = partition == region.partition()
+        && (1..=NAME_LENGTH_MAX).contains(&name.len())
+        && name.bytes().all(is_allowed);
+    is_valid.then_some((region, account.parse().ok()?))
+}

@@ -1,0 +1,27 @@
+//! What every service is built on: storage, identities, authorization, audit, keys and the request
+//! pipeline. It knows no service; the server passes them in as a [`catalog::Catalog`].
+
+#![expect(missing_docs, reason = "public only to this workspace")]
+
+pub mod access;
+pub mod audit;
+pub mod call;
+pub mod catalog;
+pub mod domain;
+pub mod failure;
+pub mod gathering;
+pub mod identity;
+pub mod key_process;
+pub mod keys;
+pub mod kms;
+pub mod metrics;
+pub mod nodes;
+pub mod operation;
+pub mod page_tokens;
+pub mod request;
+pub mod state;
+pub mod storage;
+pub mod storage_priority;
+pub mod threads;
+pub mod timers;
+pub mod usage;

@@ -1,0 +1,404 @@
+//! What is counted while the service works. Counting is an addition to an atomic of the thread's own; nothing here takes a
+//! lock, allocates, or learns of keys, callers and inputs.
+
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use strongroom_aws::error::{Exception, KmsException};
+
+mod durations;
+
+use durations::Durations;
+pub use durations::Spread;
+
+/// Threads take shards in turns: with fewer threads than this, no two write to one line of memory.
+const SHARDS: usize = 8;
+
+/// How a call ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CallResult {
+    /// With an output.
+    Success,
+    /// The caller may not.
+    Denied,
+    /// What the client asked for cannot be done.
+    ClientError,
+    /// Too much at one time.
+    Throttled,
+    /// It is the service's own fault.
+    ServerError,
+}
+
+impl CallResult {
+    /// Every result, in the order of the counters.
+    pub const ALL: [Self; 5] = [
+        Self::Success,
+        Self::Denied,
+        Self::ClientError,
+        Self::Throttled,
+        Self::ServerError,
+    ];
+
+    /// The value of the label `result`.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Success => "success",
+            Self::Denied => "denied",
+            Self::ClientError => "client_error",
+            Self::Throttled => "throttled",
+            Self::ServerError => "server_error",
+        }
+    }
+
+    /// What a call counts as that ended with this exception.
+    pub(crate) fn of_exception(exception: Exception) -> Self {
+        match exception {
+            Exception::Kms(KmsException::AccessDenied) => Self::Denied,
+            Exception::Kms(KmsException::Throttling) => Self::Throttled,
+            other if other.status() >= 500 => Self::ServerError,
+            _ => Self::ClientError,
+        }
+    }
+}
+
+/// Why a request was answered before it became a call of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rejection {
+    /// Nobody known signed it.
+    Unauthenticated,
+    /// The domain is sealed.
+    Sealed,
+    /// It cannot be received or read: its framing, its length, its JSON or form.
+    Unreadable,
+    /// There is no such operation.
+    UnknownOperation,
+    /// It is the service's own fault.
+    ServerError,
+}
+
+impl Rejection {
+    /// Every reason, in the order of the counters.
+    pub const ALL: [Self; 5] = [
+        Self::Unauthenticated,
+        Self::Sealed,
+        Self::Unreadable,
+        Self::UnknownOperation,
+        Self::ServerError,
+    ];
+
+    /// The value of the label `reason`.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Unauthenticated => "unauthenticated",
+            Self::Sealed => "sealed",
+            Self::Unreadable => "unreadable",
+            Self::UnknownOperation => "unknown_operation",
+            Self::ServerError => "server_error",
+        }
+    }
+}
+
+/// How a commit to the store ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommitResult {
+    Committed,
+    Conflict,
+    Failed,
+}
+
+const COMMIT_RESULTS: usize = 3;
+
+macro_rules! cache_names {
+    ($($variant:ident $label:literal),* $(,)?) => {
+        /// A cache whose look-ups are counted.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum CacheName {
+            $($variant,)*
+        }
+
+        impl CacheName {
+            /// Every cache, in the order of the counters.
+            pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
+
+            /// The value of the label `cache`.
+            pub fn label(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $label,)*
+                }
+            }
+        }
+    };
+}
+
+cache_names!(
+    AccessKeys "access_keys",
+    Aliases "aliases",
+    Buckets "buckets",
+    DataTrails "data_trails",
+    DefaultPolicies "default_policies",
+    EntityIds "entity_ids",
+    Grantees "grantees",
+    Groups "groups",
+    Guardrails "guardrails",
+    Strictness "strictness",
+    KeyPolicies "key_policies",
+    KeyStores "key_stores",
+    Keys "keys",
+    ManagedPolicies "managed_policies",
+    Materials "materials",
+    PolicyUses "policy_uses",
+    Roles "roles",
+    Secrets "secrets",
+    Sessions "sessions",
+    SigningKeys "signing_keys",
+    Users "users",
+);
+
+const CACHES: usize = CacheName::ALL.len();
+
+/// Everything that is counted. Shared by all parts of the service; it outlives seals. Operations are counted by their numbers.
+pub struct Metrics {
+    shards: [Shard; SHARDS],
+    connections: AtomicU64,
+    refused_connections: AtomicU64,
+    key_process_restarts: AtomicU64,
+    hsm_failures: AtomicU64,
+    xks_requests: [AtomicU64; CallResult::ALL.len()],
+}
+
+/// What some of the threads counted. Aligned to two lines of memory, as processors fetch them in pairs.
+#[repr(align(128))]
+struct Shard {
+    /// By number.
+    operations: Box<[Operation]>,
+    rejections: [AtomicU64; Rejection::ALL.len()],
+    commits: [AtomicU64; COMMIT_RESULTS],
+    commit_durations: Durations,
+    key_process_durations: Durations,
+    hits: [AtomicU64; CACHES],
+    misses: [AtomicU64; CACHES],
+}
+
+#[derive(Default)]
+struct Operation {
+    results: [AtomicU64; CallResult::ALL.len()],
+    durations: Durations,
+}
+
+impl Shard {
+    fn new(operations: usize) -> Self {
+        let operations = (0..operations).map(|_| Operation::default());
+        Self {
+            operations: operations.collect(),
+            rejections: Default::default(),
+            commits: Default::default(),
+            commit_durations: Durations::default(),
+            key_process_durations: Durations::default(),
+            hits: Default::default(),
+            misses: Default::default(),
+        }
+    }
+}
+
+/// Of who serves no operations.
+impl Default for Metrics {
+    fn default() -> Self {
+        Self::new(0)
+    }
+}
+
+impl Metrics {
+    /// Nothing counted yet, with room for so many operations.
+    pub fn new(operations: usize) -> Self {
+        Self {
+            shards: std::array::from_fn(|_| Shard::new(operations)),
+            connections: AtomicU64::new(0),
+            refused_connections: AtomicU64::new(0),
+            key_process_restarts: AtomicU64::new(0),
+            hsm_failures: AtomicU64::new(0),
+            xks_requests: Default::default(),
+        }
+    }
+
+    /// Counts a call of the operation with this number that took this long from its authentication to its answer.
+    pub fn note_call(&self, number: usize, result: CallResult, took: Duration) {
+        let Some(operation) = self.shard().operations.get(number) else {
+            return;
+        };
+        add(&operation.results, result as usize);
+        operation.durations.note(took);
+    }
+
+    /// Counts a request that became no call.
+    pub fn note_rejection(&self, rejection: Rejection) {
+        add(&self.shard().rejections, rejection as usize);
+    }
+
+    /// Counts a connection until what is returned is dropped.
+    pub fn connection(self: &Arc<Self>) -> Connected {
+        self.connections.fetch_add(1, Ordering::Relaxed);
+        Connected(Arc::clone(self))
+    }
+
+    /// Counts a connection that there was no place for.
+    pub fn note_refused_connection(&self) {
+        self.refused_connections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a reply of the key process that came this long after its call was made.
+    pub(crate) fn note_key_process_reply(&self, took: Duration) {
+        self.shard().key_process_durations.note(took);
+    }
+
+    /// Counts that a key process was started in place of one that ended.
+    pub fn note_key_process_restart(&self) {
+        self.key_process_restarts.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts an unexpected exit or a failed start of an HSM.
+    pub fn note_hsm_failure(&self) {
+        self.hsm_failures.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts an authenticated request to the XKS proxy.
+    pub fn note_xks_request(&self, result: CallResult) {
+        add(&self.xks_requests, result as usize);
+    }
+
+    /// Returns the number of authenticated requests to the XKS proxy that had this result.
+    pub fn xks_requests(&self, result: CallResult) -> u64 {
+        let counter = self.xks_requests.get(result as usize);
+        counter.map_or(0, |counter| counter.load(Ordering::Relaxed))
+    }
+
+    /// Counts a commit that took this long from its request to its answer.
+    pub(crate) fn note_commit(&self, result: CommitResult, took: Duration) {
+        let shard = self.shard();
+        add(&shard.commits, result as usize);
+        shard.commit_durations.note(took);
+    }
+
+    /// Counts that a cache had what was asked for.
+    pub(crate) fn note_hit(&self, cache: CacheName) {
+        add(&self.shard().hits, cache as usize);
+    }
+
+    /// Counts that a cache did not have what was asked for.
+    pub(crate) fn note_miss(&self, cache: CacheName) {
+        add(&self.shard().misses, cache as usize);
+    }
+
+    /// How many calls of the operation with this number ended so.
+    pub fn calls(&self, number: usize, result: CallResult) -> u64 {
+        self.sum(|shard| shard.operations.get(number)?.results.get(result as usize))
+    }
+
+    /// How long calls of the operation with this number took.
+    pub fn call_durations(&self, number: usize) -> Spread {
+        self.spread(|shard| Some(&shard.operations.get(number)?.durations))
+    }
+
+    /// How many requests became no call for this reason.
+    pub fn rejections(&self, rejection: Rejection) -> u64 {
+        self.sum(|shard| shard.rejections.get(rejection as usize))
+    }
+
+    /// How many connections are open.
+    pub fn connections(&self) -> u64 {
+        self.connections.load(Ordering::Relaxed)
+    }
+
+    /// How many connections there was no place for.
+    pub fn refused_connections(&self) -> u64 {
+        self.refused_connections.load(Ordering::Relaxed)
+    }
+
+    /// How long the key process took to reply.
+    pub fn key_process_durations(&self) -> Spread {
+        self.spread(|shard| Some(&shard.key_process_durations))
+    }
+
+    /// How many key processes were started in place of one that ended.
+    pub fn key_process_restarts(&self) -> u64 {
+        self.key_process_restarts.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of unexpected exits and failed starts of HSMs.
+    pub fn hsm_failures(&self) -> u64 {
+        self.hsm_failures.load(Ordering::Relaxed)
+    }
+
+    /// How many commits ended so.
+    pub fn commits(&self, result: CommitResult) -> u64 {
+        self.sum(|shard| shard.commits.get(result as usize))
+    }
+
+    /// How long commits took.
+    pub fn commit_durations(&self) -> Spread {
+        self.spread(|shard| Some(&shard.commit_durations))
+    }
+
+    /// How often a cache had what was asked for.
+    pub fn hits(&self, cache: CacheName) -> u64 {
+        self.sum(|shard| shard.hits.get(cache as usize))
+    }
+
+    /// How often a cache did not have what was asked for.
+    pub fn misses(&self, cache: CacheName) -> u64 {
+        self.sum(|shard| shard.misses.get(cache as usize))
+    }
+
+    /// The shard of this thread.
+    fn shard(&self) -> &Shard {
+        let [first, ..] = &self.shards;
+        self.shards.get(own_shard()).unwrap_or(first)
+    }
+
+    /// The sum of a counter over all threads.
+    fn sum<'m>(&'m self, counter: impl Fn(&'m Shard) -> Option<&'m AtomicU64>) -> u64 {
+        let counters = self.shards.iter().filter_map(counter);
+        counters
+            .map(|counter| counter.load(Ordering::Relaxed))
+            .sum()
+    }
+
+    /// The durations of all threads together.
+    fn spread<'m>(&'m self, durations: impl Fn(&'m Shard) -> Option<&'m Durations>) -> Spread {
+        let all = self.shards.iter().filter_map(durations);
+        all.fold(Spread::default(), Spread::with)
+    }
+}
+
+/// An open connection, counted while this lives.
+pub struct Connected(Arc<Metrics>);
+
+impl Drop for Connected {
+    fn drop(&mut self) {
+        self.0.connections.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+fn add(counters: &[AtomicU64], at: usize) {
+    if let Some(counter) = counters.get(at) {
+        counter.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+fn own_shard() -> usize {
+    static NEXT: AtomicUsize = AtomicUsize::new(0);
+    const NONE: usize = usize::MAX;
+    thread_local! {
+        static OWN: Cell<usize> = const { Cell::new(NONE) };
+    }
+    OWN.with(|own| {
+        if own.get() == NONE {
+            own.set(NEXT.fetch_add(1, Ordering::Relaxed) % SHARDS);
+        }
+        own.get()
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,394 @@
+//! This server as one of several nodes that share a store. A node serves only while it holds a
+//! lease, and a change returns only when every other node has it or has lost its lease. See
+//! `docs/design/cluster.md`.
+
+mod draining;
+mod election;
+pub mod files;
+mod leases;
+mod link;
+mod listening;
+mod membership;
+mod messages;
+mod peers;
+mod reachability;
+mod roster;
+mod status;
+mod upkeep;
+mod witnesses;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use strongroom_base::{Env, Instant, Secret};
+use strongroom_store::replica::{Applied, Confirmation, Observer, Position, Replica, ReplicaParts};
+use strongroom_store::{Engine, Folder, SharedStore, SharedUsage, StoreKeys, Table};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+
+pub use leases::Lease;
+pub use link::LinkError;
+pub use messages::Handlers;
+pub use messages::Message;
+pub(crate) use roster::SealVersion;
+pub use roster::{Member, MemberState};
+pub use status::{ClusterStatus, NodeStatus};
+pub use strongroom_store::replica::NodeId;
+
+use crate::threads::sharded::locked;
+use files::{NodeFile, Standing};
+use link::{Link, LinkKeys};
+use peers::Peer;
+use roster::Roster;
+use status::Problems;
+
+/// How this server takes part in a cluster.
+pub struct NodeOptions {
+    /// What its data folder says.
+    pub file: NodeFile,
+    /// Its name for operators.
+    pub name: String,
+    /// Where other nodes reach `listener`, as `HOST:PORT`.
+    pub address: String,
+    /// Its availability zone.
+    pub zone: Option<String>,
+    /// How long it serves after the shared store last confirmed its copy.
+    pub lease: Duration,
+    /// The socket of the node link.
+    pub listener: std::net::TcpListener,
+    /// The shared store.
+    pub shared: Arc<dyn SharedStore>,
+    /// Returns a digest of each setting that should be equal on all nodes, by name.
+    pub settings: Box<dyn Fn() -> BTreeMap<String, String> + Send + Sync>,
+    /// What answers other nodes.
+    pub handlers: Handlers,
+}
+
+/// What an unsealed server adds to its [`NodeOptions`].
+pub struct NodeParts<'p> {
+    pub env: Env,
+    pub folder: &'p Folder,
+    /// The local store, already anchored.
+    pub copy: Arc<dyn Engine>,
+    pub keys: StoreKeys,
+    pub root_key: Secret<[u8; 32]>,
+    /// The `hsm.seal` that the key process has.
+    pub seal: SealVersion,
+}
+
+/// The cluster as one unsealed node sees it.
+pub struct Nodes {
+    env: Env,
+    options: Arc<NodeOptions>,
+    replica: Arc<Replica>,
+    keys: LinkKeys,
+    link: Link,
+    view: watch::Sender<View>,
+    tables: Mutex<BTreeMap<Table, watch::Sender<u64>>>,
+    lease: watch::Sender<Lease>,
+    /// The end of `lease` in nanoseconds, which every request reads.
+    lease_end: AtomicU64,
+    /// The last confirmation, unless it failed or the copy has not reached it.
+    confirmation: watch::Sender<Option<Confirmation>>,
+    peers: watch::Sender<BTreeMap<NodeId, Peer>>,
+    /// The highest index that a caller wants all nodes to have.
+    awaited: watch::Sender<u64>,
+    /// Has one more owner for each [`Lead`].
+    leads: Arc<()>,
+    changing_roster: tokio::sync::Mutex<()>,
+    /// When another node last sent this one a message.
+    last_reached: Mutex<Instant>,
+    has_room: AtomicBool,
+    usage: Mutex<Option<SharedUsage>>,
+    problems: Mutex<Problems>,
+    /// Whether other nodes, or an operator, have confirmed that etcd has lost no commits.
+    is_established: AtomicBool,
+    /// When etcd last confirmed the copy.
+    last_confirmed: Mutex<Option<Instant>>,
+    /// Whether etcd was last found not to continue the copy.
+    is_stranded: AtomicBool,
+    is_leaving: AtomicBool,
+    /// How many guards of [`Nodes::refuse_calls`] exist.
+    drains: AtomicUsize,
+    running_calls: AtomicUsize,
+    tasks: Mutex<Option<AbortHandle>>,
+}
+
+/// Permission to make changes. A node begins no new term while it has one, so work that holds it
+/// cannot commit what it decided before another leader's changes.
+pub struct Lead {
+    _owner: Option<Arc<()>>,
+}
+
+/// The state of the copy and of the caches above it.
+#[derive(Clone)]
+struct View {
+    position: Position,
+    /// When it reached `position`, which is no earlier than the commit.
+    reached: Instant,
+    roster: Arc<Roster>,
+    /// When each member was first seen in its present state.
+    since: BTreeMap<NodeId, Instant>,
+    /// The `hsm.seal` that the key process has.
+    seal: SealVersion,
+    /// The index at which the roster's seal last changed, and when that was.
+    seal_changed: (u64, Instant),
+}
+
+impl Lead {
+    /// The permission that a single server always has.
+    pub(crate) const ALONE: Self = Self { _owner: None };
+}
+
+impl View {
+    /// Returns whether the key process has the domain keys that the records need.
+    fn has_seal(&self) -> bool {
+        self.roster.seal.is_none_or(|seal| seal == self.seal)
+    }
+
+    fn set_roster(&mut self, roster: Roster, now: Instant) {
+        let is_unchanged = |member: &Member| {
+            let old = self.roster.member(member.id);
+            old.is_some_and(|old| old.state_changes == member.state_changes)
+        };
+        let since = roster.members.iter().map(|member| {
+            let kept = self.since.get(&member.id).filter(|_| is_unchanged(member));
+            (member.id, kept.copied().unwrap_or(now))
+        });
+        self.since = since.collect();
+        if self.roster.seal.is_some_and(|old| Some(old) != roster.seal) {
+            self.seal_changed = (self.position.index, now);
+        }
+        self.roster = Arc::new(roster);
+    }
+}
+
+impl Nodes {
+    /// Opens the copy as a replica. Nothing happens until [`Nodes::start`].
+    pub fn open(options: &Arc<NodeOptions>, parts: NodeParts<'_>) -> io::Result<Arc<Self>> {
+        let NodeParts { env, seal, .. } = parts;
+        let replica = Replica::open(ReplicaParts {
+            copy: parts.copy,
+            shared: Arc::clone(&options.shared),
+            history: options.file.history,
+            node: options.file.id,
+            keys: parts.keys,
+            root_key: parts.root_key,
+            random: Arc::clone(&env.random),
+        });
+        let replica = replica.map_err(io::Error::other)?;
+        let keys = files::link_keys(&env, parts.folder, &options.file, replica.records())?;
+        let now = env.clock.monotonic();
+        let mut view = View {
+            position: replica.progress().position,
+            reached: now,
+            roster: Arc::default(),
+            since: BTreeMap::new(),
+            seal,
+            seal_changed: (0, now),
+        };
+        // A copy without a commit of this history may still list the nodes of an earlier one.
+        if view.position.index > 0 {
+            view.set_roster(Roster::read(replica.records())?, now);
+        }
+        Ok(Arc::new(Self {
+            env,
+            options: Arc::clone(options),
+            replica: Arc::new(replica),
+            keys,
+            link: Link::new(Handle::current()),
+            view: watch::Sender::new(view),
+            tables: Mutex::default(),
+            lease: watch::Sender::new(Lease::NONE),
+            lease_end: AtomicU64::new(0),
+            confirmation: watch::Sender::default(),
+            peers: watch::Sender::default(),
+            awaited: watch::Sender::default(),
+            leads: Arc::default(),
+            changing_roster: tokio::sync::Mutex::default(),
+            last_reached: Mutex::new(now),
+            has_room: AtomicBool::new(true),
+            usage: Mutex::default(),
+            problems: Mutex::default(),
+            is_established: AtomicBool::new(false),
+            last_confirmed: Mutex::default(),
+            is_stranded: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
+            drains: AtomicUsize::new(0),
+            running_calls: AtomicUsize::new(0),
+            tasks: Mutex::default(),
+        }))
+    }
+
+    /// Takes part in the cluster until [`Nodes::stop`]. `invalidate` sees each change of the copy
+    /// before any other node learns that this one has it.
+    pub fn start(self: &Arc<Self>, invalidate: Observer) {
+        peers::register(self);
+        membership::register(self);
+        status::register(self);
+        let weak = Arc::downgrade(self);
+        let observer: Observer = Box::new(move |applied| {
+            invalidate(applied);
+            if let Some(nodes) = weak.upgrade() {
+                nodes.observe(applied);
+            }
+        });
+        let replica = Arc::clone(&self.replica);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(async move { replica.run(observer).await });
+        tasks.spawn(listening::serve(Arc::clone(self)));
+        tasks.spawn(peers::run(Arc::clone(self)));
+        tasks.spawn(leases::run(Arc::clone(self)));
+        tasks.spawn(election::run(Arc::clone(self)));
+        tasks.spawn(membership::keep_enrolled(Arc::clone(self)));
+        tasks.spawn(membership::mark_absent(Arc::clone(self)));
+        tasks.spawn(upkeep::run(Arc::clone(self)));
+        let nodes = Arc::clone(self);
+        let running = tokio::spawn(async move {
+            tasks.join_next().await;
+            tracing::error!("a task of this node ended; restart the server");
+            nodes.stop();
+        });
+        *locked(&self.tasks) = Some(running.abort_handle());
+    }
+
+    /// Ends the lease and all communication at once. Other nodes wait until the lease would end.
+    pub fn stop(&self) {
+        self.stop_serving();
+        self.replica.resign();
+        if let Some(tasks) = locked(&self.tasks).take() {
+            tasks.abort();
+        }
+        self.link.close();
+    }
+
+    /// Ends the lease for good. The node still answers other nodes.
+    pub fn stop_serving(&self) {
+        self.is_leaving.store(true, Ordering::SeqCst);
+        self.end_lease();
+    }
+
+    /// Returns the store, whose commits go through the shared store.
+    pub fn replica(&self) -> &Arc<Replica> {
+        &self.replica
+    }
+
+    /// Returns this node's number.
+    pub fn id(&self) -> NodeId {
+        self.options.file.id
+    }
+
+    /// Returns whether this node was a single server, whose audit log earlier records refer to.
+    pub fn is_first(&self) -> bool {
+        !self.options.file.is_invited()
+    }
+
+    /// Returns this node's name. Unlike its number, it outlasts a move to another prefix.
+    pub fn name(&self) -> &str {
+        &self.options.name
+    }
+
+    /// Returns the node that made the last commit, which may no longer run.
+    pub fn leader(&self) -> Option<NodeId> {
+        self.replica.progress().leader
+    }
+
+    /// Returns the nodes that have joined and were not removed, this one included.
+    pub fn members(&self) -> Vec<Member> {
+        self.roster().joined().cloned().collect()
+    }
+
+    /// Returns the nodes that have joined and are not serving, so that reads omit their data.
+    pub fn missing_members(&self) -> Vec<NodeId> {
+        let is_missing = |it: &Member| it.has_joined() && it.state != MemberState::Present;
+        let missing = self.members().into_iter().filter(is_missing);
+        missing.map(|member| member.id).collect()
+    }
+
+    /// Returns the index of the last commit that the copy and its caches have.
+    pub(crate) fn index(&self) -> u64 {
+        self.view.borrow().position.index
+    }
+
+    /// Returns the term of that commit. What a leader counts in memory holds only within one.
+    pub fn term(&self) -> u64 {
+        self.view.borrow().position.term
+    }
+
+    /// Returns permission to make changes, if this node is the leader and holds a lease.
+    pub fn lead(&self) -> Option<Lead> {
+        // In this order, so that an election sees the owner of every term that it could follow.
+        let _owner = Some(Arc::clone(&self.leads));
+        (self.replica.progress().is_leading && self.check_lease()).then_some(Lead { _owner })
+    }
+
+    /// Returns the index of each change of the copy that may have touched `table`.
+    pub fn changes(&self, table: Table) -> watch::Receiver<u64> {
+        locked(&self.tables).entry(table).or_default().subscribe()
+    }
+
+    /// Returns what `strongroom move` must know about this node, unless that is not yet known.
+    pub fn standing(&self) -> Option<Standing> {
+        use MemberState::{Removed, Retired};
+        let roster = self.roster();
+        if (roster.member(self.id())).is_some_and(|own| matches!(own.state, Removed | Retired)) {
+            Some(Standing::Removed)
+        } else if self.is_stranded.load(Ordering::Relaxed) {
+            Some(Standing::Stranded)
+        } else {
+            self.check_lease().then_some(Standing::Member)
+        }
+    }
+
+    /// Returns the `hsm.seal` that all nodes must have, if this one has another.
+    pub(crate) fn missing_seal(&self) -> Option<SealVersion> {
+        let view = self.view.borrow();
+        view.roster.seal.filter(|_| !view.has_seal())
+    }
+
+    /// Notes that the key process has loaded `seal`.
+    pub(crate) fn set_seal(&self, seal: SealVersion) {
+        self.view.send_modify(|view| view.seal = seal);
+    }
+
+    fn roster(&self) -> Arc<Roster> {
+        Arc::clone(&self.view.borrow().roster)
+    }
+
+    fn now(&self) -> Instant {
+        self.env.clock.monotonic()
+    }
+
+    fn observe(&self, applied: &Applied<'_>) {
+        let roster = applied.touches(Table::Nodes).then(|| {
+            // Without a roster this node is no member, and gets no lease.
+            Roster::read(self.replica.records()).unwrap_or_else(|error| {
+                tracing::error!(%error, "the list of nodes cannot be read");
+                Roster::default()
+            })
+        });
+        let own = roster.as_ref().map(|roster| roster.member(self.id()));
+        let has_left = own.is_some_and(|own| {
+            !own.is_some_and(|own| matches!(own.state, MemberState::Present | MemberState::Absent))
+        });
+        let now = self.now();
+        self.view.send_modify(|view| {
+            (view.position, view.reached) = (applied.position, now);
+            if let Some(roster) = roster {
+                view.set_roster(roster, now);
+            }
+        });
+        if has_left {
+            self.end_lease();
+        }
+        for (table, changes) in &*locked(&self.tables) {
+            if applied.touches(*table) {
+                changes.send_replace(applied.position.index);
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Decides when this node tries to become the leader. Clocks only time the attempt: the shared
+//! store's order decides who leads.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strongroom_base::Instant;
+use strongroom_store::replica::Confirmation;
+use tokio::time::timeout;
+
+use super::Nodes;
+use super::status::Problem;
+
+/// A leader whose pulse has not changed for this long, while etcd answered, is replaced.
+const PULSE_SILENCE_MAX: Duration = Duration::from_secs(2);
+const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a leader that stepped down leaves the election to the others.
+const ABSTENTION: Duration = Duration::from_secs(3);
+/// How long an impaired leader stays if no other node has done better.
+const IMPAIRED_TERM: Duration = Duration::from_secs(30);
+
+const UNREACHED: &str = "no other node reaches it; check its link";
+
+pub(super) async fn run(nodes: Arc<Nodes>) {
+    let mut confirmations = nodes.confirmation.subscribe();
+    let (mut last_pulse, mut stepped_down, mut last_offer) = (None, None, None);
+    while confirmations.changed().await.is_ok() {
+        let Some(Confirmation { pulse, .. }) = *confirmations.borrow_and_update() else {
+            last_pulse = None;
+            continue;
+        };
+        let now = nodes.now();
+        let unchanged = last_pulse.filter(|(last, _)| *last == pulse);
+        let (_, since) = *last_pulse.insert(unchanged.unwrap_or((pulse, now)));
+        let is_vacant = pulse == 0
+            || nodes.leader() == Some(nodes.id())
+            || now.since(since) >= PULSE_SILENCE_MAX;
+        let mut fault = None;
+        let is_recent = |time: Option<Instant>, age| time.is_some_and(|it| now.since(it) < age);
+        let is_leading = nodes.replica.progress().is_leading;
+        let impairment = nodes.impairment();
+        if let Some(reason) =
+            impairment.filter(|_| is_leading && !is_recent(last_offer, IMPAIRED_TERM))
+        {
+            tracing::warn!(reason, "this node offers the lead to the others");
+            (stepped_down, last_offer) = (Some(now), Some(now));
+            // Otherwise they notice the missing pulse.
+            let _told = timeout(PULSE_TIMEOUT, nodes.replica.hand_over()).await;
+        } else if is_leading {
+            // A missed pulse only risks a takeover.
+            let _sent = timeout(PULSE_TIMEOUT, nodes.replica.pulse()).await;
+            if nodes.replica.is_altered() {
+                let repaired = timeout(PULSE_TIMEOUT, nodes.replica.repair()).await;
+                let is_done = matches!(repaired, Ok(Ok(())));
+                tracing::warn!(
+                    is_done,
+                    "restoring records that something else changed in etcd"
+                );
+            }
+        } else if is_vacant && nodes.may_lead() && !is_recent(stepped_down, ABSTENTION) {
+            // If its peers are dead, it must not offer them the lead at once.
+            last_offer = Some(now)
+                .filter(|_| impairment == Some(UNREACHED))
+                .or(last_offer);
+            match nodes.replica.take_over().await {
+                Ok(true) => tracing::info!(index = nodes.index(), "this node is the leader"),
+                result => fault = result.err(),
+            }
+        }
+        nodes.set_problem(|problems| &mut problems.election, fault.map(Problem::from));
+    }
+}
+
+impl Nodes {
+    /// Notes whether this node's disk has room for the audit records of changes.
+    pub fn set_has_room(&self, has_room: bool) {
+        self.has_room.store(has_room, Ordering::Relaxed);
+    }
+
+    /// Returns why another node might lead better, if there is one.
+    fn impairment(&self) -> Option<&'static str> {
+        if self.cannot_reach_majority() {
+            return Some("it cannot reach most other nodes; check its firewall and DNS");
+        }
+        self.lease_holders().iter().find(|id| **id != self.id())?;
+        if !self.is_reached() {
+            return Some(UNREACHED);
+        }
+        (!self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")
+    }
+
+    fn may_lead(&self) -> bool {
+        let roster = self.roster();
+        let own = roster.member(self.id());
+        own.is_some_and(|own| own.has_joined() && own.key == self.keys.own.public)
+            && self.may_act()
+            // Work of an earlier term must end first.
+            && Arc::strong_count(&self.leads) == 1
+    }
+}

@@ -1,0 +1,180 @@
+//! Renews this node's lease. It runs from the moment a confirmation was sent, and only once the
+//! copy has every commit that etcd or any other node had reported by then.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strongroom_base::Instant;
+use strongroom_store::replica::{Confirmation, Fault, Relation};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use super::files::FIRST_NODE;
+use super::peers::Peer;
+use super::status::Problem;
+use super::{Member, MemberState, Nodes};
+
+const CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval while this node has no lease.
+const WAITING_INTERVAL: Duration = Duration::from_millis(100);
+/// Leaves time to try each of three members of etcd within one lease.
+const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long a confirmation waits for the copy to reach it.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
+
+const ALTERED: &str = "records in etcd were changed by something other than a node; the leader \
+    restores them from its copy; find out who else can write to this prefix";
+
+/// The right to serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lease {
+    /// When it ends, on the monotonic clock.
+    pub until: Instant,
+    /// It covers whoever has all commits up to this index, as the copy does.
+    pub(crate) index: u64,
+}
+
+impl Lease {
+    pub(super) const NONE: Self = Self {
+        until: Instant(Duration::ZERO),
+        index: 0,
+    };
+}
+
+pub(super) async fn run(nodes: Arc<Nodes>) {
+    loop {
+        let (soon, later) = (sleep(WAITING_INTERVAL), sleep(CONFIRM_INTERVAL));
+        let sent = nodes.now();
+        let confirmed = nodes.confirm().await;
+        if let Ok(confirmation) = &confirmed {
+            nodes.is_stranded.store(false, Ordering::Relaxed);
+            nodes.renew(sent, confirmation.position.index);
+        }
+        let is_lasting = confirmed.as_ref().is_err_and(|problem| problem.is_lasting);
+        if is_lasting {
+            nodes.replica.resign();
+        }
+        (nodes.confirmation).send_replace(confirmed.as_ref().ok().copied());
+        nodes.set_problem(|problems| &mut problems.store, confirmed.err());
+        let altered = nodes
+            .replica
+            .is_altered()
+            .then(|| Problem::lasting(ALTERED));
+        nodes.set_problem(|problems| &mut problems.rows, altered);
+        match is_lasting || nodes.check_lease() {
+            true => later.await,
+            false => soon.await,
+        }
+    }
+}
+
+impl Nodes {
+    /// Returns whether this node may serve. If so, its copy and caches have every change that any
+    /// node has acknowledged.
+    pub fn check_lease(&self) -> bool {
+        self.now().0 < Duration::from_nanos(self.lease_end.load(Ordering::Acquire))
+    }
+
+    /// Follows the lease.
+    pub fn lease(&self) -> watch::Receiver<Lease> {
+        self.lease.subscribe()
+    }
+
+    pub(super) fn end_lease(&self) {
+        self.lease.send_modify(|lease| {
+            self.lease_end.store(0, Ordering::Release);
+            *lease = Lease::NONE;
+        });
+    }
+
+    /// Checks the copy against etcd and against the other nodes.
+    async fn confirm(&self) -> Result<Confirmation, Problem> {
+        let peers = self.known_peers();
+        let confirmed = timeout(CONFIRM_TIMEOUT, self.replica.confirm()).await;
+        let confirmation = match confirmed {
+            Ok(Err(Fault::Empty)) if self.id() == FIRST_NODE && self.index() == 0 => {
+                self.found().await?;
+                return Err(Problem::passing("the cluster is being created"));
+            }
+            // Whoever moved the store may already be making changes.
+            Ok(Err(Fault::Moved)) => {
+                self.end_lease();
+                return Err(Fault::Moved.into());
+            }
+            Ok(confirmed) => confirmed.map_err(|fault| self.note_fault(fault))?,
+            Err(_) => {
+                return Err(Problem::passing(
+                    "etcd does not answer; check that a majority of its members run, and that this node reaches them",
+                ));
+            }
+        };
+        if !self.reach(confirmation.position.index, APPLY_TIMEOUT).await {
+            return Err(self.explain_lag());
+        }
+        for (Member { name, .. }, Peer { position, .. }) in &peers {
+            let relation = self.replica.relation_to(*position);
+            if position.index > confirmation.position.index || relation == Relation::Diverged {
+                return Err(Problem::lasting(format!(
+                    "node {name} has changes that etcd lacks, as after restoring a snapshot; stop \
+                     all nodes, keep their data folders, and run `strongroom move --abandon-etcd \
+                     --to etcd://…` with an unused prefix on node {name}, which drops any changes \
+                     made since the restore"
+                )));
+            }
+        }
+        self.check_witnesses(&peers)?;
+        Ok(confirmation)
+    }
+
+    /// Returns what is known of each other member.
+    fn known_peers(&self) -> Vec<(Member, Peer)> {
+        let roster = self.roster();
+        let peers = self.peers.borrow();
+        let others = roster.joined().filter(|member| member.id != self.id());
+        let known = others.map(|it| (it.clone(), peers.get(&it.id).copied().unwrap_or_default()));
+        known.collect()
+    }
+
+    /// Notes whether `fault` proves that etcd has lost commits of the copy.
+    fn note_fault(&self, fault: Fault) -> Problem {
+        if matches!(fault, Fault::Diverged | Fault::RolledBack { .. }) {
+            self.is_stranded.store(true, Ordering::Relaxed);
+        }
+        fault.into()
+    }
+
+    fn explain_lag(&self) -> Problem {
+        match (self.replica.lag(), self.missing_seal()) {
+            (Some(fault), _) => self.note_fault(fault),
+            (None, Some(_)) => Problem::passing(
+                "this node lacks the current hsm.seal; if this lasts, copy it from another node",
+            ),
+            (None, None) => Problem::passing("this node is catching up with etcd"),
+        }
+    }
+
+    /// Returns whether this node may begin a lease or a term.
+    pub(super) fn may_act(&self) -> bool {
+        self.is_established.load(Ordering::SeqCst) && !self.is_leaving.load(Ordering::SeqCst)
+    }
+
+    fn renew(&self, sent: Instant, index: u64) {
+        // Under the lock of the lease, so that no renewal follows the end of it.
+        self.lease.send_if_modified(|lease| {
+            let roster = self.roster();
+            let own = roster
+                .member(self.id())
+                .filter(|own| own.state == MemberState::Present && own.key == self.keys.own.public);
+            let Some(own) = own.filter(|_| self.may_act()) else {
+                return false;
+            };
+            // Other nodes wait for as long as the roster says.
+            let until = sent.0 + own.lease().min(self.options.lease);
+            let nanos = u64::try_from(until.as_nanos()).unwrap_or(0);
+            self.lease_end.store(nanos, Ordering::Release);
+            (lease.until, lease.index) = (Instant(until), index);
+            true
+        });
+    }
+}

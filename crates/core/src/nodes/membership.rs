@@ -1,0 +1,445 @@
+//! How nodes enter and leave the roster. Only the leader changes it, one change at a time.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::UnixMillis;
+use strongroom_store::replica::{Fault, transfer};
+use strongroom_store::{Commit, Engine, Outcome, StoreError};
+use tokio::time::{sleep, timeout};
+
+use super::files::{NodeFile, new_seed};
+use super::link::LinkKey;
+use super::peers::COMPARE_TIMEOUT;
+use super::roster::{MEMBERS_MAX, Roster};
+use super::status::Problem;
+use super::{Member, MemberState, Message, NodeId, Nodes, SealVersion};
+
+/// How long an invitation can be used.
+const INVITATION_TIME: Duration = Duration::from_secs(24 * 60 * 60);
+/// A node that has not kept up for this long is marked absent.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause after the leader has refused this node.
+const REFUSED_PAUSE: Duration = Duration::from_secs(1);
+/// How long an orderly end tries to tell the other nodes.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Asks the leader to mark the sender as present, with these settings.
+#[derive(Clone, PartialEq, Encode, Decode)]
+pub(super) struct Enroll {
+    #[n(0)]
+    name: String,
+    #[n(1)]
+    address: String,
+    #[n(2)]
+    zone: Option<String>,
+    #[n(3)]
+    lease_millis: u32,
+    #[cbor(n(4), with = "minicbor::bytes")]
+    key: Vec<u8>,
+}
+
+impl Message for Enroll {
+    const KIND: &'static str = "enroll";
+    /// The index of the change, or why it was refused.
+    type Reply = Option<Result<u64, String>>;
+}
+
+/// Tells the leader that the sender has ended its lease.
+#[derive(Encode, Decode)]
+struct Leave {
+    /// The sender's [`Member::state_changes`], so that a late message cannot end a later stay.
+    #[n(0)]
+    state_changes: u64,
+}
+
+impl Message for Leave {
+    const KIND: &'static str = "leave";
+    /// The index of the change.
+    type Reply = Option<u64>;
+}
+
+/// Why the roster was not changed.
+pub enum Unchanged {
+    /// The change is not allowed, for this reason.
+    Refused(String),
+    /// It could not be committed.
+    Failed(StoreError),
+}
+
+impl From<StoreError> for Unchanged {
+    fn from(error: StoreError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl std::fmt::Display for Unchanged {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Refused(reason) => out.write_str(reason),
+            Self::Failed(error) => error.fmt(out),
+        }
+    }
+}
+
+impl Enroll {
+    /// Returns `member` as it is after enrolling.
+    fn applied_to(&self, member: &Member) -> Member {
+        let mut member = Member {
+            name: self.name.clone(),
+            address: self.address.clone(),
+            zone: self.zone.clone(),
+            lease_millis: self.lease_millis,
+            key: self.key.clone(),
+            expires: None,
+            ..member.clone()
+        };
+        member.set_state(MemberState::Present);
+        member
+    }
+}
+
+pub(super) fn register(nodes: &Arc<Nodes>) {
+    let weak = Arc::downgrade(nodes);
+    nodes.handle(move |sender, enroll: Enroll| {
+        let nodes = weak.upgrade();
+        async move {
+            let nodes = nodes.filter(|nodes| nodes.replica.progress().is_leading)?;
+            match nodes.admit(sender, &enroll).await {
+                Ok(()) => Some(Ok(nodes.index())),
+                Err(Unchanged::Refused(reason)) => Some(Err(reason)),
+                Err(Unchanged::Failed(_)) => None,
+            }
+        }
+    });
+    let weak = Arc::downgrade(nodes);
+    nodes.handle(move |sender, Leave { state_changes }| {
+        let nodes = weak.upgrade();
+        async move {
+            let nodes = nodes?;
+            let left = nodes.change_roster(|roster| {
+                let member = roster.member_mut(sender).filter(|it| it.has_joined());
+                if let Some(member) = member.filter(|it| it.state_changes == state_changes) {
+                    member.set_state(MemberState::Left);
+                }
+                Ok(())
+            });
+            left.await.ok().map(|()| nodes.index())
+        }
+    });
+}
+
+/// Asks the leader to admit this node whenever the roster does not show it present as configured.
+pub(super) async fn keep_enrolled(nodes: Arc<Nodes>) {
+    let mut confirmations = nodes.confirmation.subscribe();
+    while confirmations.changed().await.is_ok() {
+        if confirmations.borrow().is_none() || nodes.is_leaving.load(Ordering::SeqCst) {
+            continue;
+        }
+        let problem = nodes.enroll().await.err();
+        let is_refused = problem.is_some();
+        nodes.set_problem(|problems| &mut problems.membership, problem);
+        if is_refused {
+            sleep(REFUSED_PAUSE).await;
+        }
+    }
+}
+
+/// On the leader, marks silent nodes as absent, and records when their leases have ended.
+pub(super) async fn mark_absent(nodes: Arc<Nodes>) {
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        if !nodes.replica.progress().is_leading {
+            continue;
+        }
+        // After a failure, the next leader or the next round does it.
+        let _marked = (nodes.change_roster(|roster| {
+            for member in roster.members.iter_mut().filter(|it| it.id != nodes.id()) {
+                member.set_state(nodes.next_state(member));
+            }
+            Ok(())
+        }))
+        .await;
+    }
+}
+
+impl Nodes {
+    /// Begins the history, with this node as its only member.
+    pub(super) async fn found(&self) -> Result<(), Fault> {
+        let invited = invited(self.id(), Vec::new(), None);
+        let roster = Roster {
+            members: vec![self.enrollment().applied_to(&invited)],
+            last_id: self.id(),
+            seal: Some(self.view.borrow().seal),
+        };
+        let first = roster.replacement(self.replica.records())?;
+        self.replica.begin_history(first).await.map(drop)
+    }
+
+    /// Adds an invitation, and returns the new node's file with the time when it expires.
+    pub async fn invite(&self) -> Result<(NodeFile, UnixMillis), Unchanged> {
+        let seed = new_seed(&self.env);
+        let key = LinkKey::from_seed(&seed).map_err(|it| Unchanged::Refused(it.to_string()))?;
+        let now = self.env.clock.now();
+        let expires = now.plus(INVITATION_TIME);
+        let id = self.change_roster(|roster| {
+            roster.prune(now.0);
+            let counted = roster.members.iter();
+            if counted.filter(|it| it.state != MemberState::Retired).count() >= MEMBERS_MAX {
+                return Err(format!(
+                    "a cluster has at most {MEMBERS_MAX} nodes and open invitations; remove one with `strongroom node remove`"
+                ));
+            }
+            roster.last_id += 1;
+            let member = invited(roster.last_id, key.public, Some(expires.0));
+            roster.members.push(member);
+            Ok(roster.last_id)
+        });
+        let id = id.await?;
+        let shared = &*self.options.shared;
+        let opened = transfer::open_invitation(shared, id).await;
+        opened.map_err(|error| Unchanged::Refused(error.to_string()))?;
+        let file = (self.options.file).invited(id, self.replica.records(), seed.expose());
+        Ok((file, expires))
+    }
+
+    /// Removes the node or invitation called `name`, and returns when it no longer serves.
+    /// `audit` is committed with the removal.
+    pub async fn remove(&self, name: &str, asking: NodeId, audit: Commit) -> Result<(), Unchanged> {
+        let removed = self.change_roster_with(audit, |roster| {
+            let mut members = roster.members.iter_mut().filter(|it| it.name == name);
+            let Some(member) = members.rfind(|it| it.has_joined() || it.expires.is_some()) else {
+                let is_removed = roster.members.iter().any(|it| it.name == name);
+                return is_removed.then_some(None).ok_or_else(|| {
+                    format!("there is no node {name:?}; `strongroom status --all` lists the nodes")
+                });
+            };
+            if member.id == asking {
+                return Err(format!(
+                    "{name} is this node; run the command on another one"
+                ));
+            }
+            let invitation = member.expires.take().map(|_| member.id);
+            member.set_state(match member.may_hold_lease() {
+                true => MemberState::Removed,
+                false => MemberState::Retired,
+            });
+            Ok(invitation)
+        });
+        if let Some(id) = removed.await? {
+            // This only lets `strongroom join` fail early.
+            let _closed = transfer::use_invitation(&*self.options.shared, id).await;
+        }
+        if !self
+            .roster()
+            .member(self.id())
+            .is_some_and(Member::has_joined)
+        {
+            // The others take over after a pause if this fails.
+            let _told = self.replica.hand_over().await;
+        }
+        self.settle().await;
+        Ok(())
+    }
+
+    /// Returns the name of an invitation that can still be used.
+    pub(crate) fn open_invitation(&self) -> Option<String> {
+        let (roster, now) = (self.roster(), self.env.clock.now().0);
+        let open = roster.members.iter().find(|it| it.expires > Some(now));
+        open.map(|member| member.name.clone())
+    }
+
+    /// Makes `seal` the one that every node must have.
+    pub(crate) async fn require_seal(&self, seal: SealVersion) -> Result<(), Unchanged> {
+        self.change_roster(|roster| {
+            roster.seal = Some(seal);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Ends the lease and tells the other nodes, so that they need not wait for it. Then stops.
+    pub async fn leave(&self) {
+        self.stop_serving();
+        let telling = async {
+            let roster = self.roster();
+            let own = roster.member(self.id()).filter(|own| own.may_hold_lease());
+            if let Some(state_changes) = own.map(|own| own.state_changes)
+                && let Ok(index) = self.ask_leader(&Leave { state_changes }).await
+            {
+                // `strongroom move` needs a copy that has the last commit.
+                self.catch_up(index).await;
+            }
+            self.replica.hand_over().await
+        };
+        // Otherwise the others notice the silence.
+        let _told = timeout(LEAVE_TIMEOUT, telling).await;
+        self.stop();
+    }
+
+    fn enrollment(&self) -> Enroll {
+        let options = &self.options;
+        Enroll {
+            name: options.name.clone(),
+            address: options.address.clone(),
+            zone: options.zone.clone(),
+            lease_millis: u32::try_from(options.lease.as_millis()).unwrap_or(u32::MAX),
+            key: self.keys.own.public.clone(),
+        }
+    }
+
+    async fn enroll(&self) -> Result<(), Problem> {
+        let (roster, enroll) = (self.roster(), self.enrollment());
+        let refused = |cause: &str| {
+            Err(Problem::lasting(format!(
+                "{cause}; stop this node and keep its audit log, then join with a new invitation and a new data folder"
+            )))
+        };
+        let Some(own) = roster.member(self.id()) else {
+            return refused("this node's invitation has expired, or the node was removed");
+        };
+        match own.state {
+            MemberState::Removed | MemberState::Retired => {
+                return refused("this node was removed from the cluster");
+            }
+            MemberState::Invited => {}
+            _ if own.key != enroll.key => {
+                return refused("another machine has already used this node's invitation");
+            }
+            _ if *own == enroll.applied_to(own) => return Ok(()),
+            _ => {}
+        }
+        let reply = self.ask_leader(&enroll).await.map_err(|error| {
+            Problem::passing(format!(
+                "this node cannot reach a leader to be admitted: {error}; check the firewall and [cluster] listen and advertise, and unseal another node"
+            ))
+        })?;
+        self.catch_up(reply.map_err(Problem::lasting)?).await;
+        Ok(())
+    }
+
+    async fn admit(&self, id: NodeId, enroll: &Enroll) -> Result<(), Unchanged> {
+        let enrolled = self.check_enrollment(&self.roster(), id, enroll);
+        let enrolled = enrolled.map_err(Unchanged::Refused)?;
+        // Every change would wait for a node that the leader cannot reach.
+        if id != self.id() {
+            let compare = self.comparison();
+            let reached = self.ask_member(&enrolled, &compare, COMPARE_TIMEOUT).await;
+            reached.map_err(|error| {
+                Unchanged::Refused(format!(
+                    "the leader cannot reach this node ({error}); check [cluster] advertise and the firewall"
+                ))
+            })?;
+        }
+        self.change_roster(|roster| {
+            let enrolled = self.check_enrollment(roster, id, enroll)?;
+            if let Some(member) = roster.member_mut(id) {
+                *member = enrolled;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Returns the member `id` as it is after `enroll`, if that is allowed.
+    fn check_enrollment(
+        &self,
+        roster: &Roster,
+        id: NodeId,
+        enroll: &Enroll,
+    ) -> Result<Member, String> {
+        let now = self.env.clock.now().0;
+        let member = roster.member(id).filter(|member| match member.state {
+            MemberState::Invited => member.expires.is_some_and(|expires| now < expires),
+            _ => member.has_joined() && member.key == enroll.key,
+        });
+        let member = member.ok_or(
+            "this node's invitation was used, was withdrawn or has expired; join again with a new one and an empty data folder",
+        )?;
+        let mut others = roster.joined().filter(|other| other.id != id);
+        if others.any(|other| other.name == enroll.name || other.key == enroll.key) {
+            return Err(format!(
+                "another node is called {0}; change [cluster] name, or run `strongroom node remove {0}` on another node",
+                enroll.name
+            ));
+        }
+        Ok(enroll.applied_to(member))
+    }
+
+    fn next_state(&self, member: &Member) -> MemberState {
+        let now = self.now();
+        let is_one_way = self.is_unreached_by(member);
+        let heard = self.peers.borrow().get(&member.id).and_then(|it| it.heard);
+        let view = self.view.borrow();
+        let last_sign = heard.max(view.since.get(&member.id).copied());
+        let is_silent = last_sign.is_some_and(|last| now.since(last) >= SILENCE_MAX);
+        let has_no_lease = view.lease_end(member, now) <= now;
+        match member.state {
+            MemberState::Present if is_silent => {
+                tracing::warn!(node = member.name, "a node is silent; marking it absent");
+                MemberState::Absent
+            }
+            MemberState::Present if is_one_way => {
+                tracing::warn!(
+                    node = member.name,
+                    "a node cannot reach the leader; marking it absent"
+                );
+                MemberState::Absent
+            }
+            MemberState::Absent if has_no_lease => MemberState::Left,
+            MemberState::Removed if has_no_lease => MemberState::Retired,
+            state => state,
+        }
+    }
+
+    /// Commits the roster as `change` leaves it, unless that is as it was.
+    async fn change_roster<T>(
+        &self,
+        change: impl FnOnce(&mut Roster) -> Result<T, String>,
+    ) -> Result<T, Unchanged> {
+        self.change_roster_with(Commit::default(), change).await
+    }
+
+    /// As [`Nodes::change_roster`], together with the writes of `more`.
+    async fn change_roster_with<T>(
+        &self,
+        more: Commit,
+        change: impl FnOnce(&mut Roster) -> Result<T, String>,
+    ) -> Result<T, Unchanged> {
+        let _changing = self.changing_roster.lock().await;
+        // Like a `Lead`, but also for a leader that is absent or leaving and so has no lease.
+        let _owner = Arc::clone(&self.leads);
+        if !self.replica.progress().is_leading {
+            return Err(StoreError::NotLeader.into());
+        }
+        let old = self.roster();
+        let mut roster = Roster::clone(&old);
+        let result = change(&mut roster).map_err(Unchanged::Refused)?;
+        if roster == *old {
+            return Ok(result);
+        }
+        let mut commit = roster.replacement(self.replica.records())?;
+        commit.writes.extend(more.writes);
+        match self.replica.commit_with_note(commit, &Vec::new).await? {
+            Outcome::Committed { .. } => Ok(result),
+            Outcome::Conflict { .. } => Err(StoreError::Busy.into()),
+        }
+    }
+}
+
+fn invited(id: NodeId, key: Vec<u8>, expires: Option<i64>) -> Member {
+    Member {
+        id,
+        name: format!("invitation:{id}"),
+        address: String::new(),
+        zone: None,
+        state: MemberState::Invited,
+        state_changes: 0,
+        lease_millis: 0,
+        key,
+        expires,
+    }
+}

@@ -1,0 +1,222 @@
+//! Typed messages between nodes. A message that may have been handled is never sent again.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_store::StoreError;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::link::LinkKey;
+use super::{LinkError, Member, MemberState, NodeId, Nodes};
+use crate::threads::sharded::locked;
+
+/// How long a message waits for a leader, and how often it looks for one.
+const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
+const LEADER_PAUSE: Duration = Duration::from_millis(50);
+/// How long a former leader may take to reply, beyond waiting for one lease.
+const FORMER_LEADER_WAIT: Duration = Duration::from_secs(2);
+/// How long a read waits for the part that another node has.
+const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What one node asks another. Add only optional fields, so that neighbouring versions agree.
+pub trait Message: Encode<()> + for<'b> Decode<'b, ()> + Send + Sync + 'static {
+    /// Its unique name.
+    const KIND: &'static str;
+
+    /// What the handler returns.
+    type Reply: Encode<()> + for<'b> Decode<'b, ()> + Send + 'static;
+}
+
+/// The handler of each kind of message.
+#[derive(Default)]
+pub struct Handlers(Mutex<HashMap<&'static str, Handler>>);
+
+type Handler = Arc<dyn Fn(NodeId, &[u8]) -> Option<JoinHandle<Vec<u8>>> + Send + Sync>;
+
+impl Handlers {
+    /// Sets the handler of `M`. It runs in its own task, to its end even if the sender goes away.
+    pub fn set<M: Message, F>(&self, handle: impl Fn(NodeId, M) -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = M::Reply> + Send + 'static,
+    {
+        let handler = move |sender, body: &[u8]| {
+            let running = handle(sender, minicbor::decode(body).ok()?);
+            Some(tokio::spawn(async move { encode(&running.await) }))
+        };
+        locked(&self.0).insert(M::KIND, Arc::new(handler));
+    }
+
+    /// Starts the handler of `kind`. Returns `None` if there is none, or `body` is not its message.
+    pub(super) fn start(
+        &self,
+        kind: &str,
+        sender: NodeId,
+        body: &[u8],
+    ) -> Option<JoinHandle<Vec<u8>>> {
+        let handler = locked(&self.0).get(kind).cloned()?;
+        handler(sender, body)
+    }
+}
+
+impl Nodes {
+    /// See [`Handlers::set`]. The handler must not keep the unsealed server alive.
+    pub fn handle<M: Message, F>(&self, handle: impl Fn(NodeId, M) -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = M::Reply> + Send + 'static,
+    {
+        self.options.handlers.set(handle);
+    }
+
+    /// Asks the node `id`, which may be this one.
+    pub async fn ask<M: Message>(
+        &self,
+        id: NodeId,
+        message: &M,
+        time_max: Duration,
+    ) -> Result<M::Reply, LinkError> {
+        let reply = timeout(time_max, self.send(id, M::KIND, encode(message))).await;
+        decode(&reply.unwrap_or(Err(LinkError::Lost))?)
+    }
+
+    /// Asks the leader, and waits for one if necessary. A handler replies `None` if its node does
+    /// not lead and it has done nothing. The wait for a reply ends if the link fails, or some
+    /// time after another node has taken over.
+    pub async fn ask_leader<M, R>(&self, message: &M) -> Result<R, LinkError>
+    where
+        M: Message<Reply = Option<R>>,
+        R: for<'b> Decode<'b, ()>,
+    {
+        let deadline = Instant::now() + LEADER_WAIT_MAX;
+        loop {
+            let mut cause = "no node is the leader".to_owned();
+            if let Some(leader) = self.leader() {
+                let reply = tokio::select! {
+                    reply = self.send(leader, M::KIND, encode(message)) => reply,
+                    () = self.outlast(leader) => Err(LinkError::Lost),
+                };
+                match reply {
+                    Ok(reply) => {
+                        if let Some(reply) = decode::<Option<R>>(&reply)? {
+                            return Ok(reply);
+                        }
+                    }
+                    Err(LinkError::NotSent(reason)) => cause = reason,
+                    Err(LinkError::Lost) => return Err(LinkError::Lost),
+                }
+            }
+            if let Some(lasting) = self.obstacle_to_election() {
+                return Err(LinkError::NotSent(lasting));
+            }
+            if Instant::now() >= deadline {
+                return Err(LinkError::NotSent(cause));
+            }
+            sleep(LEADER_PAUSE).await;
+        }
+    }
+
+    /// Asks all other present nodes at once, and returns their replies in the order of their IDs.
+    pub async fn ask_others<M: Message>(
+        self: &Arc<Self>,
+        message: &M,
+        time_max: Duration,
+    ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
+        let roster = self.roster();
+        let present = roster
+            .joined()
+            .filter(|it| it.state == MemberState::Present);
+        let others = present.map(|it| it.id).filter(|id| *id != self.id());
+        self.ask_each(others.collect(), message, time_max).await
+    }
+
+    /// Returns what each other present node has for `message`. Fails if one does not answer, since
+    /// the result would be incomplete; a retry succeeds once that node is marked absent.
+    pub(crate) async fn gather<M, R>(self: &Arc<Self>, message: &M) -> Result<Vec<R>, StoreError>
+    where
+        M: Message<Reply = Option<R>>,
+    {
+        let replies = self.ask_others(message, GATHER_TIMEOUT).await.into_iter();
+        let replies = replies.map(|(_, reply)| reply.ok().flatten().ok_or(StoreError::Busy));
+        replies.collect()
+    }
+
+    /// Asks the nodes `ids` at once, and returns their replies in the order of their IDs.
+    pub async fn ask_each<M: Message>(
+        self: &Arc<Self>,
+        ids: Vec<NodeId>,
+        message: &M,
+        time_max: Duration,
+    ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
+        let mut asking = JoinSet::new();
+        for id in ids {
+            let (nodes, body) = (Arc::clone(self), encode(message));
+            asking.spawn(async move {
+                let reply = timeout(time_max, nodes.send(id, M::KIND, body)).await;
+                let reply = reply.unwrap_or(Err(LinkError::Lost));
+                (id, reply.and_then(|reply| decode(&reply)))
+            });
+        }
+        let mut replies = asking.join_all().await;
+        replies.sort_by_key(|(id, _)| *id);
+        replies
+    }
+
+    /// Asks a node that the roster does not yet describe as `peer` does.
+    pub(super) async fn ask_member<M: Message>(
+        &self,
+        peer: &Member,
+        message: &M,
+        time_max: Duration,
+    ) -> Result<M::Reply, LinkError> {
+        let sending = (self.link).send((self.link_key(), peer), M::KIND, encode(message));
+        let reply = timeout(time_max, sending).await;
+        decode(&reply.unwrap_or(Err(LinkError::Lost))?)
+    }
+
+    /// Completes a while after another node has taken over from `leader`.
+    async fn outlast(&self, leader: NodeId) {
+        let mut progress = self.replica.subscribe();
+        let _replaced = progress
+            .wait_for(|it| it.leader != Some(leader))
+            .await
+            .is_ok();
+        sleep(self.options.lease + FORMER_LEADER_WAIT).await;
+    }
+
+    async fn send(&self, id: NodeId, kind: &str, body: Vec<u8>) -> Result<Vec<u8>, LinkError> {
+        let not_sent = |reason: &str| LinkError::NotSent(reason.to_owned());
+        if id == self.id() {
+            let running = self.options.handlers.start(kind, id, &body);
+            let running = running.ok_or_else(|| not_sent("this node is still starting"))?;
+            return running.await.map_err(|_| LinkError::Lost);
+        }
+        let roster = self.roster();
+        let peer = roster.member(id);
+        let peer = peer.ok_or_else(|| not_sent("there is no such node"))?;
+        let reply = self.link.send((self.link_key(), peer), kind, body).await?;
+        Ok(reply.into())
+    }
+
+    /// Returns the key by which other nodes know this one.
+    fn link_key(&self) -> &LinkKey {
+        let roster = self.roster();
+        let is_pinned = |key: &&LinkKey| roster.with_key(&key.public).is_some();
+        let invitation = self.keys.invitation.as_ref().filter(is_pinned);
+        invitation.unwrap_or(&self.keys.own)
+    }
+}
+
+pub(super) fn encode(value: &impl Encode<()>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    // Writing to memory cannot fail, and no message's own encoding does.
+    if minicbor::encode(value, &mut bytes).is_err() {
+        std::process::abort();
+    }
+    bytes
+}
+
+fn decode<R: for<'b> Decode<'b, ()>>(reply: &[u8]) -> Result<R, LinkError> {
+    minicbor::decode(reply).map_err(|_| LinkError::Lost)
+}

@@ -1,0 +1,265 @@
+//! Nodes compare their positions over the link, twice a second and after each change. This
+//! acknowledges changes, and exposes an etcd that shows a node an old or a separate history.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::Instant;
+use strongroom_store::replica::{Position, Relation};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::reachability::Directions;
+use super::{Member, MemberState, Message, NodeId, Nodes, View};
+
+const COMPARE_INTERVAL: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// How long a node delays its reply to reach the sender's position, and how long the sender waits.
+const REPLY_DELAY_MAX: Duration = Duration::from_millis(500);
+pub(super) const COMPARE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long [`Nodes::catch_up`] waits.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+/// A lease is assumed to last this much longer, plus a hundredth, for clocks that run apart.
+const LEASE_MARGIN: Duration = Duration::from_millis(100);
+
+/// Tells a node the sender's position, and asks for its own.
+#[derive(Encode, Decode)]
+pub(super) struct Compare {
+    #[n(0)]
+    position: Position,
+    /// Whether other nodes reach the sender.
+    #[n(1)]
+    is_reached: Option<bool>,
+}
+
+/// How far a node is.
+#[derive(Encode, Decode)]
+pub(super) struct Compared {
+    #[n(0)]
+    position: Position,
+    /// Whether its key process has the domain keys of that position.
+    #[n(1)]
+    has_seal: bool,
+    /// Whether it has made sure that etcd has lost no commits.
+    #[n(2)]
+    is_established: bool,
+}
+
+impl Message for Compare {
+    const KIND: &'static str = "compare";
+    type Reply = Option<Compared>;
+}
+
+/// What this node knows of another.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Peer {
+    /// The highest position that it has reported.
+    pub(super) position: Position,
+    /// The index up to which it serves this node's history.
+    acknowledged: u64,
+    /// When it last proved that it keeps up.
+    pub(super) heard: Option<Instant>,
+    /// Whether this node has tried to reach it.
+    pub(super) was_asked: bool,
+    /// Whether it has ever answered, and whether it was then established.
+    pub(super) has_answered: bool,
+    pub(super) is_established: bool,
+    pub(super) directions: Directions,
+}
+
+pub(super) fn register(nodes: &Arc<Nodes>) {
+    let weak = Arc::downgrade(nodes);
+    nodes.handle(move |sender, compare: Compare| {
+        let nodes = weak.upgrade();
+        async move {
+            let nodes = nodes?;
+            let is_reached = compare.is_reached == Some(true);
+            nodes.note_peer(sender, |peer| {
+                peer.report(compare.position);
+                peer.directions.note_received(is_reached, nodes.now());
+            });
+            nodes.reach(compare.position.index, REPLY_DELAY_MAX).await;
+            let view = nodes.view.borrow();
+            Some(Compared {
+                position: view.position,
+                has_seal: view.has_seal(),
+                is_established: nodes.can_witness(),
+            })
+        }
+    });
+}
+
+/// Compares positions with every node that has joined or may still serve.
+pub(super) async fn run(nodes: Arc<Nodes>) {
+    let mut view = nodes.view.subscribe();
+    let (mut running, mut tasks) = (BTreeSet::new(), JoinSet::new());
+    loop {
+        for member in &nodes.roster().members {
+            if is_peer(member) && member.id != nodes.id() && running.insert(member.id) {
+                tasks.spawn(compare_with(Arc::clone(&nodes), member.id));
+            }
+        }
+        tokio::select! {
+            _ = view.changed() => {}
+            Some(Ok(id)) = tasks.join_next() => drop(running.remove(&id)),
+        }
+    }
+}
+
+fn lease_with_margin(member: &Member) -> Duration {
+    member.lease() + member.lease() / 100 + LEASE_MARGIN
+}
+
+fn is_peer(member: &Member) -> bool {
+    member.has_joined() || member.may_hold_lease()
+}
+
+async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
+    let mut awaited = nodes.awaited.subscribe();
+    while nodes.roster().member(id).is_some_and(is_peer) {
+        let compare = nodes.comparison();
+        let reply = nodes.ask(id, &compare, COMPARE_TIMEOUT).await;
+        let reply = reply.ok().flatten();
+        let acknowledged = reply.as_ref().filter(|reply| {
+            reply.has_seal && nodes.replica.relation_to(reply.position) != Relation::Diverged
+        });
+        let acknowledged = acknowledged.map(|reply| reply.position.index);
+        let keeps_up = acknowledged >= Some(compare.position.index);
+        nodes.note_peer(id, |peer| {
+            peer.was_asked = true;
+            peer.has_answered |= reply.is_some();
+            peer.directions.note_sent(reply.is_some(), nodes.now());
+            peer.is_established |= reply.as_ref().is_some_and(|it| it.is_established);
+            peer.report(reply.map(|reply| reply.position).unwrap_or_default());
+            peer.acknowledged = acknowledged.unwrap_or(peer.acknowledged);
+            peer.heard = keeps_up.then(|| nodes.now()).or(peer.heard);
+        });
+        match keeps_up {
+            true => {
+                let is_wanted = awaited.wait_for(|index| Some(*index) > acknowledged);
+                let _woken = timeout(COMPARE_INTERVAL, is_wanted).await.is_ok();
+            }
+            false => sleep(RETRY_PAUSE).await,
+        }
+    }
+    id
+}
+
+impl Peer {
+    fn report(&mut self, position: Position) {
+        if position.index >= self.position.index {
+            self.position = position;
+        }
+    }
+}
+
+impl View {
+    /// Returns when `member` has stopped serving, unless it has a commit made by `committed`.
+    pub(super) fn lease_end(&self, member: &Member, committed: Instant) -> Instant {
+        let last_renewal = match (member.state, self.since.get(&member.id)) {
+            _ if !member.may_hold_lease() => return Instant(Duration::ZERO),
+            (MemberState::Present, _) | (_, None) => committed,
+            (_, Some(marked)) => committed.min(*marked),
+        };
+        Instant(last_renewal.0 + lease_with_margin(member))
+    }
+}
+
+impl Nodes {
+    /// Waits until every other node has all that this one has, or has lost its lease.
+    pub async fn settle(&self) {
+        let (index, reached) = {
+            let view = self.view.borrow();
+            (view.position.index, view.reached)
+        };
+        self.settle_at(index, reached).await;
+    }
+
+    /// Waits until every other node can read what this one's key process now wraps.
+    pub async fn settle_seal(&self) {
+        let (index, reached) = self.view.borrow().seal_changed;
+        if index > 0 {
+            self.settle_at(index, reached).await;
+        }
+    }
+
+    /// Returns whether the node `id` answers.
+    pub async fn is_reachable(&self, id: NodeId) -> bool {
+        let compare = Compare {
+            position: Position::default(),
+            ..self.comparison()
+        };
+        self.ask(id, &compare, COMPARE_TIMEOUT).await.is_ok()
+    }
+
+    pub(super) fn comparison(&self) -> Compare {
+        let position = self.view.borrow().position;
+        Compare {
+            position,
+            is_reached: Some(self.is_reached()),
+        }
+    }
+
+    /// Waits until this node has the commit `index`. Returns `false` after a few seconds.
+    pub(crate) async fn catch_up(&self, index: u64) -> bool {
+        self.reach(index, CATCH_UP_TIMEOUT).await
+    }
+
+    /// Returns when the node `id` has stopped serving, unless it has a commit made by `committed`.
+    pub fn lease_end_of(&self, id: NodeId, committed: Instant) -> Instant {
+        let view = self.view.borrow();
+        let member = view.roster.member(id);
+        member.map_or(Instant(Duration::ZERO), |it| view.lease_end(it, committed))
+    }
+
+    /// Returns the nodes that may hold a lease, this one and recently removed ones included.
+    pub fn lease_holders(&self) -> Vec<NodeId> {
+        let roster = self.roster();
+        let holders = roster.members.iter().filter(|it| it.may_hold_lease());
+        holders.map(|member| member.id).collect()
+    }
+
+    /// Returns how long another node can serve after it was last confirmed, if any may be serving.
+    pub fn longest_other_lease(&self) -> Duration {
+        let roster = self.roster();
+        let holders = roster.members.iter().filter(|it| it.may_hold_lease());
+        let others = holders.filter(|member| member.id != self.id());
+        others.map(lease_with_margin).max().unwrap_or_default()
+    }
+
+    pub(super) async fn reach(&self, index: u64, time_max: Duration) -> bool {
+        let mut view = self.view.subscribe();
+        let reached = view.wait_for(|view| view.position.index >= index && view.has_seal());
+        timeout(time_max, reached).await.is_ok()
+    }
+
+    async fn settle_at(&self, index: u64, committed: Instant) {
+        let (mut view, mut peers) = (self.view.subscribe(), self.peers.subscribe());
+        self.awaited
+            .send_if_modified(|awaited| std::mem::replace(awaited, index.max(*awaited)) < index);
+        loop {
+            let holders = self.lease_holders().into_iter();
+            let behind = holders.filter(|id| {
+                let peers = self.peers.borrow();
+                *id != self.id() && peers.get(id).is_none_or(|peer| peer.acknowledged < index)
+            });
+            let end = behind.map(|id| self.lease_end_of(id, committed)).max();
+            let remaining = end.map_or(Duration::ZERO, |end| end.since(self.now()));
+            if remaining.is_zero() {
+                return;
+            }
+            tokio::select! {
+                _ = view.changed() => {}
+                _ = peers.changed() => {}
+                () = sleep(remaining) => {}
+            }
+        }
+    }
+
+    fn note_peer(&self, id: NodeId, change: impl FnOnce(&mut Peer)) {
+        self.peers
+            .send_modify(|peers| change(peers.entry(id).or_default()));
+    }
+}

@@ -1,0 +1,265 @@
+//! What operators see of the cluster, and why a node does not serve.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use serde::{Deserialize, Serialize};
+use strongroom_store::replica::Fault;
+use tokio::time::{Instant, sleep};
+
+use super::{Member, MemberState, Message, NodeId, Nodes};
+use crate::threads::sharded::locked;
+
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long [`Nodes::wait_until_serving`] waits, and how often it looks.
+const SERVING_WAIT_MAX: Duration = Duration::from_secs(15);
+const SERVING_PAUSE: Duration = Duration::from_millis(20);
+
+/// One node.
+#[derive(Clone, Debug, Serialize, Deserialize, Encode, Decode)]
+pub struct NodeStatus {
+    /// Its number.
+    #[n(0)]
+    pub id: NodeId,
+    /// Its name.
+    #[n(1)]
+    pub name: String,
+    /// The address of its link.
+    #[n(2)]
+    pub address: String,
+    /// Its availability zone.
+    #[n(3)]
+    pub zone: Option<String>,
+    /// The version of its program; absent if it does not answer.
+    #[n(4)]
+    pub version: Option<String>,
+    /// `leader` or `follower`.
+    #[n(5)]
+    pub role: String,
+    /// `serving`, `waiting`, `unreachable` or `invited`.
+    #[n(6)]
+    pub state: String,
+    /// What is wrong, and the remedy.
+    #[n(7)]
+    pub problem: Option<String>,
+    /// The last commit in its copy; absent if it does not answer.
+    #[n(8)]
+    pub index: Option<u64>,
+    /// The node that made that commit.
+    #[n(9)]
+    pub leader: Option<String>,
+    /// Whether changes wait for it.
+    #[n(10)]
+    pub present: bool,
+    /// The bytes that etcd uses, as the node last saw.
+    #[n(11)]
+    pub store_used_bytes: Option<u64>,
+    /// The bytes that etcd may use.
+    #[n(12)]
+    pub store_quota_bytes: Option<u64>,
+}
+
+/// All nodes.
+#[derive(Serialize, Deserialize)]
+pub struct ClusterStatus {
+    /// The nodes and open invitations, in the order of their numbers.
+    pub nodes: Vec<NodeStatus>,
+    /// The settings that differ between the nodes that answer.
+    pub differences: Vec<String>,
+}
+
+/// Something that keeps this node from working.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Problem {
+    text: String,
+    /// Whether it needs an operator.
+    pub(super) is_lasting: bool,
+}
+
+/// The last problem of each task.
+#[derive(Default)]
+pub(super) struct Problems {
+    pub(super) store: Option<Problem>,
+    pub(super) election: Option<Problem>,
+    pub(super) membership: Option<Problem>,
+    /// Does not keep the node from serving.
+    pub(super) rows: Option<Problem>,
+}
+
+/// Asks a node for its status and the digests of its settings.
+#[derive(Encode, Decode)]
+struct Describe;
+
+impl Message for Describe {
+    const KIND: &'static str = "describe";
+    type Reply = Option<(NodeStatus, BTreeMap<String, String>)>;
+}
+
+impl Problem {
+    pub(super) fn passing(text: impl Into<String>) -> Self {
+        let (text, is_lasting) = (text.into(), false);
+        Self { text, is_lasting }
+    }
+
+    pub(super) fn lasting(text: impl Into<String>) -> Self {
+        let (text, is_lasting) = (text.into(), true);
+        Self { text, is_lasting }
+    }
+}
+
+impl From<Fault> for Problem {
+    fn from(fault: Fault) -> Self {
+        let (text, is_lasting) = (fault.to_string(), !fault.is_transient());
+        Self { text, is_lasting }
+    }
+}
+
+impl Problems {
+    /// Returns the problem that explains the most.
+    fn first(&self) -> Option<&Problem> {
+        let all = [&self.store, &self.election, &self.membership];
+        all.into_iter().flatten().next()
+    }
+}
+
+pub(super) fn register(nodes: &Arc<Nodes>) {
+    let weak = Arc::downgrade(nodes);
+    nodes.handle(move |_, Describe| {
+        let nodes = weak.upgrade();
+        async move { nodes.map(|nodes| (nodes.status(), (nodes.options.settings)())) }
+    });
+}
+
+impl Nodes {
+    /// Returns this node's status.
+    pub fn status(&self) -> NodeStatus {
+        let (roster, usage) = (self.roster(), self.usage());
+        let leader = self.leader().and_then(|leader| roster.member(leader));
+        let own = roster.member(self.id());
+        let problems = locked(&self.problems);
+        let problem = problems.first().or(problems.rows.as_ref());
+        let problem = problem.map(|it| it.text.clone());
+        drop(problems);
+        let is_leading = self.replica.progress().is_leading;
+        NodeStatus {
+            id: self.id(),
+            name: self.options.name.clone(),
+            address: self.options.address.clone(),
+            zone: self.options.zone.clone(),
+            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+            role: if is_leading { "leader" } else { "follower" }.to_owned(),
+            state: if self.check_lease() {
+                "serving"
+            } else {
+                "waiting"
+            }
+            .to_owned(),
+            problem: problem.or_else(|| self.check_room().err().map(|it| it.to_string())),
+            index: Some(self.index()),
+            leader: leader.map(|leader| leader.name.clone()),
+            present: own.is_some_and(|own| own.state == MemberState::Present),
+            store_used_bytes: usage.map(|usage| usage.used_bytes),
+            store_quota_bytes: usage.map(|usage| usage.quota_bytes),
+        }
+    }
+
+    /// Asks every node for its status.
+    pub async fn cluster_status(self: &Arc<Self>) -> ClusterStatus {
+        let roster = self.roster();
+        let ids = roster.joined().map(|member| member.id).chain([self.id()]);
+        let ids = Vec::from_iter(ids.collect::<BTreeSet<_>>());
+        let (mut nodes, mut settings) = (Vec::new(), Vec::new());
+        for (id, reply) in self.ask_each(ids, &Describe, DESCRIBE_TIMEOUT).await {
+            let problem = match reply {
+                Ok(Some((status, mut own))) => {
+                    own.extend(status.version.clone().map(|it| ("version".to_owned(), it)));
+                    settings.push((status.name.clone(), own));
+                    nodes.push(status);
+                    continue;
+                }
+                Ok(None) => "the node is sealed".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            let member = roster.member(id);
+            nodes.extend(member.map(|it| silent(it, "unreachable", Some(problem))));
+        }
+        let now = self.env.clock.now().0;
+        let is_open = |it: &&Member| it.id != self.id() && it.expires > Some(now);
+        let invited = roster.members.iter().filter(is_open);
+        nodes.extend(invited.map(|member| silent(member, "invited", None)));
+        nodes.sort_by_key(|node| node.id);
+        let differences = differences(&settings);
+        ClusterStatus { nodes, differences }
+    }
+
+    /// Waits until this node serves. Fails with the cause if that needs an operator or takes long.
+    pub async fn wait_until_serving(&self) -> Result<(), String> {
+        let deadline = Instant::now() + SERVING_WAIT_MAX;
+        while !self.check_lease() {
+            let problem = locked(&self.problems).first().cloned();
+            if problem.as_ref().is_some_and(|it| it.is_lasting) || Instant::now() >= deadline {
+                let unexplained = || "it is waiting for a leader to admit it".to_owned();
+                return Err(problem.map_or_else(unexplained, |problem| problem.text));
+            }
+            sleep(SERVING_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Returns why no node can become the leader until an operator acts.
+    pub(super) fn obstacle_to_election(&self) -> Option<String> {
+        let problem = locked(&self.problems).election.clone();
+        problem.filter(|it| it.is_lasting).map(|it| it.text)
+    }
+
+    /// Records a task's problem, and logs it when it changes.
+    pub(super) fn set_problem(
+        &self,
+        task: fn(&mut Problems) -> &mut Option<Problem>,
+        problem: Option<Problem>,
+    ) {
+        let old = std::mem::replace(task(&mut locked(&self.problems)), problem.clone());
+        match problem {
+            same if same == old => {}
+            Some(Problem { text, is_lasting }) if is_lasting => tracing::error!("{text}"),
+            Some(Problem { text, .. }) => tracing::info!("{text}"),
+            None => tracing::info!(was = old.map(|it| it.text), "this node works again"),
+        }
+    }
+}
+
+/// Returns what the roster says about a node that does not answer.
+fn silent(member: &Member, state: &str, problem: Option<String>) -> NodeStatus {
+    NodeStatus {
+        id: member.id,
+        name: member.name.clone(),
+        address: member.address.clone(),
+        zone: member.zone.clone(),
+        version: None,
+        role: "follower".to_owned(),
+        state: state.to_owned(),
+        problem,
+        index: None,
+        leader: None,
+        present: member.state == MemberState::Present,
+        store_used_bytes: None,
+        store_quota_bytes: None,
+    }
+}
+
+/// Names each setting that has several values, with the nodes that share each.
+fn differences(settings: &[(String, BTreeMap<String, String>)]) -> Vec<String> {
+    let names: BTreeSet<_> = settings.iter().flat_map(|(_, all)| all.keys()).collect();
+    let describe = |name: &String| {
+        let mut groups = BTreeMap::<_, Vec<&str>>::new();
+        for (node, all) in settings {
+            groups.entry(all.get(name)).or_default().push(node);
+        }
+        let mut groups: Vec<_> = groups.values().map(|nodes| nodes.join(", ")).collect();
+        groups.sort();
+        (groups.len() > 1).then(|| format!("{name} differs between {}", groups.join(" and ")))
+    };
+    names.into_iter().filter_map(describe).collect()
+}

@@ -1,0 +1,78 @@
+//! Keeps etcd from filling up: the leader discards old revisions, and changes are refused while
+//! there is still room for takeovers and for nodes to come and go.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_store::{SharedUsage, StoreError};
+use tokio::time::sleep;
+
+use super::Nodes;
+use crate::threads::sharded::locked;
+
+const USAGE_INTERVAL: Duration = Duration::from_secs(2);
+/// How many usage intervals pass between compactions: one minute.
+const INTERVALS_PER_COMPACTION: u32 = 30;
+/// How many of those minutes of history are kept. A node that was away longer reloads its copy.
+const MINUTES_KEPT: usize = 5;
+/// The share of etcd's quota from which changes are refused.
+const USED_PERCENT_MAX: u64 = 80;
+/// The share from which even changes that end access or free space are refused.
+const RESERVE_PERCENT_MAX: u64 = 90;
+
+pub(super) async fn run(nodes: Arc<Nodes>) {
+    let shared = &nodes.options.shared;
+    let mut revisions = VecDeque::new();
+    loop {
+        for _ in 0..INTERVALS_PER_COMPACTION {
+            if let Ok(usage) = shared.usage().await {
+                *locked(&nodes.usage) = Some(usage);
+            }
+            sleep(USAGE_INTERVAL).await;
+        }
+        let confirmation = *nodes.confirmation.borrow();
+        revisions.extend(confirmation.map(|it| it.revision));
+        // Old revisions count towards the quota, so less is kept when room is short.
+        let kept = nodes.check_room().map_or(0, |()| MINUTES_KEPT);
+        let expired = revisions.len().saturating_sub(kept);
+        let newest_expired = revisions.drain(..expired).next_back();
+        let is_leading = nodes.replica.progress().is_leading;
+        if let Some(revision) = newest_expired.filter(|_| is_leading)
+            && let Err(error) = shared.compact(revision).await
+        {
+            tracing::warn!(%error, "etcd could not be compacted; trying again in a minute");
+        }
+    }
+}
+
+impl Nodes {
+    /// Returns how much space etcd used when it last answered.
+    pub fn usage(&self) -> Option<SharedUsage> {
+        *locked(&self.usage)
+    }
+
+    /// Fails if etcd is too full for a change.
+    pub(crate) fn check_room(&self) -> Result<(), StoreError> {
+        self.check_usage(USED_PERCENT_MAX)
+    }
+
+    /// Fails if etcd is too full even for a change that ends access or frees space.
+    pub(crate) fn check_reserve(&self) -> Result<(), StoreError> {
+        self.check_usage(RESERVE_PERCENT_MAX)
+    }
+
+    /// Returns whether etcd has reached its quota, and refuses every change.
+    pub(crate) fn is_full(&self) -> bool {
+        self.check_usage(100).is_err()
+    }
+
+    fn check_usage(&self, percent_max: u64) -> Result<(), StoreError> {
+        match self.usage() {
+            Some(usage) if usage.used_bytes >= usage.quota_bytes / 100 * percent_max => {
+                Err(StoreError::SharedFull)
+            }
+            _ => Ok(()),
+        }
+    }
+}

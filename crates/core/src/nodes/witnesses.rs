@@ -1,0 +1,86 @@
+//! What a node needs from the others before it serves or leads after a gap. A restored etcd looks
+//! right to a node that missed the lost commits, so etcd's word is not enough.
+
+use std::sync::atomic::Ordering;
+
+use super::peers::Peer;
+use super::status::Problem;
+use super::{Member, MemberState, Nodes};
+use crate::threads::sharded::locked;
+
+impl Nodes {
+    /// Lets this node serve on etcd's word alone. Returns whether it was waiting for other nodes.
+    pub fn resume_alone(&self) -> bool {
+        self.was_confirmed_lately() && !self.is_established.swap(true, Ordering::SeqCst)
+    }
+
+    /// Returns whether other nodes can rely on this one's view of etcd.
+    pub(super) fn can_witness(&self) -> bool {
+        self.is_established.load(Ordering::SeqCst) && self.was_confirmed_lately()
+    }
+
+    fn was_confirmed_lately(&self) -> bool {
+        let last = *locked(&self.last_confirmed);
+        last.is_some_and(|last| self.now().since(last) <= self.options.lease)
+    }
+
+    /// Notes a confirmation. After a gap, etcd may have been restored, so earlier answers are void.
+    fn note_confirmation(&self) -> Result<(), Problem> {
+        let now = self.now();
+        let last = *locked(&self.last_confirmed);
+        let has_gap = last.is_some_and(|last| now.since(last) > self.options.lease);
+        if has_gap {
+            self.is_established.store(false, Ordering::SeqCst);
+            self.peers.send_modify(|peers| {
+                for peer in peers.values_mut() {
+                    (peer.has_answered, peer.is_established) = (false, false);
+                }
+            });
+        }
+        *locked(&self.last_confirmed) = Some(now);
+        match has_gap {
+            true => Err(Problem::passing("the other nodes are being asked again")),
+            false => Ok(()),
+        }
+    }
+
+    /// Succeeds once an established node has answered, or a majority of this node and the present
+    /// ones. `peers` is what was known before etcd last confirmed the copy.
+    pub(super) fn check_witnesses(&self, peers: &[(Member, Peer)]) -> Result<(), Problem> {
+        self.note_confirmation()?;
+        let roster = self.roster();
+        // A node that is no member can neither serve nor lead, and no other node answers it.
+        let is_member = roster
+            .member(self.id())
+            .is_some_and(|own| own.has_joined() && own.key == self.keys.own.public);
+        if !is_member || self.is_established.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+        let others = roster.joined().filter(|member| member.id != self.id());
+        let known = |member: &Member| peers.iter().find(|it| it.0.id == member.id).map(|it| it.1);
+        let others: Vec<_> = others
+            .map(|it| (it, known(it).unwrap_or_default()))
+            .collect();
+        let present = others
+            .iter()
+            .filter(|(it, _)| it.state == MemberState::Present);
+        let (answered, silent): (Vec<_>, Vec<_>) = present.partition(|(_, it)| it.has_answered);
+        let has_witnesses =
+            others.iter().any(|(_, it)| it.is_established) || answered.len() + 1 > silent.len();
+        // Even a node that is not needed may know of lost commits.
+        if others.iter().any(|(_, peer)| !peer.was_asked) {
+            return Err(Problem::passing("the other nodes have not been asked yet"));
+        }
+        if has_witnesses {
+            self.is_established.store(true, Ordering::SeqCst);
+            return Ok(());
+        }
+        let names: Vec<_> = silent.iter().map(|(it, _)| it.name.as_str()).collect();
+        Err(Problem::passing(format!(
+            "only other nodes can confirm that etcd has lost no changes, and these do not answer: \
+             {}; start and unseal them, or if they are gone and etcd was not restored from a \
+             snapshot, run `strongroom node resume`",
+            names.join(", ")
+        )))
+    }
+}

@@ -1,0 +1,278 @@
+//! One call from its authentication to its answer: it is admitted, decoded, authorized and run, its audit record is written, and
+//! then the answer may leave. What is read before, who calls and which operation, is in `protocol`.
+
+mod attempts;
+mod measurements;
+
+use std::hash::Hash;
+use std::pin::Pin;
+use std::time::Duration;
+
+use strongroom_audit::Outcome;
+use strongroom_aws::error::{KmsException, QueryException, Refusal};
+use strongroom_aws::json::Json;
+use strongroom_aws::kms::KeyLastUsageTrackingOperation;
+use strongroom_aws::query::to_json;
+use strongroom_aws::shape::{self, Shape};
+use strongroom_aws::{cbor, xml};
+use strongroom_base::UnixMillis;
+use tokio::time::Instant;
+
+use crate::access::authorize::{Authorized, Operation, authorize};
+use crate::access::strictness;
+use crate::audit::log::Durability;
+use crate::audit::recorded;
+use crate::call::Call;
+use crate::failure::{Cause, Failure};
+use crate::metrics::CallResult;
+use crate::operation::{AuditClass, Input};
+use crate::storage::records::Strictness;
+use crate::storage::repository::Repository;
+use crate::threads::aside::aside;
+use crate::threads::locks::{LockClass, WriteGuard};
+use crate::usage::last_use::Use;
+use crate::usage::series;
+
+pub use attempts::ATTEMPTS_MAX;
+use attempts::Attempts;
+
+/// When a caller is told of a key that may be missing or forbidden, counted from the request's arrival: longer
+/// than either takes to find out.
+const UNSEEN_REPLY_TIME: Duration = Duration::from_millis(2);
+
+/// A call under way, which ends with the body of its reply.
+pub type Running<'r> = Pin<Box<dyn Future<Output = Result<Vec<u8>, Failure>> + Send + 'r>>;
+
+/// Decodes, authorizes and runs a call of one operation: [`json`], [`query`] or [`each_protocol`] of it.
+pub type Run = for<'r> fn(&'r Call<'r>) -> Running<'r>;
+
+/// Answers `call`, whose operation `run` carries out. Its audit record is written before anyone learns the outcome.
+pub async fn answer(call: &Call<'_>, run: Run) -> Result<Vec<u8>, Failure> {
+    let arrived = Instant::now();
+    let _running = call.kms.nodes().map(|nodes| nodes.count_call());
+    let result = match admit(call) {
+        Ok(()) => run(call).await,
+        Err(failure) => Err(failure),
+    };
+    if call.is_dry_run && result.is_ok() {
+        // The real call follows, and is recorded.
+        return result;
+    }
+    if is_left_to_leader(call, &result) {
+        return result;
+    }
+    let result = record(call, result).await;
+    hide(call, arrived).await;
+    let took = arrived.elapsed();
+    count(call, CallResult::from(&result), took);
+    measurements::note(call, result.as_ref().err(), took);
+    result
+}
+
+/// Returns whether `call` had no effect because this node does not lead. The leader then runs and
+/// records it.
+pub fn is_left_to_leader<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
+    result.as_ref().is_err_and(Failure::is_not_leader) && !call.is_committed()
+}
+
+/// Waits where a caller may not know of what was named: how long a look-up took must not tell whether there was anything to find.
+pub async fn hide(call: &Call<'_>, arrived: Instant) {
+    if call.is_unseen() {
+        tokio::time::sleep_until(arrived + UNSEEN_REPLY_TIME).await;
+    }
+}
+
+/// What `decide` decides without changing anything; again when records changed while it read them, and aside if that takes long.
+pub async fn settled<T>(
+    records: &Repository,
+    mut decide: impl FnMut() -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    for _ in 0..ATTEMPTS_MAX {
+        let seen = records.changes();
+        match decide() {
+            Err(Failure::Long) => aside().await,
+            Err(failure)
+                if failure.may_be_torn_read() && records.have_changed_since(seen).await => {}
+            decided => return decided,
+        }
+    }
+    Err(Failure::Internal(Cause::Contention))
+}
+
+/// Whether `call` may be begun at all. Errors: ThrottlingException; for changes also that the disk is full.
+fn admit(call: &Call<'_>) -> Result<(), Failure> {
+    if let Some(quotas) = call.kms.quotas() {
+        quotas.spend(
+            call.kms,
+            call.op,
+            &call.input,
+            (call.caller.account, &call.region),
+        )?;
+    }
+    match call.op.audit {
+        AuditClass::Mutation => call.kms.check_room_for(call.op),
+        AuditClass::Read | AuditClass::Cryptographic | AuditClass::Issue => Ok(()),
+    }
+}
+
+/// Runs a call in AWS JSON.
+pub fn json<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
+    Box::pin(async move {
+        let Input::Json(input) = &call.input else {
+            return Err(Refusal::bare(KmsException::Serialization).into());
+        };
+        let decoded = decode::<O>(call, input)?;
+        Ok(shape::encode(&run::<O>(call, &decoded).await?))
+    })
+}
+
+/// Runs a call in Query.
+pub fn query<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
+    Box::pin(async move {
+        let Input::Form(form) = &call.input else {
+            return Err(Refusal::bare(QueryException::MalformedInput).into());
+        };
+        let input = to_json(form, O::Input::MODEL)?;
+        let decoded = decode::<O>(call, &input)?;
+        Ok(in_xml(call, &run::<O>(call, &decoded).await?))
+    })
+}
+
+/// Runs a call of a service whose clients speak three protocols.
+pub fn each_protocol<'r, O: Operation>(call: &'r Call<'r>) -> Running<'r> {
+    Box::pin(async move {
+        let of_form;
+        let input = match &call.input {
+            Input::Json(input) | Input::Cbor(input) => input,
+            Input::Form(form) => {
+                of_form = to_json(form, O::Input::MODEL)?;
+                &of_form
+            }
+        };
+        let decoded = decode::<O>(call, input)?;
+        let output = run::<O>(call, &decoded).await?;
+        Ok(match &call.input {
+            Input::Json(_) => shape::encode(&output),
+            Input::Cbor(_) => cbor::encode(&output),
+            Input::Form(_) => in_xml(call, &output),
+        })
+    })
+}
+
+/// Reads the input by its shape, and notes what of it the audit record may have. Errors: those of the service.
+pub fn decode<O: Operation>(call: &Call<'_>, input: &Json<'_>) -> Result<O::Input, Refusal> {
+    let decoded =
+        shape::decode_json(input).map_err(|error| (call.op.service.refuse_input)(&error))?;
+    call.note_parameters(recorded::input(call.op.service, O::Input::MODEL, input));
+    Ok(decoded)
+}
+
+fn in_xml<S: Shape>(call: &Call<'_>, output: &S) -> Vec<u8> {
+    let service = call.op.service.query.unwrap_or(xml::STS);
+    xml::reply(service, call.op.name, output, call.request_id).into()
+}
+
+/// Authorizes and runs the call, and starts again if the records changed in the meantime.
+///
+/// This is compiled once for each operation. Keep everything that does not need `O` in
+/// [`Attempts`].
+pub async fn run<O: Operation>(call: &Call<'_>, input: &O::Input) -> Result<O::Output, Failure> {
+    O::check(input)?;
+    O::prepare(call, input).await?;
+    let targets = O::targets(input);
+    let check_access = || authorize::<O>(call, input, &targets).map(drop);
+    let mut attempts = Attempts::start(call, &targets, &check_access).await?;
+    loop {
+        // Each attempt is authorized again, because the policies may have changed too.
+        let failure = match authorize::<O>(call, input, &targets) {
+            Ok(request) => match O::run(request).await {
+                Ok(output) => return Ok(output),
+                Err(failure) => failure,
+            },
+            Err(failure) => failure,
+        };
+        attempts.retry(failure).await?;
+    }
+}
+
+/// Locks `resource` until the guard is dropped, and authorizes the request again: policies and
+/// resources may have changed during the wait. Read the records to be changed only afterwards.
+pub async fn lock_and_reauthorize<'r, O: Operation>(
+    request: Authorized<'r, O>,
+    class: LockClass,
+    resource: &(impl Hash + Sync),
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
+    let (call, input) = (request.call(), request.input());
+    let guard = call.kms.locks.write(class, resource).await;
+    call.begin_attempt();
+    Ok((guard, authorize::<O>(call, input, &O::targets(input))?))
+}
+
+/// Writes the audit record of a call, unless it was committed with a change. Errors: that of the call, or that its record could
+/// not be written.
+pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Failure> {
+    if call.is_committed() || call.is_nobodys() {
+        return result;
+    }
+    // If the change took effect, its record did too, and a second would contradict it.
+    if call.op.audit == AuditClass::Mutation && result.as_ref().is_err_and(Failure::is_uncertain) {
+        return result;
+    }
+    let time = call.kms.env.clock.now();
+    let outcome = match &result {
+        Ok(_) => Outcome::Success,
+        Err(failure) => {
+            let refusal = failure.refusal();
+            Outcome::Exception {
+                code: call.op.service.errors.name(refusal.exception).to_owned(),
+                message: recorded::message(&call.input, refusal.message.unwrap_or_default()),
+            }
+        }
+    };
+    let record = call.encoded_record(time, &outcome)?;
+    let appended = call.kms.audit.append(record, durability(call)).await;
+    appended.map_err(|_| Failure::Internal(Cause::Audit))?;
+    if result.is_ok() {
+        note_use(call, time);
+    }
+    result
+}
+
+fn durability(call: &Call<'_>) -> Durability {
+    match (call.op.audit, strictness::of_call(call)) {
+        (AuditClass::Mutation, _) | (_, Strictness::Strict) => Durability::Synced,
+        (AuditClass::Read | AuditClass::Cryptographic | AuditClass::Issue, Strictness::Usual) => {
+            Durability::Written
+        }
+    }
+}
+
+/// Notes that a call succeeded on the keys it touched, where its operation counts as a use of them.
+fn note_use(call: &Call<'_>, time: UnixMillis) {
+    let Some(operation) = KeyLastUsageTrackingOperation::named(call.op.name) else {
+        return;
+    };
+    let used = Use {
+        operation: call.op.name,
+        time: time.into(),
+        event_id: &call.event_id,
+        request_id: call.request_id,
+    };
+    call.with_touched_keys(|keys| {
+        call.kms.last_uses.note(&call.caller.account, used, keys);
+        series::note_request(&call.kms.measurements, operation, keys, time);
+    });
+}
+
+fn count(call: &Call<'_>, result: CallResult, took: Duration) {
+    call.kms.metrics.note_call(call.op.number, result, took);
+    tracing::debug!(
+        request_id = call.request_id,
+        service = call.op.service.name,
+        operation = call.op.name,
+        account = %call.caller.account,
+        result = result.label(),
+        duration_us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX),
+        "request"
+    );
+}

@@ -1,0 +1,247 @@
+//! What everything may use while the domain is unsealed: clock and randomness, the records, the key process, domain time and
+//! counters. It knows no operation, no caller and no policy; who needs more is given more.
+
+mod clocks;
+mod domain_time;
+
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use strongroom_base::id::AccountId;
+use strongroom_base::{Env, UnixMillis};
+use strongroom_store::{Expect, SealedStore};
+use tokio::sync::{RwLock, RwLockReadGuard};
+
+use crate::failure::Failure;
+use crate::key_process::KeyProcess;
+use crate::metrics::Metrics;
+use crate::nodes::{Lead, Nodes};
+use crate::storage::records::ClockRecord;
+use crate::storage::repository::{Changes, Repository};
+use crate::threads::queue::Queue;
+
+pub use clocks::Clocks;
+use domain_time::{DomainTime, Recorded};
+
+/// How many RSA key pairs may be on their way at one time: the key process makes one after another, and never waits for the next.
+const RSA_PAIRS_MAX: usize = 2;
+/// How long somebody may wait until an RSA key pair is made. SDKs give up after 60 seconds and ask again; what they asked for first
+/// must not be made all the same.
+pub const RSA_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Which accounts there are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccountRule {
+    /// Those that were created.
+    Created,
+    /// Development: every 12-digit account, with its id as access key id and `test` as secret, and for account
+    /// 000000000000 every id that is its own secret, as `test`/`test`. Nothing is stored for them.
+    Every,
+}
+
+/// What everything may use.
+pub struct State {
+    /// Clock and randomness.
+    pub env: Env,
+    /// Which accounts there are.
+    pub accounts: AccountRule,
+    /// The services that have a socket here.
+    pub services: Arc<[String]>,
+    /// All records.
+    pub records: Repository,
+    /// The records that only this server has, if it is a node or has been one.
+    local: OnceLock<Repository>,
+    /// The key process.
+    pub key_process: KeyProcess,
+    /// What is counted.
+    pub metrics: Arc<Metrics>,
+    /// Those who have an RSA key pair made.
+    pub rsa_pairs: Queue,
+    domain_time: Mutex<DomainTime>,
+    making_tokens: RwLock<()>,
+}
+
+impl State {
+    /// The state over an unsealed store. If domain time cannot be read, deletion is held back and everything else goes on.
+    pub(crate) fn open(
+        env: Env,
+        accounts: AccountRule,
+        services: Arc<[String]>,
+        store: SealedStore,
+        key_process: KeyProcess,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        let records = Repository::new(store, &metrics);
+        let domain_time = read_domain_time(&records, &env);
+        Self {
+            env,
+            accounts,
+            services,
+            records,
+            local: OnceLock::new(),
+            key_process,
+            metrics,
+            rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
+            domain_time: Mutex::new(domain_time),
+            making_tokens: RwLock::new(()),
+        }
+    }
+
+    /// The state over `store`, which holds what is left of this one's after a reset. Domain time goes on.
+    pub(crate) fn begin_again(&self, store: SealedStore) -> Self {
+        Self {
+            env: self.env.clone(),
+            accounts: self.accounts,
+            services: Arc::clone(&self.services),
+            records: Repository::new(store, &self.metrics),
+            local: OnceLock::new(),
+            key_process: self.key_process.clone(),
+            metrics: Arc::clone(&self.metrics),
+            rsa_pairs: Queue::new(RSA_PAIRS_MAX, RSA_WAIT_MAX),
+            domain_time: Mutex::new(self.domain_clock().clone()),
+            making_tokens: RwLock::new(()),
+        }
+    }
+
+    /// Keeps the records that no other node needs in `store` from now on.
+    pub fn keep_locally(&self, store: SealedStore) {
+        (self.local).get_or_init(|| Repository::new(store, &self.metrics));
+    }
+
+    /// Returns where metrics and the position of the syslog stream are kept.
+    pub fn local_records(&self) -> &Repository {
+        self.local.get().unwrap_or(&self.records)
+    }
+
+    /// Returns where they were kept before this server became a node, if it ever did.
+    pub fn earlier_records(&self) -> Option<&Repository> {
+        self.local.get().map(|_| &self.records)
+    }
+
+    /// Returns the cluster, or `None` on a single server.
+    pub fn nodes(&self) -> Option<&Arc<Nodes>> {
+        self.records.nodes()
+    }
+
+    /// Returns permission to make changes, which a single server and the leader of a cluster have.
+    /// Hold it from before the records are read until the commit, and no longer.
+    pub fn lead(&self) -> Option<Lead> {
+        self.nodes().map_or(Some(Lead::ALONE), |nodes| nodes.lead())
+    }
+
+    /// Returns whether the records are known to be current: always, except on a node without a lease.
+    pub fn is_current(&self) -> bool {
+        self.nodes().is_none_or(|nodes| nodes.check_lease())
+    }
+
+    /// Returns whether new calls are served: always, except on a node that has no lease or is being removed.
+    pub fn accepts_calls(&self) -> bool {
+        self.nodes().is_none_or(|nodes| nodes.accepts_calls())
+    }
+
+    /// Whether there is such an account.
+    pub fn account_exists(&self, id: &AccountId) -> Result<bool, Failure> {
+        match self.accounts {
+            AccountRule::Every => Ok(true),
+            AccountRule::Created => Ok(self.records.account(id)?.is_some()),
+        }
+    }
+
+    /// Held while a token is made and committed, so that [`State::wait_for_tokens`] sees it.
+    pub async fn making_token(&self) -> RwLockReadGuard<'_, ()> {
+        self.making_tokens.read().await
+    }
+
+    /// Waits until every token that is being made now is committed, or given up.
+    pub(crate) async fn wait_for_tokens(&self) {
+        drop(self.making_tokens.write().await);
+    }
+
+    /// Domain time, now.
+    pub fn domain_time(&self) -> UnixMillis {
+        self.domain_clock()
+            .advance(self.env.clock.now(), self.env.clock.monotonic())
+    }
+
+    /// The later of domain time and the wall clock. What is promised to last from now on is counted from it:
+    /// while one of them is held back, or was set back, the other would make it shorter.
+    pub fn later_time(&self) -> UnixMillis {
+        self.domain_time().max(self.env.clock.now())
+    }
+
+    /// Has domain time be `time`, unless it is later already.
+    pub fn move_domain_time(&self, time: UnixMillis) {
+        self.domain_clock().move_to(time);
+    }
+
+    /// Whether timers are held because the wall clock is too far ahead.
+    pub fn is_time_held(&self) -> bool {
+        self.domain_clock().is_held()
+    }
+
+    /// Sets domain time to what the leader has just recorded.
+    pub fn follow_domain_time(&self) {
+        if let Ok(Some(stored)) = self.records.clock() {
+            let now = self.env.clock.monotonic();
+            *self.domain_clock() = DomainTime::follow(recorded_time(&stored.record), now);
+        }
+    }
+
+    /// Records domain time.
+    pub(crate) async fn record_domain_time(&self) -> Result<(), Failure> {
+        match self.record_domain_time_once().await {
+            // A tick and the end of the server may both record it, and the one that lost may know the later time.
+            Err(Failure::Conflict) => self.record_domain_time_once().await,
+            recorded => recorded,
+        }
+    }
+
+    async fn record_domain_time_once(&self) -> Result<(), Failure> {
+        let Some(_lead) = self.lead() else {
+            return Ok(());
+        };
+        self.domain_time();
+        let Some(recorded) = self.domain_clock().record() else {
+            return Ok(());
+        };
+        self.commit_clock(recorded, Changes::default()).await
+    }
+
+    async fn commit_clock(&self, recorded: Recorded, changes: Changes) -> Result<(), Failure> {
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let clock = ClockRecord {
+            time: recorded.time.into(),
+            held_millis: millis(recorded.held),
+            lead_millis: recorded.lead.map(millis),
+        };
+        let old = self.records.clock()?;
+        let expect = old.map_or(Expect::Absent, |stored| Expect::At(stored.version));
+        self.records.commit(changes.put_clock(expect, &clock)).await
+    }
+
+    fn domain_clock(&self) -> MutexGuard<'_, DomainTime> {
+        self.domain_time
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn read_domain_time(records: &Repository, env: &Env) -> DomainTime {
+    let recorded = match records.clock() {
+        Ok(recorded) => recorded,
+        Err(failure) => {
+            tracing::error!(%failure, "domain time cannot be read: deletion is held");
+            return DomainTime::unknown(env.clock.monotonic());
+        }
+    };
+    let recorded = recorded.map(|stored| recorded_time(&stored.record));
+    DomainTime::start(recorded, env.clock.now(), env.clock.monotonic())
+}
+
+fn recorded_time(record: &ClockRecord) -> Recorded {
+    Recorded {
+        time: record.time.into(),
+        held: Duration::from_millis(record.held_millis),
+        lead: record.lead_millis.map(Duration::from_millis),
+    }
+}

@@ -1,0 +1,85 @@
+//! Chooses between the system clock and domain time when they disagree. Access ends by the later of
+//! the two; only irreversible events wait for domain time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+
+use super::domain_time::{DomainTime, Recorded, STEP_FOLLOWED_MAX};
+use super::{AccountRule, State};
+use crate::failure::Failure;
+use crate::storage::key::Key;
+use crate::storage::records::{KeyOrigin, SessionRecord};
+use crate::storage::repository::Changes;
+
+/// Both clocks at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Clocks {
+    pub system: UnixMillis,
+    pub domain: UnixMillis,
+}
+
+impl Clocks {
+    /// Returns whether `time` differs from the system clock by more than an NTP correction.
+    pub fn is_far_from(self, time: UnixMillis) -> bool {
+        Duration::from_millis(self.system.0.abs_diff(time.0)) > STEP_FOLLOWED_MAX
+    }
+}
+
+impl State {
+    /// Reads both clocks.
+    pub fn clocks(&self) -> Clocks {
+        let domain = self.domain_time();
+        let system = self.env.clock.now();
+        Clocks { system, domain }
+    }
+
+    /// Returns both clocks if they disagree. A development server advances domain time on purpose.
+    pub fn differing_clocks(&self) -> Option<Clocks> {
+        let clocks = self.clocks();
+        let is_intended = self.accounts == AccountRule::Every && clocks.domain > clocks.system;
+        (clocks.is_far_from(clocks.domain) && !is_intended).then_some(clocks)
+    }
+
+    /// Returns the time by which credentials, signed URLs and dates in policies expire. Setting the
+    /// system clock back does not revive them.
+    pub fn access_time(&self) -> UnixMillis {
+        match self.differing_clocks() {
+            Some(Clocks { system, domain }) => system.max(domain),
+            None => self.env.clock.now(),
+        }
+    }
+
+    /// Returns the present time on the clock that issued `session`, so that a session lasts for its
+    /// duration even if domain time was already ahead when it began.
+    pub(crate) fn session_time(&self, session: &SessionRecord) -> UnixMillis {
+        let lead = session.domain_lead_millis.unwrap_or(0);
+        let time = UnixMillis(self.access_time().0.saturating_sub(lead));
+        time.max(self.env.clock.now())
+    }
+
+    /// Returns whether `session` has expired.
+    pub fn has_expired(&self, session: &SessionRecord) -> bool {
+        self.session_time(session) >= session.expires.into()
+    }
+
+    /// Returns `key` as callers see it. Imported material is unusable from its expiry, even while
+    /// its deletion waits for domain time, a leader or room on the disk.
+    pub fn as_of_now(&self, key: Arc<Key>) -> Arc<Key> {
+        if key.record.origin != KeyOrigin::External {
+            return key;
+        }
+        key.expired_by(self.later_time()).map_or(key, Arc::new)
+    }
+
+    /// Sets domain time to the system clock, in either direction, and commits `changes` with it.
+    pub async fn adopt_system_clock(&self, changes: Changes) -> Result<(), Failure> {
+        let clock = &self.env.clock;
+        let (recorded, read_at) = (Recorded::at(clock.now()), clock.monotonic());
+        self.commit_clock(recorded, changes).await?;
+        *self.domain_clock() = DomainTime::follow(recorded, read_at);
+        // A tick may have recorded the old time in between.
+        self.record_domain_time().await
+    }
+}

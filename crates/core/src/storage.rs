@@ -1,0 +1,13 @@
+//! What is stored, and what of it is kept in memory.
+
+pub mod buckets;
+pub(crate) mod cache;
+pub mod entities;
+pub mod key;
+pub mod managed_keys;
+pub mod records;
+pub mod repository;
+pub mod scan;
+pub mod secrets;
+pub mod spec;
+pub(crate) mod timers;

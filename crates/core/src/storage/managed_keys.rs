@@ -1,0 +1,105 @@
+//! AWS managed keys, the keys behind `alias/aws/NAME`: for which services there are some, and their policies, which are not
+//! stored.
+
+use strongroom_aws::text;
+use strongroom_base::id::{AccountId, Region};
+
+use super::key::KeyName;
+
+/// What the aliases of AWS managed keys begin with.
+pub const PREFIX: &str = "alias/aws/";
+
+/// The services that have one: NAME, and the name in the service's endpoint, in the order of NAME.
+pub const SERVICES: &[(&str, &str)] = &[
+    ("acm", "acm"),
+    ("backup", "backup"),
+    ("cloud9", "cloud9"),
+    ("codeartifact", "codeartifact"),
+    ("codebuild", "codebuild"),
+    ("codecommit", "codecommit"),
+    ("connect", "connect"),
+    ("dynamodb", "dynamodb"),
+    ("ebs", "ec2"),
+    ("elasticfilesystem", "elasticfilesystem"),
+    ("es", "es"),
+    ("glue", "glue"),
+    ("kinesis", "kinesis"),
+    ("kinesisvideo", "kinesisvideo"),
+    ("lambda", "lambda"),
+    ("lightsail", "lightsail"),
+    ("rds", "rds"),
+    ("redshift", "redshift"),
+    ("s3", "s3"),
+    ("secretsmanager", "secretsmanager"),
+    ("ses", "ses"),
+    ("sns", "sns"),
+    ("sqs", "sqs"),
+    ("ssm", "ssm"),
+    ("workspaces", "workspaces"),
+    ("xray", "xray"),
+];
+
+/// The names of all aliases of AWS managed keys, whether the keys exist or not.
+pub fn alias_names() -> impl Iterator<Item = String> {
+    let names = SERVICES.iter();
+    names.map(|(name, _)| format!("{PREFIX}{name}"))
+}
+
+/// The service whose AWS managed key is behind the alias with this name, if it is one.
+pub(crate) fn service(alias: &str) -> Option<&'static str> {
+    let name = alias.strip_prefix(PREFIX)?;
+    let (name, _) = SERVICES.iter().find(|(known, _)| *known == name)?;
+    Some(name)
+}
+
+/// The policy of the AWS managed key of service `name`, as GetKeyPolicy shows it.
+pub fn policy(name: &str, key: &KeyName) -> String {
+    let (account, region): (&AccountId, &Region) = (&key.account, &key.region);
+    let partition = region.partition();
+    let via = via_service(name, region);
+    let sid = text::managed_key_statement(name);
+    format!(
+        r#"{{
+  "Version" : "2012-10-17",
+  "Id" : "auto-{name}-1",
+  "Statement" : [ {{
+    "Sid" : "{sid}",
+    "Effect" : "Allow",
+    "Principal" : {{
+      "AWS" : "*"
+    }},
+    "Action" : [ "kms:Encrypt", "kms:Decrypt", "kms:ReEncrypt*", "kms:GenerateDataKey*", "kms:CreateGrant", "kms:DescribeKey" ],
+    "Resource" : "*",
+    "Condition" : {{
+      "StringEquals" : {{
+        "kms:ViaService" : "{via}",
+        "kms:CallerAccount" : "{account}"
+      }}
+    }}
+  }}, {{
+    "Sid" : "Allow direct access to key metadata to the account",
+    "Effect" : "Allow",
+    "Principal" : {{
+      "AWS" : "arn:{partition}:iam::{account}:root"
+    }},
+    "Action" : [ "kms:Describe*", "kms:Get*", "kms:List*", "kms:RevokeGrant" ],
+    "Resource" : "*"
+  }} ]
+}}"#
+    )
+}
+
+/// KMS Developer Guide, "kms:ViaService": the service's endpoint in the Region.
+fn via_service(name: &str, region: &Region) -> String {
+    let known = SERVICES.iter().find(|(known, _)| *known == name);
+    service_endpoint(known.map_or(name, |(_, service)| service), region)
+}
+
+/// The endpoint of a service in `region`, as kms:ViaService has it.
+pub(crate) fn service_endpoint(service: &str, region: &Region) -> String {
+    let suffix = match region.partition() {
+        "aws-cn" => "amazonaws.com.cn",
+        _ => "amazonaws.com",
+    };
+    format!("{service}.{region}.{suffix}")
+}

@@ -1,0 +1,173 @@
+//! The stored form of S3's buckets: everything that is about one, but for its objects, which are not here.
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::{AccountId, Region};
+
+use super::{Millis, TagRecord, text};
+
+/// A bucket.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct BucketRecord {
+    /// The owning account.
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    /// The Region it was created in.
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    /// Its name, which no other bucket has.
+    #[n(2)]
+    pub name: String,
+    /// Another one for each bucket that ever was, 32 hexadecimal digits.
+    #[n(3)]
+    pub id: String,
+    /// When it was created.
+    #[n(4)]
+    pub created: Millis,
+    /// How objects are encrypted that do not say.
+    #[n(5)]
+    pub encryption: EncryptionRuleRecord,
+    /// Its policy, with principals bound to their unique ids.
+    #[n(6)]
+    pub policy: Option<String>,
+    /// What of public access is blocked; nothing once that was deleted.
+    #[n(7)]
+    pub public_access: Option<PublicAccessRecord>,
+    /// Its ownership controls; nothing once they were deleted.
+    #[n(8)]
+    pub ownership: Option<OwnershipRecord>,
+    /// Its tags, in the order they were given.
+    #[n(9)]
+    pub tags: Vec<TagRecord>,
+    /// Whether it keeps versions of objects.
+    #[n(10)]
+    pub versioning: VersioningRecord,
+    /// Whether policies see its tags (PutBucketAbac).
+    #[n(11)]
+    pub tags_decide: bool,
+    /// Its CORS rules, in order of precedence.
+    #[n(12)]
+    pub cors: Option<Vec<CorsRuleRecord>>,
+    /// `Some(true)` if its store has recorded its ID, so that no gateway may bind it to another.
+    #[n(13)]
+    pub requires_binding: Option<bool>,
+}
+
+/// A CORS rule (S3 API, CORSRule).
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct CorsRuleRecord {
+    /// An optional name.
+    #[n(0)]
+    pub id: Option<String>,
+    /// Allowed origins, each with at most one `*`.
+    #[n(1)]
+    pub origins: Vec<String>,
+    /// Allowed methods.
+    #[n(2)]
+    pub methods: Vec<String>,
+    /// Allowed request headers, each with at most one `*`.
+    #[n(3)]
+    pub headers: Vec<String>,
+    /// Response headers that pages may read.
+    #[n(4)]
+    pub exposed_headers: Vec<String>,
+    /// How long browsers may cache a preflight response.
+    #[n(5)]
+    pub max_age_seconds: Option<i32>,
+}
+
+/// How objects are encrypted that do not say, and what they may not ask for.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct EncryptionRuleRecord {
+    /// With whose keys.
+    #[n(0)]
+    pub keys: EncryptionKeys,
+    /// The key of KMS as it was written; nothing where there is none, or AWS's own is meant.
+    #[n(1)]
+    pub kms_key: Option<String>,
+    /// BucketKeyEnabled.
+    #[n(2)]
+    pub uses_bucket_key: bool,
+    /// Whether keys that clients bring are refused.
+    #[n(3)]
+    pub blocks_customer_keys: bool,
+}
+
+/// With whose keys objects are encrypted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum EncryptionKeys {
+    /// AES256: those of S3.
+    #[n(1)]
+    Owned,
+    /// aws:kms.
+    #[n(2)]
+    Kms,
+}
+
+/// PublicAccessBlockConfiguration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct PublicAccessRecord {
+    /// BlockPublicAcls.
+    #[n(0)]
+    pub blocks_acls: bool,
+    /// IgnorePublicAcls.
+    #[n(1)]
+    pub ignores_acls: bool,
+    /// BlockPublicPolicy.
+    #[n(2)]
+    pub blocks_policy: bool,
+    /// RestrictPublicBuckets.
+    #[n(3)]
+    pub restricts_bucket: bool,
+}
+
+impl PublicAccessRecord {
+    /// Everything that can be blocked.
+    pub const ALL: Self = Self {
+        blocks_acls: true,
+        ignores_acls: true,
+        blocks_policy: true,
+        restricts_bucket: true,
+    };
+}
+
+/// ObjectOwnership. There are no ACLs, so objects are the bucket owner's under each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum OwnershipRecord {
+    /// BucketOwnerEnforced.
+    #[n(1)]
+    BucketOwnerEnforced,
+}
+
+/// Whether a bucket keeps versions of objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(index_only)]
+pub enum VersioningRecord {
+    /// It never did.
+    #[n(1)]
+    Never,
+    /// It does.
+    #[n(2)]
+    Enabled,
+    /// It did.
+    #[n(3)]
+    Suspended,
+}
+
+/// That an account has a bucket, with all that lists tell of it.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct OwnedBucketRecord {
+    /// The bucket's name.
+    #[n(0)]
+    pub name: String,
+    /// The Region it was created in.
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    /// When it was created.
+    #[n(2)]
+    pub created: Millis,
+}
+
+#[cfg(test)]
+mod tests;

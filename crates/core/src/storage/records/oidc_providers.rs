@@ -1,0 +1,45 @@
+//! What accounts themselves say of identity providers (OpenID Connect). The keys of providers are not stored: they come from
+//! the configuration.
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::AccountId;
+
+use super::{Millis, TagRecord, text};
+
+/// A provider that an account created in IAM.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct OidcProviderRecord {
+    /// The account.
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    /// Host and path of its URL, as its ARN has them.
+    #[n(1)]
+    pub host: String,
+    /// When it was created.
+    #[n(2)]
+    pub created: Millis,
+    /// Whom its tokens may be for, in the order they were added.
+    #[n(3)]
+    pub client_ids: Vec<String>,
+    /// The thumbprints of its certificates; nothing is verified with them.
+    #[n(4)]
+    pub thumbprints: Vec<String>,
+    /// Its tags, in the order they were added.
+    #[n(5)]
+    pub tags: Vec<TagRecord>,
+    /// Whether the account deleted it. What the configuration goes on having is not to come back by that.
+    #[n(6)]
+    pub is_deleted: bool,
+}
+
+impl OidcProviderRecord {
+    /// Adds a client id that it does not have.
+    pub fn add_client_id(&mut self, id: &str) {
+        if !self.client_ids.iter().any(|known| known == id) {
+            self.client_ids.push(id.to_owned());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,32 @@
+//! The stored form of keys that services own: nobody else's lists have them.
+
+use minicbor::{Decode, Encode};
+
+/// The key under which a service seals what it keeps for its users.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct ServiceKeyRecord {
+    /// The service's principal, such as `s3.amazonaws.com`.
+    #[n(0)]
+    pub principal: String,
+    /// Its exported key token.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub token: Vec<u8>,
+}
+
+#[cfg(test)]
+mod tests {
+    use strongroom_base::hex;
+
+    use super::super::Record;
+    use super::ServiceKeyRecord;
+
+    #[test]
+    fn bytes_do_not_change() {
+        let record = ServiceKeyRecord {
+            principal: "s3".into(),
+            token: vec![7],
+        };
+        assert_eq!(hex::encode(&record.to_bytes()), "01826273334107");
+        assert_eq!(ServiceKeyRecord::from_bytes(&record.to_bytes()), Ok(record));
+    }
+}

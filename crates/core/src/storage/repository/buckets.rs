@@ -1,0 +1,74 @@
+//! S3's buckets in the store, with a cache of them and of what their policies compile to: each request for an object asks for one.
+//! Which buckets an account has is kept in the same commit.
+
+use std::sync::Arc;
+
+use strongroom_base::id::AccountId;
+use strongroom_store::{Cursor, Expect, Name, Table};
+
+use super::counts::Change;
+use super::{Changes, Listed, Repository, Touched, cached};
+use crate::failure::Failure;
+use crate::storage::buckets::Bucket;
+use crate::storage::records::{BucketRecord, OwnedBucketRecord};
+
+impl Repository {
+    /// The bucket with this name, whoever owns it; nothing when there is none.
+    pub fn bucket(&self, name: &str) -> Result<Option<Arc<Bucket>>, Failure> {
+        cached(&self.buckets, &name.to_owned(), || {
+            let found = self.read::<BucketRecord>(&store_name(name))?;
+            found.map(Bucket::load).transpose()
+        })
+    }
+
+    /// What an account has of buckets, in no order that means anything.
+    pub fn list_owned_buckets(
+        &self,
+        account: &AccountId,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<OwnedBucketRecord>, Failure> {
+        let leading = [account.as_str().as_bytes()];
+        self.list(Table::OwnedBuckets, &leading, after, limit)
+    }
+}
+
+impl Changes {
+    /// Writes a new bucket.
+    pub fn create_bucket(mut self, record: &BucketRecord) -> Self {
+        let counted = (record.account, Table::OwnedBuckets);
+        self.recounted.push((counted, Change::Created));
+        let owned = OwnedBucketRecord {
+            name: record.name.clone(),
+            region: record.region.clone(),
+            created: record.created,
+        };
+        self.put(owned_store_name(record), Expect::Absent, &owned)
+            .put_bucket(Expect::Absent, record)
+    }
+
+    /// Writes a bucket.
+    pub fn put_bucket(self, expect: Expect, record: &BucketRecord) -> Self {
+        self.put(store_name(&record.name), expect, record)
+            .touching(Touched::Bucket(record.name.clone()))
+    }
+
+    /// Deletes a bucket.
+    pub fn delete_bucket(mut self, bucket: &Bucket) -> Self {
+        let record = &bucket.record;
+        let counted = (record.account, Table::OwnedBuckets);
+        self.recounted.push((counted, Change::Deleted));
+        self.delete(owned_store_name(record), 1)
+            .delete(store_name(&record.name), bucket.version)
+            .touching(Touched::Bucket(record.name.clone()))
+    }
+}
+
+fn store_name(name: &str) -> Name {
+    Name::new(Table::Buckets, &[name.as_bytes()])
+}
+
+fn owned_store_name(record: &BucketRecord) -> Name {
+    let account = record.account.as_str().as_bytes();
+    Name::new(Table::OwnedBuckets, &[account, record.name.as_bytes()])
+}

@@ -1,0 +1,442 @@
+//! Users, groups, roles and managed policies in the store, with caches of them and of what their policies
+//! compile to. Their unique ids are kept in the same commit.
+
+use std::sync::Arc;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::AccountId;
+use strongroom_store::{Cursor, Expect, Name, Table};
+
+use super::counts::Change;
+use super::policy_uses::AwsPolicyUses;
+use super::{Changes, Listed, Repository, Touched, cached};
+use crate::failure::{Cause, Failure};
+use crate::metrics::{CacheName, Metrics};
+use crate::storage::cache::Cache;
+use crate::storage::entities::{Group, Guardrail, ManagedPolicy, Role, User};
+use crate::storage::records::{
+    AccountRecord, Entity, EntityKind, EntityReference, GroupRecord, InstanceProfileRecord,
+    ManagedPolicyRecord, Record, RoleRecord, SessionRecord, Stored, Strictness, UserRecord, text,
+};
+
+/// The most users, groups, roles, managed policies, unique ids and accounts kept in memory, each.
+const CACHED_ENTITIES_MAX: usize = 16_384;
+/// The most accounts whose uses of AWS's managed policies are kept in memory.
+const CACHED_USES_MAX: usize = 1_024;
+/// How often something may be renamed while it is looked up by its unique id.
+const RENAMES_MAX: usize = 4;
+/// What session tokens are sealed for.
+const SESSION_PURPOSE: &[u8] = b"session token";
+
+/// Where an entity of an account is: its kind is known from where it is looked for.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+pub struct EntityName {
+    /// The account.
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    /// The name in lower case: names are unique without regard to case.
+    #[n(1)]
+    name: String,
+}
+
+impl EntityName {
+    /// The entity that `name` names in `account`, whatever its case.
+    pub fn new(account: AccountId, name: &str) -> Self {
+        let name = name.to_ascii_lowercase();
+        Self { account, name }
+    }
+
+    /// The name in lower case.
+    pub fn as_str(&self) -> &str {
+        &self.name
+    }
+
+    fn in_table(&self, table: Table) -> Name {
+        let account = self.account.as_str().as_bytes();
+        Name::new(table, &[account, self.name.as_bytes()])
+    }
+}
+
+impl Entity {
+    /// Where it is.
+    pub fn name(&self) -> EntityName {
+        EntityName::new(self.account, &self.name)
+    }
+}
+
+/// The caches of entities.
+pub(super) struct Entities {
+    users: Cache<EntityName, User>,
+    groups: Cache<EntityName, Group>,
+    roles: Cache<EntityName, Role>,
+    policies: Cache<EntityName, ManagedPolicy>,
+    ids: Cache<String, EntityReference>,
+    guardrails: Cache<AccountId, Guardrail>,
+    strictness: Cache<AccountId, Strictness>,
+    pub(super) policy_uses: Cache<AccountId, AwsPolicyUses>,
+}
+
+impl Entities {
+    pub(super) fn new(metrics: &Arc<Metrics>) -> Self {
+        Self {
+            users: Cache::new(CacheName::Users, CACHED_ENTITIES_MAX, metrics),
+            groups: Cache::new(CacheName::Groups, CACHED_ENTITIES_MAX, metrics),
+            roles: Cache::new(CacheName::Roles, CACHED_ENTITIES_MAX, metrics),
+            policies: Cache::new(CacheName::ManagedPolicies, CACHED_ENTITIES_MAX, metrics),
+            ids: Cache::new(CacheName::EntityIds, CACHED_ENTITIES_MAX, metrics),
+            guardrails: Cache::new(CacheName::Guardrails, CACHED_ENTITIES_MAX, metrics),
+            strictness: Cache::new(CacheName::Strictness, CACHED_ENTITIES_MAX, metrics),
+            policy_uses: Cache::new(CacheName::PolicyUses, CACHED_USES_MAX, metrics),
+        }
+    }
+
+    pub(super) fn clear(&self) {
+        let Self {
+            users,
+            groups,
+            roles,
+            policies,
+            ids,
+            guardrails,
+            strictness,
+            policy_uses,
+        } = self;
+        users.clear();
+        groups.clear();
+        roles.clear();
+        policies.clear();
+        ids.clear();
+        guardrails.clear();
+        strictness.clear();
+        policy_uses.clear();
+    }
+
+    pub(super) fn forget(&self, touched: &TouchedEntity) {
+        if let TouchedEntity::Entity(
+            EntityKind::User | EntityKind::Group | EntityKind::Role,
+            name,
+        ) = touched
+        {
+            self.policy_uses.invalidate(&name.account);
+        }
+        match touched {
+            TouchedEntity::Entity(EntityKind::User, name) => self.users.invalidate(name),
+            TouchedEntity::Entity(EntityKind::Group, name) => self.groups.invalidate(name),
+            TouchedEntity::Entity(EntityKind::Role, name) => self.roles.invalidate(name),
+            TouchedEntity::Entity(EntityKind::ManagedPolicy, name) => {
+                self.policies.invalidate(name)
+            }
+            // They are read when somebody manages them, so they are not cached.
+            TouchedEntity::Entity(EntityKind::InstanceProfile, _) => {}
+            TouchedEntity::Id(id) => self.ids.invalidate(id),
+            TouchedEntity::Account(id) => {
+                self.guardrails.invalidate(id);
+                self.strictness.invalidate(id);
+            }
+        }
+    }
+}
+
+/// What a commit replaced.
+#[derive(Encode, Decode)]
+pub enum TouchedEntity {
+    #[n(0)]
+    Entity(#[n(0)] EntityKind, #[n(1)] EntityName),
+    #[n(1)]
+    Id(#[n(0)] String),
+    #[n(2)]
+    Account(#[cbor(n(0), with = "text")] AccountId),
+}
+
+/// A record with an [`Entity`], and where it is kept.
+pub trait EntityRecord: Record {
+    /// What it is.
+    const KIND: EntityKind;
+
+    /// Name, path and unique id.
+    fn entity(&self) -> &Entity;
+}
+
+macro_rules! entity_records {
+    ($($record:ident $kind:ident),* $(,)?) => {$(
+        impl EntityRecord for $record {
+            const KIND: EntityKind = EntityKind::$kind;
+
+            fn entity(&self) -> &Entity {
+                &self.entity
+            }
+        }
+    )*};
+}
+
+entity_records!(
+    UserRecord User,
+    GroupRecord Group,
+    RoleRecord Role,
+    ManagedPolicyRecord ManagedPolicy,
+    InstanceProfileRecord InstanceProfile,
+);
+
+/// Where records of this kind are.
+pub(super) fn table(kind: EntityKind) -> Table {
+    match kind {
+        EntityKind::User => Table::Users,
+        EntityKind::Group => Table::Groups,
+        EntityKind::Role => Table::Roles,
+        EntityKind::ManagedPolicy => Table::ManagedPolicies,
+        EntityKind::InstanceProfile => Table::InstanceProfiles,
+    }
+}
+
+impl Repository {
+    /// The user, unless there is none.
+    pub fn user(&self, name: &EntityName) -> Result<Option<Arc<User>>, Failure> {
+        cached(&self.entities.users, name, || self.load(name, User::load))
+    }
+
+    /// The group, unless there is none.
+    pub fn group(&self, name: &EntityName) -> Result<Option<Arc<Group>>, Failure> {
+        cached(&self.entities.groups, name, || self.load(name, Group::load))
+    }
+
+    /// The role, unless there is none.
+    pub fn role(&self, name: &EntityName) -> Result<Option<Arc<Role>>, Failure> {
+        cached(&self.entities.roles, name, || self.load(name, Role::load))
+    }
+
+    /// The managed policy of an account, unless there is none.
+    pub fn managed_policy(&self, name: &EntityName) -> Result<Option<Arc<ManagedPolicy>>, Failure> {
+        cached(&self.entities.policies, name, || {
+            self.load(name, ManagedPolicy::load)
+        })
+    }
+
+    /// The instance profile, unless there is none.
+    pub fn instance_profile(
+        &self,
+        name: &EntityName,
+    ) -> Result<Option<Stored<InstanceProfileRecord>>, Failure> {
+        self.read(&name.in_table(Table::InstanceProfiles))
+    }
+
+    /// What has this unique id, unless nothing has.
+    pub(crate) fn entity_with_id(&self, id: &str) -> Result<Option<Arc<EntityReference>>, Failure> {
+        cached(&self.entities.ids, id, || {
+            let found = self.read::<EntityReference>(&id_store_name(id))?;
+            Ok(found.map(|stored| stored.record))
+        })
+    }
+
+    /// The user with this unique id, unless there is none.
+    pub fn user_with_id(&self, id: &str) -> Result<Option<Arc<User>>, Failure> {
+        self.with_id(id, EntityKind::User, |name| {
+            let user = self.user(name)?;
+            Ok(user.filter(|user| user.record.entity.id == id))
+        })
+    }
+
+    /// The group with this unique id, unless there is none.
+    pub fn group_with_id(&self, id: &str) -> Result<Option<Arc<Group>>, Failure> {
+        self.with_id(id, EntityKind::Group, |name| {
+            let group = self.group(name)?;
+            Ok(group.filter(|group| group.record.entity.id == id))
+        })
+    }
+
+    /// The role with this unique id, unless there is none.
+    pub fn role_with_id(&self, id: &str) -> Result<Option<Arc<Role>>, Failure> {
+        self.with_id(id, EntityKind::Role, |name| {
+            let role = self.role(name)?;
+            Ok(role.filter(|role| role.record.entity.id == id))
+        })
+    }
+
+    /// What `find` finds under the name that has this unique id. What is renamed between the two look-ups is looked
+    /// for again under its new name.
+    fn with_id<T>(
+        &self,
+        id: &str,
+        kind: EntityKind,
+        find: impl Fn(&EntityName) -> Result<Option<Arc<T>>, Failure>,
+    ) -> Result<Option<Arc<T>>, Failure> {
+        for _ in 0..RENAMES_MAX {
+            let Some(name) = self.name_with_id(id, kind)? else {
+                return Ok(None);
+            };
+            let found = find(&name)?;
+            if found.is_some() || self.name_with_id(id, kind)?.as_ref() == Some(&name) {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    fn name_with_id(&self, id: &str, kind: EntityKind) -> Result<Option<EntityName>, Failure> {
+        let reference = self.entity_with_id(id)?;
+        let reference = reference.filter(|reference| reference.kind == kind);
+        Ok(reference.map(|found| EntityName::new(found.account, &found.name)))
+    }
+
+    /// What limits every principal of an account.
+    pub(crate) fn guardrail(&self, account: &AccountId) -> Result<Arc<Guardrail>, Failure> {
+        let found = cached(&self.entities.guardrails, account, || {
+            let record = self.account(account)?;
+            let document = record.and_then(|stored| stored.record.guardrail);
+            Guardrail::load(document.as_deref()).map(Some)
+        })?;
+        // The look-up always finds something, be it no limit at all.
+        found.ok_or_else(|| Cause::Invariant("the cache of guardrails has no entry").into())
+    }
+
+    /// How strict the audit of an account is.
+    pub fn strictness(&self, account: &AccountId) -> Result<Strictness, Failure> {
+        let found = cached(&self.entities.strictness, account, || {
+            let record = self.account(account)?;
+            let strict = record.and_then(|stored| stored.record.strict_audit);
+            Ok(Some(match strict {
+                Some(true) => Strictness::Strict,
+                Some(false) | None => Strictness::Usual,
+            }))
+        })?;
+        // The look-up always finds something.
+        Ok(found.map_or(Strictness::Strict, |found| *found))
+    }
+
+    /// Records of an account, in no order that means anything.
+    pub fn list_entities<R: EntityRecord>(
+        &self,
+        account: &AccountId,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<R>, Failure> {
+        self.list(table(R::KIND), &[account.as_str().as_bytes()], after, limit)
+    }
+
+    /// Where an entity is in the list of its account's records of its kind.
+    pub fn place_of_entity<R: EntityRecord>(&self, record: &R) -> Result<Cursor, Failure> {
+        self.place_of_name(R::KIND, &record.entity().name())
+    }
+
+    /// The place of a name in the list of its account's records of one kind, whether anything has it or not.
+    pub fn place_of_name(&self, kind: EntityKind, name: &EntityName) -> Result<Cursor, Failure> {
+        let key = self.store.store_key(&name.in_table(table(kind)))?;
+        Ok(Cursor::from_bytes(&key))
+    }
+
+    /// Whether `cursor` belongs to the list of an account's records of one kind.
+    pub fn is_cursor_of_entities(
+        &self,
+        kind: EntityKind,
+        account: &AccountId,
+        cursor: &Cursor,
+    ) -> bool {
+        self.is_cursor_under(table(kind), &[account.as_str().as_bytes()], cursor)
+    }
+
+    /// Seals a session into a token that only this store opens.
+    pub fn seal_session(&self, session: &SessionRecord) -> Vec<u8> {
+        self.store.seal_value(SESSION_PURPOSE, &session.to_bytes())
+    }
+
+    /// The session that a token is of; `None` of any other bytes.
+    pub fn open_session(&self, token: &[u8]) -> Option<SessionRecord> {
+        let bytes = self.store.open_value(SESSION_PURPOSE, token)?;
+        SessionRecord::from_bytes(&bytes).ok()
+    }
+
+    fn load<R: EntityRecord, T>(
+        &self,
+        name: &EntityName,
+        load: impl FnOnce(Stored<R>) -> Result<T, Failure>,
+    ) -> Result<Option<T>, Failure> {
+        let found = self.read::<R>(&name.in_table(table(R::KIND)))?;
+        found.map(load).transpose()
+    }
+}
+
+impl Changes {
+    /// Adds an entity and its unique id.
+    pub fn create_entity<R: EntityRecord>(self, record: &R) -> Self {
+        self.put_entity(Expect::Absent, record)
+            .put_reference(Expect::Absent, R::KIND, record.entity())
+            .recounting(record, Change::Created)
+    }
+
+    /// Writes an entity's record in place of the one of the same name that is at `version`.
+    pub fn replace_entity<R: EntityRecord>(self, version: u64, record: &R) -> Self {
+        self.put_entity(Expect::At(version), record)
+    }
+
+    /// Writes an entity's record under its new name, in place of `old`.
+    pub fn rename_entity<R: EntityRecord>(
+        self,
+        old: &Stored<R>,
+        reference_version: u64,
+        record: &R,
+    ) -> Self {
+        let old_name = old.record.entity().name();
+        let changes = self
+            .delete(old_name.in_table(table(R::KIND)), old.version)
+            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, old_name)));
+        let expect = Expect::At(reference_version);
+        changes
+            .put_entity(Expect::Absent, record)
+            .put_reference(expect, R::KIND, record.entity())
+    }
+
+    /// Removes an entity and its unique id.
+    pub fn delete_entity<R: EntityRecord>(
+        self,
+        record: &R,
+        version: u64,
+        reference_version: u64,
+    ) -> Self {
+        let (name, id) = (record.entity().name(), record.entity().id.clone());
+        self.delete(name.in_table(table(R::KIND)), version)
+            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, name)))
+            .delete(id_store_name(&id), reference_version)
+            .touching(Touched::Entity(TouchedEntity::Id(id)))
+            .recounting(record, Change::Deleted)
+    }
+
+    /// Writes an account's record.
+    pub fn put_account(self, expect: Expect, account: &AccountRecord) -> Self {
+        self.put(super::account_store_name(&account.id), expect, account)
+            .touching(Touched::Entity(TouchedEntity::Account(account.id)))
+    }
+
+    fn recounting<R: EntityRecord>(mut self, record: &R, change: Change) -> Self {
+        let counted = (record.entity().account, table(R::KIND));
+        self.recounted.push((counted, change));
+        self
+    }
+
+    fn put_entity<R: EntityRecord>(self, expect: Expect, record: &R) -> Self {
+        let name = record.entity().name();
+        self.put(name.in_table(table(R::KIND)), expect, record)
+            .touching(Touched::Entity(TouchedEntity::Entity(R::KIND, name)))
+    }
+
+    fn put_reference(self, expect: Expect, kind: EntityKind, entity: &Entity) -> Self {
+        let reference = EntityReference {
+            account: entity.account,
+            kind,
+            name: entity.name().name,
+        };
+        self.put(id_store_name(&entity.id), expect, &reference)
+            .touching(Touched::Entity(TouchedEntity::Id(entity.id.clone())))
+    }
+}
+
+fn id_store_name(id: &str) -> Name {
+    Name::new(Table::Entities, &[id.as_bytes()])
+}
+
+impl Repository {
+    /// The version of what is kept of a unique id, which a rename or deletion must rely on.
+    pub fn reference_version(&self, id: &str) -> Result<u64, Failure> {
+        let found = self.read::<EntityReference>(&id_store_name(id))?;
+        let found = found.ok_or(Cause::Inconsistent("an entity's ID is not in the index"))?;
+        Ok(found.version)
+    }
+}

@@ -1,0 +1,209 @@
+//! Custom key stores, which are cached because each use of their keys reads them, and the index of
+//! their keys.
+
+use std::sync::Arc;
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::{AccountId, Region};
+use strongroom_store::{Expect, Name, Table};
+
+use super::{Changes, Repository, Touched, cached};
+use crate::failure::Failure;
+use crate::storage::records::key_stores::{
+    BackingKey, DiscardedHsmKeyRecord, KeyStoreKeyRecord, KeyStoreLink, KeyStoreRecord,
+};
+use crate::storage::records::{KeyRecord, Stored, text};
+use crate::threads::extensions::Extensions;
+
+/// The number of records per read.
+const PAGE_SIZE: usize = 100;
+
+/// The full name of a store.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+pub struct KeyStoreName {
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    #[n(2)]
+    pub id: String,
+}
+
+/// One version of a store.
+pub struct KeyStore {
+    pub name: KeyStoreName,
+    pub version: u64,
+    pub record: KeyStoreRecord,
+    /// The state of its clients, such as a login. Any change of the store discards it.
+    pub clients: Extensions,
+}
+
+impl KeyStoreName {
+    pub fn of(record: &KeyStoreRecord) -> Self {
+        Self {
+            account: record.account,
+            region: record.region.clone(),
+            id: record.id.clone(),
+        }
+    }
+
+    /// Returns the name of the store that contains a key.
+    pub fn of_key(key: &KeyRecord, link: &KeyStoreLink) -> Self {
+        Self {
+            account: key.account,
+            region: key.region.clone(),
+            id: link.store.clone(),
+        }
+    }
+
+    fn components(&self) -> [&[u8]; 3] {
+        [
+            self.account.as_str(),
+            self.region.as_str(),
+            self.id.as_str(),
+        ]
+        .map(str::as_bytes)
+    }
+
+    fn store_name(&self) -> Name {
+        Name::new(Table::KeyStores, &self.components())
+    }
+
+    fn member_name(&self, table: Table, member: &str) -> Name {
+        let [account, region, id] = self.components();
+        Name::new(table, &[account, region, id, member.as_bytes()])
+    }
+}
+
+impl Repository {
+    pub fn key_store(&self, name: &KeyStoreName) -> Result<Option<Arc<KeyStore>>, Failure> {
+        cached(&self.key_stores, name, || {
+            let found = self.read::<KeyStoreRecord>(&name.store_name())?;
+            Ok(found.map(|Stored { version, record }| KeyStore {
+                name: name.clone(),
+                version,
+                record,
+                clients: Extensions::default(),
+            }))
+        })
+    }
+
+    /// Returns the stores of an account in a Region.
+    pub fn key_stores(
+        &self,
+        account: &AccountId,
+        region: &Region,
+    ) -> Result<Vec<KeyStoreRecord>, Failure> {
+        self.key_stores_under(&[account.as_str().as_bytes(), region.as_str().as_bytes()])
+    }
+
+    /// Returns the stores of all accounts.
+    pub fn all_key_stores(&self) -> Result<Vec<KeyStoreRecord>, Failure> {
+        self.key_stores_under(&[])
+    }
+
+    fn key_stores_under(&self, leading: &[&[u8]]) -> Result<Vec<KeyStoreRecord>, Failure> {
+        let (mut all, mut after) = (Vec::new(), None);
+        loop {
+            let page = self.list(Table::KeyStores, leading, after.as_ref(), PAGE_SIZE)?;
+            all.extend(page.records);
+            after = page.next;
+            if after.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Returns whether a store contains a key in any state.
+    pub fn key_store_has_keys(&self, store: &KeyStoreName) -> Result<bool, Failure> {
+        let page =
+            self.list::<KeyStoreKeyRecord>(Table::KeyStoreKeys, &store.components(), None, 1)?;
+        Ok(!page.records.is_empty())
+    }
+
+    /// Returns whether a key of the store is associated with this external key.
+    pub fn is_external_key_in_use(&self, store: &KeyStoreName, id: &str) -> Result<bool, Failure> {
+        let name = store.member_name(Table::KeyStoreKeys, id);
+        Ok(self.read::<KeyStoreKeyRecord>(&name)?.is_some())
+    }
+
+    /// Returns one page of the HSM keys that are still to be destroyed.
+    pub fn discarded_hsm_keys(
+        &self,
+        store: &KeyStoreName,
+    ) -> Result<Vec<Stored<DiscardedHsmKeyRecord>>, Failure> {
+        let page = self.list_stored(
+            Table::DiscardedHsmKeys,
+            &store.components(),
+            None,
+            PAGE_SIZE,
+        )?;
+        Ok(page.records)
+    }
+}
+
+impl Changes {
+    pub fn put_key_store(self, expect: Expect, record: &KeyStoreRecord) -> Self {
+        let name = KeyStoreName::of(record);
+        self.put(name.store_name(), expect, record)
+            .touching(Touched::KeyStore(name))
+    }
+
+    pub fn delete_key_store(self, store: &KeyStore) -> Self {
+        self.delete(store.name.store_name(), store.version)
+            .touching(Touched::KeyStore(store.name.clone()))
+    }
+
+    /// Adds a new key to its store, which must be unchanged.
+    pub fn join_key_store(mut self, store: &KeyStore, key: &KeyRecord) -> Self {
+        let Some(link) = &key.key_store else {
+            return self;
+        };
+        let unchanged = Expect::At(store.version);
+        self.transaction = self.transaction.read(store.name.store_name(), unchanged);
+        let name = store
+            .name
+            .member_name(Table::KeyStoreKeys, member(key, link));
+        let key = key.id.clone();
+        self.put(name, Expect::Absent, &KeyStoreKeyRecord { key })
+    }
+
+    /// Removes a deleted key from its store, if it has one, and discards its HSM key.
+    pub(crate) fn leave_key_store(self, key: &KeyRecord) -> Self {
+        let Some(link) = &key.key_store else {
+            return self;
+        };
+        let store = KeyStoreName::of_key(key, link);
+        let changes = self.delete(store.member_name(Table::KeyStoreKeys, member(key, link)), 1);
+        let BackingKey::Handle(handle) = link.backing_key else {
+            return changes;
+        };
+        let key = key.id.clone();
+        let discarded = DiscardedHsmKeyRecord { key, handle };
+        changes.put(
+            discarded_name(&store, &discarded),
+            Expect::Absent,
+            &discarded,
+        )
+    }
+
+    pub fn delete_discarded_hsm_key(
+        self,
+        store: &KeyStoreName,
+        discarded: &Stored<DiscardedHsmKeyRecord>,
+    ) -> Self {
+        self.delete(discarded_name(store, &discarded.record), discarded.version)
+    }
+}
+
+/// An external key can belong to only one KMS key of a store, so its id names the entry.
+fn member<'k>(key: &'k KeyRecord, link: &'k KeyStoreLink) -> &'k str {
+    match &link.backing_key {
+        BackingKey::Handle(_) => key.id.as_str(),
+        BackingKey::External(id) => id,
+    }
+}
+
+fn discarded_name(store: &KeyStoreName, discarded: &DiscardedHsmKeyRecord) -> Name {
+    store.member_name(Table::DiscardedHsmKeys, &discarded.handle.to_string())
+}

@@ -1,0 +1,250 @@
+//! The repository on one of several nodes. Each commit carries a note of the cached records that it
+//! replaces, because the stored keys are hashes that no cache can be searched by.
+
+use std::sync::Arc;
+
+use minicbor::bytes::ByteVec;
+use minicbor::{Decode, Encode};
+use strongroom_store::replica::Applied;
+use strongroom_store::{Change, Commit, Engine, Expect, Name, Outcome, StoreError, Table, Write};
+
+use super::{Changes, Repository, Touched};
+use crate::failure::Failure;
+use crate::nodes::{LinkError, Message, NodeId, Nodes};
+
+/// Asks the leader for a commit that depends on no lock.
+#[derive(Encode, Decode)]
+struct Store {
+    /// Keys with their versions, or with `None` if they must be absent.
+    #[n(0)]
+    reads: Vec<(ByteVec, Option<u64>)>,
+    /// The same, each with its new value, or with `None` to delete it.
+    #[n(1)]
+    writes: Vec<(ByteVec, Option<u64>, Option<ByteVec>)>,
+    #[n(2)]
+    note: ByteVec,
+}
+
+/// What became of a [`Store`].
+#[derive(Clone, Copy, Encode, Decode)]
+#[cbor(index_only)]
+enum Stored {
+    #[n(0)]
+    Committed,
+    #[n(1)]
+    Conflict,
+    #[n(2)]
+    Busy,
+    #[n(3)]
+    TooLarge,
+    #[n(4)]
+    Full,
+    #[n(5)]
+    Uncertain,
+}
+
+impl Message for Store {
+    const KIND: &'static str = "store";
+    /// With the leader's index afterwards.
+    type Reply = Option<(Stored, u64)>;
+}
+
+impl Store {
+    fn of(commit: Commit, note: Vec<u8>) -> Self {
+        let version = |expect| match expect {
+            Expect::Absent => None,
+            Expect::At(version) => Some(version),
+        };
+        let reads = commit.reads.into_iter();
+        let writes = commit.writes.into_iter().map(|write| {
+            let value = match write.change {
+                Change::Put(value) => Some(value.into()),
+                Change::Delete => None,
+            };
+            (write.key.into(), version(write.expect), value)
+        });
+        Self {
+            reads: reads.map(|(key, it)| (key.into(), version(it))).collect(),
+            writes: writes.collect(),
+            note: note.into(),
+        }
+    }
+
+    async fn run(self, nodes: &Nodes) -> Option<(Stored, u64)> {
+        let expect = |version: Option<u64>| version.map_or(Expect::Absent, Expect::At);
+        let reads = self.reads.into_iter();
+        let writes = self.writes.into_iter().map(|(key, version, value)| Write {
+            key: key.into(),
+            expect: expect(version),
+            change: value.map_or(Change::Delete, |value| Change::Put(value.into())),
+        });
+        let commit = Commit {
+            reads: reads.map(|(key, it)| (key.into(), expect(it))).collect(),
+            writes: writes.collect(),
+        };
+        let lead = nodes.lead()?;
+        let pending = (nodes.replica()).commit_with_note(commit, &|| self.note.to_vec());
+        let stored = match pending.await {
+            Ok(Outcome::Committed { .. }) => Stored::Committed,
+            Ok(Outcome::Conflict { .. }) => Stored::Conflict,
+            Err(StoreError::NotLeader) => return None,
+            Err(StoreError::Busy) => Stored::Busy,
+            Err(StoreError::TooLarge) => Stored::TooLarge,
+            Err(StoreError::Full | StoreError::SharedFull) => Stored::Full,
+            Err(_) => Stored::Uncertain,
+        };
+        drop(lead);
+        let index = nodes.index();
+        if let Stored::Committed = stored {
+            nodes.settle().await;
+        }
+        Some((stored, index))
+    }
+}
+
+impl Repository {
+    /// Makes these the records of a node. Call it before anything else uses them.
+    pub fn join(&self, nodes: &Arc<Nodes>) {
+        let weak = Arc::downgrade(self.nodes.get_or_init(|| Arc::clone(nodes)));
+        nodes.handle(move |_, store: Store| {
+            let nodes = weak.upgrade();
+            async move { store.run(&*nodes?).await }
+        });
+    }
+
+    /// Returns the cluster, or `None` on a single server.
+    pub(crate) fn nodes(&self) -> Option<&Arc<Nodes>> {
+        self.nodes.get()
+    }
+
+    /// As [`Repository::commit`], but through the leader if this node does not lead. Only the
+    /// versions that `changes` expect protect them: no lock of this node has any effect.
+    pub async fn commit_from_any_node(&self, changes: Changes) -> Result<(), Failure> {
+        let Some(nodes) = self.nodes() else {
+            return self.commit(changes).await;
+        };
+        let changes = changes.with_outbox(Some(nodes.id()));
+        let commit = self.store.seal_transaction(changes.transaction)?;
+        commit.check_limits()?;
+        let store = Store::of(commit, note(&changes.touched));
+        // Dropping it makes the counts unknown.
+        let _recount = self.counts.begin(&changes.recounted);
+        let (stored, index) = nodes.ask_leader(&store).await?;
+        let has_caught_up = nodes.catch_up(index).await;
+        Err(match stored {
+            Stored::Committed if has_caught_up => return Ok(()),
+            Stored::Conflict => Failure::Conflict,
+            Stored::Busy => StoreError::Busy.into(),
+            Stored::TooLarge => StoreError::TooLarge.into(),
+            Stored::Full => StoreError::SharedFull.into(),
+            Stored::Committed | Stored::Uncertain => StoreError::Uncertain.into(),
+        })
+    }
+
+    /// Returns the commit that puts an audit record into the outbox, for whichever node leads next.
+    pub fn unowned_outbox(&self, event_id: &str, record: &[u8]) -> Result<Commit, Failure> {
+        let changes = Changes::default().put_outbox(event_id, record);
+        Ok(self
+            .store
+            .seal_transaction(changes.with_outbox(None).transaction)?)
+    }
+
+    /// Drops what the caches hold of the records that `applied` replaced.
+    pub fn invalidate(&self, applied: &Applied<'_>) {
+        if !applied.is_own {
+            self.counts.clear();
+        }
+        let Some(notes) = applied.notes else {
+            return self.forget_all();
+        };
+        for note in notes.iter().filter(|note| !note.is_empty()) {
+            match minicbor::decode::<Vec<Touched>>(note) {
+                Ok(touched) => touched.iter().for_each(|touched| self.forget(touched)),
+                // A newer version has a cache that this one does not know.
+                Err(_) => return self.forget_all(),
+            }
+        }
+    }
+
+    /// Returns whether this node moves the outbox entry with a stored key to its audit log. Each
+    /// node moves those that it committed, and the leader also those that no node owns.
+    pub(super) fn outbox_filter(&self) -> Result<impl Fn(&[u8]) -> bool, StoreError> {
+        let prefix = |id: NodeId| {
+            let name = Name::new(Table::Outbox, &[&id.to_be_bytes()]);
+            self.store.store_key(&name)
+        };
+        let (mut own, mut others, mut takes_rest) = (None, Vec::new(), true);
+        if let Some(nodes) = self.nodes() {
+            own = Some(prefix(nodes.id())?);
+            takes_rest = nodes.lead().is_some();
+            let members = nodes.members().into_iter().map(|member| member.id);
+            let owners = members.chain(nodes.lease_holders());
+            others = owners.map(prefix).collect::<Result<_, _>>()?;
+        }
+        Ok(move |key: &[u8]| {
+            own.as_ref().is_some_and(|own| key.starts_with(own))
+                || takes_rest && !others.iter().any(|other| key.starts_with(other))
+        })
+    }
+
+    /// Policies come before keys, as in [`Repository::forget_key`].
+    fn forget_all(&self) {
+        // No field is omitted, so that a new cache cannot be forgotten here.
+        let Self {
+            metrics: _,
+            store: _,
+            nodes: _,
+            closed: _,
+            changing: _,
+            default_policies: _,
+            policies,
+            keys,
+            aliases,
+            materials,
+            access_keys,
+            entities,
+            counts,
+            grantees,
+            buckets,
+            key_stores,
+            secrets,
+            key_tags,
+            data_trails,
+            revisions,
+            timers,
+        } = self;
+        policies.clear();
+        keys.clear();
+        aliases.clear();
+        materials.clear();
+        access_keys.clear();
+        entities.clear();
+        counts.clear();
+        grantees.clear();
+        buckets.clear();
+        key_stores.clear();
+        secrets.clear();
+        key_tags.clear();
+        data_trails.clear();
+        revisions.increment_all();
+        timers.note_all_changed();
+    }
+}
+
+impl From<LinkError> for Failure {
+    fn from(error: LinkError) -> Self {
+        match error {
+            LinkError::NotSent(_) => StoreError::NotLeader.into(),
+            LinkError::Lost => StoreError::Uncertain.into(),
+        }
+    }
+}
+
+/// Returns the note of a commit that replaces `touched`.
+pub(super) fn note(touched: &[Touched]) -> Vec<u8> {
+    match touched {
+        [] => Vec::new(),
+        // A note that cannot be read empties all caches.
+        _ => minicbor::to_vec(touched).unwrap_or_else(|_| vec![u8::MAX]),
+    }
+}

@@ -1,0 +1,307 @@
+//! Series of metrics in the store: what they measured in which hour or day, and which series there are.
+
+use strongroom_base::id::{AccountId, Region};
+use strongroom_store::{Cursor, Expect, Name, Table};
+
+use super::{Changes, Listed, Repository};
+use crate::failure::Failure;
+use crate::storage::key::KeyName;
+use crate::storage::records::{
+    CustomName, DimensionRecord, MetricDimension, MetricKind, Millis, SamplesRecord, SeriesRecord,
+    Stored,
+};
+
+/// The namespace of the metrics that AWS does not have.
+pub const OWN_NAMESPACE: &str = "Strongroom";
+
+/// The time of one record of samples.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Span {
+    /// An hour since the epoch, by the minute.
+    Hour(i64),
+    /// A day since the epoch, by the hour.
+    Day(i64),
+}
+
+impl MetricKind {
+    /// Every metric that the server publishes.
+    pub const ALL: &[Self] = &[
+        Self::Latency,
+        Self::DeniedCalls,
+        Self::PendingDeletionKeyUse,
+        Self::OverdueSecretRotations,
+        Self::SecondsUntilAnyKeyMaterialExpiration,
+        Self::SuccessfulRequest,
+        Self::SecondsUntilKeyMaterialExpiration,
+        Self::HsmUnhealthy,
+        Self::HsmKeysSessionOccupied,
+        Self::HsmKeysTokenOccupied,
+        Self::HsmSslCtxsOccupied,
+        Self::HsmSessionCount,
+        Self::HsmUsersAvailable,
+        Self::HsmUsersMax,
+    ];
+
+    /// The namespace, as CloudWatch has it.
+    pub fn namespace(self) -> &'static str {
+        match self {
+            Self::Custom => "",
+            Self::Latency
+            | Self::DeniedCalls
+            | Self::PendingDeletionKeyUse
+            | Self::OverdueSecretRotations
+            | Self::SecondsUntilAnyKeyMaterialExpiration => OWN_NAMESPACE,
+            Self::SuccessfulRequest | Self::SecondsUntilKeyMaterialExpiration => "AWS/KMS",
+            Self::HsmUnhealthy
+            | Self::HsmKeysSessionOccupied
+            | Self::HsmKeysTokenOccupied
+            | Self::HsmSslCtxsOccupied
+            | Self::HsmSessionCount
+            | Self::HsmUsersAvailable
+            | Self::HsmUsersMax => "AWS/CloudHSM",
+        }
+    }
+
+    /// The name, as CloudWatch has it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Custom => "",
+            Self::Latency => "Latency",
+            Self::DeniedCalls => "DeniedCalls",
+            Self::PendingDeletionKeyUse => "PendingDeletionKeyUse",
+            Self::OverdueSecretRotations => "OverdueSecretRotations",
+            Self::SecondsUntilAnyKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",
+            Self::SuccessfulRequest => "SuccessfulRequest",
+            Self::SecondsUntilKeyMaterialExpiration => "SecondsUntilKeyMaterialExpiration",
+            Self::HsmUnhealthy => "HsmUnhealthy",
+            Self::HsmKeysSessionOccupied => "HsmKeysSessionOccupied",
+            Self::HsmKeysTokenOccupied => "HsmKeysTokenOccupied",
+            Self::HsmSslCtxsOccupied => "HsmSslCtxsOccupied",
+            Self::HsmSessionCount => "HsmSessionCount",
+            Self::HsmUsersAvailable => "HsmUsersAvailable",
+            Self::HsmUsersMax => "HsmUsersMax",
+        }
+    }
+}
+
+impl MetricDimension {
+    const ALL: &[Self] = &[
+        Self::ClusterId,
+        Self::DestinationKeyArn,
+        Self::HsmId,
+        Self::KeyArn,
+        Self::KeyId,
+        Self::Operation,
+        Self::Region,
+        Self::Service,
+        Self::SourceKeyArn,
+    ];
+
+    /// The name, as CloudWatch has it.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::ClusterId => "ClusterId",
+            Self::DestinationKeyArn => "DestinationKeyArn",
+            Self::HsmId => "HsmId",
+            Self::KeyArn => "KeyArn",
+            Self::KeyId => "KeyId",
+            Self::Operation => "Operation",
+            Self::Region => "Region",
+            Self::Service => "Service",
+            Self::SourceKeyArn => "SourceKeyArn",
+        }
+    }
+
+    /// The dimension with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|one| one.name() == name)
+    }
+}
+
+/// One metric of one key and operation, or of one HSM.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Series {
+    /// The account that may see it.
+    pub account: AccountId,
+    /// The Region.
+    pub region: Region,
+    /// The metric.
+    pub metric: MetricKind,
+    /// The dimensions, each once and in their order.
+    pub dimensions: Vec<DimensionRecord>,
+    /// The name, if the metric is [`MetricKind::Custom`].
+    pub custom: Option<CustomName>,
+}
+
+impl Series {
+    /// What the series is told apart by in its account and Region: metric, and dimensions with their lengths.
+    pub fn id(&self) -> Vec<u8> {
+        // Metrics of AWS keep the identifiers under which their samples are already stored.
+        let (mut id, names) = match self.metric.namespace().starts_with("AWS/") {
+            true => (self.name().as_bytes().to_vec(), Vec::new()),
+            false => (Vec::new(), vec![(self.namespace(), self.name())]),
+        };
+        for (name, value) in names.into_iter().chain(self.dimensions()) {
+            for part in [name, value] {
+                id.extend(part.len().to_be_bytes());
+                id.extend(part.as_bytes());
+            }
+        }
+        id
+    }
+
+    /// Returns the namespace.
+    pub fn namespace(&self) -> &str {
+        (self.custom.as_ref()).map_or(self.metric.namespace(), |custom| &custom.namespace)
+    }
+
+    /// Returns the metric name.
+    pub fn name(&self) -> &str {
+        (self.custom.as_ref()).map_or(self.metric.name(), |custom| &custom.name)
+    }
+
+    /// Returns the names and values of the dimensions.
+    pub fn dimensions(&self) -> impl Iterator<Item = (&str, &str)> {
+        let own = self.dimensions.iter();
+        let custom = self.custom.iter().flat_map(|custom| &custom.dimensions);
+        own.map(|it| (it.name.name(), it.value.as_str()))
+            .chain(custom.map(|(name, value)| (name.as_str(), value.as_str())))
+    }
+
+    /// The series that `record` tells of.
+    pub fn of(record: &SeriesRecord) -> Self {
+        Self {
+            account: record.account,
+            region: record.region.clone(),
+            metric: record.metric,
+            dimensions: record.dimensions.clone(),
+            custom: record.custom.clone(),
+        }
+    }
+
+    /// Its record before it measured anything.
+    pub fn unmeasured(&self) -> SeriesRecord {
+        SeriesRecord {
+            account: self.account,
+            region: self.region.clone(),
+            metric: self.metric,
+            dimensions: self.dimensions.clone(),
+            last: Millis(i64::MIN),
+            days_by_minute: Vec::new(),
+            days_by_hour: Vec::new(),
+            custom: self.custom.clone(),
+        }
+    }
+
+    /// The series of `key`.
+    pub fn new(key: &KeyName, metric: MetricKind, dimensions: Vec<DimensionRecord>) -> Self {
+        Self::in_region(key.account, &key.region, metric, dimensions)
+    }
+
+    /// Returns the series of a metric that the server publishes.
+    pub fn in_region(
+        account: AccountId,
+        region: &Region,
+        metric: MetricKind,
+        dimensions: Vec<DimensionRecord>,
+    ) -> Self {
+        Self {
+            account,
+            region: region.clone(),
+            metric,
+            dimensions,
+            custom: None,
+        }
+    }
+}
+
+impl Repository {
+    /// When a series measured something, unless it never did.
+    pub fn series(&self, series: &Series) -> Result<Option<Stored<SeriesRecord>>, Failure> {
+        self.read(&series_store_name(series))
+    }
+
+    /// What a series measured in some time, if anything.
+    pub fn samples(
+        &self,
+        series: &Series,
+        span: Span,
+    ) -> Result<Option<Stored<SamplesRecord>>, Failure> {
+        self.read(&samples_store_name(series, span))
+    }
+
+    /// The place of a series in [`Repository::list_series`], which is the same on every node.
+    pub(crate) fn place_of_series(&self, series: &Series) -> Result<Vec<u8>, Failure> {
+        Ok(self.store.store_key(&series_store_name(series))?)
+    }
+
+    /// The series of an account in a Region.
+    pub fn list_series(
+        &self,
+        account: &AccountId,
+        region: &Region,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<SeriesRecord>, Failure> {
+        let leading = [account.as_str().as_bytes(), region.as_str().as_bytes()];
+        self.list(Table::Series, &leading, after, limit)
+    }
+
+    /// The series of all accounts and Regions, with their versions.
+    pub(crate) fn list_all_series(
+        &self,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<Stored<SeriesRecord>>, Failure> {
+        self.list_stored(Table::Series, &[], after, limit)
+    }
+}
+
+impl Changes {
+    /// Writes when a series measured something.
+    pub(crate) fn put_series(self, series: &Series, expect: Expect, record: &SeriesRecord) -> Self {
+        self.put(series_store_name(series), expect, record)
+    }
+
+    /// Forgets a series.
+    pub(crate) fn delete_series(self, series: &Series, version: u64) -> Self {
+        self.delete(series_store_name(series), version)
+    }
+
+    /// Writes what a series measured in some time.
+    pub(crate) fn put_samples(
+        self,
+        series: &Series,
+        span: Span,
+        expect: Expect,
+        record: &SamplesRecord,
+    ) -> Self {
+        self.put(samples_store_name(series, span), expect, record)
+    }
+
+    /// Forgets what a series measured in some time.
+    pub(crate) fn delete_samples(self, series: &Series, span: Span, version: u64) -> Self {
+        self.delete(samples_store_name(series, span), version)
+    }
+}
+
+fn series_store_name(series: &Series) -> Name {
+    let (account, region) = (series.account.as_str(), series.region.as_str());
+    let components = [account.as_bytes(), region.as_bytes(), &series.id()];
+    Name::new(Table::Series, &components)
+}
+
+fn samples_store_name(series: &Series, span: Span) -> Name {
+    let (account, region) = (series.account.as_str(), series.region.as_str());
+    let span = match span {
+        Span::Hour(hour) => format!("hour {hour}"),
+        Span::Day(day) => format!("day {day}"),
+    };
+    let components = [
+        account.as_bytes(),
+        region.as_bytes(),
+        &series.id(),
+        span.as_bytes(),
+    ];
+    Name::new(Table::Samples, &components)
+}

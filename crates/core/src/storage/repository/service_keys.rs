@@ -1,0 +1,37 @@
+//! Keys that services own, in the store. Few, and read when a service asks for one.
+
+use strongroom_store::{Cursor, Expect, Name, Table};
+
+use super::{Changes, Listed, Repository};
+use crate::failure::Failure;
+use crate::storage::records::{ServiceKeyRecord, Stored};
+
+impl Repository {
+    /// The key of the service `principal`, unless it has none yet.
+    pub fn service_key(
+        &self,
+        principal: &str,
+    ) -> Result<Option<Stored<ServiceKeyRecord>>, Failure> {
+        self.read(&store_name(principal))
+    }
+
+    /// The keys of all services, with their versions.
+    pub(crate) fn list_service_keys(
+        &self,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<Stored<ServiceKeyRecord>>, Failure> {
+        self.list_stored(Table::ServiceKeys, &[], after, limit)
+    }
+}
+
+impl Changes {
+    /// Writes the key of a service.
+    pub fn put_service_key(self, expect: Expect, record: &ServiceKeyRecord) -> Self {
+        self.put(store_name(&record.principal), expect, record)
+    }
+}
+
+fn store_name(principal: &str) -> Name {
+    Name::new(Table::ServiceKeys, &[principal.as_bytes()])
+}

@@ -1,0 +1,108 @@
+//! The secrets of all accounts that need attention, by time. The view says when to look at a
+//! secret; its record says what to do.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use strongroom_base::UnixMillis;
+use strongroom_store::Cursor;
+
+use super::View;
+use crate::failure::Failure;
+use crate::storage::records::secrets::SecretTimerRecord;
+use crate::storage::repository::Repository;
+use crate::storage::scan::Listed;
+use crate::storage::secrets::{Place, SecretName};
+
+type Queue = BTreeSet<(UnixMillis, SecretName)>;
+
+/// The timers of secrets. Each rotation function has a queue of its own, so that one that hangs
+/// delays nothing else.
+#[derive(Default)]
+pub struct SecretTimers {
+    queues: BTreeMap<Option<String>, Queue>,
+    by_name: HashMap<SecretName, (Option<String>, UnixMillis)>,
+    overdue: BTreeMap<Place, BTreeSet<String>>,
+}
+
+impl SecretTimers {
+    /// Returns the number of overdue rotations of each account and Region that has any.
+    pub fn overdue(&self) -> impl Iterator<Item = (&Place, usize)> {
+        self.overdue
+            .iter()
+            .map(|(place, names)| (place, names.len()))
+    }
+
+    /// Returns the first `limit` secrets that are due at `now` and wait for no function.
+    pub fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queue = self.queues.get(&None).into_iter();
+        queue
+            .flat_map(|queue| first_due(queue, now, limit))
+            .collect()
+    }
+
+    /// Returns the first `limit` secrets of each function with a step that is due at `now`.
+    pub fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+        let queues = self
+            .queues
+            .iter()
+            .filter(|(function, _)| function.is_some());
+        queues
+            .flat_map(|(_, queue)| first_due(queue, now, limit))
+            .collect()
+    }
+}
+
+fn first_due(queue: &Queue, now: UnixMillis, limit: usize) -> impl Iterator<Item = SecretName> {
+    let due = queue.iter().take_while(move |(due, _)| *due <= now);
+    due.take(limit).map(|(_, name)| name.clone())
+}
+
+impl View for SecretTimers {
+    type Scope = ();
+    type Id = SecretName;
+    type Record = SecretTimerRecord;
+
+    fn list(
+        records: &Repository,
+        (): &(),
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<SecretTimerRecord>, Failure> {
+        records.list_secret_timers(after, limit)
+    }
+
+    fn read(
+        records: &Repository,
+        (): &(),
+        name: &SecretName,
+    ) -> Result<Option<SecretTimerRecord>, Failure> {
+        Ok(records.secret_timer(name)?.map(|stored| stored.record))
+    }
+
+    fn insert(&mut self, timer: SecretTimerRecord) {
+        let name = SecretName::at(&(timer.account, timer.region), &timer.name);
+        if timer.is_overdue == Some(true) {
+            let names = self.overdue.entry(name.place()).or_default();
+            names.insert(timer.name);
+        }
+        let queue = self.queues.entry(timer.function.clone()).or_default();
+        queue.insert((timer.due.into(), name.clone()));
+        self.by_name
+            .insert(name, (timer.function, timer.due.into()));
+    }
+
+    fn remove(&mut self, name: &SecretName) {
+        if let Some(names) = self.overdue.get_mut(&name.place()) {
+            names.remove(&name.name);
+            if names.is_empty() {
+                self.overdue.remove(&name.place());
+            }
+        }
+        if let Some((name, (function, due))) = self.by_name.remove_entry(name) {
+            self.queues
+                .entry(function)
+                .or_default()
+                .remove(&(due, name));
+        }
+    }
+}

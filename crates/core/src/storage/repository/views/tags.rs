@@ -1,0 +1,240 @@
+//! The tagged keys and secrets of an account in a Region, indexed by tag.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+use strongroom_base::id::KeyId;
+use strongroom_store::Cursor;
+
+use super::View;
+use crate::failure::Failure;
+use crate::storage::key::KeyName;
+use crate::storage::records::secrets::SecretRecord;
+use crate::storage::records::{KeyRecord, TagRecord};
+use crate::storage::repository::Repository;
+use crate::storage::scan::Listed;
+use crate::storage::secrets::{Place, SecretName};
+use crate::threads::aside::aside;
+
+/// The number of resources that are examined before other work gets its turn.
+const RESOURCES_AT_ONCE: usize = 64;
+
+/// A resource with at least one tag.
+#[derive(Clone)]
+pub struct Tagged {
+    pub arn: String,
+    pub tags: Vec<TagRecord>,
+}
+
+/// Selects the resources that have the tag `key` with one of `values`, or with any value if there
+/// are none.
+pub struct TagFilter<'f> {
+    pub key: &'f str,
+    pub values: BTreeSet<&'f str>,
+}
+
+type Ids = BTreeSet<Arc<str>>;
+
+/// The resources that have one tag key.
+#[derive(Default)]
+struct Holders {
+    all: Ids,
+    by_value: BTreeMap<String, Ids>,
+}
+
+/// Resources by id and by tag. An id is a key id, or the name of a secret.
+#[derive(Default)]
+pub struct TagIndex {
+    resources: BTreeMap<Arc<str>, Tagged>,
+    by_key: BTreeMap<String, Holders>,
+}
+
+impl TagIndex {
+    /// Returns the resource with this id.
+    pub fn get(&self, id: &str) -> Option<&Tagged> {
+        self.resources.get(id)
+    }
+
+    /// Returns the first `limit` resources after the id `after` that match all `filters`.
+    pub async fn find(&self, filters: &[TagFilter<'_>], after: &str, limit: usize) -> Vec<Tagged> {
+        let range = (Excluded(after), Unbounded);
+        let fewest = filters
+            .iter()
+            .map(|filter| self.candidates(filter))
+            .min_by_key(|sets| sets.iter().map(|ids| ids.len()).sum::<usize>());
+        let Some(sets) = fewest else {
+            let all = self.resources.range::<str, _>(range);
+            return all.take(limit).map(|(_, found)| found.clone()).collect();
+        };
+        let (mut found, mut examined) = (BTreeMap::new(), 0_usize);
+        for ids in sets {
+            let mut left = limit;
+            for id in ids.range::<str, _>(range) {
+                examined += 1;
+                if examined.is_multiple_of(RESOURCES_AT_ONCE) {
+                    aside().await;
+                }
+                if let Some(one) = self.get(id)
+                    && filters.iter().all(|filter| filter.matches(one))
+                {
+                    found.insert(id, one);
+                    left = left.saturating_sub(1);
+                }
+                if left == 0 {
+                    break;
+                }
+            }
+        }
+        found.into_values().take(limit).cloned().collect()
+    }
+
+    /// Returns the first `limit` tag keys after `after`.
+    pub fn keys(&self, after: Option<&str>, limit: usize) -> Vec<String> {
+        names(&self.by_key, after, limit)
+    }
+
+    /// Returns the first `limit` values of the tag `key` after `after`.
+    pub fn values(&self, key: &str, after: Option<&str>, limit: usize) -> Vec<String> {
+        let holders = self.by_key.get(key);
+        holders.map_or_else(Vec::new, |holders| names(&holders.by_value, after, limit))
+    }
+
+    fn candidates(&self, filter: &TagFilter<'_>) -> Vec<&Ids> {
+        let Some(holders) = self.by_key.get(filter.key) else {
+            return Vec::new();
+        };
+        if filter.values.is_empty() {
+            return vec![&holders.all];
+        }
+        let values = filter.values.iter();
+        values
+            .filter_map(|value| holders.by_value.get(*value))
+            .collect()
+    }
+
+    fn insert(&mut self, id: &str, arn: String, tags: Vec<TagRecord>) {
+        if tags.is_empty() {
+            return;
+        }
+        let id: Arc<str> = id.into();
+        for tag in &tags {
+            let holders = self.by_key.entry(tag.key.clone()).or_default();
+            holders.all.insert(Arc::clone(&id));
+            let with_value = holders.by_value.entry(tag.value.clone()).or_default();
+            with_value.insert(Arc::clone(&id));
+        }
+        self.resources.insert(id, Tagged { arn, tags });
+    }
+
+    fn remove(&mut self, id: &str) {
+        for tag in self
+            .resources
+            .remove(id)
+            .into_iter()
+            .flat_map(|one| one.tags)
+        {
+            let Some(holders) = self.by_key.get_mut(&tag.key) else {
+                continue;
+            };
+            holders.all.remove(id);
+            let with_value = holders.by_value.get_mut(&tag.value);
+            if with_value.is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
+                holders.by_value.remove(&tag.value);
+            }
+            if holders.all.is_empty() {
+                self.by_key.remove(&tag.key);
+            }
+        }
+    }
+}
+
+impl TagFilter<'_> {
+    fn matches(&self, resource: &Tagged) -> bool {
+        resource.tags.iter().any(|tag| {
+            tag.key == self.key
+                && (self.values.is_empty() || self.values.contains(tag.value.as_str()))
+        })
+    }
+}
+
+fn names<V>(map: &BTreeMap<String, V>, after: Option<&str>, limit: usize) -> Vec<String> {
+    let rest = map.range::<str, _>((after.map_or(Unbounded, Excluded), Unbounded));
+    rest.take(limit).map(|(name, _)| name.clone()).collect()
+}
+
+/// The tags of KMS keys.
+#[derive(Default)]
+pub struct KeyTags(pub TagIndex);
+
+impl View for KeyTags {
+    type Scope = Place;
+    type Id = KeyId;
+    type Record = KeyRecord;
+
+    fn list(
+        records: &Repository,
+        (account, region): &Place,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<KeyRecord>, Failure> {
+        records.list_keys(account, region, after, limit)
+    }
+
+    fn read(
+        records: &Repository,
+        (account, region): &Place,
+        id: &KeyId,
+    ) -> Result<Option<KeyRecord>, Failure> {
+        let name = KeyName {
+            account: *account,
+            region: region.clone(),
+            id: id.clone(),
+        };
+        Ok(records.key(&name)?.map(|key| key.record.clone()))
+    }
+
+    fn insert(&mut self, record: KeyRecord) {
+        let arn = KeyName::of(&record).arn();
+        self.0.insert(record.id.as_str(), arn, record.tags);
+    }
+
+    fn remove(&mut self, id: &KeyId) {
+        self.0.remove(id.as_str());
+    }
+}
+
+/// The tags of secrets.
+#[derive(Default)]
+pub struct SecretTags(pub TagIndex);
+
+impl View for SecretTags {
+    type Scope = Place;
+    type Id = String;
+    type Record = SecretRecord;
+
+    fn list(
+        records: &Repository,
+        place: &Place,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<SecretRecord>, Failure> {
+        records.list_secrets(place, after, limit)
+    }
+
+    fn read(
+        records: &Repository,
+        place: &Place,
+        name: &String,
+    ) -> Result<Option<SecretRecord>, Failure> {
+        records.secret_record(&SecretName::at(place, name))
+    }
+
+    fn insert(&mut self, record: SecretRecord) {
+        self.0.insert(&record.name, record.arn(), record.tags);
+    }
+
+    fn remove(&mut self, name: &String) {
+        self.0.remove(name);
+    }
+}

@@ -1,0 +1,234 @@
+//! A secret as it is kept in memory, its name and ARN, and questions about its record. Values stay
+//! encrypted here.
+
+use std::sync::{Arc, OnceLock};
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::{AccountId, Region};
+use strongroom_policy::{CompiledPolicy, Grammar};
+
+use super::entities::compile;
+use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
+use super::records::{Millis, Stored, text};
+use crate::failure::Unreadable;
+
+/// The label of the version that readers get by default.
+pub const CURRENT: &str = "AWSCURRENT";
+/// The label of the version that a rotation prepares.
+pub const PENDING: &str = "AWSPENDING";
+/// The label of the version that was current before.
+pub const PREVIOUS: &str = "AWSPREVIOUS";
+/// The alias of the AWS managed key.
+pub const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
+/// The number of random characters that end an ARN.
+pub const SUFFIX_LENGTH: usize = 6;
+
+/// An account and a Region.
+pub type Place = (AccountId, Region);
+
+/// Where a secret is.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+pub struct SecretName {
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    #[n(2)]
+    pub name: String,
+}
+
+impl SecretName {
+    /// Returns the name of a secret in `place`.
+    pub fn at((account, region): &Place, name: &str) -> Self {
+        Self {
+            account: *account,
+            region: region.clone(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// Parses an ARN, and takes all of its last part as the name.
+    pub fn of_partial_arn(arn: &str) -> Option<Self> {
+        let mut parts = arn.strip_prefix("arn:")?.splitn(6, ':');
+        let (partition, service) = (parts.next()?, parts.next()?);
+        let region: Region = parts.next()?.parse().ok()?;
+        let account = parts.next()?.parse().ok()?;
+        let (kind, name) = (parts.next()?, parts.next()?.to_owned());
+        ((partition, service, kind) == (region.partition(), "secretsmanager", "secret")).then_some(
+            Self {
+                account,
+                region,
+                name,
+            },
+        )
+    }
+
+    /// Parses an ARN that ends with a suffix.
+    pub fn of_arn(arn: &str) -> Option<Self> {
+        let (partial, suffix) = arn.rsplit_once('-')?;
+        Self::of_partial_arn(partial).filter(|_| suffix.len() == SUFFIX_LENGTH)
+    }
+
+    /// Returns the ARN with this suffix.
+    pub fn arn(&self, suffix: &str) -> String {
+        let Self {
+            account,
+            region,
+            name,
+        } = self;
+        let partition = region.partition();
+        format!("arn:{partition}:secretsmanager:{region}:{account}:secret:{name}-{suffix}")
+    }
+
+    /// Returns the account and the Region.
+    pub fn place(&self) -> Place {
+        (self.account, self.region.clone())
+    }
+}
+
+/// A secret.
+pub struct Secret {
+    /// The version of the record, which a change must rely on.
+    pub version: u64,
+    pub record: SecretRecord,
+    pub arn: String,
+    pub policy: Option<Box<CompiledPolicy>>,
+    /// The encrypted value of the current version, once it was read and if it is small.
+    pub(super) current: OnceLock<Arc<SecretValueRecord>>,
+}
+
+impl Secret {
+    /// Returns the secret that a record describes.
+    pub fn load(Stored { version, record }: Stored<SecretRecord>) -> Result<Self, Unreadable> {
+        let policy = record.policy.as_deref();
+        let policy = policy.map(|document| compile(document, Grammar::Key).map(Box::new));
+        Ok(Self {
+            version,
+            arn: record.arn(),
+            policy: policy.transpose()?,
+            record,
+            current: OnceLock::new(),
+        })
+    }
+}
+
+impl SecretRecord {
+    /// Returns a secret that has nothing but its name.
+    pub fn new(name: SecretName, suffix: String, created: Millis) -> Self {
+        Self {
+            account: name.account,
+            region: name.region,
+            name: name.name,
+            suffix,
+            created,
+            changed: created,
+            accessed: None,
+            description: None,
+            kms_key_id: None,
+            tags: Vec::new(),
+            policy: None,
+            versions: Vec::new(),
+            labels: Vec::new(),
+            last_number: 0,
+            deletion: None,
+            rotation: None,
+            replicas: Vec::new(),
+            primary: None,
+            policy_origins: None,
+        }
+    }
+
+    /// Returns where the secret is.
+    pub fn full_name(&self) -> SecretName {
+        SecretName {
+            account: self.account,
+            region: self.region.clone(),
+            name: self.name.clone(),
+        }
+    }
+
+    /// Returns the ARN.
+    pub fn arn(&self) -> String {
+        self.full_name().arn(&self.suffix)
+    }
+
+    /// Returns the version with this id.
+    pub fn version(&self, id: &str) -> Option<&VersionRecord> {
+        self.versions.iter().rfind(|version| version.id == id)
+    }
+
+    /// Returns the id of the version that has `label`.
+    pub fn labelled(&self, label: &str) -> Option<&str> {
+        let found = self.labels.iter().find(|known| known.label == label);
+        found.map(|known| known.version_id.as_str())
+    }
+
+    /// Returns the labels of a version.
+    pub fn labels_of<'s>(&'s self, id: &'s str) -> impl Iterator<Item = &'s str> {
+        let own = self
+            .labels
+            .iter()
+            .filter(move |known| known.version_id == id);
+        own.map(|known| known.label.as_str())
+    }
+
+    /// Returns the ARN of the rotation function.
+    pub fn rotation_function(&self) -> Option<&str> {
+        self.rotation.as_ref()?.function.as_deref()
+    }
+
+    /// Returns the Region of the primary, if this secret has or is a replica in another Region.
+    pub fn primary_region(&self) -> Option<Region> {
+        if let Some(primary) = &self.primary {
+            let region = SecretName::of_arn(&primary.arn)?.region;
+            return (region != self.region).then_some(region);
+        }
+        let mut replicas = self
+            .replicas
+            .iter()
+            .filter_map(|one| SecretName::of_arn(&one.arn));
+        (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
+    }
+
+    /// Returns when the secret next needs attention, in domain time.
+    pub fn timer(&self) -> Option<SecretTimerRecord> {
+        let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none());
+        let overdue = rotation.and_then(|one| one.overdue_since);
+        let is_overdue = (overdue.is_some() && self.deletion.is_none()).then_some(true);
+        let (due, function) = if self.replicas.iter().any(|replica| replica.is_behind) {
+            (Millis(0), None)
+        } else if let Some(deletion) = self.deletion {
+            (deletion.due, None)
+        } else if let Some(run) = &rotation?.run {
+            (run.due, rotation?.function.clone())
+        } else if let Some(window) = rotation?.window {
+            (window.start, None)
+        } else {
+            // Without a schedule nothing is due, but an overdue rotation must be counted.
+            (is_overdue.map(|_| Millis(i64::MAX))?, None)
+        };
+        Some(SecretTimerRecord {
+            account: self.account,
+            region: self.region.clone(),
+            name: self.name.clone(),
+            due,
+            function,
+            is_overdue,
+        })
+    }
+}
+
+/// Returns the ARN that `key_id` means in the account and Region of a secret. A caller of another
+/// account would otherwise select a key of its own.
+pub fn qualified_key_id(account: AccountId, region: &Region, key_id: &str) -> String {
+    if key_id.starts_with("arn:") {
+        return key_id.to_owned();
+    }
+    let kind = if key_id.starts_with("alias/") {
+        ""
+    } else {
+        "key/"
+    };
+    let partition = region.partition();
+    format!("arn:{partition}:kms:{region}:{account}:{kind}{key_id}")
+}

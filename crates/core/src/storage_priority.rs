@@ -1,0 +1,57 @@
+//! Decides which changes are admitted when the store or the audit log is nearly full.
+
+use crate::operation::Op;
+
+/// The timers complete a scheduled deletion even in a nearly full store, so refusing one of these
+/// would lose data.
+pub const CANCELLATIONS: &[&str] = &[
+    "CancelKeyDeletion",
+    "RestoreBackup",
+    "RestoreCertificateAuthority",
+    "RestoreSecret",
+];
+
+/// The first words of operations that end access or free space.
+const WITHDRAWING_VERBS: &[&str] = &[
+    "Deactivate",
+    "Delete",
+    "Detach",
+    "Disable",
+    "Disassociate",
+    "Disconnect",
+    "Remove",
+    "Retire",
+    "Revoke",
+];
+
+/// Other operations that end access.
+const WITHDRAWALS: &[&str] = &[
+    "ScheduleKeyDeletion",
+    "UpdateAccessKey",
+    "UpdateAcmeAccount",
+    "UpdateCertificateAuthority",
+];
+
+/// How much free space a change needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoragePriority {
+    /// It may not use any reserve.
+    Ordinary,
+    /// It ends access or frees space, and may use the reserve of etcd.
+    Withdrawal,
+    /// It cancels a scheduled deletion, and is attempted as long as the store accepts writes.
+    Cancellation,
+}
+
+impl StoragePriority {
+    pub fn of(op: &Op) -> Self {
+        let has_verb = |verb: &&str| op.name.starts_with(verb);
+        if CANCELLATIONS.contains(&op.name) {
+            Self::Cancellation
+        } else if WITHDRAWALS.contains(&op.name) || WITHDRAWING_VERBS.iter().any(has_verb) {
+            Self::Withdrawal
+        } else {
+            Self::Ordinary
+        }
+    }
+}

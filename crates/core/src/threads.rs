@@ -1,0 +1,9 @@
+//! The threads that serve requests, and what they share.
+
+pub mod aside;
+pub(crate) mod extensions;
+pub mod locks;
+pub mod queue;
+pub mod sharded;
+pub mod unbroken;
+pub mod workers;

@@ -1,0 +1,123 @@
+//! Work that ends when it is done, not when the one who waits for it goes away.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll};
+
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio::task::futures::TaskLocalFuture;
+
+use super::aside;
+
+tokio::task_local! {
+    /// Whether nobody waits any more for the work that is under way.
+    static IS_ABANDONED: Arc<AtomicBool>;
+}
+
+/// Whether nobody waits any more for the work under way. Whoever is to be given something it cannot take back may ask.
+pub(crate) fn is_abandoned() -> bool {
+    let found = IS_ABANDONED.try_with(|abandoned| abandoned.load(Ordering::Relaxed));
+    found.unwrap_or(false)
+}
+
+/// Work that runs inside whoever waits for it, unless it asks to go on [`aside`](super::aside::aside). When that is dropped first, a
+/// task of its own goes on with it: only a runtime that ends cuts it off.
+pub struct Unbroken<F>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    work: Work<F>,
+    is_abandoned: Arc<AtomicBool>,
+}
+
+type Inner<F> = Pin<Box<TaskLocalFuture<Arc<AtomicBool>, F>>>;
+
+/// Where the work is.
+enum Work<F: Future> {
+    Here(Inner<F>),
+    Aside(JoinHandle<F::Output>),
+    Ended,
+}
+
+/// The work panicked, which ends nothing else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Panicked;
+
+impl<F> Unbroken<F>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    pub fn new(work: F) -> Self {
+        let is_abandoned = Arc::<AtomicBool>::default();
+        let work = IS_ABANDONED.scope(Arc::clone(&is_abandoned), work);
+        Self {
+            work: Work::Here(Box::pin(work)),
+            is_abandoned,
+        }
+    }
+
+    /// Has the work go on as a task of `runtime`, if it is still here.
+    fn leave(&mut self, runtime: &Handle) {
+        if let Work::Here(work) = std::mem::replace(&mut self.work, Work::Ended) {
+            self.work = Work::Aside(runtime.spawn(work));
+        }
+    }
+}
+
+impl<F> Future for Unbroken<F>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    type Output = Result<F::Output, Panicked>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let polled = match &mut self.work {
+            Work::Here(work) => {
+                aside::stay();
+                // What panicked is never polled again, so nobody sees what it left behind.
+                let polled = catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)));
+                polled.map_or(Poll::Ready(Err(Panicked)), |polled| polled.map(Ok))
+            }
+            Work::Aside(task) => {
+                let ended = std::task::ready!(Pin::new(task).poll(context));
+                Poll::Ready(ended.map_err(|_| Panicked))
+            }
+            Work::Ended => Poll::Ready(Err(Panicked)),
+        };
+        if polled.is_ready() {
+            self.work = Work::Ended;
+            return polled;
+        }
+        match aside::wanted() {
+            Some(elsewhere) => {
+                self.leave(&elsewhere);
+                // The task has to learn whom to wake.
+                self.poll(context)
+            }
+            None => Poll::Pending,
+        }
+    }
+}
+
+impl<F> Drop for Unbroken<F>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    fn drop(&mut self) {
+        if let Work::Ended = self.work {
+            return;
+        }
+        self.is_abandoned.store(true, Ordering::Relaxed);
+        // Nobody waits for it, so it must not hold up others.
+        let runtime = aside::elsewhere().or_else(|| Handle::try_current().ok());
+        if let Some(runtime) = runtime {
+            self.leave(&runtime);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

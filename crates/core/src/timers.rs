@@ -1,0 +1,332 @@
+//! What happens to keys by itself: deletion, rotation and expiry when their time has come, the audit
+//! outbox, and the record of domain time. Every decision is made in domain time and from the store, never from memory alone.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use strongroom_audit::Value;
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_store::StoreError;
+
+use crate::access::grants;
+use crate::audit;
+use crate::audit::outbox;
+use crate::audit::recorded;
+use crate::audit::server_events;
+use crate::audit::server_events::encoded;
+use crate::catalog::Schedule;
+use crate::failure::{Cause, Failure};
+use crate::keys::life_cycle::end_of_window;
+use crate::keys::multi_region;
+use crate::keys::{imports, rotation};
+use crate::kms::Kms;
+use crate::storage::key::{Key, KeyName};
+use crate::storage::records::{KeyRecord, KeyState, Millis, TimerKind};
+use crate::storage::repository::{AliasName, Changes};
+use crate::usage::last_use;
+use crate::usage::series;
+
+/// How often due timers are looked for.
+const TICK: Duration = Duration::from_millis(500);
+/// How often domain time is recorded.
+const TICKS_PER_CLOCK_RECORD: u32 = 120;
+/// How often the keys are looked after that sign the audit log, and how long after the opening first.
+const AUDIT_KEYS_PAUSE: Duration = Duration::from_secs(60);
+const AUDIT_KEYS_FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// How long a node that stops waits for the leader to store what it has noted.
+const NODE_FLUSH_TIME_MAX: Duration = Duration::from_secs(3);
+const PAGE: usize = 500;
+
+/// Runs the timers of `kms` until it is closed.
+pub async fn run(kms: Weak<Kms>) {
+    let mut ticks = TICKS_PER_CLOCK_RECORD;
+    let mut is_clock_reported = false;
+    while let Some(kms) = kms.upgrade() {
+        report_clocks(&kms, &mut is_clock_reported);
+        tick(&kms, &mut ticks).await;
+        drop(kms);
+        tokio::time::sleep(TICK).await;
+    }
+}
+
+/// Logs once when the system clock and domain time begin to disagree, and once when that ends.
+fn report_clocks(kms: &Kms, is_reported: &mut bool) {
+    let clocks = kms.differing_clocks();
+    match (clocks, *is_reported) {
+        (Some(clocks), false) => tracing::warn!(
+            system_time = iso8601(clocks.system),
+            domain_time = iso8601(clocks.domain),
+            "the system clock and domain time disagree; correct the system clock, or run \
+             `strongroom domain confirm-clock` if it is right"
+        ),
+        (None, true) => tracing::info!("the system clock and domain time agree"),
+        (Some(_), true) | (None, false) => {}
+    }
+    *is_reported = clocks.is_some();
+}
+
+async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
+    // On every node, because another may lead when there is room again.
+    kms.observe_deletion_grace();
+    if !kms.is_current() {
+        return;
+    }
+    match kms.lead() {
+        Some(_lead) => look_at_due_keys(kms).await,
+        None => log_failure(
+            "the index of timers",
+            kms.records.timers.refresh(&kms.records),
+        ),
+    }
+    run_jobs(kms, Schedule::Tick).await;
+    log_failure(
+        "the audit outbox",
+        outbox::empty(kms, &kms.audit, &kms.outbox).await,
+    );
+    log_failure(
+        "the last uses of keys",
+        last_use::flush_if_due(kms, &kms.last_uses).await,
+    );
+    log_failure(
+        "the metrics of keys",
+        series::tick(kms, &kms.measurements).await,
+    );
+    *ticks += 1;
+    if *ticks >= TICKS_PER_CLOCK_RECORD {
+        log_failure("the record of domain time", kms.record_domain_time().await);
+        run_jobs(kms, Schedule::Minute).await;
+        *ticks = 0;
+    }
+}
+
+async fn run_jobs(kms: &Arc<Kms>, schedule: Schedule) {
+    for job in kms.catalog.jobs(schedule) {
+        log_failure(job.name, (job.run)(kms).await);
+    }
+}
+
+/// Runs every job of `schedule`, and returns the first failure.
+async fn flush(kms: &Arc<Kms>, schedule: Schedule) -> Result<(), Failure> {
+    let mut result = Ok(());
+    for job in kms.catalog.jobs(schedule) {
+        result = result.and((job.run)(kms).await);
+    }
+    result
+}
+
+/// What could not be done is tried again by a later tick; it must not keep the rest from being done.
+fn log_failure(what: &str, result: Result<(), Failure>) {
+    match result {
+        // Everything was reset meanwhile: it is somebody else's to deal with.
+        Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
+        Err(failure) => tracing::warn!(
+            %failure,
+            "{what} could not be dealt with; it is tried again"
+        ),
+    }
+}
+
+/// Looks after the keys that sign the audit log in the folder `log` until `kms` is closed.
+pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
+    // RSA shall not compete with the first replies.
+    tokio::time::sleep(AUDIT_KEYS_FIRST_PAUSE).await;
+    while let Some(kms) = kms.upgrade() {
+        for result in [
+            audit::keys::look_after_checkpoint_keys(&kms, &kms.audit_keys, &log).await,
+            audit::keys::look_after_digest_keys(&kms, &kms.audit_keys).await,
+        ] {
+            match result {
+                // Changed meanwhile, as by a rotation of the domain: the next time finds it.
+                Ok(()) | Err(Failure::Conflict) => {}
+                Err(failure) => tracing::warn!(
+                    %failure,
+                    "the keys that sign the audit log could not be looked after; it is tried again"
+                ),
+            }
+        }
+        drop(kms);
+        tokio::time::sleep(AUDIT_KEYS_PAUSE).await;
+    }
+}
+
+/// When something happens to a key next, as the store has it now.
+pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
+    let timers = &kms.records.timers;
+    timers.refresh(&kms.records)?;
+    Ok(timers.next())
+}
+
+/// Does what is due to keys.
+pub async fn look_at_due_keys(kms: &Kms) {
+    let timers = &kms.records.timers;
+    log_failure("the index of timers", timers.refresh(&kms.records));
+    if timers.is_incomplete() {
+        return;
+    }
+    for name in timers.due(kms.domain_time()) {
+        match look_at(kms, &name).await {
+            // Changed meanwhile, perhaps cancelled: the next tick looks again.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(other) => log_failure("a key that is due", Err(other)),
+        }
+    }
+    log_failure("the index of timers", timers.refresh(&kms.records));
+}
+
+/// Does what the key's record says is due, if anything still is.
+async fn look_at(kms: &Kms, name: &KeyName) -> Result<(), Failure> {
+    let key = kms.records.key(name)?;
+    let next = key.as_ref().and_then(|key| key.record.next_due());
+    let (Some(key), Some((due, kind))) = (key, next) else {
+        return Ok(());
+    };
+    if UnixMillis::from(due) > kms.domain_time() {
+        return Ok(());
+    }
+    match kind {
+        TimerKind::Deletion => match kms.extended_deadline(due) {
+            Some(deadline) => postpone_deletion(kms, &key, deadline).await,
+            None => delete(kms, &key).await,
+        },
+        TimerKind::Rotation => rotation::rotate_by_plan(kms, &key).await,
+        TimerKind::Expiry => imports::expire(kms, &key).await,
+    }
+}
+
+async fn postpone_deletion(kms: &Kms, key: &Key, deadline: Millis) -> Result<(), Failure> {
+    let mut record = key.record.clone();
+    record.deletion = Some(deadline);
+    let changes = kms.records.change_key(Changes::default(), key, &record)?;
+    kms.records.commit(changes).await?;
+    tracing::warn!(key = %key.arn, until = iso8601(deadline.into()), "deletion postponed because the store was full");
+    Ok(())
+}
+
+async fn delete(kms: &Kms, key: &Arc<Key>) -> Result<(), Failure> {
+    let _guard = kms.locks.write(grants::GRANTS_LOCK, &key.name).await;
+    let mut key = Arc::clone(key);
+    // In commits of their own, as one commit would not hold all; a crash in between is made good by the
+    // next tick.
+    while let Some(part) = remove_some(kms, &key.name)? {
+        // Each writes the key, too: who decided to cancel before it was due decides again, and not on half a key.
+        let mut record = key.record.clone();
+        record.deletion = Some(Millis::DELETION_BEGUN);
+        let part = kms.records.change_key(part, &key, &record)?;
+        kms.records.commit(part).await?;
+        key = kms.records.key(&key.name)?.ok_or(Failure::Conflict)?;
+    }
+    let details = recorded::key_id(key.name.id.as_str());
+    let mut record = server_events::of_key_with(&kms.env, "DeleteKey", &key, details);
+    let in_store = key.record.key_store.as_ref().map(recorded::key_store);
+    record.additional = in_store.map(Value::Object);
+    let changes = leave_related(kms, removal(kms, &key)?, &key)?;
+    let changes = changes.put_outbox(&record.event_id, &encoded(&record)?);
+    kms.records.commit(changes).await?;
+    tracing::info!(key = %key.arn, "key deleted");
+    Ok(())
+}
+
+/// The changes that remove some grants of a key, or its aliases, unless it has none left.
+fn remove_some(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    match grants::remove_some(kms, key)? {
+        Some(changes) => Ok(Some(changes)),
+        None => remove_aliases(kms, key),
+    }
+}
+
+/// The changes that remove the aliases of a key, of which there are at most 50.
+fn remove_aliases(kms: &Kms, key: &KeyName) -> Result<Option<Changes>, Failure> {
+    let listed = kms.records.list_key_aliases(key, None, PAGE)?.records;
+    if listed.is_empty() {
+        return Ok(None);
+    }
+    let mut changes = Changes::default();
+    for listed in listed {
+        let name = AliasName {
+            account: key.account,
+            region: key.region.clone(),
+            name: listed.name,
+        };
+        if let Some(alias) = kms.records.alias(&name)? {
+            changes = changes.delete_alias(&name, alias.version);
+        }
+        changes = changes.delete_key_alias(key, &name.name);
+    }
+    Ok(Some(changes))
+}
+
+/// Everything that goes with a key but its grants and aliases: a write for each of its materials and a few
+/// more, so one commit holds it.
+fn removal(kms: &Kms, key: &Key) -> Result<Changes, Failure> {
+    let changes = Changes::default()
+        .delete_key(key)
+        .leave_key_store(&key.record);
+    let changes = grants::remove_count(&kms.records, &key.name, changes)?;
+    let mut changes = last_use::remove(kms, &key.name, changes)?;
+    for material in &key.record.materials {
+        changes = changes.delete_material_owner(&key.name.region, &material.id);
+    }
+    if let Some(policy) = kms.records.policy(&key.name)? {
+        changes = changes.delete_policy(&key.name, policy.version);
+    }
+    if let Some(timer) = kms.records.timer(&key.name)? {
+        changes = changes.delete_timer(&key.name, timer.version);
+    }
+    Ok(changes)
+}
+
+/// Takes a replica off the lists of the keys related to it.
+fn leave_related(kms: &Kms, changes: Changes, key: &Arc<Key>) -> Result<Changes, Failure> {
+    if !key.is_replica() {
+        return Ok(changes);
+    }
+    let mut others = multi_region::related(&kms.records, key)?;
+    others.retain(|other| other.name != key.name);
+    let mut left: Vec<KeyRecord> = others.iter().map(|other| other.record.clone()).collect();
+    for record in &mut left {
+        let regions = record.multi_region.take();
+        record.multi_region = regions.map(|regions| regions.without_replica(&key.name.region));
+        begin_window_after_last_replica(kms, record);
+    }
+    // Perhaps the others waited for this one's import alone.
+    imports::settle_pending(&mut left);
+    multi_region::put_related(&kms.records, changes, others.iter().zip(&left))
+}
+
+/// KMS developer guide, deleting multi-Region keys: a primary's window begins when its last replica is
+/// gone. The tokens of both states are the same.
+fn begin_window_after_last_replica(kms: &Kms, record: &mut KeyRecord) {
+    let has_replicas = (record.multi_region.as_ref()).is_some_and(|one| !one.replicas.is_empty());
+    if has_replicas || record.state != KeyState::PendingReplicaDeletion {
+        return;
+    }
+    if let Some(days) = record.pending_window_days.take() {
+        record.state = KeyState::PendingDeletion;
+        record.deletion = Some(end_of_window(kms, days));
+    }
+}
+
+/// Does what a tick would do, whether its time has come or not, but for deletion.
+pub async fn settle(kms: &Arc<Kms>) -> Result<(), Failure> {
+    let recorded = flush(kms, Schedule::LocalFlush).await;
+    let measured = series::flush(kms, &kms.measurements).await;
+    let flushed = match kms.nodes() {
+        None => flush_shared(kms).await,
+        Some(_) if !kms.is_current() => Err(StoreError::NotLeader.into()),
+        Some(_) => tokio::time::timeout(NODE_FLUSH_TIME_MAX, flush_shared(kms))
+            .await
+            .unwrap_or(Err(StoreError::NotLeader.into())),
+    };
+    flushed.and(measured).and(recorded)
+}
+
+/// Stores what a node can only store through the leader.
+async fn flush_shared(kms: &Arc<Kms>) -> Result<(), Failure> {
+    let emptied = outbox::empty(kms, &kms.audit, &kms.outbox).await;
+    let flushed = last_use::flush(kms, &kms.last_uses).await;
+    let accessed = flush(kms, Schedule::StoreFlush).await;
+    kms.record_domain_time().await?;
+    emptied.and(flushed).and(accessed)
+}

@@ -1,0 +1,260 @@
+//! When keys were last used: noted in memory by every use, and brought to the store now and then. A use
+//! must never wait for this; so a crash loses what was noted since.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
+
+use strongroom_audit::cloudtrail::owner_event_id;
+use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
+use strongroom_base::id::AccountId;
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_store::Expect;
+
+use crate::failure::{Failure, Unreadable};
+use crate::state::State;
+use crate::storage::key::KeyName;
+use crate::storage::records::{KeyUsageRecord, Millis};
+use crate::storage::repository::Changes;
+use crate::threads::sharded::{SHARDS, Sharded, locked};
+
+/// How long a use may be in memory only.
+pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
+/// The most keys whose last use is in memory only, about. A use of one more is not noted.
+const KEYS_MAX: usize = 65_536;
+/// From so many keys on, they are brought to the store at once.
+const KEYS_HIGH: usize = KEYS_MAX / 2;
+/// On a node, a use is stored at once if the stored one is older than this.
+const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
+/// A commit relies on every key it writes for, and may rely on 64.
+pub const KEYS_PER_COMMIT: usize = 64;
+
+/// The last uses that the store does not have yet.
+#[derive(Default)]
+pub struct LastUses {
+    keys: Sharded<KeyName, KeyUsageRecord>,
+    flushed: Mutex<Option<Instant>>,
+    /// Uses that exceeded `KEYS_MAX` since the last flush.
+    dropped: AtomicU64,
+    /// On a node, the keys that were added to `keys` since the last tick.
+    added: OnceLock<Mutex<Vec<KeyName>>>,
+}
+
+/// A call that used keys.
+#[derive(Clone, Copy)]
+pub struct Use<'u> {
+    /// The operation.
+    pub operation: &'u str,
+    /// When it succeeded.
+    pub time: Millis,
+    /// The event id under which the caller's account is told of it.
+    pub event_id: &'u str,
+    /// The request id.
+    pub request_id: &'u str,
+}
+
+impl Use<'_> {
+    pub fn to_record(self) -> KeyUsageRecord {
+        KeyUsageRecord {
+            operation: self.operation.to_owned(),
+            time: self.time,
+            event_id: self.event_id.to_owned(),
+            request_id: self.request_id.to_owned(),
+        }
+    }
+
+    /// Writes it in the place of an earlier one, where its texts have room.
+    fn replace(&self, known: &mut KeyUsageRecord) {
+        self.operation.clone_into(&mut known.operation);
+        known.time = self.time;
+        self.event_id.clone_into(&mut known.event_id);
+        self.request_id.clone_into(&mut known.request_id);
+    }
+}
+
+impl LastUses {
+    /// Notes that a call of `account` used `keys`. Each owner is told of it under an event id of its own.
+    pub fn note(&self, account: &AccountId, used: Use<'_>, keys: &[KeyName]) {
+        for key in keys {
+            if key.account == *account {
+                self.note_one(key, &used);
+            } else {
+                let event_id = &owner_event_id(used.event_id, &key.account);
+                self.note_one(key, &Use { event_id, ..used });
+            }
+        }
+    }
+
+    /// Notes a use of `key`, unless a later one is known.
+    pub fn note_one(&self, key: &KeyName, used: &Use<'_>) {
+        let mut shard = self.keys.shard(key);
+        if let Some(known) = shard.get_mut(key) {
+            if known.time <= used.time {
+                used.replace(known);
+            }
+        } else if shard.len() < KEYS_MAX / SHARDS {
+            shard.insert(key.clone(), used.to_record());
+            if let Some(added) = self.added.get() {
+                locked(added).push(key.clone());
+            }
+        } else {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub fn noted(&self, key: &KeyName) -> Option<KeyUsageRecord> {
+        self.keys.shard(key).get(key).cloned()
+    }
+
+    /// Forgets what is noted of `key`, unless it was used again since.
+    pub fn forget(&self, key: &KeyName, stored: &KeyUsageRecord) {
+        let mut shard = self.keys.shard(key);
+        if shard.get(key) == Some(stored) {
+            shard.remove(key);
+        }
+    }
+
+    pub fn count(&self) -> usize {
+        self.keys.shards().map(|shard| shard.len()).sum()
+    }
+
+    /// Whether it is time to bring them to the store; then the next time is reckoned from `now`.
+    fn is_due(&self, now: Instant) -> bool {
+        let mut flushed = locked(&self.flushed);
+        let last = *flushed.get_or_insert(now);
+        let is_due = now.since(last) >= FLUSH_SECONDS_MAX || self.count() >= KEYS_HIGH;
+        if is_due {
+            *flushed = Some(now);
+        }
+        is_due
+    }
+}
+
+/// The last use of `key`, unless it never was used.
+pub(crate) fn of(
+    state: &State,
+    uses: &LastUses,
+    key: &KeyName,
+) -> Result<Option<KeyUsageRecord>, Failure> {
+    // In this order, or a use could leave memory between the two looks and be in neither.
+    let noted = uses.noted(key);
+    let stored = state.records.key_usage(key)?.map(|stored| stored.record);
+    Ok(noted.into_iter().chain(stored).max_by_key(|used| used.time))
+}
+
+/// Brings last uses to the store when it is time.
+pub async fn flush_if_due(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    if state.nodes().is_some() {
+        store_first_uses(state, uses).await?;
+    }
+    if !uses.is_due(state.env.clock.monotonic()) {
+        return Ok(());
+    }
+    flush(state, uses).await
+}
+
+/// Brings all last uses to the store. Those of keys that are gone are dropped.
+pub async fn flush(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    let count = uses.dropped.swap(0, Ordering::Relaxed);
+    if count > 0 {
+        tracing::warn!(count, "too many keys are in use to record each last use");
+    }
+    store_all(state, uses, &uses.keys.all()).await
+}
+
+async fn store_all(
+    state: &State,
+    uses: &LastUses,
+    all: &[(KeyName, KeyUsageRecord)],
+) -> Result<(), Failure> {
+    for page in all.chunks(KEYS_PER_COMMIT) {
+        match store(state, uses, page).await {
+            // A key was changed meanwhile: it must not keep the others back.
+            Err(Failure::Conflict) => store_each(state, uses, page).await?,
+            other => other?,
+        }
+    }
+    Ok(())
+}
+
+/// Stores the first use of keys that were idle, because policies on other nodes can depend on it.
+async fn store_first_uses(state: &State, uses: &LastUses) -> Result<(), Failure> {
+    let all = || Mutex::new(uses.keys.all().into_iter().map(|(key, _)| key).collect());
+    let added = std::mem::take(&mut *locked(uses.added.get_or_init(all)));
+    let mut first = Vec::new();
+    for (key, used) in added
+        .into_iter()
+        .filter_map(|key| uses.noted(&key).map(|it| (key, it)))
+    {
+        let stored = state.records.key_usage(&key)?.map(|it| it.record.time);
+        let age = stored.map(|time| UnixMillis::from(used.time).since(time.into()));
+        if age.is_none_or(|age| age >= STORED_AGE_MAX) {
+            first.push((key, used));
+        }
+    }
+    store_all(state, uses, &first).await
+}
+
+async fn store_each(
+    state: &State,
+    uses: &LastUses,
+    page: &[(KeyName, KeyUsageRecord)],
+) -> Result<(), Failure> {
+    for one in page {
+        match store(state, uses, std::slice::from_ref(one)).await {
+            // It stays noted until the next time.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(other) => return Err(other),
+        }
+    }
+    Ok(())
+}
+
+// The commit relies on the keys: what it writes must not outlive the key it is about.
+async fn store(
+    state: &State,
+    uses: &LastUses,
+    page: &[(KeyName, KeyUsageRecord)],
+) -> Result<(), Failure> {
+    let mut changes = Changes::default();
+    let mut is_empty = true;
+    for (name, used) in page {
+        let Some(key) = state.records.key(name)? else {
+            continue;
+        };
+        let stored = state.records.key_usage(name)?;
+        if stored
+            .as_ref()
+            .is_some_and(|old| old.record.time > used.time)
+        {
+            continue;
+        }
+        let expect = stored.map_or(Expect::Absent, |stored| Expect::At(stored.version));
+        changes = changes
+            .relying_on_key(&key)
+            .put_key_usage(name, expect, used);
+        is_empty = false;
+    }
+    if !is_empty {
+        state.records.commit_from_any_node(changes).await?;
+    }
+    for (name, used) in page {
+        uses.forget(name, used);
+    }
+    Ok(())
+}
+
+/// The changes that remove the last use of a key with it.
+pub(crate) fn remove(state: &State, key: &KeyName, changes: Changes) -> Result<Changes, Failure> {
+    Ok(match state.records.key_usage(key)? {
+        Some(stored) => changes.delete_key_usage(key, stored.version),
+        None => changes,
+    })
+}
+
+impl KeyUsageRecord {
+    /// The operation, as the API names it.
+    pub fn operation(&self) -> Result<Operation, Unreadable> {
+        Operation::named(&self.operation).ok_or(Unreadable)
+    }
+}

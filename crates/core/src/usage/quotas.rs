@@ -1,0 +1,121 @@
+//! Quotas: how often an account may call, and how much it may have. Without configuration there are only those of IAM and CloudHSM, and
+//! nothing else is counted. What AWS fixes for everybody, such as 50 tags, is checked where it is changed.
+
+mod counted;
+pub mod iam;
+mod requests;
+mod resources;
+
+use std::any::Any;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use strongroom_base::id::{AccountId, Region};
+
+use crate::failure::Failure;
+use crate::operation::{Input, Op};
+use crate::state::State;
+use crate::threads::extensions::Extensions;
+
+use requests::Requests;
+use resources::Keys;
+pub use resources::Resources;
+pub use resources::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
+
+/// What counts where nothing is said.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Defaults {
+    /// No quota.
+    #[default]
+    None,
+    /// AWS's own.
+    Aws,
+}
+
+/// The quotas in force.
+pub struct Quotas {
+    requests: Requests,
+    resources: Resources,
+    iam: iam::Given,
+    keys: Keys,
+    /// The quotas that services define themselves, by type.
+    sections: Extensions,
+}
+
+impl Quotas {
+    /// The quotas that are written, for these operations. Errors: a name that no quota has, or more than there can be.
+    pub fn new(
+        defaults: Defaults,
+        requests: &BTreeMap<String, u32>,
+        resources: Resources,
+        iam: &BTreeMap<String, usize>,
+        operations: impl Iterator<Item = &'static Op>,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            requests: Requests::new(defaults, requests, operations)?,
+            resources: resources.with(defaults)?,
+            iam: iam::Given::new(iam)?,
+            keys: Keys::default(),
+            sections: Extensions::default(),
+        })
+    }
+
+    /// Adds the quotas of a service.
+    pub fn with_section<T: Any + Send + Sync>(self, section: T) -> Self {
+        self.sections.get_or_insert_with(|| section);
+        self
+    }
+
+    /// Returns the quotas of a service, or their defaults if none were added.
+    pub fn section<T: Any + Copy + Default + Send + Sync>(&self) -> T {
+        *self.sections.get()
+    }
+
+    /// Counts a call of `op` by an account in a Region. Errors: ThrottlingException when it called too often in this second.
+    pub(crate) fn spend(
+        &self,
+        state: &State,
+        op: &Op,
+        input: &Input<'_>,
+        (account, region): (AccountId, &Region),
+    ) -> Result<(), Failure> {
+        let second = state.env.clock.monotonic().0.as_secs();
+        self.requests.spend(op, input, (account, region), second)
+    }
+
+    /// Takes room for one key more of `account` in `region`. Errors: LimitExceededException.
+    pub(crate) async fn take_key(
+        &self,
+        state: &State,
+        account: AccountId,
+        region: &Region,
+    ) -> Result<(), Failure> {
+        let home = (account, region.clone());
+        self.keys.take(state, &self.resources, home).await
+    }
+}
+
+/// How many aliases a key may have under `quotas`.
+pub fn aliases_per_key(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.aliases_per_key);
+    quota.unwrap_or(ALIASES_PER_KEY_MAX)
+}
+
+/// How many grants a key may have under `quotas`.
+pub fn grants_per_key(quotas: Option<&Quotas>) -> u32 {
+    let quota = quotas.and_then(|quotas| quotas.resources.grants_per_key);
+    quota.unwrap_or(GRANTS_PER_KEY_MAX)
+}
+
+/// How many custom key stores an account may have in a Region under `quotas`.
+pub fn key_stores(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.custom_key_stores);
+    quota.unwrap_or(KEY_STORES_MAX)
+}
+
+/// Returns how many MiB the certificates of an account may take under `quotas`.
+pub fn certificate_mib(quotas: Option<&Quotas>) -> usize {
+    let quota = quotas.and_then(|quotas| quotas.resources.certificate_mib);
+    quota.unwrap_or(resources::CERTIFICATE_MIB)
+}

@@ -1,0 +1,87 @@
+//! The quotas of IAM that AWS raises on request (IAM User Guide, "IAM and AWS STS quotas"). They count without configuration,
+//! too, as AWS's defaults: how much IAM reads for one call depends on them. What AWS raises for nobody stands where it is checked.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strongroom_aws::iam::SummaryKeyType as Key;
+
+use super::Quotas;
+
+struct Quota {
+    /// What a configuration calls it.
+    written: &'static str,
+    /// What AWS's texts call it.
+    name: &'static str,
+    /// What GetAccountSummary calls it, if that shows it.
+    shown: Option<Key>,
+    /// How much AWS lets everybody have.
+    default: usize,
+    /// How much there can be.
+    max: usize,
+}
+
+macro_rules! quotas {
+    ($($written:literal $name:literal $shown:expr, $default:literal $max:literal;)*) => {
+        &[$(Quota {
+            written: $written,
+            name: $name,
+            shown: $shown,
+            default: $default,
+            max: $max,
+        }),*]
+    };
+}
+
+/// All of them. AWS itself gives nobody more users.
+const ALL: &[Quota] = quotas! {
+    "users" "UsersPerAccount" Some(Key::UsersQuota), 5_000 10_000;
+    "groups" "GroupsPerAccount" Some(Key::GroupsQuota), 300 500;
+    "roles" "RolesPerAccount" Some(Key::RolesQuota), 1_000 10_000;
+    "policies" "PoliciesPerAccount" Some(Key::PoliciesQuota), 1_500 10_000;
+    "instance_profiles" "InstanceProfilesPerAccount" Some(Key::InstanceProfilesQuota), 1_000 10_000;
+    "oidc_providers" "OpenIdConnectProvidersPerAccount" None, 100 700;
+    "policies_per_user" "PoliciesPerUser" Some(Key::AttachedPoliciesPerUserQuota), 10 20;
+    "policies_per_group" "PoliciesPerGroup" Some(Key::AttachedPoliciesPerGroupQuota), 10 10;
+    "policies_per_role" "PoliciesPerRole" Some(Key::AttachedPoliciesPerRoleQuota), 10 25;
+    "trust_policy_characters" "ACLSizePerRole" Some(Key::AssumeRolePolicySizeQuota), 2_048 8_192;
+};
+
+impl Quota {
+    fn under(&self, quotas: Option<&Quotas>) -> usize {
+        let given = quotas.and_then(|quotas| quotas.iam.0.get(self.written));
+        given.copied().unwrap_or(self.default)
+    }
+}
+
+/// How much there may be under `quotas` by the quota that AWS's texts call `name`; nothing by one that is not here.
+pub fn most(quotas: Option<Arc<Quotas>>, name: &str) -> usize {
+    let quota = ALL.iter().find(|quota| quota.name == name);
+    quota.map_or(0, |quota| quota.under(quotas.as_deref()))
+}
+
+/// The quotas as GetAccountSummary shows them.
+pub fn summary(quotas: Option<Arc<Quotas>>) -> Vec<(Key, usize)> {
+    let shown = ALL
+        .iter()
+        .filter_map(|quota| Some((quota.shown?, quota.under(quotas.as_deref()))));
+    shown.collect()
+}
+
+/// What a configuration says of them, by its own names.
+pub(super) struct Given(BTreeMap<&'static str, usize>);
+
+impl Given {
+    /// Errors: a name that no quota has, or more than there can be.
+    pub(super) fn new(written: &BTreeMap<String, usize>) -> Result<Self, String> {
+        let given = written.iter().map(|(name, given)| {
+            let known = ALL.iter().find(|quota| quota.written == name);
+            let known = known.ok_or_else(|| format!("there is no quota {name} of IAM"))?;
+            match *given <= known.max {
+                true => Ok((known.written, *given)),
+                false => Err(format!("the quota {name} is {} at most", known.max)),
+            }
+        });
+        Ok(Self(given.collect::<Result<_, _>>()?))
+    }
+}

@@ -1,0 +1,171 @@
+//! Resource quotas (KMS Developer Guide, "Resource quotas"): LimitExceededException for one more than there may be.
+
+use std::fmt::Display;
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use strongroom_aws::error::KmsException;
+use strongroom_aws::text;
+use strongroom_base::UnixMillis;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_store::Cursor;
+
+use super::Defaults;
+use crate::failure::{Failure, refuse_with};
+use crate::state::State;
+use crate::storage::records::KeyRecord;
+use crate::storage::scan;
+use crate::threads::sharded::Sharded;
+
+/// AWS's quotas of every key, and the most there can be.
+pub const ALIASES_PER_KEY_MAX: usize = 50;
+pub const GRANTS_PER_KEY_MAX: u32 = 50_000;
+/// The most custom key stores of one account in one Region, and AWS's quota.
+pub const KEY_STORES_MAX: usize = 100;
+const AWS_KEY_STORES: usize = 10;
+/// AWS's number of keys of one account in one Region.
+const AWS_KEYS: u32 = 100_000;
+/// The default space for the certificates of one account. etcd needs up to three times as much.
+pub(super) const CERTIFICATE_MIB: usize = 256;
+/// Counts are kept of so many accounts and Regions in each shard; beyond, they are made again.
+const KNOWN_MAX: usize = 1024;
+/// How long a count that leaves no room is believed.
+const FULL_TIME: Duration = Duration::from_secs(1);
+
+/// What an account or a key may have. Nothing said is nothing counted, or as many as there can be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Resources {
+    /// Keys of one account in one Region, in any state; those that AWS services manage do not count.
+    pub keys: Option<u32>,
+    /// Aliases of one key, at most 50.
+    pub aliases_per_key: Option<usize>,
+    /// Grants on one key, at most 50,000.
+    pub grants_per_key: Option<u32>,
+    /// Custom key stores of one account in one Region, at most 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub custom_key_stores: Option<usize>,
+    /// The space for the CAs, certificates and ACME resources of one account, in MiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate_mib: Option<usize>,
+}
+
+impl Resources {
+    /// What is in force; `defaults` count where nothing is said.
+    pub(super) fn with(self, defaults: Defaults) -> Result<Self, String> {
+        let too_many = |name, most: &dyn Display| {
+            let text = format!("the quota {name} is {most} at most");
+            Err(text)
+        };
+        if self.aliases_per_key > Some(ALIASES_PER_KEY_MAX) {
+            return too_many("aliases_per_key", &ALIASES_PER_KEY_MAX);
+        }
+        if self.grants_per_key > Some(GRANTS_PER_KEY_MAX) {
+            return too_many("grants_per_key", &GRANTS_PER_KEY_MAX);
+        }
+        if self.custom_key_stores > Some(KEY_STORES_MAX) {
+            return too_many("custom_key_stores", &KEY_STORES_MAX);
+        }
+        Ok(match defaults {
+            Defaults::None => self,
+            Defaults::Aws => Self {
+                keys: self.keys.or(Some(AWS_KEYS)),
+                custom_key_stores: self.custom_key_stores.or(Some(AWS_KEY_STORES)),
+                ..self
+            },
+        })
+    }
+}
+
+/// How many keys accounts have, as far as it had to be counted.
+#[derive(Default)]
+pub(super) struct Keys(Sharded<Home, Known>);
+
+/// An account, a Region, and in a cluster the term in which their keys were counted.
+type Home = (AccountId, Region, u64);
+
+#[derive(Clone, Copy)]
+struct Known {
+    counted: u32,
+    /// Those begun since.
+    begun: u32,
+    at: UnixMillis,
+}
+
+impl Keys {
+    /// Takes room for one key more. Those that others make at this moment may be over the quota, as with AWS.
+    pub(super) async fn take(
+        &self,
+        state: &State,
+        resources: &Resources,
+        (account, region): (AccountId, Region),
+    ) -> Result<(), Failure> {
+        let Some(quota) = resources.keys else {
+            return Ok(());
+        };
+        let now = state.domain_time();
+        let home = (
+            account,
+            region,
+            state.nodes().map_or(0, |nodes| nodes.term()),
+        );
+        let has_room = match self.room(&home, quota, now) {
+            Some(has_room) => has_room,
+            None => {
+                let counted = count(state, &home, quota).await?;
+                self.note(&home, counted, (now, state.domain_time()));
+                self.room(&home, quota, now).unwrap_or(false)
+            }
+        };
+        match has_room {
+            true => Ok(()),
+            // No more is counted than that there is no room.
+            false => Err(refuse_with(
+                KmsException::LimitExceeded,
+                text::too_many_keys(quota, quota),
+            )),
+        }
+    }
+
+    /// Whether there is room, which is taken; nothing when that must be counted.
+    fn room(&self, home: &Home, quota: u32, now: UnixMillis) -> Option<bool> {
+        let mut shard = self.0.shard(home);
+        let known = shard.get_mut(home)?;
+        if known.counted.saturating_add(known.begun) < quota {
+            known.begun += 1;
+            return Some(true);
+        }
+        // Some may not have been made in the end, others are deleted.
+        (now.since(known.at) < FULL_TIME).then_some(false)
+    }
+
+    /// Keeps what was counted in this time, unless somebody else has counted meanwhile: others took room since.
+    fn note(&self, home: &Home, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
+        let mut shard = self.0.shard(home);
+        if shard.get(home).is_some_and(|known| known.at >= began) {
+            return;
+        }
+        if shard.len() >= KNOWN_MAX {
+            shard.clear();
+        }
+        let begun = 0;
+        shard.insert(home.clone(), Known { counted, begun, at });
+    }
+}
+
+/// The customer's keys, counted up to `most`.
+async fn count(state: &State, (account, region, _): &Home, most: u32) -> Result<u32, Failure> {
+    let records = &state.records;
+    let read = |after: Option<&Cursor>, limit| records.list_keys(account, region, after, limit);
+    let mut counted: u32 = 0;
+    let take = |key: KeyRecord| {
+        counted = counted.saturating_add(u32::from(key.managed_for.is_none()));
+        match counted < most {
+            true => ControlFlow::Continue(()),
+            false => ControlFlow::Break(()),
+        }
+    };
+    scan::each(None, read, take).await?;
+    Ok(counted)
+}

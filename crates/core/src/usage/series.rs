@@ -1,0 +1,323 @@
+//! The metrics that CloudWatch shows: noted in memory by every use, and brought to the store each minute.
+//! A use must never wait for this; so a crash loses what was noted since.
+//!
+//! Source: KMS Developer Guide, "Monitoring KMS keys with Amazon CloudWatch"; CloudWatch API, GetMetricStatistics, of
+//! how long samples are kept.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
+
+use strongroom_aws::kms::KeyLastUsageTrackingOperation as Operation;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_store::Cursor;
+use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use crate::failure::Failure;
+use crate::state::State;
+use crate::storage::key::KeyName;
+use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Sample};
+use crate::storage::repository::Series;
+use crate::threads::sharded::{SHARDS, Sharded, locked};
+
+mod calls;
+pub mod flushing;
+pub mod noted;
+pub mod retention;
+mod sample;
+mod stored;
+pub mod time;
+
+pub(crate) use calls::{Origin, note_denial, note_latency, note_pending_deletion_use};
+pub use flushing::{flush, store_directly};
+use noted::Noted;
+pub use noted::Place;
+pub use sample::Detail;
+pub use time::{Minute, Minutes};
+
+/// The most series that are in memory only; what more measure is dropped.
+pub const SERIES_MAX: usize = 65_536;
+/// The most kinds of requests whose present minute is counted apart.
+const REQUESTS_MAX: usize = SERIES_MAX;
+/// The most minutes of one series that are in memory only, as when the store cannot be written.
+pub const MINUTES_MAX: usize = 180;
+
+/// Returns a dimension of a series.
+pub fn dimension(name: MetricDimension, value: impl Into<String>) -> DimensionRecord {
+    let value = value.into();
+    DimensionRecord { name, value }
+}
+
+/// What requests have in common that are counted together.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct Request {
+    operation: Operation,
+    /// The key; of ReEncrypt the source.
+    first: KeyName,
+    /// The same key; of ReEncrypt the destination.
+    last: KeyName,
+}
+
+/// How many requests there were in a minute, which may still go on.
+struct Count {
+    minute: Minute,
+    requests: u32,
+}
+
+impl Request {
+    fn dimensions(&self) -> Vec<DimensionRecord> {
+        let operation = dimension(MetricDimension::Operation, self.operation.as_str());
+        match self.operation {
+            Operation::ReEncrypt => vec![
+                dimension(MetricDimension::DestinationKeyArn, self.last.arn()),
+                operation,
+                dimension(MetricDimension::SourceKeyArn, self.first.arn()),
+            ],
+            _ => vec![
+                dimension(MetricDimension::KeyArn, self.first.arn()),
+                operation,
+            ],
+        }
+    }
+}
+
+/// The measurements of all series.
+#[derive(Default)]
+pub struct Measurements {
+    /// What the store does not have yet.
+    pub noted: Noted,
+    /// What belongs to `noted`, too, but of the present minute: a request then costs an addition.
+    requests: Sharded<Request, Count>,
+    /// The latencies of the present minute, which also belong to `noted`.
+    calls: calls::Calls,
+    dropped: AtomicU64,
+    /// Held while measurements move to the store: who reads meanwhile would find them in both places.
+    moving: RwLock<()>,
+    schedule: Mutex<Schedule>,
+}
+
+/// When what was done last.
+#[derive(Default)]
+struct Schedule {
+    sampled: Option<Minute>,
+    flushed: Option<Instant>,
+    /// How many dropped measurements the log was told of.
+    told: u64,
+    /// Where the search for what is too old goes on.
+    swept: Option<Cursor>,
+}
+
+impl Measurements {
+    /// How many measurements were dropped for want of room since the start.
+    pub fn dropped(&self) -> u64 {
+        self.dropped.load(Ordering::Relaxed)
+    }
+
+    /// What the store does not have yet of `series`.
+    pub fn noted(&self, series: &Series) -> BTreeMap<Minute, Sample> {
+        self.settle_all();
+        self.noted
+            .shard(series)
+            .get(series)
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    /// The series of an account in a Region that the store does not have all of yet, from a place on: `limit` at most, and where
+    /// they go on, if they do.
+    pub fn noted_in(
+        &self,
+        account: &AccountId,
+        region: &Region,
+        from: &Place,
+        limit: usize,
+    ) -> (Vec<Series>, Option<Place>) {
+        self.settle_all();
+        let home = Some((account, region));
+        self.noted.page(from, limit, home, |one, _| one.clone())
+    }
+
+    /// Held while series are read: nothing moves to the store meanwhile.
+    pub async fn reading(&self) -> RwLockReadGuard<'_, ()> {
+        self.moving.read().await
+    }
+
+    async fn moving(&self) -> RwLockWriteGuard<'_, ()> {
+        self.moving.write().await
+    }
+
+    fn note_request(&self, request: Request, minute: Minute) {
+        let mut shard = self.requests.shard(&request);
+        let is_full = shard.len() >= REQUESTS_MAX / SHARDS;
+        let begun = Count {
+            minute,
+            requests: 1,
+        };
+        match shard.get_mut(&request) {
+            Some(count) if count.minute == minute => {
+                count.requests = count.requests.saturating_add(1);
+            }
+            Some(count) => {
+                let ended = std::mem::replace(count, begun);
+                self.settle(&request, &ended);
+            }
+            None if is_full => self.settle(&request, &begun),
+            None => {
+                shard.insert(request, begun);
+            }
+        }
+    }
+
+    /// Notes what was counted apart. A shard of requests is held until its counts are noted, or who reads meanwhile would find
+    /// them nowhere.
+    pub fn settle_all(&self) {
+        for mut shard in self.requests.shards() {
+            for (request, count) in shard.drain() {
+                self.settle(&request, &count);
+            }
+        }
+        self.settle_latencies();
+    }
+
+    fn settle(&self, request: &Request, count: &Count) {
+        let Request { first, last, .. } = request;
+        let sample = Sample::equal(count.requests.into(), 1.0);
+        let metric = MetricKind::SuccessfulRequest;
+        if first.account != last.account {
+            let series = Series::new(first, metric, request.dimensions());
+            self.note(series, count.minute, sample.clone());
+        }
+        let series = Series::new(last, metric, request.dimensions());
+        self.note(series, count.minute, sample);
+    }
+
+    fn note(&self, series: Series, minute: Minute, sample: Sample) {
+        let mut shard = self.noted.shard(&series);
+        // Alarms watch the totals of an account, of which there are few. A flood must not drop them.
+        let is_total = series.dimensions.is_empty();
+        if !is_total && shard.len() >= SERIES_MAX / SHARDS && !shard.contains_key(&series) {
+            return self.count_dropped(sample.count);
+        }
+        let minutes = shard.entry(series).or_default();
+        if minutes.len() >= MINUTES_MAX && !minutes.contains_key(&minute) {
+            return self.count_dropped(sample.count);
+        }
+        add(minutes, minute, sample);
+    }
+
+    fn count_dropped(&self, count: u64) {
+        self.dropped.fetch_add(count, Ordering::Relaxed);
+    }
+
+    /// Forgets what the store has of `series` now.
+    fn forget(&self, series: &Series, stored: &BTreeMap<Minute, Sample>) {
+        let mut shard = self.noted.shard(series);
+        let Some(minutes) = shard.get_mut(series) else {
+            return;
+        };
+        for (minute, stored) in stored {
+            let left = minutes.remove(minute).and_then(|all| all.without(stored));
+            minutes.extend(left.map(|left| (*minute, left)));
+        }
+        if minutes.is_empty() {
+            shard.remove(series);
+        }
+    }
+
+    fn schedule(&self) -> MutexGuard<'_, Schedule> {
+        locked(&self.schedule)
+    }
+}
+
+/// Notes that `operation` succeeded at `time` with `keys`: one, or of ReEncrypt source and destination, which
+/// may be the same. Each account that owns one of them sees it.
+pub fn note_request(
+    measurements: &Measurements,
+    operation: Operation,
+    keys: &[KeyName],
+    time: UnixMillis,
+) {
+    let (Some(first), Some(last)) = (keys.first(), keys.last()) else {
+        return;
+    };
+    let request = Request {
+        operation,
+        first: first.clone(),
+        last: last.clone(),
+    };
+    measurements.note_request(request, Minute::of(time));
+}
+
+/// Records one sample of `series` at `time`.
+pub fn note_sample(measurements: &Measurements, series: Series, time: UnixMillis, value: f64) {
+    measurements.note(series, Minute::of(time), Sample::one(value));
+}
+
+/// Measures what is measured each minute, and brings to the store what was noted, when it is time.
+pub async fn tick(state: &State, measurements: &Measurements) -> Result<(), Failure> {
+    sample_expiries(state, measurements);
+    flushing::flush_if_due(state, measurements).await
+}
+
+/// Once in a minute, notes of each key how long its first material still lasts.
+fn sample_expiries(state: &State, measurements: &Measurements) {
+    let minute = Minute::of(state.env.clock.now());
+    let sampled = measurements.schedule().sampled.replace(minute);
+    // A new service waits for the next minute: the one before may have sampled in this one.
+    // In a cluster the leader samples for all.
+    if sampled.is_none_or(|sampled| sampled == minute) || state.lead().is_none() {
+        return;
+    }
+    note_expiries(state, measurements);
+}
+
+/// Records the time until the imported material of each key expires.
+pub fn note_expiries(state: &State, measurements: &Measurements) {
+    let (minute, now) = (Minute::of(state.env.clock.now()), state.later_time());
+    for (key, due) in state.records.timers.expiring() {
+        let left = due.0.saturating_sub(now.0) / 1000;
+        // Exact: an f64 holds more seconds than there are between any two times here.
+        let Ok(left) = u32::try_from(left) else {
+            continue;
+        };
+        let metric = MetricKind::SecondsUntilKeyMaterialExpiration;
+        let dimensions = vec![dimension(MetricDimension::KeyId, key.id.as_str())];
+        let series = Series::new(&key, metric, dimensions);
+        measurements.note(series, minute, Sample::one(left.into()));
+        let metric = MetricKind::SecondsUntilAnyKeyMaterialExpiration;
+        let series = Series::new(&key, metric, Vec::new());
+        measurements.note(series, minute, Sample::one(left.into()));
+    }
+}
+
+/// What `series` measured in `minutes`, and how many records that took. Called while [`Measurements::reading`] is held.
+pub fn measured(
+    state: &State,
+    measurements: &Measurements,
+    series: &Series,
+    minutes: &Minutes,
+) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
+    let (mut found, read) = stored::read(state.local_records(), series, minutes)?;
+    for (minute, sample) in measurements.noted(series) {
+        stored::collect(&mut found, minutes, minute, sample);
+    }
+    Ok((found, read))
+}
+
+/// What `series` measured in `minutes` before this server became a node.
+pub(crate) fn measured_earlier(
+    state: &State,
+    series: &Series,
+    minutes: &Minutes,
+) -> Result<(BTreeMap<Minute, Sample>, usize), Failure> {
+    let Some(records) = state.earlier_records() else {
+        return Ok(Default::default());
+    };
+    stored::read(records, series, minutes)
+}
+
+/// Merges `sample` into the entry `at`.
+pub fn add<K: Ord>(samples: &mut BTreeMap<K, Sample>, at: K, sample: Sample) {
+    Detail::Histograms.add(samples, at, sample);
+}

@@ -1,0 +1,205 @@
+//! Bringing to the store what was noted: one record for each series and hour, each minute.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use strongroom_base::Instant;
+use strongroom_store::{COMMIT_WRITES_MAX, Expect};
+
+use super::noted::{Place, Samples};
+use super::time::{Minute, day_of_hour};
+use super::{Measurements, retention, stored};
+use crate::failure::Failure;
+use crate::state::State;
+use crate::storage::records::{SeriesRecord, Stored};
+use crate::storage::repository::{Changes, Series, Span};
+use crate::threads::aside::aside;
+
+/// How long a measurement may be in memory only.
+pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
+/// The most hours of a series that one flush stores; more wait for the next one.
+const HOURS_PER_FLUSH: usize = 4;
+/// A commit writes for each series its hours and which there are, and has room for 256 writes.
+pub const SERIES_PER_COMMIT: usize = 50;
+
+impl Measurements {
+    /// Whether it is time to bring them to the store; then the next time is reckoned from `now`.
+    fn is_due(&self, now: Instant) -> bool {
+        let mut schedule = self.schedule();
+        let last = *schedule.flushed.get_or_insert(now);
+        let is_due = now.since(last) >= FLUSH_SECONDS_MAX;
+        if is_due {
+            schedule.flushed = Some(now);
+        }
+        is_due
+    }
+}
+
+/// When it is time, brings what was noted to the store, and away from it what is too old.
+pub(super) async fn flush_if_due(
+    state: &State,
+    measurements: &Measurements,
+) -> Result<(), Failure> {
+    if !measurements.is_due(state.env.clock.monotonic()) {
+        // A pass over the series continues at every tick, so that it keeps pace with many of them.
+        let is_sweeping = measurements.schedule().swept.is_some();
+        return match is_sweeping {
+            true => retention::sweep(state, measurements).await,
+            false => Ok(()),
+        };
+    }
+    let flushed = flush(state, measurements).await;
+    tell_dropped(measurements);
+    let swept = retention::sweep(state, measurements).await;
+    flushed.and(swept)
+}
+
+fn tell_dropped(measurements: &Measurements) {
+    let dropped = measurements.dropped();
+    let told = std::mem::replace(&mut measurements.schedule().told, dropped);
+    if dropped > told {
+        let count = dropped.saturating_sub(told);
+        tracing::warn!(
+            count,
+            "CloudWatch samples were dropped: too many series, or too many unknown Regions"
+        );
+    }
+}
+
+/// Brings to the store what was noted. What cannot be stored stays noted until the next time.
+pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Failure> {
+    let (mut result, mut from) = (Ok(()), Some(Place::default()));
+    measurements.settle_all();
+    while let Some(place) = from {
+        aside().await;
+        let copy = |series: &Series, samples: &Samples| (series.clone(), samples.clone());
+        let (page, next) = (measurements.noted).page(&place, SERIES_PER_COMMIT, None, copy);
+        from = next;
+        if store(state, measurements, &page).await.is_ok() {
+            continue;
+        }
+        // One of them may be damaged: it must not keep the others back.
+        for one in &page {
+            result = result.and(store(state, measurements, std::slice::from_ref(one)).await);
+        }
+    }
+    result
+}
+
+/// Stores `samples` before it returns, bypassing the buffer and its limits. Many series take
+/// several commits, and a failure does not undo the earlier ones.
+pub async fn store_directly(
+    state: &State,
+    measurements: &Measurements,
+    samples: BTreeMap<Series, Samples>,
+) -> Result<(), Failure> {
+    let mut parts = Vec::new();
+    for (series, samples) in samples {
+        let mut hours: BTreeMap<i64, Samples> = BTreeMap::new();
+        for (minute, sample) in samples {
+            hours
+                .entry(minute.hour())
+                .or_default()
+                .insert(minute, sample);
+        }
+        // With the record of its series, a full part fills a commit, so no commit has a series twice.
+        while let Some(end) = hours.keys().nth(COMMIT_WRITES_MAX - 1).copied() {
+            let rest = hours.split_off(&end);
+            parts.push((series.clone(), std::mem::replace(&mut hours, rest)));
+        }
+        parts.push((series, hours));
+    }
+    let mut parts = parts.iter().peekable();
+    while parts.peek().is_some() {
+        aside().await;
+        let _moving = measurements.moving().await;
+        let (mut changes, mut writes) = (Changes::default(), 0);
+        while let Some((series, hours)) =
+            parts.next_if(|(_, hours)| writes + hours.len() < COMMIT_WRITES_MAX)
+        {
+            changes = put(state, changes, series, hours)?;
+            writes += hours.len() + 1;
+        }
+        state.local_records().commit(changes).await?;
+    }
+    Ok(())
+}
+
+async fn store(
+    state: &State,
+    measurements: &Measurements,
+    page: &[(Series, Samples)],
+) -> Result<(), Failure> {
+    let _moving = measurements.moving().await;
+    let mut changes = Changes::default();
+    let mut taken = Vec::new();
+    for (series, noted) in page {
+        let hours = first_hours(noted);
+        changes = put(state, changes, series, &hours)?;
+        taken.push((series, hours.into_values().flatten().collect()));
+    }
+    state.local_records().commit(changes).await?;
+    for (series, samples) in &taken {
+        measurements.forget(series, samples);
+    }
+    Ok(())
+}
+
+fn first_hours(noted: &Samples) -> BTreeMap<i64, Samples> {
+    let mut hours: BTreeMap<i64, Samples> = BTreeMap::new();
+    for (minute, sample) in noted {
+        if hours.len() >= HOURS_PER_FLUSH && !hours.contains_key(&minute.hour()) {
+            break;
+        }
+        hours
+            .entry(minute.hour())
+            .or_default()
+            .insert(*minute, sample.clone());
+    }
+    hours
+}
+
+fn put(
+    state: &State,
+    mut changes: Changes,
+    series: &Series,
+    hours: &BTreeMap<i64, Samples>,
+) -> Result<Changes, Failure> {
+    for (hour, samples) in hours {
+        let span = Span::Hour(*hour);
+        let old = state.local_records().samples(series, span)?;
+        let more = samples
+            .iter()
+            .map(|(minute, one)| (minute.in_hour(), one.clone()));
+        let record = stored::with(old.as_ref().map(|old| &old.record), more);
+        changes = changes.put_samples(series, span, expected(old.as_ref()), &record);
+    }
+    let old = state.local_records().series(series)?;
+    let record = extended(series, old.as_ref(), hours.keys());
+    let is_known = old.as_ref().is_some_and(|old| old.record == record);
+    Ok(match is_known {
+        true => changes,
+        false => changes.put_series(series, expected(old.as_ref()), &record),
+    })
+}
+
+pub(super) fn expected<R>(old: Option<&Stored<R>>) -> Expect {
+    old.map_or(Expect::Absent, |old| Expect::At(old.version))
+}
+
+/// When `series` measured something, with these hours.
+fn extended<'h>(
+    series: &Series,
+    old: Option<&Stored<SeriesRecord>>,
+    hours: impl Iterator<Item = &'h i64>,
+) -> SeriesRecord {
+    let mut record = old.map_or_else(|| series.unmeasured(), |old| old.record.clone());
+    for hour in hours {
+        let day = day_of_hour(*hour);
+        if let Err(place) = record.days_by_minute.binary_search(&day) {
+            record.days_by_minute.insert(place, day);
+        }
+        record.last = record.last.max(Minute::of_hour(*hour).start().into());
+    }
+    record
+}

@@ -1,0 +1,92 @@
+//! What the store does not have yet of series. Each shard is in their order, so that whoever lists them in parts looks at each once.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::MutexGuard;
+
+use strongroom_base::id::{AccountId, Region};
+
+use super::time::Minute;
+use crate::storage::records::{MetricKind, Record, Sample, SeriesRecord};
+use crate::storage::repository::Series;
+use crate::threads::sharded::{SHARDS, Shards};
+
+pub type Samples = BTreeMap<Minute, Sample>;
+
+#[derive(Default)]
+pub struct Noted(Shards<BTreeMap<Series, Samples>>);
+
+/// A place in the list of noted series; by default its beginning.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Place {
+    shard: usize,
+    /// The series of this shard that comes before the place.
+    after: Option<Series>,
+}
+
+impl Place {
+    /// The place, to be kept elsewhere. It is no secret.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let shard = u8::try_from(self.shard).unwrap_or(u8::MAX);
+        let after = self.after.as_ref();
+        let after = after.map_or_else(Vec::new, |after| after.unmeasured().to_bytes());
+        [&[shard], after.as_slice()].concat()
+    }
+
+    /// The place that [`Place::to_bytes`] gave; of other bytes another place, or none.
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (shard, after) = bytes.split_first()?;
+        let after = match after {
+            [] => None,
+            after => Some(Series::of(&SeriesRecord::from_bytes(after).ok()?)),
+        };
+        let shard = usize::from(*shard);
+        (shard < SHARDS).then_some(Self { shard, after })
+    }
+}
+
+impl Noted {
+    /// The shard of `series`.
+    pub(super) fn shard(&self, series: &Series) -> MutexGuard<'_, BTreeMap<Series, Samples>> {
+        self.0.of(series)
+    }
+
+    /// What `show` shows of the series from a place on, `limit` at most, and where they go on, if they do; with `home` only those of
+    /// an account in a Region.
+    pub fn page<T>(
+        &self,
+        from: &Place,
+        limit: usize,
+        home: Option<(&AccountId, &Region)>,
+        show: impl Fn(&Series, &Samples) -> T,
+    ) -> (Vec<T>, Option<Place>) {
+        let least = home.map(|(account, region)| least(account, region));
+        let is_theirs = |one: &Series| home.is_none_or(|home| home == (&one.account, &one.region));
+        let (mut found, mut end) = (Vec::new(), None);
+        for (shard, noted) in self.0.all().enumerate().skip(from.shard) {
+            let after = from.after.as_ref().filter(|_| shard == from.shard);
+            let start = match (after, &least) {
+                (Some(after), _) => Bound::Excluded(after),
+                (None, Some(least)) => Bound::Included(least),
+                (None, None) => Bound::Unbounded,
+            };
+            let rest = noted.range::<Series, _>((start, Bound::Unbounded));
+            for (series, samples) in rest.take_while(|(series, _)| is_theirs(series)) {
+                if end.is_some() {
+                    return (found, end);
+                }
+                found.push(show(series, samples));
+                if found.len() >= limit {
+                    let after = Some(series.clone());
+                    end = Some(Place { shard, after });
+                }
+            }
+        }
+        (found, None)
+    }
+}
+
+/// What comes before every series of an account in a Region.
+fn least(account: &AccountId, region: &Region) -> Series {
+    Series::in_region(*account, region, MetricKind::SuccessfulRequest, Vec::new())
+}

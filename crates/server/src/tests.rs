@@ -1,0 +1,29 @@
+//! Tests of the core that call services, and of services that need the protocol.
+
+mod audit_keys;
+mod authorize;
+mod aws_managed;
+mod call_identity;
+mod chosen_keys;
+mod entity_counts;
+mod grant_index;
+mod grant_people;
+mod grants;
+mod guardrails;
+mod imports;
+mod key_process;
+mod last_use;
+mod managed_keys;
+mod meetings;
+mod metrics;
+mod outbox;
+mod quotas;
+mod recorded;
+mod repository;
+mod rotation;
+mod s3;
+mod series;
+mod speaking_grants;
+mod storage_priority;
+mod strictness;
+mod timers;

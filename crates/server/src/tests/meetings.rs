@@ -1,0 +1,214 @@
+//! Changes that meet, every one with every other and at every step: each pair has to end as if one had come after the
+//! other, for its callers, for whoever looks in between, and in the store.
+
+mod keys;
+mod people;
+mod sessions;
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use strongroom_aws::error::Refusal;
+use strongroom_core::identity::Caller;
+use strongroom_core::timers;
+use strongroom_service_iam as iam;
+use strongroom_workbench::meeting::Crossing;
+
+use crate::workbench::Bench;
+
+/// Something that happens, with an input in which `{NAME}` stands for a name of the scene.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Act {
+    /// A call of KMS by the root.
+    Kms(&'static str, &'static str),
+    /// A call of KMS by a user whose signature was verified before anything else happened.
+    User(&'static str, &'static str),
+    /// A call of IAM by the root.
+    Iam(&'static str, &'static str),
+    /// The timers do what is due.
+    Timers,
+    /// All of these, one after another.
+    All(&'static [Act]),
+}
+
+/// What acts are about, made anew for each meeting.
+struct Scene {
+    bench: Arc<Bench>,
+    names: Vec<(&'static str, String)>,
+    root: Caller,
+    user: Option<Caller>,
+}
+
+impl Scene {
+    fn fill(&self, text: &str) -> String {
+        let names = self.names.iter();
+        names.fold(text.to_owned(), |text, (name, value)| {
+            text.replace(&format!("{{{name}}}"), value)
+        })
+    }
+
+    /// A text that is the same in every scene.
+    fn hide(&self, text: &str) -> String {
+        let names = self.names.iter();
+        names.fold(text.to_owned(), |text, (name, value)| {
+            text.replace(value, name)
+        })
+    }
+
+    fn get(&self, name: &str) -> &str {
+        let found = self.names.iter().find(|(known, _)| *known == name);
+        &found.unwrap().1
+    }
+
+    /// What came of it, as its caller is told.
+    async fn perform(&self, act: Act) -> String {
+        let Act::All(acts) = act else {
+            return self.perform_one(act).await;
+        };
+        let mut ends = Vec::new();
+        for one in acts {
+            ends.push(self.perform_one(*one).await);
+        }
+        ends.join(", ")
+    }
+
+    async fn perform_one(&self, act: Act) -> String {
+        let bench = &self.bench;
+        let answer = match act {
+            Act::Kms(operation, input) => {
+                let input = self.input(input);
+                bench.call_with(&self.root, operation, &input).await
+            }
+            Act::User(operation, input) => {
+                let (user, input) = (self.user.as_ref().unwrap(), self.input(input));
+                bench.call_with(user, operation, &input).await
+            }
+            Act::Iam(operation, input) => {
+                let input = self.input(input);
+                let members = input.as_object().unwrap().iter();
+                let members = members.map(|(name, value)| (name.as_str(), value.as_str().unwrap()));
+                let members: Vec<_> = members.collect();
+                let answer = bench.query_with(&self.root, &iam::SERVICE, operation, &members);
+                answer.await.map(|_| Value::Null)
+            }
+            Act::Timers => {
+                timers::look_at_due_keys(&bench.kms).await;
+                Ok(Value::Null)
+            }
+            Act::All(_) => unreachable!("one act at a time"),
+        };
+        match answer {
+            Ok(_) => "succeeded".to_owned(),
+            Err(refusal) => self.hide(&told(&refusal)),
+        }
+    }
+
+    fn input(&self, text: &str) -> Value {
+        serde_json::from_str(&self.fill(text)).unwrap()
+    }
+}
+
+fn told(refusal: &Refusal) -> String {
+    let message = refusal.message.as_deref().unwrap_or_default();
+    format!("{}: {message}", refusal.exception.name())
+}
+
+/// How two acts ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct End {
+    first: String,
+    second: String,
+    /// What there was when the second one was answered.
+    meanwhile: String,
+    finally: String,
+}
+
+/// A kind of scene: who makes it, and what there is to see of it.
+trait Stage {
+    async fn set(bench: &Arc<Bench>) -> Scene;
+
+    fn look(scene: &Scene) -> String;
+}
+
+/// What there is in the end: whatever the timers were kept from, they do at their next tick.
+async fn end_of<S: Stage>(scene: &Scene) -> String {
+    timers::look_at_due_keys(&scene.bench.kms).await;
+    S::look(scene)
+}
+
+async fn first_then_second<S: Stage>(bench: &Arc<Bench>, first: Act, second: Act) -> End {
+    let scene = S::set(bench).await;
+    let (first, second) = (scene.perform(first).await, scene.perform(second).await);
+    End {
+        first,
+        second,
+        meanwhile: S::look(&scene),
+        finally: end_of::<S>(&scene).await,
+    }
+}
+
+/// Whoever is told how the second act ended may look before the first one has taken effect, or after it.
+async fn second_then_first<S: Stage>(bench: &Arc<Bench>, first: Act, second: Act) -> [End; 2] {
+    let scene = S::set(bench).await;
+    let (second, early) = (scene.perform(second).await, S::look(&scene));
+    let (first, late) = (scene.perform(first).await, S::look(&scene));
+    let finally = end_of::<S>(&scene).await;
+    [early, late].map(|meanwhile| End {
+        first: first.clone(),
+        second: second.clone(),
+        meanwhile,
+        finally: finally.clone(),
+    })
+}
+
+/// Has `second` come at every step of `first`: what is wrong, and at how many steps it came.
+async fn meet<S: Stage + 'static>(
+    bench: &Arc<Bench>,
+    crossing: &Crossing,
+    (first, second): (Act, Act),
+    wrong: &mut Vec<String>,
+) -> usize {
+    let [early, late] = second_then_first::<S>(bench, first, second).await;
+    let orders = [
+        first_then_second::<S>(bench, first, second).await,
+        early,
+        late,
+    ];
+    for step in 0.. {
+        let scene = Arc::new(S::set(bench).await);
+        let guest = Arc::clone(&scene);
+        let guest = async move { (guest.perform(second).await, S::look(&guest)) };
+        let met = crossing.meet(step, scene.perform(first), guest).await;
+        let (second_end, meanwhile) = met.guest;
+        let end = End {
+            first: met.host,
+            second: second_end,
+            meanwhile,
+            finally: end_of::<S>(&scene).await,
+        };
+        if !orders.contains(&end) {
+            wrong.push(format!(
+                "{second:?} at step {step} of {first:?}: {end:#?}\nand in turn: {orders:#?}"
+            ));
+        }
+        if !met.in_time {
+            return step;
+        }
+    }
+    unreachable!("every call ends")
+}
+
+/// Has every one of `guests` come at every step of each of `hosts`.
+async fn check<S: Stage + 'static>(hosts: &[Act], guests: &[Act]) {
+    let crossing = Arc::new(Crossing::default());
+    let bench = Arc::new(Bench::on(Arc::clone(&crossing) as _).await);
+    let mut wrong = Vec::new();
+    for host in hosts {
+        for guest in guests {
+            let steps = meet::<S>(&bench, &crossing, (*host, *guest), &mut wrong).await;
+            assert!(steps > 0, "{guest:?} never met {host:?}");
+        }
+    }
+    let all = wrong.join("\n");
+    assert!(wrong.is_empty(), "{} ended wrong:\n{all}", wrong.len());
+}

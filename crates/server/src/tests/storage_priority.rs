@@ -1,0 +1,25 @@
+
+use strongroom_core::operation::AuditClass;
+use strongroom_core::storage_priority::{CANCELLATIONS, StoragePriority};
+
+use crate::services::operations;
+
+#[test]
+fn every_cancellation_is_an_operation() {
+    let found = operations().filter(|op| StoragePriority::of(op) == StoragePriority::Cancellation);
+    let mut names: Vec<&str> = found.map(|op| op.name).collect();
+    names.sort_unstable();
+    assert_eq!(names, CANCELLATIONS);
+}
+
+#[test]
+fn a_change_with_a_new_verb_needs_a_decision() {
+    let ordinary = "Add Associate Attach CancelRotate Change Connect Copy Create Enable Import \
+            Initialize Issue Modify Put Replicate Resync Rotate Set Start Stop Tag Untag Update \
+            Upload";
+    for op in operations().filter(|op| op.audit == AuditClass::Mutation) {
+        let is_known = ordinary.split(' ').any(|verb| op.name.starts_with(verb));
+        let has_priority = StoragePriority::of(op) != StoragePriority::Ordinary;
+        assert!(is_known || has_priority, "{}", op.name);
+    }
+}

@@ -1,6 +1,0 @@
-//! How much callers use: quotas, the last use of each key, and what CloudWatch shows.
-
-pub(crate) mod last_use;
-pub mod latency_cost;
-pub mod quotas;
-pub(crate) mod series;

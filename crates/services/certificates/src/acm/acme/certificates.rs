@@ -1,0 +1,200 @@
+//! Issuing, downloading and revoking the certificates of an endpoint (RFC 8555 §7.4.2, §7.6).
+
+use strongroom_audit::Value;
+use strongroom_aws::acm_pca::CertificateAuthorityStatus::Active;
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::pem;
+use strongroom_base::UnixMillis;
+use strongroom_core::access::guardrails::PERMISSIONS_LOCK;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::storage::repository::Changes;
+use strongroom_pki::acme::{Jwk, Problem, ProblemType, payload};
+use strongroom_pki::validity::{BACKDATING_SECONDS, Period};
+use strongroom_pki::{CertificateRequest, Csr, Issuer, KeyType, Serial, Template};
+
+use super::{
+    Account, Error, REVOKE_CERTIFICATE, Request, Response, Sender, audited, not_found, roles,
+};
+use crate::acm::records::EndpointRecord;
+use crate::acm_pca::authority::{self, Authority};
+use crate::acm_pca::issuance::{self, SHORT_LIVED_SECONDS_MAX};
+use crate::acm_pca::queries::CertificateQueries;
+use crate::acm_pca::records::CertificateRecord;
+use crate::acm_pca::revocation;
+
+/// The validity of a certificate, unless its CA permits only less.
+const VALIDITY_SECONDS: i64 = 45 * 24 * 60 * 60;
+
+/// Checks that the endpoint's CA can issue a certificate for `names`.
+pub(super) async fn check_names(request: &Request<'_>, names: &[String]) -> Result<(), Error> {
+    let record = issuer(request)?.record;
+    require_allowed(&record.active_issuer(request.kms).await?, names)
+}
+
+/// Signs a certificate for `csr`, which requests `names`, as [`issuance::issue`] does.
+pub(super) async fn issue(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    account: &Account,
+    names: &[String],
+    csr: &Csr,
+) -> Result<(CertificateRecord, Changes), Error> {
+    let authority = issuer(request)?;
+    let record = &authority.record;
+    record.require_status(request.kms, &[Active])?;
+    // The CA may have imported other constraints since the order.
+    require_allowed(&record.issuer()?, names)?;
+    let now = request.kms.env.clock.now().seconds();
+    let validity = match record.is_short_lived {
+        true => SHORT_LIVED_SECONDS_MAX,
+        false => VALIDITY_SECONDS,
+    };
+    let expiry = record
+        .expires
+        .map_or(now, |end| UnixMillis::from(end).seconds());
+    let partition = record.name.region.partition();
+    let wanted = CertificateRequest {
+        csr,
+        template: Template::of_arn(partition, &Template::default_arn(partition))
+            .map_err(Failure::from)?,
+        passthrough: None,
+        validity: Period {
+            not_before: now - BACKDATING_SECONDS,
+            not_after: expiry.min(now + validity),
+        },
+        algorithm: record.default_algorithm()?,
+    };
+    let (mut certificate, changes) = issuance::issue(call, &authority, &wanted).await?;
+    certificate.acme_account = Some(account.record.id.clone());
+    Ok((certificate, changes))
+}
+
+/// Returns a certificate with its chain.
+pub(super) fn get(
+    request: &Request<'_>,
+    account: &Account,
+    serial: &str,
+) -> Result<Response, Error> {
+    let authority = issuer(request)?.record;
+    let serial = Serial::parse(serial).ok_or_else(not_found)?;
+    let certificate = request
+        .kms
+        .records
+        .certificate(&authority.name.id, serial)?;
+    let certificate = certificate
+        .filter(|it| is_owner(account, it))
+        .ok_or_else(not_found)?;
+    // The root is omitted unless it is the issuer: certbot rejects a chain of one certificate.
+    let issuers = authority
+        .path
+        .iter()
+        .take(authority.path.len().saturating_sub(1).max(1));
+    let chain =
+        std::iter::once(certificate.der.as_slice()).chain(issuers.map(|der| der.as_slice()));
+    Ok(Response::chain(
+        chain
+            .map(|der| pem::encode(pem::CERTIFICATE, der))
+            .collect(),
+    ))
+}
+
+/// Revokes a certificate for the holder of its key, or for the account that ordered it if its role
+/// allows that. Other accounts may not: an approved domain proves no control of a name.
+pub(super) async fn revoke(
+    request: &Request<'_>,
+    key: &Jwk,
+    account: Option<&Account>,
+    payload: &[u8],
+) -> Result<Response, Error> {
+    let (der, reason) = payload::revocation(payload)?;
+    let authority = issuer(request)?.record;
+    let denied = || {
+        Problem::unauthorized(
+            "Only the account that ordered a certificate of this CA, or its key, can revoke it.",
+        )
+    };
+    let (serial, certified_key) = Serial::of_certificate(&der).ok_or_else(denied)?;
+    let certificate = request
+        .kms
+        .records
+        .certificate(&authority.name.id, serial)?;
+    let certificate = certificate.filter(|it| it.der == der && it.acme_account.is_some());
+    let is_entitled = |certificate: &CertificateRecord| match account {
+        Some(account) => is_owner(account, certificate),
+        None => key.spki() == certified_key,
+    };
+    let certificate = certificate.filter(is_entitled);
+    // Anybody can sign with a key of their own, so only the refusals of accounts are audited.
+    if certificate.is_none() && account.is_none() {
+        return Err(denied().into());
+    }
+    let parameters = vec![
+        (
+            "certificateArn".to_owned(),
+            Value::from(authority.certificate_arn(serial)),
+        ),
+        ("revocationReason".to_owned(), Value::from(reason.as_str())),
+    ];
+    let (caller, sender) = match account {
+        Some(account) => (
+            roles::caller(request, account)?,
+            Sender::Account(&account.record),
+        ),
+        None => (request.service(), Sender::Anonymous(&request.name().id)),
+    };
+    let id = account.map(|account| account.record.id.as_str());
+    let call = request.call(&REVOKE_CERTIFICATE, caller, id, parameters)?;
+    let revoked = async {
+        let certificate = certificate.ok_or_else(denied)?;
+        let locks = &request.kms.locks;
+        let _permissions = locks.read(PERMISSIONS_LOCK, &call.caller.account).await;
+        if account.is_some() {
+            roles::require_revoking(request, &call, serial)?;
+        }
+        let changes = revocation::revoke(request.kms, &authority, &certificate, reason)?;
+        call.commit(request.kms.env.clock.now(), changes).await?;
+        Ok(Response::empty(200))
+    };
+    let result = revoked.await;
+    audited(&call, sender, result).await
+}
+
+fn require_allowed(issuer: &Issuer, names: &[String]) -> Result<(), Error> {
+    issuer.check_hosts(names).map_err(|error| match error {
+        strongroom_pki::Error::Argument(detail) => {
+            Problem::new(ProblemType::RejectedIdentifier, detail).into()
+        }
+        other => Failure::from(other).into(),
+    })
+}
+
+fn is_owner(account: &Account, certificate: &CertificateRecord) -> bool {
+    certificate.acme_account.as_ref() == Some(&account.record.id)
+}
+
+fn issuer(request: &Request<'_>) -> Result<Authority, Failure> {
+    authority::read(request.kms, &request.endpoint.record.authority)?.ok_or_else(|| {
+        refuse_with(
+            CertificateException::InvalidState,
+            "The CA of this endpoint is deleted.",
+        )
+    })
+}
+
+pub(super) fn require_key_algorithm(
+    endpoint: &EndpointRecord,
+    key: KeyType,
+) -> Result<(), Problem> {
+    let Some(allowed) = &endpoint.key_algorithms else {
+        return Ok(());
+    };
+    if allowed.contains(&roles::key_algorithm(key)) {
+        return Ok(());
+    }
+    let detail = format!(
+        "This endpoint issues only for keys of type {}.",
+        allowed.join(", ")
+    );
+    Err(Problem::new(ProblemType::BadCsr, detail))
+}

@@ -1,0 +1,196 @@
+//! The IAM role that an ACME account acts as. The service assumes it for each order,
+//! finalization and revocation, so a change of its policies applies at once.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use strongroom_aws::acm_pca::KeyAlgorithm;
+use strongroom_aws::error::KmsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::text::Where;
+use strongroom_core::access::authorize::{Keys, Requester, Thing, Verdict};
+use strongroom_core::call::{Call, Source, Via};
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::identity::{Caller, Identity, Role, Session, role_arn};
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::Input;
+use strongroom_core::storage::records::{SessionOf, SessionRecord};
+use strongroom_crypto::signature::Curve;
+use strongroom_pki::{KeyType, Serial};
+
+use super::{Account, REQUEST_CERTIFICATE, Request};
+use crate::acm::PRINCIPAL;
+use crate::acm::resources::endpoint_arn;
+use crate::acm_pca::records::ResourceName;
+
+const REQUEST_ACTION: &str = "acm:RequestCertificate";
+const REVOKE_ACTION: &str = "acm:RevokeCertificate";
+const ORIGIN_KEY: &str = "acm:certificatekeypairorigin";
+/// The types of key with which an order is evaluated.
+const USUAL_KEYS: &[KeyType] = &[
+    KeyType::Ec(Curve::P256),
+    KeyType::Rsa(2048),
+    KeyType::Ec(Curve::P384),
+    KeyType::Rsa(3072),
+    KeyType::Rsa(4096),
+    KeyType::Ec(Curve::P521),
+    KeyType::Ed25519,
+];
+
+/// Returns whether the trust policy of `role` lets the service assume it for `endpoint`.
+pub(in crate::acm) fn is_trusted(
+    kms: &Kms,
+    endpoint: &ResourceName,
+    role: &Role,
+) -> Result<bool, Failure> {
+    let source = Source {
+        address: Ipv4Addr::LOCALHOST.into(),
+        user_agent: PRINCIPAL.to_owned(),
+        is_secure: true,
+        tls: None,
+        via: Some(Via {
+            principal: PRINCIPAL.to_owned(),
+            source_arn: Some(endpoint_arn(endpoint)),
+            source_account: Some(endpoint.account.to_string()),
+        }),
+        condition_keys: Vec::new(),
+    };
+    let (caller, region) = (
+        Caller::service(PRINCIPAL, endpoint.account),
+        endpoint.region.clone(),
+    );
+    let call = Call::new(
+        kms,
+        &REQUEST_CERTIFICATE,
+        caller,
+        region,
+        "",
+        source,
+        Input::Json(Json::Null),
+    );
+    let arn = role_arn(endpoint.region.partition(), &role.record.entity);
+    let thing = Thing::Guarded(
+        &arn,
+        role.record.entity.account,
+        &role.trust,
+        &role.record.tags,
+    );
+    let verdict = Requester::of_call(&call)?.decide("sts:AssumeRole", &thing, &|_| {})?;
+    Ok(matches!(verdict, Verdict::Allowed))
+}
+
+/// Returns a session of the account's role, named after the account. If the role is deleted, returns
+/// the service, which is denied everything.
+pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller, Failure> {
+    let now = request.kms.env.clock.now().into();
+    let session = Session::new(SessionRecord {
+        access_key_id: String::new(),
+        secret: Vec::new(),
+        of: SessionOf::Role(account.record.role_id.clone()),
+        name: account.record.id.clone(),
+        issued: now,
+        expires: now,
+        is_limited: false,
+        policy: None,
+        policies: Vec::new(),
+        tags: Vec::new(),
+        transitive: Vec::new(),
+        source_identity: None,
+        provider: None,
+        second_factor: None,
+        role: None,
+        claims: None,
+        padding: None,
+        domain_lead_millis: None,
+    })?;
+    let caller = Caller::of_session(
+        &request.kms.records,
+        Arc::new(session),
+        &request.name().region,
+    )?;
+    Ok(caller.unwrap_or_else(|| request.service()))
+}
+
+/// Checks that the role of `call` may request a certificate for `names` and `key`. An order has no
+/// key yet, and passes if some type of key would. Errors: AccessDeniedException.
+pub(super) fn require_issuing<'n>(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    names: &'n [String],
+    key: Option<KeyType>,
+) -> Result<(), Failure> {
+    let (requester, arn) = (requester(request, call)?, certificate_arn(request, "*"));
+    let mut refusal = None;
+    for key in key.as_ref().map_or(USUAL_KEYS, std::slice::from_ref) {
+        // ACM User Guide, "Condition keys for ACME certificate requests".
+        let fill = |keys: &mut Keys<'n>| {
+            let names = names.iter().map(|name| name.as_str().into());
+            keys.many("acm:domainnames", names.collect());
+            keys.one("acm:keyalgorithm", key_algorithm(*key));
+            keys.one(ORIGIN_KEY, "ACME");
+            keys.one("acm:validationmethod", "DNS");
+            keys.one("acm:export", "ENABLED");
+            keys.one("acm:certificatetransparencylogging", "DISABLED");
+        };
+        match requester.decide(REQUEST_ACTION, &Thing::Own(&arn, &[]), &fill)? {
+            Verdict::Allowed => return Ok(()),
+            Verdict::Denied(denied) if refusal.is_none() => {
+                let thing = Thing::Own(&arn, &[]);
+                call.note_denial(requester.describe(REQUEST_ACTION, &thing, &denied.0, &fill));
+                refusal = Some(denied);
+            }
+            Verdict::Denied(_) => {}
+        }
+    }
+    let denied = refusal.ok_or(Cause::Invariant("an order was evaluated with no key"))?;
+    Err(requester.refusal(REQUEST_ACTION, Where::Resource(&arn), &denied))
+}
+
+/// Checks that the role of `call` may revoke a certificate. Errors: AccessDeniedException.
+pub(super) fn require_revoking(
+    request: &Request<'_>,
+    call: &Call<'_>,
+    serial: Serial,
+) -> Result<(), Failure> {
+    let requester = requester(request, call)?;
+    let arn = certificate_arn(request, &serial.to_string());
+    let fill = |keys: &mut Keys<'_>| keys.one(ORIGIN_KEY, "ACME");
+    let target = (&Thing::Own(&arn, &[]), Where::Resource(&arn));
+    requester.require(call, REVOKE_ACTION, target, &fill)
+}
+
+/// Returns ACM's name for a type of key.
+pub(super) fn key_algorithm(key: KeyType) -> String {
+    let algorithm = match key {
+        KeyType::Rsa(bits) => return format!("RSA_{bits}"),
+        KeyType::Ed25519 => return "ED25519".to_owned(),
+        KeyType::Ec(Curve::P256) => KeyAlgorithm::EcPrime256v1,
+        KeyType::Ec(Curve::P384) => KeyAlgorithm::EcSecp384r1,
+        KeyType::Ec(_) => KeyAlgorithm::EcSecp521r1,
+    };
+    algorithm.as_str().to_owned()
+}
+
+/// Errors: AccessDeniedException unless the caller of `call` is a role that trusts the service.
+fn requester<'c>(request: &Request<'_>, call: &'c Call<'c>) -> Result<Requester<'c>, Failure> {
+    let requester = Requester::of_call(call)?;
+    let is_assumable = match &requester.caller.identity {
+        Identity::Role(role, _) => is_trusted(call.kms, request.name(), role)?,
+        _ => false,
+    };
+    if !is_assumable {
+        let message =
+            format!("The role of this account is deleted, or does not trust {PRINCIPAL}.");
+        return Err(refuse_with(KmsException::AccessDenied, message));
+    }
+    Ok(requester)
+}
+
+/// Returns the resource that policies see.
+fn certificate_arn(request: &Request<'_>, id: &str) -> String {
+    let name = ResourceName {
+        id: id.to_owned(),
+        ..request.name().clone()
+    };
+    name.arn("acm", "certificate")
+}

@@ -1,0 +1,131 @@
+//! The tags of endpoints, domain validations and bindings.
+
+use strongroom_aws::acm::{
+    ListTagsForResourceRequest, ListTagsForResourceResponse, Tag, TagList, TagResourceRequest,
+    UntagResourceRequest,
+};
+use strongroom_aws::error::{CertificateException, Refusal};
+use strongroom_aws::shape::NoOutput;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::storage::records::TagRecord;
+
+use super::invalid;
+use super::resources::{self, Resource};
+use crate::acm_pca::tags as rules;
+
+pub(super) fn pairs(tags: Option<&TagList>) -> impl Iterator<Item = (&str, &str)> {
+    let tags = tags.into_iter().flat_map(|tags| &tags.0);
+    tags.map(|tag| {
+        (
+            tag.key.as_str(),
+            tag.value.as_ref().map_or("", |it| it.as_str()),
+        )
+    })
+}
+
+pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
+    let record = |(key, value): (&str, &str)| TagRecord {
+        key: key.to_owned(),
+        value: value.to_owned(),
+    };
+    pairs(tags).map(record).collect()
+}
+
+/// Checks the tags of a request. The only reserved key that it may have is `allowed`.
+pub(super) fn check(tags: Option<&TagList>, allowed: &str) -> Result<(), Refusal> {
+    rules::check_new(&records(tags), allowed).map_err(invalid)
+}
+
+/// Fills in aws:RequestTag and aws:TagKeys.
+pub(super) fn condition_keys<'i>(tags: Option<&'i TagList>, keys: &mut Keys<'i>) {
+    keys.request_tag_texts(pairs(tags));
+}
+
+/// AWS Certificate Manager API, TagResource.
+pub(super) struct TagResource;
+
+impl Operation for TagResource {
+    type Input = TagResourceRequest;
+    type Output = NoOutput;
+
+    fn check(input: &Self::Input) -> Result<(), Refusal> {
+        check(Some(&input.tags), "")
+    }
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![resources::target(input.resource_arn.as_str())]
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        condition_keys(Some(&input.tags), keys);
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let input = request.input();
+        let mut resource = Resource::find(request.call(), input.resource_arn.as_str())?;
+        rules::merge(resource.tags(), records(Some(&input.tags)))
+            .map_err(|message| refuse_with(CertificateException::ServiceQuotaExceeded, message))?;
+        request.commit(resource.update()).await?;
+        Ok(NoOutput)
+    }
+}
+
+/// AWS Certificate Manager API, UntagResource.
+pub(super) struct UntagResource;
+
+impl Operation for UntagResource {
+    type Input = UntagResourceRequest;
+    type Output = NoOutput;
+
+    fn check(input: &Self::Input) -> Result<(), Refusal> {
+        let mut keys = input.tag_keys.0.iter();
+        keys.try_for_each(|key| rules::check_key(key.as_str()))
+            .map_err(invalid)
+    }
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![resources::target(input.resource_arn.as_str())]
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        let removed = input.tag_keys.0.iter();
+        keys.many(
+            "aws:tagkeys",
+            removed.map(|key| key.as_str().into()).collect(),
+        );
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let input = request.input();
+        let mut resource = Resource::find(request.call(), input.resource_arn.as_str())?;
+        let is_removed =
+            |tag: &TagRecord| input.tag_keys.0.iter().any(|key| key.as_str() == tag.key);
+        resource.tags().retain(|tag| !is_removed(tag));
+        request.commit(resource.update()).await?;
+        Ok(NoOutput)
+    }
+}
+
+/// AWS Certificate Manager API, ListTagsForResource.
+pub(super) struct ListTagsForResource;
+
+impl Operation for ListTagsForResource {
+    type Input = ListTagsForResourceRequest;
+    type Output = ListTagsForResourceResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![resources::target(input.resource_arn.as_str())]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let mut resource = Resource::find(request.call(), request.input().resource_arn.as_str())?;
+        let tags = resource.tags().iter().map(|tag| Tag {
+            key: tag.key.as_str().into(),
+            value: Some(tag.value.as_str().into()),
+        });
+        Ok(ListTagsForResourceResponse {
+            tags: Some(TagList(tags.collect())),
+        })
+    }
+}

@@ -1,0 +1,161 @@
+//! AWS Private CA: certificate authorities whose keys are KMS keys, their certificates and CRLs.
+//!
+//! The `pki` crate builds everything that is signed. This service stores it, and has the key process
+//! sign its digest. A CA's key signs nothing else: authorization denies kms:Sign on it.
+
+use std::sync::Arc;
+
+use strongroom_aws::acm_pca as wire;
+use strongroom_aws::error::{CertificateException, Refusal};
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_aws::shape::NotShape;
+use strongroom_base::UnixMillis;
+use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::request::each_protocol;
+use strongroom_core::table;
+use strongroom_pki as pki;
+
+mod authorities;
+pub(super) mod authority;
+mod creation;
+mod crl_entries;
+pub mod crls;
+pub(super) mod issuance;
+mod keys;
+mod own_certificate;
+pub(super) mod pagination;
+pub mod queries;
+pub mod records;
+pub(super) mod revocation;
+mod revoked_path;
+pub(super) mod storage_quota;
+pub(super) mod sweep;
+pub(super) mod tags;
+pub mod timers;
+mod wrong_serial;
+
+/// The resource type of most operations, in the API reference.
+const CA: &str = "the certificate authority";
+
+/// The operations and background work of Private CA.
+pub static DEFINITION: Definition = Definition {
+    start: |kms| {
+        tokio::spawn(timers::run(Arc::downgrade(kms)));
+    },
+    jobs: &[Job {
+        name: "certificate authority timers",
+        schedule: Schedule::Tick,
+        run: |kms| Box::pin(timers::tick(kms)),
+    }],
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
+
+/// The description of the service.
+pub(crate) static SERVICE: Service = Service {
+    name: "acm-pca",
+    title: "Private CA",
+    action_prefix: "acm-pca",
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: Some(wire::TARGET_PREFIX),
+    refuse_input: NotShape::json,
+    errors: ErrorForm::PlainWith("InternalFailure"),
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+table! {
+    "CreateCertificateAuthority" each_protocol::<creation::CreateCertificateAuthority>, Named("the account, the new CA, and a key that it adopts") ["acm-pca:CreateCertificateAuthority", "acm-pca:TagCertificateAuthority", "kms:PutKeyPolicy", "kms:ScheduleKeyDeletion"], Mutation, Noted;
+    "DeleteCertificateAuthority" each_protocol::<authorities::DeleteCertificateAuthority>, Named(CA) ["acm-pca:DeleteCertificateAuthority"], Mutation;
+    "DescribeCertificateAuthority" each_protocol::<authorities::DescribeCertificateAuthority>, Named(CA) ["acm-pca:DescribeCertificateAuthority"], Read;
+    "GetCertificate" each_protocol::<issuance::GetCertificate>, Named(CA) ["acm-pca:GetCertificate"], Read;
+    "GetCertificateAuthorityCertificate" each_protocol::<own_certificate::GetCertificateAuthorityCertificate>, Named(CA) ["acm-pca:GetCertificateAuthorityCertificate"], Read;
+    "GetCertificateAuthorityCsr" each_protocol::<own_certificate::GetCertificateAuthorityCsr>, Named(CA) ["acm-pca:GetCertificateAuthorityCsr"], Read;
+    "ImportCertificateAuthorityCertificate" each_protocol::<own_certificate::ImportCertificateAuthorityCertificate>, Named(CA) ["acm-pca:ImportCertificateAuthorityCertificate"], Mutation;
+    "IssueCertificate" each_protocol::<issuance::IssueCertificate>, Named(CA) ["acm-pca:IssueCertificate", "acm-pca:GetCertificate"], Mutation, Noted;
+    "ListCertificateAuthorities" each_protocol::<authorities::ListCertificateAuthorities>, Account ["acm-pca:ListCertificateAuthorities"], Read;
+    "ListTags" each_protocol::<tags::ListTags>, Named(CA) ["acm-pca:ListTags"], Read;
+    "RestoreCertificateAuthority" each_protocol::<authorities::RestoreCertificateAuthority>, Named(CA) ["acm-pca:RestoreCertificateAuthority"], Mutation;
+    "RevokeCertificate" each_protocol::<revocation::RevokeCertificate>, Named(CA) ["acm-pca:RevokeCertificate"], Mutation;
+    "TagCertificateAuthority" each_protocol::<tags::TagCertificateAuthority>, Named(CA) ["acm-pca:TagCertificateAuthority"], Mutation;
+    "UntagCertificateAuthority" each_protocol::<tags::UntagCertificateAuthority>, Named(CA) ["acm-pca:UntagCertificateAuthority"], Mutation;
+    "UpdateCertificateAuthority" each_protocol::<authorities::UpdateCertificateAuthority>, Named(CA) ["acm-pca:UpdateCertificateAuthority"], Mutation;
+}
+
+/// The known differences from AWS, by operation.
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "CreateCertificateAuthority",
+        "The CA's key is a KMS key with the CA's id, or the key in the tag `strongroom:key`, on which the caller also needs kms:Sign. CRLs are served at CustomCname, not stored in S3. ML-DSA, SM2, OCSP, partitioned CRLs, ServiceAffiliation and KeyStorageSecurityStandard are refused.",
+    ),
+    (
+        "DeleteCertificateAuthority",
+        "A CA that adopted a key and never issued or imported a certificate releases the key, and cannot be restored.",
+    ),
+    (
+        "GetCertificate",
+        "A certificate is deleted 30 days after it expires.",
+    ),
+    (
+        "IssueCertificate",
+        "The certificate is available as soon as the call returns. ApiPassthrough that the template would ignore is refused, and so is a CSR for a CA with an end-entity template. A certificate that would fail path validation under its chain is refused. An idempotency token applies only to an identical request.",
+    ),
+    (
+        "RevokeCertificate",
+        "If the CA publishes a CRL, the certificate is in it as soon as the call returns. `unrecorded:SERIAL` revokes a certificate that the CA has no record of, unless another CA of the account issued it. A CA whose certificate is revoked stops issuing.",
+    ),
+];
+
+/// The fixed limits, in the order of the API reference.
+const LIMITS: &[Limit] = &[
+    Limit(
+        "CAs of an account in a Region",
+        Most::Count(&creation::AUTHORITIES_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "certificates in the chain of a CA",
+        Most::Count(&pki::CHAIN_CERTIFICATES_MAX),
+        "MalformedCertificateException",
+    ),
+    Limit(
+        "issued certificate, without its signature",
+        Most::Bytes(pki::CERTIFICATE_BYTES_MAX),
+        "InvalidArgsException",
+    ),
+    Limit(
+        "tags of a CA",
+        Most::Count(&tags::TAGS_MAX),
+        "TooManyTagsException",
+    ),
+];
+
+/// Returns the time by which certificates and revocations are forgotten. Verifiers follow the system
+/// clock, so domain time counts only if it is not ahead, or was advanced on a development server.
+fn retention_time(kms: &Kms) -> UnixMillis {
+    match kms.settings.development {
+        Some(_) => kms.domain_time(),
+        None => kms.domain_time().min(kms.env.clock.now()),
+    }
+}
+
+fn invalid_args(message: impl Into<String>) -> Refusal {
+    Refusal::new(CertificateException::InvalidArgs, message)
+}
+
+fn invalid_state(message: impl Into<String>) -> Failure {
+    refuse_with(CertificateException::InvalidState, message)
+}
+
+#[cfg(test)]
+mod tests;

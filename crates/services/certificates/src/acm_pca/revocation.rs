@@ -1,0 +1,146 @@
+//! RevokeCertificate, and the revoking that ACME shares with it.
+
+use strongroom_aws::acm_pca::CertificateAuthorityStatus::{Active, Disabled, Expired};
+use strongroom_aws::acm_pca::{RevocationReason, RevokeCertificateRequest};
+use strongroom_aws::error::CertificateException;
+use strongroom_aws::shape::NoOutput;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::repository::Changes;
+use strongroom_pki::{Serial, crl};
+
+use super::queries::Keyed;
+use super::records::{AuthorityRecord, CertificateRecord, RevocationRecord};
+use super::storage_quota::Charge;
+use super::{authority, invalid_state, wrong_serial};
+use crate::acm_pca::queries::CertificateQueries;
+use crate::acm_pca::queries::CertificateWrites;
+
+/// The prefix of a serial number that is revoked even if the CA has no record of it, as after a
+/// restore or the adoption of a key. Without the prefix, a mistyped number is refused.
+const UNRECORDED: &str = "unrecorded:";
+
+/// AWS Private CA API, RevokeCertificate.
+pub(super) struct RevokeCertificate;
+
+impl Operation for RevokeCertificate {
+    type Input = RevokeCertificateRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        vec![authority::target(&input.certificate_authority_arn)]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let (kms, input) = (request.kms(), request.input());
+        let record =
+            authority::find(request.call(), input.certificate_authority_arn.as_str())?.record;
+        request.call().note_resource(record.arn());
+        let (text, reason) = (input.certificate_serial.as_str(), input.revocation_reason);
+        let unrecorded = text.strip_prefix(UNRECORDED);
+        let serial = crl::serial_number(unrecorded.unwrap_or(text));
+        let found = match serial.as_deref().map(<[u8; 16]>::try_from) {
+            Some(Ok(serial)) => kms.records.certificate(&record.name.id, Serial(serial))?,
+            Some(Err(_)) | None => None,
+        };
+        if found.is_none() {
+            let text = unrecorded.unwrap_or(text);
+            wrong_serial::check(request.call(), &record, text).await?;
+        }
+        match (found, serial.filter(|_| unrecorded.is_some())) {
+            (Some(certificate), _) => {
+                request
+                    .commit(revoke(kms, &record, &certificate, reason)?)
+                    .await?;
+            }
+            (None, Some(serial)) => {
+                // Unlike the revocations of recorded certificates, these could fill the store.
+                kms.check_room()?;
+                // The certificate may outlive the CA's current one, which can be renewed.
+                let entry = entry(kms, &record, serial, Millis(i64::MAX), reason)?;
+                if record.crl.is_none() {
+                    return Err(invalid_state(
+                        "The CA publishes no CRL, so the certificate would stay valid. Enable its \
+                         CRL with UpdateCertificateAuthority first.",
+                    ));
+                }
+                let commit = request.commit(listing(&entry));
+                Charge::of(record.name.account, &entry)
+                    .commit(kms, commit)
+                    .await?;
+            }
+            (None, None) if unrecorded.is_some() => {
+                let message = format!(
+                    "{UNRECORDED} must be followed by a positive serial number of at most 20 \
+                     bytes, in hexadecimal digits without 0x."
+                );
+                return Err(refuse_with(CertificateException::InvalidRequest, message));
+            }
+            (None, None) => {
+                let message = format!(
+                    "The CA has no certificate with the serial number {text}. Pass it in \
+                     hexadecimal, as `openssl x509 -noout -serial` prints it. If `openssl x509 \
+                     -noout -issuer` prints this CA's subject, the certificate predates a move of \
+                     the CA or was lost in a restore: pass {UNRECORDED}SERIAL."
+                );
+                return Err(refuse_with(CertificateException::ResourceNotFound, message));
+            }
+        }
+        Ok(NoOutput)
+    }
+}
+
+/// Returns the changes that revoke `certificate`. This needs no signature, so it also works while
+/// the CA or its key is disabled. Errors: RequestAlreadyProcessedException, InvalidRequestException,
+/// InvalidStateException.
+pub(crate) fn revoke(
+    kms: &Kms,
+    authority: &AuthorityRecord,
+    certificate: &CertificateRecord,
+    reason: RevocationReason,
+) -> Result<Changes, Failure> {
+    if certificate.is_self_signed {
+        let message = "A root certificate cannot be revoked. Remove it from the trust stores.";
+        return Err(refuse_with(CertificateException::InvalidRequest, message));
+    }
+    let (serial, expires) = (certificate.serial.to_vec(), certificate.expires);
+    Ok(listing(&entry(kms, authority, serial, expires, reason)?))
+}
+
+fn listing(entry: &RevocationRecord) -> Changes {
+    Changes::default()
+        .insert(entry)
+        .revising(&entry.authority, &entry.serial)
+}
+
+/// Returns a record that lists `serial` until `expires`.
+fn entry(
+    kms: &Kms,
+    authority: &AuthorityRecord,
+    serial: Vec<u8>,
+    expires: Millis,
+    reason: RevocationReason,
+) -> Result<RevocationRecord, Failure> {
+    authority.require_status(kms, &[Active, Disabled, Expired])?;
+    let record = RevocationRecord {
+        authority: authority.name.id.clone(),
+        serial,
+        expires,
+        revoked: kms.env.clock.now().into(),
+        reason: reason.as_str().to_owned(),
+    };
+    if kms
+        .records
+        .keyed::<RevocationRecord>(&record.components())?
+        .is_some()
+    {
+        let message = "The certificate is already revoked.";
+        return Err(refuse_with(
+            CertificateException::RequestAlreadyProcessed,
+            message,
+        ));
+    }
+    Ok(record)
+}

@@ -1,0 +1,130 @@
+//! Private CA while domain time and the system clock disagree.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use strongroom_pki::Serial;
+use strongroom_pki::validity::BACKDATING_SECONDS;
+use strongroom_workbench::DAY;
+
+use super::{SERVICE, crls, timers};
+use crate::workbench::Bench;
+
+async fn call(bench: &Bench, operation: &str, input: Value) -> Value {
+    let root = bench.root();
+    let call = bench.json_with(&root, "us-east-1", &SERVICE, operation, &input);
+    Box::pin(call).await.unwrap()
+}
+
+async fn create(bench: &Bench, name: &str) -> Value {
+    let input = json!({
+        "CertificateAuthorityType": "ROOT",
+        "CertificateAuthorityConfiguration": {
+            "KeyAlgorithm": "EC_prime256v1",
+            "SigningAlgorithm": "SHA256WITHECDSA",
+            "Subject": {"CommonName": name},
+        },
+        "RevocationConfiguration": {"CrlConfiguration": {"Enabled": true, "CustomCname": "a.test"}},
+    });
+    call(bench, "CreateCertificateAuthority", input).await["CertificateAuthorityArn"].clone()
+}
+
+/// Has `issuer` sign the CSR of the CA `subject`.
+async fn issue(bench: &Bench, issuer: &Value, subject: &Value, days: u32) -> Value {
+    let input = json!({"CertificateAuthorityArn": subject});
+    let csr = call(bench, "GetCertificateAuthorityCsr", input).await;
+    let template = match issuer == subject {
+        true => "RootCACertificate",
+        false => "SubordinateCACertificate_PathLen0",
+    };
+    let input = json!({
+        "CertificateAuthorityArn": issuer,
+        "Csr": STANDARD.encode(csr["Csr"].as_str().unwrap()),
+        "SigningAlgorithm": "SHA256WITHECDSA",
+        "TemplateArn": format!("arn:aws:acm-pca:::template/{template}/V1"),
+        "Validity": {"Type": "DAYS", "Value": days},
+        "ReturnValues": "CERTIFICATE",
+    });
+    call(bench, "IssueCertificate", input).await
+}
+
+async fn certify(bench: &Bench, root: &Value, days: u32) {
+    let issued = issue(bench, root, root, days).await;
+    let certificate = STANDARD.encode(issued["Certificate"].as_str().unwrap());
+    let input = json!({"CertificateAuthorityArn": root, "Certificate": certificate});
+    call(bench, "ImportCertificateAuthorityCertificate", input).await;
+}
+
+async fn revoke(bench: &Bench, root: &Value, serial: &str) {
+    let input = json!({
+        "CertificateAuthorityArn": root,
+        "CertificateSerial": serial,
+        "RevocationReason": "KEY_COMPROMISE",
+    });
+    call(bench, "RevokeCertificate", input).await;
+}
+
+async fn describe(bench: &Bench, root: &Value) -> Value {
+    let input = json!({"CertificateAuthorityArn": root});
+    call(bench, "DescribeCertificateAuthority", input).await["CertificateAuthority"].clone()
+}
+
+fn last_part(arn: &Value) -> &str {
+    arn.as_str().unwrap().rsplit('/').next().unwrap()
+}
+
+async fn crl(bench: &Bench, root: &Value) -> crls::Crl {
+    let crl = crls::of_id(&bench.kms, last_part(root)).await;
+    crl.unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn dates_and_expiry_follow_the_system_clock_while_domain_time_lags() {
+    let bench = Bench::new().await;
+    let root = create(&bench, "root").await;
+    certify(&bench, &root, 5).await;
+    bench.clock.jump(DAY * 10);
+    let now = bench.kms.env.clock.now();
+    assert!(bench.kms.domain_time().plus(DAY * 9) < now);
+    assert_eq!(describe(&bench, &root).await["Status"], "EXPIRED");
+    certify(&bench, &root, 5).await;
+    let (start, described) = (
+        now.seconds() - BACKDATING_SECONDS,
+        describe(&bench, &root).await,
+    );
+    assert_eq!(described["Status"], "ACTIVE");
+    assert_eq!(described["NotBefore"].as_f64(), Some(start as f64));
+    let period = crl(&bench, &root).await.period;
+    let end = now.plus(DAY * 7).seconds();
+    assert_eq!((period.not_before, period.not_after), (start, end));
+}
+
+#[tokio::test]
+async fn a_clock_that_was_ahead_revives_no_authority_and_hides_no_revocation() {
+    let bench = Bench::new().await;
+    let (root, other) = (create(&bench, "root").await, create(&bench, "other").await);
+    certify(&bench, &root, 3650).await;
+    certify(&bench, &other, 5).await;
+    bench.clock.run(DAY * 100);
+    bench.clock.jump_back(DAY * 100);
+    assert_eq!(describe(&bench, &other).await["Status"], "EXPIRED");
+    let issued = issue(&bench, &root, &other, 5).await;
+    let serial = last_part(&issued["CertificateArn"]);
+    timers::tick(&bench.kms).await.unwrap();
+    revoke(&bench, &root, serial).await;
+    let (der, serial) = (crl(&bench, &root).await.der, Serial::parse(serial).unwrap());
+    assert!(der.windows(16).any(|bytes| bytes == serial.0));
+}
+
+#[tokio::test]
+async fn an_unrecorded_revocation_outlasts_the_certificate_of_its_authority() {
+    let bench = Bench::new().await;
+    let (root, serial) = (create(&bench, "root").await, Serial([0x77; 16]));
+    certify(&bench, &root, 5).await;
+    revoke(&bench, &root, &format!("unrecorded:{serial}")).await;
+    certify(&bench, &root, 3650).await;
+    bench.clock.run(DAY * 100);
+    timers::tick(&bench.kms).await.unwrap();
+    let der = crl(&bench, &root).await.der;
+    assert!(der.windows(16).any(|bytes| bytes == serial.0));
+}

@@ -1,0 +1,223 @@
+//! Background work of Private CA. Every node refreshes its CRLs; the leader also purges deleted CAs
+//! and sweeps expired records.
+
+use std::sync::{Mutex, Weak};
+use std::time::Duration;
+
+use strongroom_audit::{Record, Resource};
+use strongroom_aws::time::iso8601;
+use strongroom_base::id::AccountId;
+use strongroom_base::{Instant, UnixMillis};
+use strongroom_core::audit::server_events::{self, encoded};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::scan;
+use strongroom_core::threads::sharded::locked;
+use strongroom_store::{Cursor, StoreError};
+
+use super::authority::Authority;
+use super::records::{
+    AuthorityRecord, CertificateRecord, IssueRequestRecord, RETENTION, ResourceName,
+    RevocationRecord,
+};
+use super::{SERVICE, crls, keys, retention_time, sweep};
+use crate::acm_pca::queries::CertificateQueries;
+use crate::acm_pca::queries::CertificateWrites;
+
+/// The shortest pause between two rounds over all CAs.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// The longest pause.
+const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+/// The pause lasts this many times as long as the round, which bounds its share of a processor.
+const PAUSE_FACTOR: u32 = 20;
+
+/// The earliest expiry times, in seconds since the Unix epoch.
+#[derive(Clone, Copy, Default)]
+pub struct Expiries {
+    /// Of the CAs that are neither disabled nor deleted.
+    pub authority: Option<i64>,
+    /// Of the CRLs that this node serves. Zero if one is unavailable.
+    pub crl: Option<i64>,
+}
+
+/// The result of the last round.
+#[derive(Default)]
+struct LastRound(Mutex<Expiries>);
+
+/// Returns the expiry times as of the last round.
+pub fn expiries(kms: &Kms) -> Expiries {
+    let last = kms.extensions.get::<LastRound>();
+    *locked(&last.0)
+}
+
+/// Refreshes CRLs and purges CAs until `kms` is closed. It is a task of its own, because a large
+/// CRL would delay the other timers.
+pub(crate) async fn run(kms: Weak<Kms>) {
+    while let Some(kms) = kms.upgrade() {
+        let Instant(start) = kms.env.clock.monotonic();
+        if kms.is_current() {
+            match round(&kms).await {
+                Ok(expiries) => *locked(&kms.extensions.get::<LastRound>().0) = expiries,
+                Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
+                Err(failure) => tracing::warn!(%failure, "the refresh of CRLs is delayed"),
+            }
+        }
+        let Instant(end) = kms.env.clock.monotonic();
+        drop(kms);
+        let pause = end.saturating_sub(start) * PAUSE_FACTOR;
+        tokio::time::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX)).await;
+    }
+}
+
+/// On the leader, deletes obsolete records.
+pub(crate) async fn tick(kms: &Kms) -> Result<(), Failure> {
+    let Some(_lead) = kms.lead() else {
+        return Ok(());
+    };
+    sweep::step(kms, |_, it: &AuthorityRecord| Ok(Some(it.name.account))).await?;
+    sweep::step(kms, |kms, it: &CertificateRecord| {
+        owner(
+            kms,
+            &it.authority,
+            UnixMillis::from(it.expires).plus(RETENTION),
+        )
+    })
+    .await?;
+    sweep::step(kms, |kms, it: &RevocationRecord| {
+        owner(
+            kms,
+            &it.authority,
+            UnixMillis::from(it.expires).plus(RETENTION),
+        )
+    })
+    .await?;
+    sweep::step(kms, |kms, it: &IssueRequestRecord| {
+        owner(kms, &it.authority, it.expires.into())
+    })
+    .await
+}
+
+async fn round(kms: &Kms) -> Result<Expiries, Failure> {
+    let read = |after: Option<&Cursor>, limit| {
+        kms.records.list_keyed::<AuthorityRecord>(&[], after, limit)
+    };
+    let earlier = |first: Option<i64>, second: Option<i64>| first.into_iter().chain(second).min();
+    let mut expiries = Expiries::default();
+    for authority in scan::all(read).await? {
+        let record = &authority.record;
+        let crl = match crls::current(kms, &authority, crls::SameSecond::Keep).await {
+            Ok(crl) => crl.map(|crl| crl.period.not_after),
+            Err(_) => Some(0),
+        };
+        expiries.crl = earlier(expiries.crl, crl);
+        let is_in_use = !record.is_disabled && record.restorable_until.is_none();
+        let end = record.expires.filter(|_| is_in_use).map(UnixMillis::from);
+        expiries.authority = earlier(expiries.authority, end.map(UnixMillis::seconds));
+        match end_restoration_period(kms, &authority).await {
+            // The next round tries again.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => tracing::warn!(%failure, ca = record.arn(), "a CA was not purged"),
+        }
+    }
+    Ok(expiries)
+}
+
+/// On the leader, purges a CA whose restoration period is over, unless a full store has extended it.
+async fn end_restoration_period(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+    let end = authority.record.restorable_until;
+    let Some(end) = end.filter(|end| UnixMillis::from(*end) <= kms.domain_time()) else {
+        return Ok(());
+    };
+    let Some(_lead) = kms.lead() else {
+        return Ok(());
+    };
+    let Some(deadline) = kms.extended_deadline(end) else {
+        return purge(kms, authority).await;
+    };
+    let mut extended = authority.clone();
+    extended.record.restorable_until = Some(deadline);
+    let changes = Changes::default().update(&extended);
+    kms.records.commit(changes).await?;
+    tracing::warn!(
+        ca = extended.record.arn(),
+        until = iso8601(deadline.into()),
+        "deletion postponed because the store was full"
+    );
+    Ok(())
+}
+
+/// Deletes a CA. The sweep deletes its certificates.
+async fn purge(kms: &Kms, authority: &Authority) -> Result<(), Failure> {
+    let (name, arn) = (&authority.record.name, authority.record.arn());
+    let index = kms.records.keyed::<ResourceName>(&[name.id.as_bytes()])?;
+    let (operation, region) = ("DeleteCertificateAuthority", name.region.clone());
+    let event = Record {
+        resources: vec![Resource::new(&arn)],
+        ..server_events::event(&kms.env, SERVICE.name, operation, &name.account, region)
+    };
+    let _making = kms.making_token().await;
+    let changes = keys::retire(kms, &authority.record).await?;
+    let index = index.ok_or(Cause::Inconsistent("a CA is missing from the index of ids"))?;
+    let changes = changes.remove(authority).remove(&index);
+    kms.records
+        .commit(changes.put_outbox(&event.event_id, &encoded(&event)?))
+        .await?;
+    tracing::info!(ca = arn, "CA deleted");
+    Ok(())
+}
+
+/// Returns the account of the CA with the id `authority`, unless it is purged or `end` has passed.
+fn owner(kms: &Kms, authority: &str, end: UnixMillis) -> Result<Option<AccountId>, Failure> {
+    if end < retention_time(kms) {
+        return Ok(None);
+    }
+    Ok(kms.records.authority_name(authority)?.map(|it| it.account))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::Ordering;
+
+    use serde_json::{Value, json};
+
+    use super::{SERVICE, round};
+    use crate::workbench::Bench;
+    use strongroom_workbench::DAY;
+
+    async fn call(bench: &Bench, operation: &str, input: Value) -> Result<Value, &'static str> {
+        let root = bench.root();
+        let call = bench.json_with(&root, "us-east-1", &SERVICE, operation, &input);
+        let result = Box::pin(call).await;
+        result.map_err(|refusal| refusal.exception.name())
+    }
+
+    #[tokio::test]
+    async fn a_full_store_extends_the_restoration_period_by_a_day() {
+        let (mut bench, is_full) = Bench::with_fillable_store().await;
+        let input = json!({
+            "CertificateAuthorityType": "ROOT",
+            "CertificateAuthorityConfiguration": {
+                "KeyAlgorithm": "EC_prime256v1",
+                "SigningAlgorithm": "SHA256WITHECDSA",
+                "Subject": {"CommonName": "root"},
+            },
+        });
+        let ca = call(&bench, "CreateCertificateAuthority", input).await;
+        let ca = ca.unwrap();
+        let deleted = call(&bench, "DeleteCertificateAuthority", ca.clone()).await;
+        deleted.unwrap();
+        bench.clock.run(DAY * 40);
+        for full in [true, false] {
+            is_full.store(full, Ordering::Relaxed);
+            round(&bench.kms).await.unwrap();
+        }
+        bench.restart().await;
+        for expected in [None, Some("ResourceNotFoundException")] {
+            round(&bench.kms).await.unwrap();
+            let described = call(&bench, "DescribeCertificateAuthority", ca.clone()).await;
+            assert_eq!(described.err(), expected);
+            bench.clock.run(DAY);
+        }
+    }
+}

@@ -1,0 +1,150 @@
+use std::time::Duration;
+
+use strongroom_store::Expect;
+
+use super::*;
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
+use crate::hsm_hosting::lifecycle::update_cluster;
+use crate::queries::HsmQueries;
+use crate::queries::HsmWrites;
+use crate::records::HsmHeadRecord;
+use crate::workbench::Bench;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+/// Enough records for more than one part.
+const RECORDS: u64 = 300;
+
+pub(in crate::hsm_hosting) async fn fill(bench: &Bench, storage_id: &[u8; 16]) {
+    let head = HsmHeadRecord {
+        sequence: 1,
+        head: vec![1],
+        journal: None,
+    };
+    let mut changes = Changes::default().put_hsm_head(storage_id, Expect::Absent, &head);
+    for number in 1..=RECORDS {
+        let value = vec![u8::try_from(number % 256).unwrap(); 1000];
+        changes = changes.put_hsm_record(storage_id, Expect::Absent, &HsmRecord { number, value });
+        if number.is_multiple_of(100) {
+            let batch = std::mem::take(&mut changes);
+            bench.kms.records.commit(batch).await.unwrap();
+        }
+    }
+}
+
+fn stored_records(bench: &Bench, storage_id: &[u8; 16]) -> Vec<HsmRecord> {
+    let (mut all, mut after) = (Vec::new(), None);
+    loop {
+        let page = bench
+            .kms
+            .records
+            .list_hsm_records(storage_id, after.as_ref(), PAGE_SIZE);
+        let page = page.unwrap();
+        all.extend(page.records.into_iter().map(|entry| entry.record));
+        after = page.next;
+        if after.is_none() {
+            all.sort_by_key(|record| record.number);
+            return all;
+        }
+    }
+}
+
+#[tokio::test]
+async fn restore_copies_every_record_of_a_backup() {
+    let bench = Bench::new().await;
+    let kms = &bench.kms;
+    let name = store_cluster(&bench, &[]).await;
+    fill(&bench, &[1; 16]).await;
+    create(kms, &name).await.unwrap();
+    create_if_changed(kms, &name).await.unwrap();
+    let backups = kms.records.all_hsm_backups().unwrap();
+    let [backup] = backups.as_slice() else {
+        panic!("{} backups", backups.len());
+    };
+    assert!(backup.record.content.parts > 1);
+
+    let mut restored = cluster(kms, &name).unwrap().unwrap().record;
+    restored.id = "cluster-bcdefghijkl".to_owned();
+    restored.storage_id = [2; 16];
+    restored.stage = ClusterStage::Restoring;
+    restored.restoring = Some(backup.record.content.clone());
+    let leftover = HsmRecord {
+        number: 7,
+        value: vec![0],
+    };
+    let changes = Changes::default()
+        .put_hsm_cluster(Expect::Absent, &restored)
+        // Left by an interrupted attempt.
+        .put_hsm_record(&restored.storage_id, Expect::Absent, &leftover);
+    kms.records.commit(changes).await.unwrap();
+    assert!(restore(kms, &restored).await.is_ok());
+    assert_eq!(
+        stored_records(&bench, &restored.storage_id),
+        stored_records(&bench, &[1; 16])
+    );
+    let found = cluster(kms, &ResourceName::of_cluster(&restored));
+    assert_eq!(
+        found.unwrap().unwrap().record.stage,
+        ClusterStage::Available
+    );
+}
+
+#[tokio::test]
+async fn a_cluster_deleted_during_restore_stays_deleted() {
+    let bench = Bench::new().await;
+    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    fill(&bench, &[1; 16]).await;
+    create(kms, &name).await.unwrap();
+    let mut stale = cluster(kms, &name).unwrap().unwrap().record;
+    stale.storage_id = [2; 16];
+    stale.restoring = Some(
+        kms.records
+            .all_hsm_backups()
+            .unwrap()
+            .remove(0)
+            .record
+            .content,
+    );
+    update_cluster(kms, &name, |record| record.stage = ClusterStage::Deleting)
+        .await
+        .unwrap();
+    restore(kms, &stale).await.unwrap();
+    assert_eq!(
+        cluster(kms, &name).unwrap().unwrap().record.stage,
+        ClusterStage::Deleting
+    );
+}
+
+#[tokio::test]
+async fn an_interrupted_backup_leaves_no_parts_behind() {
+    let bench = Bench::new().await;
+    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    fill(&bench, &[1; 16]).await;
+    let current = || cluster(kms, &name).unwrap().unwrap().record;
+    let parts = |id| {
+        (0..9)
+            .filter(|part| kms.records.hsm_backup_part(&id, *part).unwrap().is_some())
+            .count()
+    };
+    let first = next_content_id(&current());
+    for part in 0..5 {
+        put_part(kms, &first, part, Vec::new()).await.unwrap();
+    }
+    create(kms, &name).await.unwrap();
+    let second = next_content_id(&current());
+    put_part(kms, &second, 0, Vec::new()).await.unwrap();
+    erase_cluster(kms, &current()).await.unwrap();
+    assert_eq!((parts(first), parts(second)), (2, 0));
+    assert_eq!(stored_records(&bench, &[1; 16]), []);
+}
+
+#[tokio::test]
+async fn a_backup_dated_in_the_future_does_not_suspend_daily_backups() {
+    let bench = Bench::new().await;
+    let (kms, name) = (&bench.kms, store_cluster(&bench, &[]).await);
+    fill(&bench, &[1; 16]).await;
+    create(kms, &name).await.unwrap();
+    let mut record = cluster(kms, &name).unwrap().unwrap().record;
+    assert!(!is_due(kms, &record));
+    record.last_backup.as_mut().unwrap().time = kms.env.clock.now().plus(DAY * 365).into();
+    assert!(is_due(kms, &record));
+}

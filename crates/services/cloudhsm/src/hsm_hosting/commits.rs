@@ -1,0 +1,118 @@
+//! Turns the changes of an HSM into one atomic commit of records, audit events and the new head.
+
+use std::collections::HashMap;
+
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::Changes;
+use strongroom_hsm_api::control::Changes as HsmChanges;
+use strongroom_store::{Expect, StoreError};
+
+use super::events;
+use crate::queries::HsmWrites;
+use crate::records::{HsmClusterRecord, HsmHeadRecord, HsmJournalRecord, HsmRecord};
+
+/// The stored versions of a cluster's head and records, which each commit must match.
+#[derive(Default)]
+pub(super) struct RecordVersions {
+    head: Option<u64>,
+    records: HashMap<u64, u64>,
+    /// The sequence number of the last commit.
+    pub(super) sequence: u64,
+}
+
+impl RecordVersions {
+    /// Starts with the version of `head`, and no records.
+    pub(super) fn with_head(head: Option<&Stored<HsmHeadRecord>>) -> Self {
+        Self {
+            head: head.map(|head| head.version),
+            records: HashMap::new(),
+            sequence: head.map_or(0, |head| head.record.sequence),
+        }
+    }
+
+    /// Adds the versions of stored records.
+    pub(super) fn insert_all(&mut self, records: &[Stored<HsmRecord>]) {
+        let versions = records
+            .iter()
+            .map(|stored| (stored.record.number, stored.version));
+        self.records.extend(versions);
+    }
+
+    /// Builds the commit for `changes`, which an HSM of `cluster` proposed.
+    pub(super) fn to_commit(
+        &self,
+        kms: &Kms,
+        origin: (&HsmClusterRecord, &str),
+        changes: &HsmChanges,
+    ) -> Result<Changes, Failure> {
+        self.to_commit_with_journal(kms, origin, changes, None)
+    }
+
+    /// Like [`Self::to_commit`], with the journal that HSMs on other nodes follow.
+    pub(super) fn to_commit_with_journal(
+        &self,
+        kms: &Kms,
+        (cluster, hsm): (&HsmClusterRecord, &str),
+        changes: &HsmChanges,
+        journal: Option<HsmJournalRecord>,
+    ) -> Result<Changes, Failure> {
+        let id = &cluster.storage_id;
+        let head = HsmHeadRecord {
+            sequence: changes.sequence,
+            head: changes.head.clone(),
+            journal,
+        };
+        let mut commit = Changes::default().put_hsm_head(id, expected(self.head), &head);
+        for record in &changes.records.0 {
+            let expect = expected(self.records.get(&record.id).copied());
+            let record = HsmRecord {
+                number: record.id,
+                value: record.value.clone(),
+            };
+            commit = commit.put_hsm_record(id, expect, &record);
+        }
+        for number in &changes.deleted.0 {
+            let version = self.records.get(number).copied().unwrap_or_default();
+            commit = commit.delete_hsm_record(id, *number, version);
+        }
+        for event in &changes.events.0 {
+            let record = events::of_hsm(&kms.env, (cluster, hsm), event)?;
+            commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
+        }
+        Ok(commit)
+    }
+
+    /// Advances the versions after `changes` were committed.
+    pub(super) fn apply(&mut self, changes: &HsmChanges) {
+        self.sequence = changes.sequence;
+        self.head = expected(self.head).next_version();
+        for record in &changes.records.0 {
+            let expect = expected(self.records.get(&record.id).copied());
+            self.records
+                .insert(record.id, expect.next_version().unwrap_or_default());
+        }
+        for number in &changes.deleted.0 {
+            self.records.remove(number);
+        }
+    }
+}
+
+fn expected(version: Option<u64>) -> Expect {
+    version.map_or(Expect::Absent, Expect::At)
+}
+
+/// Returns whether `failure` guarantees that nothing was stored.
+pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
+    match failure {
+        Failure::Refused(_) | Failure::Conflict | Failure::Long | Failure::Stale(_) => true,
+        Failure::Internal(cause) => matches!(
+            cause,
+            Cause::Store(
+                StoreError::Full | StoreError::SharedFull | StoreError::Busy | StoreError::TooLarge
+            )
+        ),
+    }
+}

@@ -1,0 +1,60 @@
+//! Audit records of HSMs and their backups.
+
+use strongroom_audit::{Record, Resource, Value};
+use strongroom_base::{Env, UnixMillis};
+use strongroom_core::audit::server_events;
+use strongroom_core::failure::Cause;
+use strongroom_hsm_api::control::Event;
+
+use crate::SERVICE;
+use crate::queries::ResourceName;
+use crate::records::{HsmBackupRecord, HsmClusterRecord};
+
+/// Returns the record of a command that an HSM executed or refused (AWS CloudHSM User Guide, "HSM
+/// audit log reference").
+pub(super) fn of_hsm(
+    env: &Env,
+    (cluster, hsm): (&HsmClusterRecord, &str),
+    event: &Event,
+) -> Result<Record, Cause> {
+    let (sequence, object) = (event.sequence.to_string(), event.object.to_string());
+    let response = event.outcome.to_string();
+    let details = [
+        ("clusterId", cluster.id.as_str()),
+        ("hsmId", hsm),
+        ("sequence", &sequence),
+        ("user", &event.user),
+        ("subject", &event.subject),
+        ("object", &object),
+        ("response", &response),
+    ];
+    let details = Value::texts(details.into_iter().filter(|(_, text)| !text.is_empty()));
+    Ok(Record {
+        time: UnixMillis(
+            i64::try_from(event.time).map_err(|_| Cause::Reply("an event with an invalid time"))?,
+        ),
+        ..record(
+            env,
+            &event.operation,
+            ResourceName::of_cluster(cluster),
+            details,
+        )
+    })
+}
+
+/// Returns the record of an operation that the server performed on a backup without a request.
+pub(super) fn of_backup(env: &Env, operation: &str, backup: &HsmBackupRecord) -> Record {
+    let details = Value::texts([
+        ("backupId", backup.id.as_str()),
+        ("clusterId", &backup.cluster),
+    ]);
+    record(env, operation, ResourceName::of_backup(backup), details)
+}
+
+fn record(env: &Env, operation: &str, name: ResourceName, details: Value) -> Record {
+    Record {
+        resources: vec![Resource::new(name.arn())],
+        details: Some(details),
+        ..server_events::event(env, SERVICE.name, operation, &name.account, name.region)
+    }
+}

@@ -1,0 +1,496 @@
+//! Reconciles running HSMs with the stored clusters, and schedules backups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use strongroom_base::Secret;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::Expect;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::lifecycle::{is_live, may_run, remove_hsm};
+use super::process::{Process, Task};
+use super::replication::Replicator;
+use super::sockets::{self, Socket};
+use super::standby::Standby;
+use super::supervisor::{Supervisor, record_failure};
+use super::{
+    DEVELOPMENT, HostContext, Hosting, HsmError, backups, distributed, relay, retention, roster,
+};
+use crate::placement::local_clusters;
+use crate::queries::HsmQueries;
+use crate::queries::HsmWrites;
+use crate::queries::ResourceName;
+use crate::records::{ClusterStage, HostedHsmRecord, HsmClusterRecord, HsmStage};
+use crate::registry::{BackupRequest, HsmRegistry, RunState};
+
+/// How often to check whether the server was sealed. HSMs stop within this time.
+const SEAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The poll interval when no notification arrives.
+const POLL_INTERVAL: Duration = Duration::from_secs(60);
+const CONFLICT_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// The clusters that have running HSMs.
+type RunningClusters = BTreeMap<ResourceName, RunningCluster>;
+
+/// The shared state of a cluster, and the supervisor task of each HSM by id.
+struct RunningCluster {
+    replicator: Arc<Replicator>,
+    changed: Arc<Notify>,
+    hsms: BTreeMap<String, Task>,
+}
+
+/// The state of the reconciliation loop.
+struct Reconciler {
+    kms_handle: Weak<Kms>,
+    context: Weak<dyn HostContext>,
+    hosting: Arc<Hosting>,
+    running: RunningClusters,
+    /// HSMs that were started before the server opened; empty after the first pass.
+    standby: Standby,
+    /// Whether a commit of this pass conflicted with a request.
+    has_conflict: bool,
+    /// The task that a node runs for the clusters as a whole.
+    _upkeep: Option<Task>,
+}
+
+/// Hosts HSMs until the server is sealed.
+///
+/// The socket of a development server's built-in HSM exists when this returns.
+pub fn start(
+    kms: &Arc<Kms>,
+    context: Weak<dyn HostContext>,
+    hosting: &Arc<Hosting>,
+    standby: Standby,
+) {
+    let locations = Arc::clone(hosting);
+    HsmRegistry::of(kms).set_socket_path(Box::new(move |cluster, hsm| {
+        match &locations.development {
+            Some(development) if cluster == DEVELOPMENT => development.socket.clone(),
+            _ => sockets::path(&locations.folder, cluster, hsm),
+        }
+    }));
+    let development = hosting.development.as_ref().map(|development| {
+        HsmRegistry::of(kms).register(DEVELOPMENT, DEVELOPMENT, RunState::Idle);
+        let mut socket = Socket::private(development.socket.clone())?;
+        socket.publish().map(|()| socket)
+    });
+    // Status requests must list every HSM, even before the first pass.
+    if let Err(failure) = register_stored_hsms(kms) {
+        tracing::warn!(%failure, "cannot read the HSM clusters");
+    }
+    let upkeep = distributed::start(kms);
+    let reconciler = Reconciler {
+        kms_handle: Arc::downgrade(kms),
+        context,
+        hosting: Arc::clone(hosting),
+        running: RunningClusters::new(),
+        standby,
+        has_conflict: false,
+        _upkeep: upkeep,
+    };
+    tokio::spawn(reconciler.run(development));
+}
+
+fn register_stored_hsms(kms: &Kms) -> Result<(), Failure> {
+    for Stored { record, .. } in local_clusters(kms)? {
+        for hsm in &record.hsms {
+            let state = match hsm.stage {
+                HsmStage::New | HsmStage::Started => RunState::Starting,
+                HsmStage::Zeroized => RunState::Zeroized,
+                HsmStage::Deleting => continue,
+            };
+            HsmRegistry::of(kms).register(&hsm.id, &record.id, state);
+        }
+    }
+    Ok(())
+}
+
+impl Reconciler {
+    async fn run(mut self, development: Option<io::Result<Socket>>) {
+        let (kms_handle, config) = (self.kms_handle.clone(), Arc::clone(&self.hosting));
+        let reconciling = async {
+            if let Some(socket) = development
+                && let Err(error) = self.start_development_hsm(socket).await
+            {
+                tracing::error!(%error, "cannot start the development HSM");
+                if let Some(kms) = self.kms_handle.upgrade() {
+                    record_failure(&kms, DEVELOPMENT, &error);
+                }
+            }
+            while let Some(kms) = self.kms_handle.upgrade() {
+                match kms.nodes() {
+                    Some(_) => self.reconcile_node(&kms),
+                    None => self.reconcile(&kms).await,
+                }
+                drop(self.standby.take_all());
+                let registry = HsmRegistry::of(&kms);
+                drop(kms);
+                let delay = match std::mem::take(&mut self.has_conflict) {
+                    true => CONFLICT_RETRY_DELAY,
+                    false => POLL_INTERVAL,
+                };
+                let _ = timeout(delay, registry.reconcile_requested()).await;
+            }
+        };
+        let relaying = run_relay(kms_handle.clone(), &config);
+        // Returning drops the reconciler and kills all HSMs: a sealed server holds no keys.
+        tokio::select! {
+            () = reconciling => {}
+            () = relaying => {}
+            () = wait_until_sealed(&kms_handle) => {}
+        }
+    }
+
+    /// Arranges for the built-in HSM to start on the first connection.
+    async fn start_development_hsm(&mut self, socket: io::Result<Socket>) -> Result<(), HsmError> {
+        let (socket, kms) = (socket?, self.kms_handle.upgrade().ok_or(HsmError::Sealed)?);
+        let name = development_cluster(&kms).await?;
+        let pin = (self.hosting.development.as_ref()).map(|development| &development.pin);
+        let pin = pin.map(|pin| Arc::new(Secret::new(pin.expose().clone())));
+        let cluster = RunningCluster::new(name);
+        let supervisor = self.supervisor(&cluster, DEVELOPMENT, pin);
+        self.spawn(cluster, supervisor, socket, None);
+        Ok(())
+    }
+
+    fn supervisor(
+        &self,
+        cluster: &RunningCluster,
+        id: &str,
+        development_pin: Option<Arc<Secret<String>>>,
+    ) -> Supervisor {
+        Supervisor {
+            kms_handle: self.kms_handle.clone(),
+            context: self.context.clone(),
+            replicator: Arc::clone(&cluster.replicator),
+            changed: Arc::clone(&cluster.changed),
+            id: id.to_owned(),
+            label: cluster.replicator.name.id.clone(),
+            development_pin,
+        }
+    }
+
+    fn spawn(
+        &mut self,
+        cluster: RunningCluster,
+        supervisor: Supervisor,
+        socket: Socket,
+        standby: Option<Process>,
+    ) {
+        let id = supervisor.id.clone();
+        let task = Task::spawn(supervisor.supervise(socket, standby));
+        let name = cluster.replicator.name.clone();
+        let cluster = self.running.entry(name).or_insert(cluster);
+        cluster.hsms.insert(id, task);
+    }
+
+    /// Runs one pass over all clusters and backups. The next pass retries any step that fails.
+    async fn reconcile(&mut self, kms: &Arc<Kms>) {
+        let mut backup_requests = HsmRegistry::of(kms).take_backup_requests();
+        let clusters = match kms.records.all_hsm_clusters() {
+            Ok(clusters) => clusters,
+            Err(failure) => {
+                tracing::warn!(%failure, "cannot read the HSM clusters");
+                return reply_to_all(backup_requests, &Err(failure.to_string()));
+            }
+        };
+        self.write_roster(&clusters);
+        for stored in clusters {
+            let id = stored.record.id.clone();
+            let backup_requests: Vec<_> = backup_requests
+                .extract_if(.., |request| request.cluster == id)
+                .collect();
+            if id == DEVELOPMENT && backup_requests.is_empty() {
+                continue;
+            }
+            match self.reconcile_cluster(kms, stored, backup_requests).await {
+                Ok(()) => {}
+                Err(HsmError::Storage(Failure::Conflict)) => self.has_conflict = true,
+                Err(error) => {
+                    tracing::warn!(cluster = id, %error, "cannot reconcile a cluster")
+                }
+            }
+        }
+        match retention::enforce(kms).await {
+            Ok(()) => {}
+            Err(Failure::Conflict) => self.has_conflict = true,
+            Err(failure) => {
+                tracing::warn!(%failure, "cannot delete expired HSM backups")
+            }
+        }
+    }
+
+    fn write_roster(&self, clusters: &[Stored<HsmClusterRecord>]) {
+        if let Some(context) = self.context.upgrade()
+            && let Err(error) = context.write_roster(&roster::encode(clusters))
+        {
+            tracing::warn!(%error, file = roster::FILE, "cannot write the HSM roster");
+        }
+    }
+
+    /// Starts and stops the HSMs of this node. It stores nothing, so it needs no leader.
+    fn reconcile_node(&mut self, kms: &Arc<Kms>) {
+        distributed::forward_backup_requests(kms);
+        let clusters = match local_clusters(kms) {
+            Ok(clusters) => clusters,
+            Err(failure) => return tracing::warn!(%failure, "cannot read the HSM clusters"),
+        };
+        self.write_roster(&clusters);
+        self.stop_departed_hsms(kms, &clusters);
+        for Stored { record, .. } in &clusters {
+            let name = ResourceName::of_cluster(record);
+            if let Some(running) = self.running.get(&name) {
+                running.changed.notify_waiters();
+            }
+            let hsms = record.hsms.iter();
+            let hsms = hsms.filter(|hsm| !is_live(hsm) || may_run(record, &hsm.id));
+            self.start_missing_hsms(kms, &name, hsms);
+        }
+    }
+
+    /// Stops the HSMs that were deleted, and removes the folders of deleted clusters. A zeroized HSM
+    /// exits by itself, after it has replied.
+    fn stop_departed_hsms(&mut self, kms: &Kms, clusters: &[Stored<HsmClusterRecord>]) {
+        let hsms = clusters.iter().flat_map(|cluster| &cluster.record.hsms);
+        let hsms = hsms.filter(|hsm| hsm.stage != HsmStage::Deleting);
+        let kept: BTreeSet<_> = hsms.map(|hsm| &hsm.id).collect();
+        let registry = HsmRegistry::of(kms);
+        for (id, _) in registry.all().iter().filter(|(id, _)| !kept.contains(id)) {
+            registry.remove(id);
+        }
+        self.running.retain(|_, running| {
+            running.hsms.retain(|id, _| kept.contains(id));
+            !running.hsms.is_empty()
+        });
+        let is_stored = |id: &str| clusters.iter().any(|cluster| cluster.record.id == id);
+        for id in sockets::cluster_folders(&self.hosting.folder) {
+            if !is_stored(&id)
+                && let Err(error) = sockets::remove_cluster_folder(&self.hosting.folder, &id)
+            {
+                tracing::warn!(cluster = id, %error, "cannot remove a deleted cluster's folder");
+            }
+        }
+    }
+
+    fn start_missing_hsms<'h>(
+        &mut self,
+        kms: &Kms,
+        name: &ResourceName,
+        hsms: impl Iterator<Item = &'h HostedHsmRecord>,
+    ) {
+        for hsm in hsms {
+            if hsm.stage == HsmStage::Zeroized {
+                HsmRegistry::of(kms).set_state(&hsm.id, RunState::Zeroized);
+            } else if is_live(hsm)
+                && !self.is_running(name, &hsm.id)
+                && let Err(error) = self.start_hsm(kms, name, hsm)
+            {
+                tracing::error!(hsm = hsm.id, %error, "an HSM cannot start");
+                record_failure(kms, &hsm.id, &error.into());
+            }
+        }
+    }
+
+    /// Reconciles one cluster. `stored` may be stale, so each supervisor reads the record again
+    /// before it starts its HSM.
+    async fn reconcile_cluster(
+        &mut self,
+        kms: &Arc<Kms>,
+        stored: Stored<HsmClusterRecord>,
+        backup_requests: Vec<BackupRequest>,
+    ) -> Result<(), HsmError> {
+        let (name, hsms) = (
+            ResourceName::of_cluster(&stored.record),
+            &stored.record.hsms,
+        );
+        if let Some(running) = self.running.get(&name) {
+            running.changed.notify_waiters();
+        }
+        match stored.record.stage {
+            // Backups contain the cluster's seal, which would also open newer records.
+            ClusterStage::Zeroized if stored.record.identity.is_none() => {
+                backups::erase_cluster(kms, &stored.record).await?;
+            }
+            ClusterStage::Available | ClusterStage::Zeroized => {}
+            ClusterStage::Restoring => backups::restore(kms, &stored.record).await?,
+            ClusterStage::Deleting => {
+                self.running.remove(&name);
+                sockets::remove_cluster_folder(&self.hosting.folder, &name.id)?;
+                return Ok(retention::delete_cluster(kms, &stored).await?);
+            }
+        }
+        // Deleted HSMs stop before the backup, so that it contains every key they acknowledged.
+        for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
+            self.stop_hsm(kms, &name, &hsm.id).await;
+        }
+        // A failed backup, as on a full disk, must not keep the other HSMs from starting.
+        let backed_up = self.back_up(kms, &stored.record, backup_requests).await;
+        self.start_missing_hsms(kms, &name, hsms.iter());
+        backed_up?;
+        for hsm in hsms.iter().filter(|hsm| hsm.stage == HsmStage::Deleting) {
+            remove_hsm(kms, &name, &hsm.id).await?;
+            // A zeroized cluster can be erased now.
+            HsmRegistry::of(kms).request_reconcile();
+            tracing::info!(hsm = hsm.id, cluster = name.id, "an HSM was deleted");
+        }
+        Ok(())
+    }
+
+    /// Backs up a cluster if a backup is requested or due, or if an HSM is being added or deleted.
+    async fn back_up(
+        &self,
+        kms: &Kms,
+        cluster: &HsmClusterRecord,
+        backup_requests: Vec<BackupRequest>,
+    ) -> Result<(), Failure> {
+        let name = ResourceName::of_cluster(cluster);
+        let replicator = match self.running.get(&name) {
+            Some(running) => Arc::clone(&running.replicator),
+            None => Arc::new(Replicator::new(name.clone())),
+        };
+        let is_changing = |hsm: &HostedHsmRecord| match hsm.stage {
+            HsmStage::New => !self.is_running(&name, &hsm.id),
+            HsmStage::Deleting => true,
+            HsmStage::Started | HsmStage::Zeroized => false,
+        };
+        if !backup_requests.is_empty() || backups::is_due(kms, cluster) {
+            let result = replicator.exclusively(backups::create(kms, &name)).await;
+            reply_to_all(backup_requests, &backups::outcome(cluster, &result));
+            result?;
+        } else if cluster.hsms.iter().any(is_changing) {
+            replicator
+                .exclusively(backups::create_if_changed(kms, &name))
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn is_running(&self, cluster: &ResourceName, hsm: &str) -> bool {
+        let running = self.running.get(cluster);
+        let task = running.and_then(|running| running.hsms.get(hsm));
+        task.is_some_and(|task| !task.is_finished())
+    }
+
+    fn start_hsm(
+        &mut self,
+        kms: &Kms,
+        name: &ResourceName,
+        hsm: &HostedHsmRecord,
+    ) -> io::Result<()> {
+        HsmRegistry::of(kms).register(&hsm.id, &name.id, RunState::Starting);
+        let (socket, standby) = match self.standby.take(&hsm.id) {
+            Some((socket, process)) => (socket, Some(process)),
+            None => (
+                Socket::for_hsm(&self.hosting.folder, &name.id, &hsm.id)?,
+                None,
+            ),
+        };
+        let cluster = match self.running.get(name) {
+            Some(running) => RunningCluster {
+                replicator: Arc::clone(&running.replicator),
+                changed: Arc::clone(&running.changed),
+                hsms: BTreeMap::new(),
+            },
+            None => RunningCluster::new(name.clone()),
+        };
+        let supervisor = self.supervisor(&cluster, &hsm.id, None);
+        self.spawn(cluster, supervisor, socket, standby);
+        Ok(())
+    }
+
+    async fn stop_hsm(&mut self, kms: &Kms, name: &ResourceName, hsm: &str) {
+        if let Some(running) = self.running.get_mut(name) {
+            // This waits for the HSM's commit in progress, and refuses any later one.
+            running.replicator.leave(hsm).await;
+            running.hsms.remove(hsm);
+        }
+        HsmRegistry::of(kms).remove(hsm);
+    }
+}
+
+fn reply_to_all(backup_requests: Vec<BackupRequest>, outcome: &Result<String, String>) {
+    for request in backup_requests {
+        // The operator may have disconnected.
+        let _ = request.reply.send(outcome.clone());
+    }
+}
+
+impl RunningCluster {
+    fn new(name: ResourceName) -> Self {
+        Self {
+            replicator: Arc::new(Replicator::new(name)),
+            changed: Arc::default(),
+            hsms: BTreeMap::new(),
+        }
+    }
+}
+
+/// Returns the name of the built-in cluster, which no account owns. Creates the cluster if it is
+/// missing or was zeroized.
+async fn development_cluster(kms: &Kms) -> Result<ResourceName, Failure> {
+    let invalid = |_| Cause::Invariant("the built-in cluster's name is invalid");
+    let account: AccountId = "000000000000".parse().map_err(invalid)?;
+    let region: Region = "us-east-1".parse().map_err(invalid)?;
+    let name = ResourceName {
+        account,
+        region,
+        id: DEVELOPMENT.to_owned(),
+    };
+    let existing = kms.records.hsm_cluster(&name)?;
+    if (existing.as_ref()).is_some_and(|existing| existing.record.stage == ClusterStage::Available)
+    {
+        return Ok(name);
+    }
+    let record = HsmClusterRecord {
+        account,
+        region: name.region.clone(),
+        id: name.id.clone(),
+        created: kms.env.clock.now().into(),
+        storage_id: kms.env.random_bytes(),
+        stage: ClusterStage::Available,
+        identity: None,
+        hsms: Vec::new(),
+        hsm_type: "hsm2m.medium".to_owned(),
+        is_fips: false,
+        is_dualstack: false,
+        subnets: Vec::new(),
+        retention_days: 90,
+        source_backup: None,
+        tags: Vec::new(),
+        last_backup: None,
+        restoring: None,
+    };
+    let expect = existing.map_or(Expect::Absent, |existing| Expect::At(existing.version));
+    let changes = Changes::default().put_hsm_cluster(expect, &record);
+    kms.records.commit(changes).await?;
+    Ok(name)
+}
+
+/// Relays the connections of remote clients, if a listener is configured. Never completes.
+async fn run_relay(kms_handle: Weak<Kms>, hosting: &Hosting) {
+    if let Some(listener) = &hosting.listener {
+        let result = match listener.try_clone() {
+            Ok(listener) => relay::run(kms_handle, hosting.folder.clone(), listener).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = result {
+            tracing::error!(%error, "cannot accept remote HSM clients");
+        }
+    }
+    std::future::pending().await
+}
+
+/// Completes when the last reference to the open service is dropped.
+async fn wait_until_sealed(kms_handle: &Weak<Kms>) {
+    while kms_handle.strong_count() > 0 {
+        tokio::time::sleep(SEAL_POLL_INTERVAL).await;
+    }
+}

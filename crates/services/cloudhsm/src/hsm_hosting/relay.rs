@@ -1,0 +1,237 @@
+//! Relays TCP connections from remote clients to the sockets of HSMs.
+//!
+//! TLS terminates in the HSM, so the relay cannot read the traffic. A connection may start with a
+//! line that names its cluster.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, TcpListener as StdTcpListener};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
+use strongroom_core::kms::Kms;
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::tcp::OwnedReadHalf;
+use tokio::net::{TcpListener, TcpStream, UnixDatagram};
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::sockets;
+use crate::crypto_user::connect_to;
+use crate::queries::HsmQueries;
+use crate::records::HsmClusterRecord;
+use crate::registry::{HsmRegistry, RunState};
+
+/// The maximum number of concurrent connections, which equals the capacity of one HSM.
+const CONNECTIONS_MAX: usize = 1024;
+/// How long a client may take to send its preamble.
+const PREAMBLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a client may leave a reply unread.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The idle time before TCP sends keepalive probes.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
+/// The size of the read buffer, slightly more than the largest TLS record.
+const BUFFER_BYTES: usize = 18 * 1024;
+/// The maximum length of the line that names a cluster.
+const NAME_BYTES_MAX: usize = 64;
+/// The first byte of a TLS connection: the content type of a handshake record (RFC 8446 §5.1).
+const TLS_HANDSHAKE: u8 = 22;
+/// The delay after a failed `accept`.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Relays connections until the future is dropped.
+pub(super) async fn run(
+    kms_handle: Weak<Kms>,
+    folder: PathBuf,
+    listener: StdTcpListener,
+) -> io::Result<()> {
+    listener.set_nonblocking(true)?;
+    let listener = TcpListener::from_std(listener)?;
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let mut connections = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            Some(_) = connections.join_next() => continue,
+        };
+        let Ok((stream, peer)) = accepted else {
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+            continue;
+        };
+        // Connections above the limit are closed at once.
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
+            continue;
+        };
+        let (kms_handle, folder) = (kms_handle.clone(), folder.clone());
+        connections.spawn(async move {
+            // Closing the connection is the only way to report an error outside of TLS.
+            let _ = serve(&kms_handle, &folder, stream, peer.ip()).await;
+            drop(permit);
+        });
+    }
+}
+
+async fn serve(
+    kms_handle: &Weak<Kms>,
+    folder: &Path,
+    stream: TcpStream,
+    peer: IpAddr,
+) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    set_socket_keepalive(&stream, true)?;
+    set_tcp_keepidle(&stream, KEEPALIVE_IDLE)?;
+    let (mut incoming, outgoing) = stream.into_split();
+    let preamble = timeout(PREAMBLE_TIMEOUT, read_preamble(&mut incoming)).await??;
+    let hsm = connect_to_hsm(kms_handle, folder, preamble.cluster.as_deref(), peer)?;
+    hsm.send(&preamble.data).await?;
+    tokio::select! {
+        result = forward_to_hsm(incoming, &hsm) => result,
+        result = forward_to_client(&hsm, outgoing) => result,
+    }
+}
+
+/// The first bytes of a connection.
+struct Preamble {
+    /// The cluster that the client named.
+    cluster: Option<String>,
+    /// The bytes already read that belong to the TLS stream.
+    data: Vec<u8>,
+}
+
+async fn read_preamble(incoming: &mut OwnedReadHalf) -> io::Result<Preamble> {
+    let mut name = Vec::new();
+    loop {
+        let byte = incoming.read_u8().await?;
+        match byte {
+            TLS_HANDSHAKE if name.is_empty() => {
+                return Ok(Preamble {
+                    cluster: None,
+                    data: vec![byte],
+                });
+            }
+            b'\n' => break,
+            _ if name.len() < NAME_BYTES_MAX => name.push(byte),
+            _ => return Err(ErrorKind::InvalidData.into()),
+        }
+    }
+    let cluster = String::from_utf8(name).map_err(|_| ErrorKind::InvalidData)?;
+    Ok(Preamble {
+        cluster: Some(cluster),
+        data: vec![incoming.read_u8().await?],
+    })
+}
+
+/// Connects to a serving HSM of the cluster.
+///
+/// All connections from one address go to the same HSM while it serves, because session objects are
+/// not replicated.
+fn connect_to_hsm(
+    kms_handle: &Weak<Kms>,
+    folder: &Path,
+    cluster: Option<&str>,
+    peer: IpAddr,
+) -> io::Result<UnixDatagram> {
+    let kms = kms_handle.upgrade().ok_or(ErrorKind::NotConnected)?;
+    let clusters = candidates(&kms, cluster)?;
+    let [cluster] = clusters.as_slice() else {
+        return Err(ErrorKind::NotFound.into());
+    };
+    let is_serving = |id: &str| matches!(HsmRegistry::of(&kms).state(id), Some(RunState::Serving));
+    let hsms = cluster.hsms.iter().filter(|hsm| is_serving(&hsm.id));
+    let mut ids: Vec<_> = hsms.map(|hsm| hsm.id.as_str()).collect();
+    ids.sort_by_key(|id| rank(peer, id));
+    let connected = ids.iter().find_map(|id| {
+        let path = sockets::path(folder, &cluster.id, id);
+        connect_to(&path).ok()
+    });
+    connected.ok_or_else(|| ErrorKind::ConnectionRefused.into())
+}
+
+/// Ranks an HSM for a client address by rendezvous hashing, so that adding or removing an HSM moves
+/// only the clients of that HSM.
+fn rank(peer: IpAddr, hsm: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (peer, hsm).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// Returns the clusters with HSMs that a connection may be meant for.
+///
+/// Without a name, only the account that owns the oldest cluster is considered, so that a new
+/// cluster of another account does not lock its clients out.
+fn candidates(kms: &Kms, named: Option<&str>) -> io::Result<Vec<HsmClusterRecord>> {
+    let stored = kms
+        .records
+        .all_hsm_clusters()
+        .map_err(|_| ErrorKind::Other)?;
+    let mut clusters: Vec<_> = stored.into_iter().map(|found| found.record).collect();
+    clusters
+        .retain(|cluster| !cluster.hsms.is_empty() && named.is_none_or(|name| name == cluster.id));
+    let oldest = clusters.iter().min_by_key(|cluster| cluster.created);
+    let owner = oldest.map(|oldest| oldest.account);
+    clusters.retain(|cluster| Some(cluster.account) == owner);
+    Ok(clusters)
+}
+
+async fn forward_to_hsm(mut incoming: OwnedReadHalf, hsm: &UnixDatagram) -> io::Result<()> {
+    let mut buffer = vec![0; BUFFER_BYTES];
+    loop {
+        let length = incoming.read(&mut buffer).await?;
+        match buffer.get(..length) {
+            Some([]) | None => return Ok(()),
+            Some(data) => hsm.send(data).await?,
+        };
+    }
+}
+
+async fn forward_to_client(
+    hsm: &UnixDatagram,
+    mut outgoing: impl AsyncWrite + Unpin,
+) -> io::Result<()> {
+    let mut message = vec![0; strongroom_hsm_api::frame::MESSAGE_LENGTH_MAX];
+    loop {
+        let length = hsm.recv(&mut message).await?;
+        match message.get(..length) {
+            Some([]) | None => return Ok(()),
+            Some(data) => timeout(WRITE_TIMEOUT, outgoing.write_all(data)).await??,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_client_that_reads_no_reply_times_out() {
+        let (hsm, relay) = UnixDatagram::pair().unwrap();
+        let (outgoing, _client) = tokio::io::duplex(1);
+        hsm.send(b"reply").await.unwrap();
+        relay.readable().await.unwrap();
+        tokio::time::pause();
+        let result = timeout(2 * WRITE_TIMEOUT, forward_to_client(&relay, outgoing)).await;
+        assert_eq!(result.unwrap().unwrap_err().kind(), ErrorKind::TimedOut);
+    }
+
+    #[test]
+    fn clients_are_spread_over_hsms_and_move_only_when_theirs_stops() {
+        let hsms = ["hsm-a", "hsm-b", "hsm-c"];
+        let first = |peer, among: &[&'static str]| {
+            let peer = IpAddr::V4(Ipv4Addr::new(10, 0, 0, peer));
+            among.iter().copied().min_by_key(|id| rank(peer, id))
+        };
+        let chosen: BTreeSet<_> = (0..50).map(|peer| first(peer, &hsms)).collect();
+        assert_eq!(chosen.len(), hsms.len());
+        for peer in 0..50 {
+            let before = first(peer, &hsms);
+            let after = first(peer, &["hsm-a", "hsm-c"]);
+            assert!(before == after || before == Some("hsm-b"), "{peer}");
+        }
+    }
+}

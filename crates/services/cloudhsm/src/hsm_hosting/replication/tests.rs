@@ -1,0 +1,117 @@
+use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
+use strongroom_core::metrics::Metrics;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::control::Command;
+use strongroom_hsm_api::frame::{RequestFrame, append_reply};
+use strongroom_hsm_api::wire::decode;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+use super::*;
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
+use crate::workbench::Bench;
+
+/// An HSM that accepts every command, and reports the number of each.
+fn mock_hsm() -> (Client, UnboundedReceiver<u8>) {
+    let (family, kind) = (AddressFamily::UNIX, SocketType::SEQPACKET);
+    let (client_end, hsm_end) = socketpair(family, kind, SocketFlags::CLOEXEC, None).unwrap();
+    let (client, serve) = Client::connect_patiently(client_end, Arc::new(Metrics::new(0))).unwrap();
+    tokio::spawn(serve);
+    let (report, commands) = unbounded_channel();
+    std::thread::spawn(move || {
+        let socket = std::os::unix::net::UnixDatagram::from(hsm_end);
+        let mut message = [0; 1024];
+        while let Ok(length @ 1..) = socket.recv(&mut message) {
+            let request: RequestFrame<'_> = decode(message.get(..length).unwrap()).unwrap();
+            let mut reply = Vec::new();
+            append_reply(&mut reply, request.id, Code::Success, |_| {});
+            if report.send(request.command).is_err() || socket.send(&reply).is_err() {
+                return;
+            }
+        }
+    });
+    (client, commands)
+}
+
+fn first_changes() -> HsmChanges {
+    HsmChanges {
+        sequence: 1,
+        previous: 0,
+        records: List(Vec::new()),
+        deleted: List(Vec::new()),
+        events: List(Vec::new()),
+        head: vec![1],
+        is_zeroized: false,
+    }
+}
+
+#[tokio::test]
+async fn a_commit_reaches_the_other_hsms_even_if_its_own_is_deleted() {
+    let bench = Bench::new().await;
+    let replicator = Arc::new(Replicator::new(
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    ));
+    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let ((deleted, _commands), (other, mut commands)) = (mock_hsm(), mock_hsm());
+    for (hsm, client) in [("hsm-a", &deleted), ("hsm-b", &other)] {
+        replicator
+            .join(&kms_handle, hsm, client, &evicted)
+            .await
+            .unwrap();
+    }
+    // Polled once, then cancelled.
+    tokio::select! {
+        biased;
+        _ = replicator.commit(&kms_handle, "hsm-a", &deleted, first_changes()) => unreachable!(),
+        () = std::future::ready(()) => {}
+    }
+    assert_eq!(commands.recv().await, Some(Serve::NUMBER));
+    let next = timeout(Duration::from_secs(60), commands.recv()).await;
+    assert_eq!(next, Ok(Some(Apply::NUMBER)));
+}
+
+#[tokio::test]
+async fn a_zeroized_hsm_cannot_join_again() {
+    let bench = Bench::new().await;
+    let replicator = Arc::new(Replicator::new(
+        store_cluster(&bench, &["hsm-a", "hsm-b"]).await,
+    ));
+    let (kms_handle, evicted) = (Arc::downgrade(&bench.kms), Arc::default());
+    let (hsm, _commands) = mock_hsm();
+    replicator
+        .join(&kms_handle, "hsm-a", &hsm, &evicted)
+        .await
+        .unwrap();
+    let changes = HsmChanges {
+        is_zeroized: true,
+        ..first_changes()
+    };
+    let outcome = replicator.commit(&kms_handle, "hsm-a", &hsm, changes).await;
+    assert_eq!(outcome.unwrap(), CommitOutcome::Zeroized);
+    let joined = replicator.join(&kms_handle, "hsm-a", &hsm, &evicted).await;
+    assert!(matches!(joined, Err(HsmError::Retired)));
+}
+
+#[test]
+fn records_are_batched_to_fit_in_a_message() {
+    for (lengths, expected) in [
+        (vec![], vec![]),
+        (vec![10; 64], vec![64]),
+        (vec![RECORDS_LENGTH_MAX / 2; 3], vec![1, 1, 1]),
+        (
+            vec![RECORDS_LENGTH_MAX / 2 - RECORD_HEADER_BYTES; 3],
+            vec![2, 1],
+        ),
+        (vec![10; 300], vec![255, 45]),
+    ] {
+        let records = lengths.iter().map(|length| Stored {
+            version: 1,
+            record: HsmRecord {
+                number: 1,
+                value: vec![0; *length],
+            },
+        });
+        let records: Vec<_> = records.collect();
+        let found: Vec<usize> = batches(&records).iter().map(|batch| batch.len()).collect();
+        assert_eq!(found, expected);
+    }
+}

@@ -1,0 +1,161 @@
+//! Backup retention (AWS CloudHSM User Guide, "Backup retention"). An expired backup is scheduled
+//! for deletion like one that its owner deleted: none is purged without a recovery window.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{Millis, Stored};
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::Expect;
+
+use super::backups;
+use super::events;
+use crate::queries::HsmQueries;
+use crate::queries::HsmWrites;
+use crate::queries::ResourceName;
+use crate::records::{HsmBackupRecord, HsmClusterRecord};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+type Backup = Stored<HsmBackupRecord>;
+
+/// Deletes a cluster. Its backups keep the retention period that it has now.
+pub(super) async fn delete_cluster(
+    kms: &Kms,
+    found: &Stored<HsmClusterRecord>,
+) -> Result<(), Failure> {
+    let cluster = &found.record;
+    for Stored {
+        version,
+        mut record,
+    } in kms.records.hsm_backups(&cluster.account, &cluster.region)?
+    {
+        let is_outdated = record
+            .retention_days
+            .is_some_and(|days| days != cluster.retention_days);
+        if record.cluster == cluster.id && is_outdated {
+            record.retention_days = Some(cluster.retention_days);
+            let changes = Changes::default().put_hsm_backup(Expect::At(version), &record);
+            kms.records.commit(changes).await?;
+        }
+    }
+    backups::erase_cluster(kms, cluster).await?;
+    let changes = Changes::default().delete_hsm_cluster(found);
+    kms.records.commit(changes).await
+}
+
+/// Schedules expired backups for deletion, and purges those whose recovery window has passed.
+pub(super) async fn enforce(kms: &Kms) -> Result<(), Failure> {
+    let (all, clusters) = (
+        kms.records.all_hsm_backups()?,
+        kms.records.all_hsm_clusters()?,
+    );
+    let clusters = clusters.iter().map(|found| &found.record);
+    let periods: BTreeMap<_, _> = clusters
+        .clone()
+        .map(|entry| (&entry.id, entry.retention_days))
+        .collect();
+    // Copies share their content with the original, and so does a cluster that is being restored.
+    let restoring = clusters.filter_map(|cluster| cluster.restoring.as_ref());
+    let restoring: BTreeSet<_> = restoring.map(|content| content.id).collect();
+    let mut references = BTreeMap::<_, usize>::new();
+    for backup in &all {
+        *references.entry(backup.record.content.id).or_default() += 1;
+    }
+    let (latest, now) = (latest_of_each_cluster(&all), kms.domain_time());
+    for backup in &all {
+        let record = &backup.record;
+        if let Some(deleted) = record.purge_at {
+            if UnixMillis::from(deleted) > now || restoring.contains(&record.content.id) {
+                continue;
+            }
+            if let Some(deadline) = kms.extended_deadline(deleted) {
+                kms.records.commit(set_deadline(backup, deadline)).await?;
+                tracing::warn!(
+                    backup = record.id,
+                    until = iso8601(deadline.into()),
+                    "deletion postponed because the store was full"
+                );
+            } else {
+                let remaining = references.entry(record.content.id).or_default();
+                *remaining = remaining.saturating_sub(1);
+                purge(kms, backup, *remaining).await?;
+            }
+            continue;
+        }
+        let expiry = expiry(record, periods.get(&record.cluster).copied());
+        if expiry.is_some_and(|expiry| expiry <= now) && !latest.contains(&record.id) {
+            schedule_deletion(kms, backup).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the id of each cluster's most recent usable backup, which never expires.
+fn latest_of_each_cluster(all: &[Backup]) -> BTreeSet<&String> {
+    let mut latest = BTreeMap::new();
+    let records = all.iter().map(|backup| &backup.record);
+    for record in records.filter(|record| record.purge_at.is_none() && record.source.is_none()) {
+        // Unlike the time, the sequence is right even if the clock was not.
+        let order = (record.content.head.sequence, record.created, &record.id);
+        let newest = latest.entry(&record.cluster).or_insert(order);
+        *newest = order.max(*newest);
+    }
+    latest.into_values().map(|(_, _, id)| id).collect()
+}
+
+/// Returns when a backup expires, given the retention period of its cluster if that still exists.
+fn expiry(backup: &HsmBackupRecord, cluster_days: Option<u16>) -> Option<UnixMillis> {
+    let own_days = backup.retention_days.filter(|_| !backup.never_expires)?;
+    let period = DAY * u32::from(cluster_days.unwrap_or(own_days));
+    // After RestoreBackup, the owner needs time to use the backup or exempt it from retention.
+    let grace = |restored| UnixMillis::from(restored).plus(HsmBackupRecord::RECOVERY_WINDOW);
+    Some(UnixMillis::from(backup.created).plus(period)).max(backup.restored_at.map(grace))
+}
+
+async fn schedule_deletion(kms: &Kms, backup: &Backup) -> Result<(), Failure> {
+    let deadline = kms.later_time().plus(HsmBackupRecord::RECOVERY_WINDOW);
+    let changes = set_deadline(backup, deadline.into());
+    commit_audited(kms, changes, "ExpireBackup", backup).await
+}
+
+/// Deletes a backup, and its content unless `copies` other backups still refer to it.
+async fn purge(kms: &Kms, backup: &Backup, copies: usize) -> Result<(), Failure> {
+    // INVARIANT: a backup that may lack parts cannot be restored, whatever the clock does. This
+    // commit also fails if RestoreBackup came first.
+    let begun = set_deadline(backup, Millis::DELETION_BEGUN);
+    kms.records.commit(begun).await?;
+    if copies == 0 {
+        backups::delete_parts(kms, &backup.record.content.id).await?;
+    }
+    let current = kms
+        .records
+        .hsm_backup(&ResourceName::of_backup(&backup.record))?;
+    let changes = Changes::default().delete_hsm_backup(&current.ok_or(Failure::Conflict)?);
+    commit_audited(kms, changes, "DeleteBackup", backup).await
+}
+
+fn set_deadline(backup: &Backup, deadline: Millis) -> Changes {
+    let mut record = backup.record.clone();
+    record.purge_at = Some(deadline);
+    Changes::default().put_hsm_backup(Expect::At(backup.version), &record)
+}
+
+async fn commit_audited(
+    kms: &Kms,
+    changes: Changes,
+    operation: &str,
+    backup: &Backup,
+) -> Result<(), Failure> {
+    let event = events::of_backup(&kms.env, operation, &backup.record);
+    let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
+    kms.records.commit(changes).await
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,140 @@
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::SERVICE;
+use crate::hsm_hosting::backups::tests::fill;
+use crate::hsm_hosting::lifecycle::tests::store_cluster;
+use crate::hsm_hosting::lifecycle::{cluster, update_cluster};
+use crate::queries::HsmQueries;
+use crate::workbench::Bench;
+
+const HOME: &str = "us-east-1";
+
+/// A cluster with a retention period of seven days, and backups that are two days and one day old.
+async fn with_two_backups() -> (Bench, ResourceName, Vec<String>) {
+    let bench = Bench::new().await;
+    let name = store_cluster(&bench, &[]).await;
+    fill(&bench, &[1; 16]).await;
+    let mut ids = Vec::new();
+    for _ in 0..2 {
+        ids.extend(backups::create(&bench.kms, &name).await.unwrap());
+        bench.run(DAY).await;
+    }
+    (bench, name, ids)
+}
+
+async fn call(bench: &Bench, region: &str, operation: &str, input: Value) -> Value {
+    let root = bench.root();
+    bench
+        .json_with(&root, region, &SERVICE, operation, &input)
+        .await
+        .unwrap()
+}
+
+/// Advances the clock by `days`, and checks the states of the backups from oldest to newest.
+async fn check(bench: &Bench, days: u32, expected: &[&str]) {
+    bench.run(DAY * days).await;
+    enforce(&bench.kms).await.unwrap();
+    let found = call(
+        bench,
+        HOME,
+        "DescribeBackups",
+        json!({"SortAscending": true}),
+    )
+    .await;
+    let found = found["Backups"].as_array().unwrap().iter();
+    let states: Vec<_> = found
+        .map(|entry| entry["BackupState"].as_str().unwrap())
+        .collect();
+    assert_eq!(states, expected, "after {days} more days");
+}
+
+#[tokio::test]
+async fn an_expired_backup_can_be_restored_for_a_week() {
+    let (bench, _, ids) = with_two_backups().await;
+    check(&bench, 4, &["READY", "READY"]).await;
+    // The week starts when the expiry is noticed, however long the server was down.
+    check(&bench, 100, &["PENDING_DELETION", "READY"]).await;
+    check(&bench, 6, &["PENDING_DELETION", "READY"]).await;
+    call(&bench, HOME, "RestoreBackup", json!({"BackupId": ids[0]})).await;
+    check(&bench, 6, &["READY", "READY"]).await;
+    check(&bench, 1, &["PENDING_DELETION", "READY"]).await;
+    check(&bench, 7, &["READY"]).await;
+}
+
+#[tokio::test]
+async fn a_full_store_extends_the_recovery_window_by_a_day() {
+    let (bench, is_full) = Bench::with_fillable_store().await;
+    let name = store_cluster(&bench, &[]).await;
+    fill(&bench, &[1; 16]).await;
+    let mut inputs = Vec::new();
+    for _ in 0..2 {
+        let id = backups::create(&bench.kms, &name).await.unwrap();
+        let input = json!({"BackupId": id});
+        call(&bench, HOME, "DeleteBackup", input.clone()).await;
+        inputs.push(input);
+    }
+    is_full.store(true, Ordering::Relaxed);
+    bench.run(DAY * 10).await;
+    enforce(&bench.kms).await.unwrap_err();
+    is_full.store(false, Ordering::Relaxed);
+    call(&bench, HOME, "RestoreBackup", inputs.remove(0)).await;
+    enforce(&bench.kms).await.unwrap();
+    assert_eq!(bench.kms.records.all_hsm_backups().unwrap().len(), 2);
+    check(&bench, 1, &["READY"]).await;
+}
+
+#[tokio::test]
+async fn backups_keep_the_last_retention_period_of_a_deleted_cluster() {
+    let (bench, name, _) = with_two_backups().await;
+    let kms = &bench.kms;
+    update_cluster(kms, &name, |record| record.retention_days = 365)
+        .await
+        .unwrap();
+    check(&bench, 28, &["READY", "READY"]).await;
+    delete_cluster(kms, &cluster(kms, &name).unwrap().unwrap())
+        .await
+        .unwrap();
+    check(&bench, 334, &["READY", "READY"]).await;
+    check(&bench, 1, &["PENDING_DELETION", "READY"]).await;
+}
+
+#[tokio::test]
+async fn content_is_deleted_with_the_last_backup_that_refers_to_it() {
+    let (bench, _, ids) = with_two_backups().await;
+    let records = &bench.kms.records;
+    for region in ["eu-west-1", "eu-west-2"] {
+        let input = json!({"BackupId": ids[0], "DestinationRegion": region});
+        call(&bench, HOME, "CopyBackupToRegion", input).await;
+    }
+    let mut copies = records.all_hsm_backups().unwrap();
+    copies.retain(|backup| backup.record.source.is_some());
+    let has_content = || {
+        records
+            .hsm_backup_part(&copies[0].record.content.id, 0)
+            .unwrap()
+            .is_some()
+    };
+    check(&bench, 30, &["PENDING_DELETION", "READY"]).await;
+    check(&bench, 7, &["READY"]).await;
+    assert!(has_content());
+    for Stored { record, .. } in &copies {
+        let input = json!({"BackupId": record.id});
+        call(&bench, record.region.as_str(), "DeleteBackup", input).await;
+    }
+    check(&bench, 7, &["READY"]).await;
+    assert!(!has_content());
+}
+
+#[tokio::test]
+async fn a_backup_is_not_purged_while_a_cluster_is_restored_from_it() {
+    let (bench, _, ids) = with_two_backups().await;
+    let input = json!({
+        "HsmType": "hsm2m.medium", "SubnetIds": ["subnet-0123abcd"], "SourceBackupId": ids[0],
+    });
+    call(&bench, HOME, "CreateCluster", input).await;
+    call(&bench, HOME, "DeleteBackup", json!({"BackupId": ids[0]})).await;
+    check(&bench, 8, &["PENDING_DELETION", "READY"]).await;
+}

@@ -1,0 +1,361 @@
+//! Supervises one HSM: starts and unseals it, opens or creates its cluster, loads the stored
+//! records, and commits its changes. Restarts the HSM if it exits.
+
+use std::convert::Infallible;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use strongroom_base::Secret;
+use strongroom_core::key_process::{Client, warn_without_secret_memory};
+use strongroom_core::kms::Kms;
+use strongroom_hsm_api::command::GetStatus;
+use strongroom_hsm_api::control::{
+    ClusterSeal, CreateInitialUsers, GetUsage, OpenCluster, TakeChanges, Usage,
+};
+use tokio::io::Interest;
+use tokio::net::UnixDatagram;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+use super::commits::RecordVersions;
+use super::distributed::{self, Replica};
+use super::lifecycle::{cluster, mark_started, own_cluster};
+use super::process::Process;
+use super::replication::{CommitOutcome, Replicator};
+use super::sockets::Socket;
+use super::unsealing::SealedHsm;
+use super::{HostContext, HsmError, metrics};
+use crate::certificates;
+use crate::queries::HsmQueries;
+use crate::records::{HsmClusterRecord, HsmIdentityRecord, HsmStage};
+use crate::registry::{HsmRegistry, RunState};
+
+/// The bounds of the exponential backoff between restarts.
+const RESTART_DELAY_MIN: Duration = Duration::from_millis(200);
+const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
+/// The poll interval for the cluster certificate when no notification arrives.
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval between samples of an HSM's usage.
+const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+const NO_WAIT: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 0,
+};
+
+/// The supervisor of one HSM.
+pub(super) struct Supervisor {
+    pub(super) kms_handle: Weak<Kms>,
+    pub(super) context: Weak<dyn HostContext>,
+    pub(super) replicator: Arc<Replicator>,
+    /// Notified when the cluster's record may have changed.
+    pub(super) changed: Arc<Notify>,
+    /// The HSM's id, `hsm-…`.
+    pub(super) id: String,
+    /// The PKCS#11 token label.
+    pub(super) label: String,
+    /// The PIN of the initial users. Set only for a development server's built-in HSM, which starts
+    /// on demand.
+    pub(super) development_pin: Option<Arc<Secret<String>>>,
+}
+
+/// Records the failure of an HSM for `strongroom status` and the metrics.
+pub(super) fn record_failure(kms: &Kms, id: &str, error: &HsmError) {
+    kms.metrics.note_hsm_failure();
+    HsmRegistry::of(kms).set_state(id, RunState::Failing(error.to_string()));
+}
+
+impl Supervisor {
+    /// Keeps the HSM running until it is zeroized or deleted, or the server is sealed.
+    ///
+    /// `standby` is its first process, if that was started while the server was sealed.
+    pub(super) async fn supervise(self, mut socket: Socket, mut standby: Option<Process>) {
+        let mut delay = RESTART_DELAY_MIN;
+        loop {
+            if self.development_pin.is_some()
+                && wait_for_connection(&socket.listener).await.is_err()
+            {
+                return;
+            }
+            let result = self.run(&mut socket, standby.take(), &mut delay).await;
+            self.replicator.leave(&self.id).await;
+            let was_serving = self.is_serving();
+            match result {
+                Ok(CommitOutcome::Zeroized) => {
+                    self.set_state(RunState::Zeroized);
+                    return self.request_reconcile();
+                }
+                Err(HsmError::Sealed | HsmError::Retired) => return self.request_reconcile(),
+                Ok(CommitOutcome::Running) => {}
+                Err(error) => {
+                    tracing::error!(hsm = self.id, %error, "an HSM stopped; restarting it");
+                    if let Some(kms) = self.kms_handle.upgrade() {
+                        record_failure(&kms, &self.id, &error);
+                    }
+                    self.record_usage(None);
+                }
+            }
+            // Clients wait for an HSM that crashed, but not for one that cannot start.
+            tokio::select! {
+                () = tokio::time::sleep(delay) => {}
+                never = reject_connections(&socket), if !was_serving => match never {},
+            }
+            delay = (delay * 2).min(RESTART_DELAY_MAX);
+        }
+    }
+
+    fn set_state(&self, state: RunState) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            HsmRegistry::of(&kms).set_state(&self.id, state);
+        }
+    }
+
+    fn is_serving(&self) -> bool {
+        let state = self
+            .kms_handle
+            .upgrade()
+            .and_then(|kms| HsmRegistry::of(&kms).state(&self.id));
+        matches!(state, Some(RunState::Serving))
+    }
+
+    fn request_reconcile(&self) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            HsmRegistry::of(&kms).request_reconcile();
+        }
+    }
+
+    fn record_usage(&self, usage: Option<&Usage>) {
+        if let Some(kms) = self.kms_handle.upgrade() {
+            let cluster = &self.replicator.name;
+            metrics::record_usage(&kms, cluster, &self.id, usage);
+        }
+    }
+
+    fn kms(&self) -> Result<Arc<Kms>, HsmError> {
+        self.kms_handle.upgrade().ok_or(HsmError::Sealed)
+    }
+
+    /// Reads the cluster. Fails with [`HsmError::Retired`] if this HSM was zeroized or deleted.
+    fn own_cluster(&self) -> Result<HsmClusterRecord, HsmError> {
+        own_cluster(&*self.kms()?, &self.replicator.name, &self.id)
+    }
+
+    async fn run(
+        &self,
+        socket: &mut Socket,
+        standby: Option<Process>,
+        delay: &mut Duration,
+    ) -> Result<CommitOutcome, HsmError> {
+        self.own_cluster()?;
+        self.set_state(RunState::Starting);
+        let process = match standby {
+            Some(process) => process,
+            None => self.start(socket).await?,
+        };
+        HsmRegistry::of(&*self.kms()?).set_client(&self.id, process.control.clone());
+        self.unseal(&process, socket).await?;
+        self.open_cluster(&process.control).await?;
+        self.create_initial_users(&process.control).await?;
+        let trust_anchor = process.while_running(self.wait_for_certificate()).await??;
+        let evicted = Arc::new(Notify::new());
+        let replica = self.join(&process, &evicted).await?;
+        if let Some(trust_anchor) = trust_anchor {
+            let trust_anchor = certificates::certificate(&trust_anchor);
+            socket.write_client_files(&self.label, &trust_anchor)?;
+        }
+        socket.publish()?;
+        self.set_state(RunState::Serving);
+        *delay = RESTART_DELAY_MIN;
+        let replicating = async {
+            match &replica {
+                Some(replica) => replica.run().await,
+                None => self.commit_changes(&process).await,
+            }
+        };
+        tokio::select! {
+            result = replicating => result,
+            never = self.collect_metrics(&process.control) => match never {},
+            () = evicted.notified() => Err(HsmError::Lagging),
+        }
+    }
+
+    /// Loads the records and tells the HSM to serve. Returns its replica if this is a node.
+    async fn join<'s>(
+        &'s self,
+        process: &'s Process,
+        evicted: &Arc<Notify>,
+    ) -> Result<Option<Replica<'s>>, HsmError> {
+        if self.kms()?.nodes().is_some() {
+            let hsm = (&self.replicator.name, self.id.as_str());
+            return Ok(Some(Replica::join(&self.kms_handle, hsm, process).await?));
+        }
+        (self.replicator)
+            .join(&self.kms_handle, &self.id, &process.control, evicted)
+            .await?;
+        Ok(None)
+    }
+
+    async fn start(&self, socket: &Socket) -> Result<Process, HsmError> {
+        let registry = HsmRegistry::of(&*self.kms()?);
+        let _guard = registry.start_lock.lock().await;
+        let context = self.context.upgrade().ok_or(HsmError::Sealed)?;
+        Process::start(&*context, &socket.listener).await
+    }
+
+    async fn unseal(&self, process: &Process, socket: &mut Socket) -> Result<(), HsmError> {
+        let status = process.control.call(&GetStatus {}).await?;
+        if self.kms()?.settings.development.is_none() {
+            warn_without_secret_memory(&self.id, &status);
+        }
+        let sealed = SealedHsm {
+            id: &self.id,
+            process,
+            status,
+            context: &self.context,
+            registry: HsmRegistry::of(&*self.kms()?),
+        };
+        sealed.unseal(socket).await
+    }
+
+    /// Opens the cluster, or creates it on the first start.
+    ///
+    /// The cluster's seal is stored before any record. The replicator's lock prevents two HSMs from
+    /// both creating one.
+    async fn open_cluster(&self, control: &Client) -> Result<(), HsmError> {
+        let opening = async {
+            let stored = self.own_cluster()?;
+            let identity = stored.identity.as_ref();
+            let opened = control
+                .call(&OpenCluster {
+                    seal: identity.map_or(&[][..], |identity| &identity.seal),
+                    label: self.label.as_bytes(),
+                    is_for_development: self.development_pin.is_some(),
+                })
+                .await?;
+            let context = self.context.upgrade().ok_or(HsmError::Sealed)?;
+            context.store_root_certificate(&opened.certificates.root)?;
+            let mut hsms = stored.hsms.iter();
+            let has_run = hsms.any(|hsm| hsm.id == self.id && hsm.stage == HsmStage::Started);
+            if identity.is_some() && has_run {
+                return Ok(());
+            }
+            let identity = identity.cloned();
+            let identity = identity.unwrap_or_else(|| new_identity(opened));
+            drop(context);
+            let name = &self.replicator.name;
+            if self.kms()?.nodes().is_some() {
+                let hsm = (name, self.id.as_str());
+                return distributed::announce_start(&self.kms_handle, hsm, identity).await;
+            }
+            let kms = self.kms()?;
+            Ok(mark_started(&kms, name, &self.id, &identity).await?)
+        };
+        self.replicator.exclusively(opening).await
+    }
+
+    /// Creates the initial users of the built-in HSM, unless its cluster already has records.
+    async fn create_initial_users(&self, control: &Client) -> Result<(), HsmError> {
+        let Some(pin) = &self.development_pin else {
+            return Ok(());
+        };
+        let kms = self.kms()?;
+        let stored = cluster(&kms, &self.replicator.name)?.ok_or(HsmError::Retired)?;
+        if kms.records.hsm_head(&stored.record.storage_id)?.is_some() {
+            return Ok(());
+        }
+        let password = pin.expose().as_bytes();
+        let changes = control.call(&CreateInitialUsers { password }).await?;
+        let commit =
+            RecordVersions::default().to_commit(&kms, (&stored.record, &self.id), &changes)?;
+        Ok(kms.records.commit(commit).await?)
+    }
+
+    /// Waits for InitializeCluster, and returns the trust anchor. The built-in HSM needs none.
+    async fn wait_for_certificate(&self) -> Result<Option<Vec<u8>>, HsmError> {
+        if self.development_pin.is_some() {
+            return Ok(None);
+        }
+        loop {
+            let changed = self.changed.notified();
+            let kms = self.kms()?;
+            let identity = self.own_cluster()?.identity.ok_or(HsmError::Retired)?;
+            if !identity.certificate.is_empty() {
+                return Ok(Some(identity.trust_anchor));
+            }
+            HsmRegistry::of(&kms).set_state(&self.id, RunState::Uninitialized);
+            drop(kms);
+            // The timeout covers a change whose notification was missed.
+            let _ = timeout(CERTIFICATE_POLL_INTERVAL, changed).await;
+        }
+    }
+
+    /// Commits the HSM's changes until it exits or is zeroized.
+    async fn commit_changes(&self, process: &Process) -> Result<CommitOutcome, HsmError> {
+        let change_feed = &process.change_feed;
+        loop {
+            let changes = process
+                .while_running(change_feed.call(&TakeChanges {}))
+                .await??;
+            let outcome = self
+                .replicator
+                .commit(&self.kms_handle, &self.id, change_feed, changes)
+                .await?;
+            if outcome == CommitOutcome::Zeroized {
+                return Ok(outcome);
+            }
+        }
+    }
+
+    /// Samples the HSM's usage once a minute.
+    async fn collect_metrics(&self, control: &Client) -> Infallible {
+        loop {
+            let usage = control.call(&GetUsage {}).await;
+            self.record_usage(usage.as_ref().ok());
+            tokio::time::sleep(METRICS_INTERVAL).await;
+        }
+    }
+}
+
+fn new_identity(opened: ClusterSeal) -> HsmIdentityRecord {
+    HsmIdentityRecord {
+        seal: opened.seal,
+        public_key: opened.public,
+        csr: opened.certificates.request,
+        hsm_certificate: opened.certificates.hsm,
+        hardware_certificate: opened.certificates.hardware,
+        certificate: Vec::new(),
+        trust_anchor: Vec::new(),
+    }
+}
+
+/// Closes each connection as it arrives.
+async fn reject_connections(socket: &Socket) -> Infallible {
+    while wait_for_connection(&socket.listener).await.is_ok() {
+        socket.reject_pending();
+    }
+    std::future::pending().await
+}
+
+/// Waits until a connection is pending on `listener`, and leaves it for the HSM to accept.
+async fn wait_for_connection(listener: &OwnedFd) -> io::Result<()> {
+    // Only readiness is used, which works the same for every type of socket.
+    let socket = std::os::unix::net::UnixDatagram::from(listener.try_clone()?);
+    let socket = UnixDatagram::from_std(socket)?;
+    loop {
+        socket.readable().await?;
+        let poll_once = || match poll(&mut [PollFd::new(&socket, PollFlags::IN)], Some(&NO_WAIT)) {
+            Ok(0) => Err(io::ErrorKind::WouldBlock.into()),
+            Ok(_) => Ok(()),
+            Err(error) => Err(error.into()),
+        };
+        match socket.try_io(Interest::READABLE, poll_once) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            result => return result,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,3 @@
+//! The bench of this crate's tests.
+
+strongroom_workbench::bench!(crate::DEFINITION);

@@ -1,0 +1,63 @@
+//! Delivers the whole audit log at once, before a node is removed.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::repository::TrailName;
+
+use super::Delivery;
+use super::progress::Course;
+use super::rounds::{self, Delivered};
+use super::sink::Sink;
+
+/// The most turns of one trail.
+const TURNS_MAX: usize = 64;
+
+/// Delivers what the trails select from the folder `log`, without waiting for their intervals.
+/// Returns whether every trail received it.
+pub async fn drain(kms: &Arc<Kms>, delivery: &Delivery, log: &Path) -> Result<bool, Failure> {
+    let Some(sink) = delivery.sink.as_deref() else {
+        return Ok(true);
+    };
+    if !kms.is_current() {
+        return Ok(false);
+    }
+    let course = Course {
+        log,
+        digest_interval: delivery.digest_interval,
+        sink_access_key: sink.access_key_id(),
+    };
+    let mut is_delivered = true;
+    for name in rounds::trails(kms)?.keys() {
+        is_delivered &= drain_trail(kms, &course, sink, name).await;
+    }
+    Ok(is_delivered)
+}
+
+async fn drain_trail(
+    kms: &Arc<Kms>,
+    course: &Course<'_>,
+    sink: &dyn Sink,
+    name: &TrailName,
+) -> bool {
+    for _ in 0..TURNS_MAX {
+        match rounds::deliver(&Arc::downgrade(kms), course, sink, name).await {
+            Ok(Delivered::All) => return true,
+            // A stopped trail waits only for its end. Another waits for a digest, before its events.
+            Ok(Delivered::NotYet) => {
+                let trail = kms.records.trail(name);
+                return trail.is_ok_and(|it| it.is_none_or(|it| !it.record.is_logging));
+            }
+            // All nodes record their progress in the trail's record, so conflicts are normal.
+            Ok(Delivered::Partly) | Err(Failure::Conflict) => {}
+            Ok(Delivered::Unreadable | Delivered::Failed) => return false,
+            Err(failure) => {
+                tracing::warn!(%failure, trail = name.arn(), "a trail could not be delivered");
+                return false;
+            }
+        }
+    }
+    false
+}

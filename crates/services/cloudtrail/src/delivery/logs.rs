@@ -1,0 +1,67 @@
+//! Each node delivers its own audit log, and all add their files to one chain of digests. So they
+//! share one record for a trail and Region, which holds a position in each log.
+
+use std::path::Path;
+
+use strongroom_base::UnixMillis;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{
+    LogProgressRecord, LogsRecord, TrailDeliveryRecord, TrailRecord,
+};
+
+use super::reader;
+
+/// The most other logs that a record remembers: twice the nodes that a cluster can have.
+const OTHERS_MAX: usize = 64;
+
+/// Returns the logs of a record that this server creates.
+pub(super) fn only_own(kms: &Kms) -> Option<LogsRecord> {
+    kms.nodes().map(|_| LogsRecord {
+        current: kms.audit.id(),
+        others: Vec::new(),
+    })
+}
+
+/// Makes the position of `delivery` refer to this server's log, in the folder `log`.
+pub(super) async fn select_own(
+    kms: &Kms,
+    log: &Path,
+    trail: &TrailRecord,
+    delivery: &mut TrailDeliveryRecord,
+) -> Result<(), Failure> {
+    let own = kms.audit.id();
+    let is_first = kms.nodes().is_none_or(|nodes| nodes.is_first());
+    let (current, mut others) = match delivery.logs.clone() {
+        Some(logs) if logs.current == own => return Ok(()),
+        Some(logs) => (Some(logs.current), logs.others),
+        None if is_first => {
+            delivery.logs = only_own(kms);
+            return Ok(());
+        }
+        None => (None, Vec::new()),
+    };
+    let find = |log| others.iter().position(|other| other.log == log);
+    let found = find(Some(own)).or_else(|| find(None).filter(|_| is_first));
+    let (position, planned, attempted) = match found.map(|index| others.remove(index)) {
+        Some(own) => (own.position, own.planned, own.attempted),
+        None => {
+            let (log, started) = (log.to_owned(), trail.started.unwrap_or(trail.created));
+            let find = move || reader::place_of(&log, UnixMillis::from(started));
+            let found = tokio::task::spawn_blocking(find).await;
+            let found = found.map_err(|_| Cause::Task("searching the audit log"))?;
+            let position = found.map_err(|error| Failure::Internal(Cause::Log(error.kind())))?;
+            (position, None, None)
+        }
+    };
+    others.drain(..(others.len() + 1).saturating_sub(OTHERS_MAX));
+    others.push(LogProgressRecord {
+        log: current,
+        position: std::mem::replace(&mut delivery.position, position),
+        planned: std::mem::replace(&mut delivery.planned, planned),
+        attempted: std::mem::replace(&mut delivery.attempted, attempted),
+    });
+    let current = own;
+    delivery.logs = Some(LogsRecord { current, others });
+    Ok(())
+}

@@ -1,0 +1,200 @@
+//! Delivers to an S3 endpoint: one signed PUT an object, path style, over a connection of its own. It follows no
+//! redirects, and tells nobody its secret access key.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use http::header::{
+    CONTENT_ENCODING as ENCODING_HEADER, CONTENT_LENGTH, CONTENT_TYPE as TYPE_HEADER, HOST,
+};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri};
+use http_body_util::Full;
+use strongroom_aws::sigv4::{self, Credentials, S3};
+use strongroom_aws::uri::encode;
+use strongroom_base::{Clock, Secret, hex};
+use strongroom_client::{Endpoint, Trusted, Unreachable};
+use strongroom_crypto::digest::sha256;
+use tokio::time::timeout;
+
+use super::sink::{CONTENT_ENCODING, CONTENT_TYPE, Object, Putting, Sink, SinkError};
+use crate::encryption::TRAIL_ARN;
+
+/// How long the whole of a put may take.
+const PUT_TIME_MAX: Duration = Duration::from_secs(60);
+/// The longest answer: that of an error.
+const ERROR_BYTES_MAX: usize = 16 * 1024;
+const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
+/// Amazon S3 API, PutObject: needed for buckets with Object Lock.
+const CHECKSUM: HeaderName = HeaderName::from_static("x-amz-checksum-sha256");
+const METADATA_PREFIX: &str = "x-amz-meta-";
+const SSE: &str = "x-amz-server-side-encryption";
+const SSE_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
+const SSE_CONTEXT: &str = "x-amz-server-side-encryption-context";
+const SSE_KMS: &str = "aws:kms";
+
+/// Where to deliver to, and as whom.
+pub struct S3Options {
+    /// The endpoint, `http://host:port` or `https://host`; a path in it is put before the bucket.
+    pub endpoint: Uri,
+    /// The Region of signatures.
+    pub region: String,
+    /// The access key id.
+    pub access_key_id: String,
+    /// The secret access key.
+    pub secret_access_key: Secret<Vec<u8>>,
+    /// Whose certificates are trusted; those of the system without it.
+    pub trusted: Option<Trusted>,
+    /// Tells the time of signatures.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// An S3 endpoint that objects are put to.
+pub struct S3Sink {
+    endpoint: Endpoint,
+    region: String,
+    access_key_id: String,
+    secret_access_key: Secret<Vec<u8>>,
+    clock: Arc<dyn Clock>,
+}
+
+impl S3Sink {
+    /// The sink at an endpoint; nothing is sent yet.
+    ///
+    /// # Errors
+    /// When the endpoint is no http or https URL, or there are no certificates to trust.
+    pub fn new(options: S3Options) -> io::Result<Self> {
+        Ok(Self {
+            endpoint: Endpoint::new(options.endpoint, options.trusted)?,
+            region: options.region,
+            access_key_id: options.access_key_id,
+            secret_access_key: options.secret_access_key,
+            clock: options.clock,
+        })
+    }
+
+    async fn send(&self, object: &Object) -> Result<(), SinkError> {
+        let request = self.request(object)?;
+        let mut connection = self.endpoint.connect().await.map_err(unreachable)?;
+        let answer = connection.send(request, ERROR_BYTES_MAX).await;
+        let answer = answer.map_err(unreachable)?;
+        judge(&answer)?;
+        // Some S3 stores ignore encryption headers.
+        let is_encrypted = answer.headers().get(SSE).is_some_and(|sse| sse == SSE_KMS);
+        if object.sse_kms.is_some() && !is_encrypted {
+            return Err(SinkError::new("EncryptionNotConfirmed"));
+        }
+        Ok(())
+    }
+
+    fn request(&self, object: &Object) -> Result<Request<Full<Bytes>>, SinkError> {
+        let path = path(self.endpoint.uri(), object)?;
+        let mut request = Request::new(Full::new(object.body.clone()));
+        *request.method_mut() = Method::PUT;
+        *request.uri_mut() = path;
+        let hash = sha256(&[&object.body]);
+        *request.headers_mut() = self.headers(object, &hash)?;
+        let credentials = Credentials {
+            access_key_id: &self.access_key_id,
+            secret_access_key: self.secret_access_key.expose(),
+            session_token: None,
+        };
+        let (uri, scope) = (request.uri().clone(), (self.region.as_str(), S3));
+        let now = self.clock.now().seconds();
+        let headers = request.headers_mut();
+        sigv4::sign(&Method::PUT, &uri, headers, hash, &credentials, scope, now)
+            .map_err(|_| SinkError::new("InvalidCredentials"))?;
+        Ok(request)
+    }
+
+    fn headers(&self, object: &Object, hash: &[u8; 32]) -> Result<HeaderMap, SinkError> {
+        let mut headers = HeaderMap::new();
+        headers.insert(HOST, value(self.endpoint.authority())?);
+        headers.insert(CONTENT_LENGTH, HeaderValue::from(object.body.len()));
+        headers.insert(TYPE_HEADER, HeaderValue::from_static(CONTENT_TYPE));
+        headers.insert(ENCODING_HEADER, HeaderValue::from_static(CONTENT_ENCODING));
+        headers.insert(CONTENT_HASH, value(&hex::encode(hash))?);
+        headers.insert(CHECKSUM, value(&STANDARD.encode(hash))?);
+        if let Some(sse) = &object.sse_kms {
+            let context = serde_json::Value::from_iter([(TRAIL_ARN, sse.trail_arn.as_str())]);
+            headers.insert(SSE, HeaderValue::from_static(SSE_KMS));
+            headers.insert(SSE_KEY, value(&sse.key_arn)?);
+            headers.insert(SSE_CONTEXT, value(&STANDARD.encode(context.to_string()))?);
+        }
+        for (name, text) in &object.metadata {
+            let name = HeaderName::try_from(format!("{METADATA_PREFIX}{name}"));
+            headers.insert(name.map_err(|_| SinkError::invalid_name())?, value(text)?);
+        }
+        Ok(headers)
+    }
+}
+
+impl Sink for S3Sink {
+    fn put<'a>(&'a self, object: &'a Object) -> Putting<'a> {
+        Box::pin(async move {
+            let sending = timeout(PUT_TIME_MAX, self.send(object));
+            sending.await.unwrap_or_else(|_| Err(SinkError::timeout()))
+        })
+    }
+
+    fn supports_sse_kms(&self) -> bool {
+        true
+    }
+
+    fn access_key_id(&self) -> Option<&str> {
+        Some(&self.access_key_id)
+    }
+}
+
+fn unreachable(error: Unreachable) -> SinkError {
+    match error {
+        Unreachable::Timeout => SinkError::timeout(),
+        Unreachable::Connect(_) | Unreachable::Ended(_) => SinkError::unreachable(),
+        Unreachable::Tls(error) => {
+            tracing::warn!(%error, "TLS with the S3 endpoint of delivery failed");
+            SinkError::new("TlsFailed")
+        }
+    }
+}
+
+/// `PATH/BUCKET/KEY`, every byte encoded but those that need not be; what a server might take for another path is
+/// refused.
+fn path(endpoint: &Uri, object: &Object) -> Result<Uri, SinkError> {
+    let Object { bucket, key, .. } = object;
+    let parts = std::iter::once(bucket.as_str()).chain(key.split('/'));
+    let mut path = endpoint.path().trim_end_matches('/').to_owned();
+    for part in parts {
+        if matches!(part, "" | "." | "..") {
+            return Err(SinkError::invalid_name());
+        }
+        path.push('/');
+        encode(part.as_bytes(), &mut path);
+    }
+    Uri::try_from(path).map_err(|_| SinkError::invalid_name())
+}
+
+fn value(text: &str) -> Result<HeaderValue, SinkError> {
+    HeaderValue::from_str(text).map_err(|_| SinkError::invalid_name())
+}
+
+fn judge(answer: &Response<Bytes>) -> Result<(), SinkError> {
+    let status = answer.status();
+    if status.is_success() {
+        return Ok(());
+    }
+    let text = String::from_utf8_lossy(answer.body());
+    let code = code_of(&text).map(SinkError::new);
+    Err(code.unwrap_or_else(|| SinkError::new(&format!("HttpStatus{}", status.as_u16()))))
+}
+
+/// Amazon S3 API Reference, "Error Responses": the Code of the XML body.
+fn code_of(text: &str) -> Option<&str> {
+    let (_, rest) = text.split_once("<Code>")?;
+    rest.split_once("</Code>").map(|(code, _)| code)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,7 @@
+//! The bench of this crate's tests.
+
+strongroom_workbench::bench!(
+    crate::DEFINITION,
+    strongroom_service_iam::DEFINITION,
+    strongroom_service_kms::DEFINITION
+);

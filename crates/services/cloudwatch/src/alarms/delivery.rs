@@ -1,0 +1,189 @@
+//! Delivers queued notifications, with one task for each webhook. A notification is deleted only
+//! after the webhook has accepted it, so delivery is at least once, and in order. No lock is held
+//! and the service is not kept open during a request.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::{DeliveryError, Kms};
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::scan;
+use strongroom_core::threads::sharded::locked;
+use strongroom_store::{Cursor, Name, StoreError, Table};
+
+use super::journal::Journal;
+use crate::leadership::leading;
+use crate::records::NotificationRecord;
+use crate::resources::RESOURCES_LOCK;
+use crate::tables;
+
+/// The pause after the first failure. It doubles with each further one.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A notification of this age is given up.
+const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
+
+/// The topics that have a task.
+#[derive(Default)]
+struct Tasks(Mutex<BTreeSet<String>>);
+
+/// An entry of [`Tasks`], until it is dropped.
+struct Task {
+    tasks: Arc<Tasks>,
+    topic: String,
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        locked(&self.tasks.0).remove(&self.topic);
+    }
+}
+
+/// Starts a task for each webhook that has notifications waiting and no task yet.
+pub(crate) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
+    let has_any = |scope: &[&[u8]]| kms.records.has_any(Table::AlarmNotifications, scope);
+    let tasks = kms.extensions.get::<Tasks>();
+    let mut topics = kms.settings.webhooks.topics().peekable();
+    if topics.peek().is_none() || !has_any(&[])? {
+        return Ok(());
+    }
+    for topic in topics {
+        if has_any(&[topic.as_bytes()])? && locked(&tasks.0).insert(topic.to_owned()) {
+            let task = Task {
+                tasks: Arc::clone(&tasks),
+                topic: topic.to_owned(),
+            };
+            tokio::spawn(run(Arc::downgrade(kms), task));
+        }
+    }
+    Ok(())
+}
+
+/// Counts an attempt as failed if this server has no webhook for the topic. The notification stays
+/// queued until it is too old, in case the configuration is repaired.
+pub(crate) async fn fail_if_unconfigured(
+    kms: &Kms,
+    notification: &NotificationRecord,
+) -> Result<(), Failure> {
+    let NotificationRecord {
+        topic, alarm, id, ..
+    } = notification;
+    if !kms
+        .settings
+        .webhooks
+        .serves(topic, alarm.account, &alarm.region)
+    {
+        let name = tables::notification(topic, &alarm.name, id);
+        record_attempt(kms, &name, notification, Err(DeliveryError::NotConfigured)).await?;
+    }
+    Ok(())
+}
+
+async fn run(service: Weak<Kms>, task: Task) {
+    match deliver_all(&service, &task.topic).await {
+        Ok(()) => {}
+        // The next leader continues.
+        Err(failure) if failure.is_not_leader() || service.strong_count() == 0 => {}
+        Err(failure) => {
+            tracing::warn!(%failure, topic = task.topic, "alarm notifications are delayed");
+            // The last notification may have been sent without being deleted, and will be repeated.
+            tokio::time::sleep(PAUSE_MAX).await;
+        }
+    }
+}
+
+async fn deliver_all(service: &Weak<Kms>, topic: &str) -> Result<(), Failure> {
+    let queue = queue(&*leading(service)?, topic).await?;
+    for name in queue {
+        let mut pause = PAUSE_MIN;
+        while attempt(service, &name).await? == Next::Retry {
+            tokio::time::sleep(pause).await;
+            pause = PAUSE_MAX.min(pause * 2);
+        }
+    }
+    Ok(())
+}
+
+/// Returns the names of a topic's notifications, oldest first.
+async fn queue(kms: &Kms, topic: &str) -> Result<Vec<Name>, Failure> {
+    let (scope, mut queue) = ([topic.as_bytes()], Vec::new());
+    let read = |after: Option<&Cursor>, limit| {
+        (kms.records).list(Table::AlarmNotifications, &scope, after, limit)
+    };
+    let add = |it: NotificationRecord| {
+        let name = tables::notification(topic, &it.alarm.name, &it.id);
+        queue.push((it.sequence, name));
+        ControlFlow::Continue(())
+    };
+    scan::each(None, read, add).await?;
+    queue.sort_unstable();
+    Ok(queue.into_iter().map(|(_, name)| name).collect())
+}
+
+/// What follows an attempt.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Next {
+    Retry,
+    Proceed,
+}
+
+async fn attempt(service: &Weak<Kms>, name: &Name) -> Result<Next, Failure> {
+    let kms = leading(service)?;
+    let Some(Stored { record, .. }) = kms.records.read::<NotificationRecord>(name)? else {
+        return Ok(Next::Proceed);
+    };
+    if is_old(&kms, &record) {
+        return record_attempt(&kms, name, &record, Err(DeliveryError::Expired)).await;
+    }
+    let webhooks = Arc::clone(&kms.settings.webhooks);
+    drop(kms);
+    let result = webhooks
+        .post(&record.topic, &record.id, &record.message)
+        .await;
+    record_attempt(&*leading(service)?, name, &record, result).await
+}
+
+fn is_old(kms: &Kms, notification: &NotificationRecord) -> bool {
+    UnixMillis::from(notification.created).plus(AGE_MAX) < kms.env.clock.now()
+}
+
+/// Commits the result of an attempt. Only the first failure of a notification enters the history.
+async fn record_attempt(
+    kms: &Kms,
+    name: &Name,
+    sent: &NotificationRecord,
+    result: Result<(), DeliveryError>,
+) -> Result<Next, Failure> {
+    let (next, error) = match result {
+        Ok(()) => (Next::Proceed, None),
+        Err(error) if is_old(kms, sent) || error.is_final() => {
+            let (topic, alarm) = (&sent.topic, &sent.alarm.name);
+            tracing::error!(topic, alarm, %error, "an alarm notification was given up");
+            (
+                Next::Proceed,
+                Some(format!("{error} Delivery was given up.")),
+            )
+        }
+        Err(_) if sent.has_failed => return Ok(Next::Retry),
+        Err(error) => (
+            Next::Retry,
+            Some(format!("{error} Delivery will be retried.")),
+        ),
+    };
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = kms.locks.write(RESOURCES_LOCK, &sent.alarm.account).await;
+    let Some(stored) = kms.records.read::<NotificationRecord>(name)? else {
+        return Ok(Next::Proceed);
+    };
+    let journal = Journal::open(kms, sent.alarm.account)?;
+    let journal = match (next, error.as_deref()) {
+        (Next::Retry, Some(error)) => journal.postpone(stored, error)?,
+        (_, error) => journal.dequeue(&stored, error)?,
+    };
+    kms.records.commit(journal.finish()).await?;
+    Ok(next)
+}

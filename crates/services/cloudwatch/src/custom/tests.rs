@@ -1,0 +1,23 @@
+use serde_json::json;
+
+use super::{BYTES_PER_DAY_MAX, spend};
+use crate::workbench::Bench;
+
+use strongroom_workbench::DAY;
+
+#[tokio::test]
+async fn an_account_has_a_daily_volume() {
+    let bench = Bench::new().await;
+    let data = json!({"Namespace": "Test", "MetricData": [{"MetricName": "m", "Value": 1}]});
+    let put = async |account: &str| {
+        let result = bench.monitor_as(account, "us-east-1", "PutMetricData", &data);
+        result.await.map(drop).map_err(|it| it.exception.name())
+    };
+    let account = "111111111111";
+    spend(&bench.kms, account.parse().unwrap(), BYTES_PER_DAY_MAX - 40).unwrap();
+    assert_eq!(put(account).await, Ok(()));
+    assert_eq!(put(account).await, Err("LimitExceeded"));
+    assert_eq!(put("222222222222").await, Ok(()));
+    bench.clock.run(DAY);
+    assert_eq!(put(account).await, Ok(()));
+}

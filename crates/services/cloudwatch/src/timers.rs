@@ -1,0 +1,156 @@
+//! The leader's background work for CloudWatch: it evaluates alarms, starts deliveries, and deletes
+//! expired records.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{Record, Stored};
+use strongroom_core::threads::aside::aside;
+use strongroom_core::usage::series::{self, Minute};
+use strongroom_store::{Cursor, StoreError, Table};
+
+use super::alarms::evaluation::{self, Round};
+use super::alarms::{delivery, history};
+use super::custom;
+use super::leadership::leading;
+use super::records::{AlarmRecord, NotificationRecord};
+use super::schedule::{Health, Schedule, is_interruption};
+
+const TICK: Duration = Duration::from_millis(250);
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(2);
+/// The most steps of the schedule before its progress is stored.
+const STEPS_PER_TICK_MAX: usize = 1000;
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// The records of each table that one sweep checks for expiry. They fit one commit.
+const SWEPT_AT_ONCE: usize = 250;
+
+/// Runs until the service is closed.
+pub(crate) async fn run(service: Weak<Kms>) {
+    tokio::join!(evaluate_alarms(&service), sweep_records(&service));
+}
+
+/// Starts the delivery of waiting notifications. This is separate from [`run`], so that a long
+/// round does not delay them.
+pub(crate) fn dispatch(kms: &Arc<Kms>) -> Result<(), Failure> {
+    match kms.lead() {
+        Some(_lead) => delivery::dispatch(kms),
+        None => Ok(()),
+    }
+}
+
+/// Returns how far the slowest account's alarms lag behind, and how many evaluations have failed.
+pub fn health(kms: &Kms) -> (Duration, u64) {
+    let health = kms.extensions.get::<Health>();
+    let lag = Duration::from_secs(60 * health.lag_minutes.load(Ordering::Relaxed));
+    (lag, health.failures.load(Ordering::Relaxed))
+}
+
+/// Evaluates all alarms as if the present minute had ended, for the clock of a development server.
+pub async fn evaluate_early(kms: &Kms) -> Result<(), Failure> {
+    series::note_expiries(kms, &kms.measurements);
+    let round = Round {
+        end: Minute(Minute::of(kms.env.clock.now()).0.saturating_add(1)),
+        includes_hourly: true,
+        incomplete_since: None,
+        resumed: None,
+    };
+    let mut after = None;
+    while let Some(alarm) =
+        (kms.records).read_next::<AlarmRecord>(Table::Alarms, &[], &mut after)?
+    {
+        evaluation::evaluate(kms, &alarm?, round).await?;
+    }
+    Ok(())
+}
+
+async fn evaluate_alarms(service: &Weak<Kms>) {
+    let mut schedule = Schedule::default();
+    while service.strong_count() > 0 {
+        let pause = match tick(service, &mut schedule).await {
+            Ok(pause) => pause,
+            Err(failure) if is_interruption(&failure) => {
+                // The next leader resumes from the stored progress.
+                schedule = Schedule::default();
+                if let Some(kms) = service.upgrade() {
+                    (kms.extensions.get::<Health>().lag_minutes).store(0, Ordering::Relaxed);
+                }
+                TICK
+            }
+            Err(failure) => {
+                tracing::warn!(%failure, "the evaluation of alarms is delayed");
+                PAUSE_AFTER_FAILURE
+            }
+        };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Evaluates the alarms that are due, and returns the pause before the next tick.
+async fn tick(service: &Weak<Kms>, schedule: &mut Schedule) -> Result<Duration, Failure> {
+    let mut steps = 0;
+    while steps < STEPS_PER_TICK_MAX && schedule.step(&*leading(service)?).await? {
+        steps += 1;
+        aside().await;
+    }
+    if steps > 0 {
+        schedule.store(&*leading(service)?).await?;
+    }
+    Ok(if steps < STEPS_PER_TICK_MAX {
+        TICK
+    } else {
+        Duration::ZERO
+    })
+}
+
+async fn sweep_records(service: &Weak<Kms>) {
+    let mut sweep = Sweep::default();
+    while service.strong_count() > 0 {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        if let Ok(kms) = leading(service)
+            && let Err(failure) = sweep.step(&kms).await
+            && !is_interruption(&failure)
+        {
+            tracing::warn!(%failure, "the deletion of expired CloudWatch records is delayed");
+        }
+    }
+}
+
+/// Where the search for expired records continues in each table.
+#[derive(Default)]
+struct Sweep {
+    history: Option<Cursor>,
+    metrics: Option<Cursor>,
+    notifications: Option<Cursor>,
+}
+
+impl Sweep {
+    async fn step(&mut self, kms: &Kms) -> Result<(), Failure> {
+        for stored in next_page(kms, Table::AlarmNotifications, &mut self.notifications)? {
+            let notification: NotificationRecord = stored.record;
+            delivery::fail_if_unconfigured(kms, &notification).await?;
+        }
+        let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+        let items = next_page(kms, Table::AlarmHistory, &mut self.history)?;
+        history::expire(kms, items).await?;
+        for stored in next_page(kms, Table::CustomMetrics, &mut self.metrics)? {
+            custom::expire(kms, stored).await?;
+        }
+        Ok(())
+    }
+}
+
+fn next_page<R: Record>(
+    kms: &Kms,
+    table: Table,
+    after: &mut Option<Cursor>,
+) -> Result<Vec<Stored<R>>, Failure> {
+    let page = (kms.records).list_stored(table, &[], after.take().as_ref(), SWEPT_AT_ONCE)?;
+    *after = page.next;
+    Ok(page.records)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,52 @@
+//! Providers of OpenID Connect identities, as an account knows them: whom their tokens may be for. Their keys are the
+//! configuration's; nothing is fetched from a provider.
+
+mod changes;
+mod lifecycle;
+
+use strongroom_aws::error::QueryException;
+use strongroom_aws::iam::{self as wire, TagListType};
+use strongroom_aws::text::iam::oidc_providers as text;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::identity::oidc::provider_with_arn;
+use strongroom_core::request::query;
+use strongroom_core::storage::records::{OidcProviderRecord, Stored};
+use strongroom_core::table;
+
+use super::{SERVICE, tags};
+
+use changes::{Change, ListTags};
+use lifecycle::{CreateProvider, DeleteProvider, GetProvider, ListProviders};
+
+table! {
+    "AddClientIDToOpenIDConnectProvider" query::<Change<wire::AddClientIDToOpenIDConnectProviderRequest>>, Entity ["iam:AddClientIDToOpenIDConnectProvider"], Mutation;
+    "CreateOpenIDConnectProvider" query::<CreateProvider>, Entity ["iam:CreateOpenIDConnectProvider", "iam:TagOpenIDConnectProvider"], Mutation, Noted;
+    "DeleteOpenIDConnectProvider" query::<DeleteProvider>, Entity ["iam:DeleteOpenIDConnectProvider"], Mutation;
+    "GetOpenIDConnectProvider" query::<GetProvider>, Entity ["iam:GetOpenIDConnectProvider"], Read;
+    "ListOpenIDConnectProviderTags" query::<ListTags>, Entity ["iam:ListOpenIDConnectProviderTags"], Read;
+    "ListOpenIDConnectProviders" query::<ListProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
+    "RemoveClientIDFromOpenIDConnectProvider" query::<Change<wire::RemoveClientIDFromOpenIDConnectProviderRequest>>, Entity ["iam:RemoveClientIDFromOpenIDConnectProvider"], Mutation;
+    "TagOpenIDConnectProvider" query::<Change<wire::TagOpenIDConnectProviderRequest>>, Entity ["iam:TagOpenIDConnectProvider"], Mutation;
+    "UntagOpenIDConnectProvider" query::<Change<wire::UntagOpenIDConnectProviderRequest>>, Entity ["iam:UntagOpenIDConnectProvider"], Mutation;
+    "UpdateOpenIDConnectProviderThumbprint" query::<Change<wire::UpdateOpenIDConnectProviderThumbprintRequest>>, Entity ["iam:UpdateOpenIDConnectProviderThumbprint"], Mutation;
+}
+
+/// IAM API, CreateOpenIDConnectProvider: thumbprints of one provider.
+const THUMBPRINTS_MAX: usize = 5;
+
+/// The provider with this ARN. Errors: NoSuchEntity.
+fn get(call: &Call<'_>, arn: &str) -> Result<Stored<OidcProviderRecord>, Failure> {
+    let found = provider_with_arn(&call.kms.records, &call.caller, arn)?;
+    found.ok_or_else(|| refuse_with(QueryException::NoSuchEntity, text::no_such_provider(arn)))
+}
+
+/// The tags as they are shown: sorted by key.
+fn shown_tags(record: &OidcProviderRecord) -> Option<TagListType> {
+    let mut sorted = record.tags.clone();
+    sorted.sort_by(|one, other| one.key.cmp(&other.key));
+    tags::shown(&sorted)
+}
+
+#[cfg(test)]
+mod tests;

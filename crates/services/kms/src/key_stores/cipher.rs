@@ -1,0 +1,342 @@
+//! Encrypts and decrypts under keys in custom key stores. The futures are boxed, so that they do not
+//! enlarge those of ordinary keys.
+
+use std::sync::Arc;
+
+use strongroom_audit::Value;
+use strongroom_aws::error::KmsException;
+use strongroom_aws::kms::CustomKeyStoreIdType;
+use strongroom_aws::text;
+use strongroom_base::Secret;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
+use strongroom_core::key_process::CallError;
+use strongroom_core::storage::key::Key;
+use strongroom_core::storage::records::MaterialRecord;
+use strongroom_core::storage::records::key_stores::{
+    Backend, BackingKey, ConnectionState, KeyStoreLink,
+};
+use strongroom_core::storage::repository::KeyStore;
+use strongroom_crypto::cms;
+use strongroom_crypto::digest::sha256;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::ciphertext::Maker;
+use strongroom_hsm_api::command as hsm;
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_hsm_api::scheme::EncryptionScheme;
+use strongroom_service_cloudhsm::crypto_user::UserError;
+use strongroom_workers::BoxFuture;
+
+use super::cluster::{self, Cluster, Gcm};
+use super::formats::{ClusterCiphertext, ProxyCiphertext};
+use super::proxy::{ExternalKey, ProxyError};
+use super::rules::{find, require_available_in, require_state, store_of};
+use crate::cryptography::{carried_out, refusal};
+
+/// A plaintext, or its encryption for a recipient.
+type Plaintext = Secret<Vec<u8>>;
+
+/// A key of a connected store, as one call uses it. Contexts are in their canonical form, and an
+/// empty recipient stands for the caller.
+pub(crate) struct StoreKey<'k> {
+    call: &'k Call<'k>,
+    key: &'k Key,
+    link: &'k KeyStoreLink,
+    material: &'k MaterialRecord,
+    store: Arc<KeyStore>,
+}
+
+/// What performs the operations of a key.
+enum Engine<'e> {
+    /// With the handle of the HSM key.
+    Cluster(Cluster<'e>, u64),
+    /// With the token for the inner encryption.
+    Proxy(ExternalKey<'e>, &'e [u8]),
+}
+
+impl<'k> StoreKey<'k> {
+    /// Returns `None` if the key is in no custom key store. Errors: KMSInvalidStateException.
+    pub(crate) fn of(call: &'k Call<'k>, key: &'k Key) -> Result<Option<Self>, Failure> {
+        let Some(link) = &key.record.key_store else {
+            return Ok(None);
+        };
+        let store = store_of(call.kms, key, link)?;
+        require_available_in(key, &store)?;
+        let material = key
+            .current_material()
+            .ok_or(Cause::Inconsistent("a key has no material"))?;
+        call.note_material(key, &material.id);
+        Ok(Some(Self {
+            call,
+            key,
+            link,
+            material,
+            store,
+        }))
+    }
+
+    pub(crate) fn material(&self) -> &'k MaterialRecord {
+        self.material
+    }
+
+    pub(crate) fn encrypt<'f>(
+        &'f self,
+        context: &'f [u8],
+        plaintext: &'f [u8],
+    ) -> BoxFuture<'f, Result<Vec<u8>, Failure>> {
+        Box::pin(async move {
+            match self.engine("destinationCustomKeyStoreId")? {
+                Engine::Cluster(cluster, key) => {
+                    self.seal((&cluster, key), Maker::Encrypt, context, plaintext)
+                        .await
+                }
+                Engine::Proxy(external, token) => {
+                    let scheme = EncryptionScheme::Symmetric;
+                    let command = hsm::Encrypt {
+                        token,
+                        scheme,
+                        context,
+                        plaintext,
+                    };
+                    let inner = carried_out(self.call.kms.key_process.call(&command)).await?;
+                    self.wrap(&external, Maker::Encrypt, context, &inner.ciphertext)
+                        .await
+                }
+            }
+        })
+    }
+
+    pub(crate) fn decrypt<'f>(
+        &'f self,
+        context: &'f [u8],
+        blob: &'f [u8],
+        recipient: &'f [u8],
+    ) -> BoxFuture<'f, Result<Plaintext, Failure>> {
+        Box::pin(async move {
+            match self.engine("sourceCustomKeyStoreId")? {
+                Engine::Cluster(cluster, key) => {
+                    address(self.open((&cluster, key), context, blob).await?, recipient)
+                }
+                Engine::Proxy(external, token) => {
+                    let inner = self.unwrap(&external, context, blob).await?;
+                    let command = hsm::Decrypt {
+                        token,
+                        scheme: EncryptionScheme::Symmetric,
+                        context,
+                        ciphertext: inner.expose(),
+                        recipient,
+                    };
+                    match self.call.kms.key_process.call(&command).await {
+                        Ok(opened) => Ok(opened.plaintext),
+                        Err(CallError::Refused(Code::CiphertextRefused)) => {
+                            Err(ProxyError::Altered.in_use())
+                        }
+                        Err(error) => Err(refusal(error)),
+                    }
+                }
+            }
+        })
+    }
+
+    /// Returns a new data key and its ciphertext.
+    pub(crate) fn generate_data_key<'f>(
+        &'f self,
+        context: &'f [u8],
+        length: u16,
+        recipient: &'f [u8],
+    ) -> BoxFuture<'f, Result<(Plaintext, Vec<u8>), Failure>> {
+        Box::pin(async move {
+            match self.engine("destinationCustomKeyStoreId")? {
+                Engine::Cluster(cluster, key) => {
+                    let plaintext = cluster.generate_random(length).await;
+                    let plaintext = plaintext.map_err(|error| self.cluster_failure(error))?;
+                    let blob = self
+                        .seal((&cluster, key), Maker::DataKey, context, plaintext.expose())
+                        .await?;
+                    Ok((address(plaintext, recipient)?, blob))
+                }
+                Engine::Proxy(external, token) => {
+                    let command = hsm::GenerateDataKey {
+                        token,
+                        context,
+                        length,
+                        recipient,
+                    };
+                    let inner = carried_out(self.call.kms.key_process.call(&command)).await?;
+                    let blob = self
+                        .wrap(&external, Maker::DataKey, context, &inner.ciphertext)
+                        .await?;
+                    Ok((inner.plaintext, blob))
+                }
+            }
+        })
+    }
+
+    /// Also audits the store, under the name `side` if the call has two keys.
+    fn engine(&self, side: &str) -> Result<Engine<'_>, Cause> {
+        let (call, store) = (self.call, &*self.store);
+        let name = match call.op.name {
+            "ReEncrypt" => side,
+            _ => "customKeyStoreId",
+        };
+        call.note_additional(name, Value::Text(store.name.id.clone()));
+        match (
+            &store.record.backend,
+            &self.link.backing_key,
+            &self.material.token,
+        ) {
+            (Backend::Cluster(settings), BackingKey::Handle(key), None) => Ok(Engine::Cluster(
+                Cluster::of(call.kms, store, settings),
+                *key,
+            )),
+            (Backend::Proxy(settings), BackingKey::External(id), Some(token)) => Ok(Engine::Proxy(
+                ExternalKey {
+                    call,
+                    store,
+                    settings,
+                    id,
+                },
+                token,
+            )),
+            _ => Err(Cause::Inconsistent(
+                "a key does not fit the type of its custom key store",
+            )),
+        }
+    }
+
+    async fn seal(
+        &self,
+        (cluster, key): (&Cluster<'_>, u64),
+        maker: Maker,
+        context: &[u8],
+        plaintext: &[u8],
+    ) -> Result<Vec<u8>, Failure> {
+        let iv = &self.call.kms.env.random_bytes();
+        let mut blob = ClusterCiphertext::header(maker, &self.material.id, iv);
+        let associated = &[blob.as_slice(), context].concat();
+        let data = cluster
+            .encrypt(
+                &Gcm {
+                    key,
+                    iv,
+                    associated,
+                },
+                plaintext,
+            )
+            .await;
+        blob.extend_from_slice(data.map_err(|error| self.cluster_failure(error))?.expose());
+        Ok(blob)
+    }
+
+    async fn open(
+        &self,
+        (cluster, key): (&Cluster<'_>, u64),
+        context: &[u8],
+        blob: &[u8],
+    ) -> Result<Plaintext, Failure> {
+        let ClusterCiphertext { header, iv, data } =
+            ClusterCiphertext::read(blob).ok_or_else(invalid_ciphertext)?;
+        let associated = &[header, context].concat();
+        let plaintext = cluster
+            .decrypt(
+                &Gcm {
+                    key,
+                    iv,
+                    associated,
+                },
+                data,
+            )
+            .await;
+        plaintext.map_err(|error| self.cluster_failure(error))
+    }
+
+    /// Has the proxy encrypt a ciphertext of the key process.
+    async fn wrap(
+        &self,
+        external: &ExternalKey<'_>,
+        maker: Maker,
+        context: &[u8],
+        inner: &[u8],
+    ) -> Result<Vec<u8>, Failure> {
+        let header = ProxyCiphertext::header(maker, &self.material.id, inner);
+        let aad = ProxyCiphertext::aad(&header, context);
+        let outer = external.encrypt(&self.key.arn, inner, &aad).await;
+        Ok(ProxyCiphertext::write(
+            header,
+            &outer.map_err(ProxyError::in_use)?,
+        ))
+    }
+
+    // INVARIANT: the proxy sees inner ciphertexts, so one is never accepted in place of `blob`.
+    async fn unwrap(
+        &self,
+        external: &ExternalKey<'_>,
+        context: &[u8],
+        blob: &[u8],
+    ) -> Result<Secret<Vec<u8>>, Failure> {
+        let ProxyCiphertext {
+            header,
+            digest,
+            outer,
+        } = ProxyCiphertext::read(blob).ok_or_else(invalid_ciphertext)?;
+        let aad = ProxyCiphertext::aad(header, context);
+        let inner = external.decrypt(&self.key.arn, outer, aad).await;
+        let inner = inner.map_err(ProxyError::in_use)?;
+        match sha256(&[inner.expose()]) == *digest {
+            true => Ok(inner),
+            false => Err(external.log(ProxyError::Altered).in_use()),
+        }
+    }
+
+    fn cluster_failure(&self, error: UserError) -> Failure {
+        match error {
+            UserError::Refused(ErrorCode::EncryptedDataInvalid) => invalid_ciphertext(),
+            UserError::Refused(ErrorCode::KeyHandleInvalid) => {
+                let text = text::key_missing_from_cluster(&self.key.arn);
+                refuse_with(KmsException::KmsInvalidState, text)
+            }
+            // Clients retry this exception.
+            UserError::Unavailable | UserError::Refused(ErrorCode::DeviceMemory) => {
+                cluster::failure(KmsException::KeyUnavailable, error)
+            }
+            _ => cluster::failure(KmsException::KmsInvalidState, error),
+        }
+    }
+}
+
+/// Generates random bytes in the cluster of the caller's store.
+pub(crate) fn generate_random<'f>(
+    call: &'f Call<'f>,
+    id: &'f CustomKeyStoreIdType,
+    length: u16,
+    recipient: &'f [u8],
+) -> BoxFuture<'f, Result<Plaintext, Failure>> {
+    Box::pin(async move {
+        let store = find(call, id)?;
+        let Backend::Cluster(settings) = &store.record.backend else {
+            let text = text::RANDOM_FROM_EXTERNAL_KEY_STORE;
+            return Err(refuse_with(KmsException::UnsupportedOperation, text));
+        };
+        require_state(&store, &[ConnectionState::Connected])?;
+        let random = Cluster::of(call.kms, &store, settings)
+            .generate_random(length)
+            .await;
+        let failure = |error| cluster::failure(KmsException::CustomKeyStoreInvalidState, error);
+        address(random.map_err(failure)?, recipient)
+    })
+}
+
+/// Encrypts a plaintext from an HSM for an enclave, as the key process does with its own.
+fn address(plaintext: Plaintext, recipient: &[u8]) -> Result<Plaintext, Failure> {
+    if recipient.is_empty() {
+        return Ok(plaintext);
+    }
+    let enveloped = cms::enveloped_for(recipient, plaintext.expose());
+    enveloped
+        .map(Secret::new)
+        .map_err(|_| refuse(KmsException::Validation))
+}
+
+fn invalid_ciphertext() -> Failure {
+    refuse(KmsException::InvalidCiphertext)
+}

@@ -1,0 +1,272 @@
+//! KMS as the crypto user `kmsuser` of a cluster. It sees key handles, and never key material.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::text;
+use strongroom_base::Secret;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::SecretText;
+use strongroom_core::storage::records::key_stores::{
+    ClusterSettings, ConnectionState, PasswordState,
+};
+use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::threads::sharded::locked;
+use strongroom_hsm_api::application::{self as api, Role};
+use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_hsm_api::key::MaterialId;
+use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
+use strongroom_service_cloudhsm::crypto_user::{ATTEMPTS_MAX, Credentials, CryptoUser, UserError};
+use strongroom_service_cloudhsm::queries::HsmQueries;
+use strongroom_service_cloudhsm::queries::ResourceName;
+use strongroom_service_cloudhsm::records::HsmClusterRecord;
+use strongroom_service_cloudhsm::{self as cloudhsm, health};
+
+const USER: &str = "kmsuser";
+const KEY_BYTES: u64 = 32;
+const TAG_BITS: u8 = 128;
+
+/// The cluster of a store, with a login that all users of this version of the store share.
+pub(super) struct Cluster<'c> {
+    kms: &'c Kms,
+    user: Arc<CryptoUser>,
+}
+
+/// The logins of connected stores. A renamed store keeps its login, because a new one could fail.
+#[derive(Default)]
+struct Logins(Mutex<BTreeMap<KeyStoreName, Arc<CryptoUser>>>);
+
+/// The input of AES-GCM besides the data.
+pub(super) struct Gcm<'g> {
+    pub key: u64,
+    pub iv: &'g [u8],
+    pub associated: &'g [u8],
+}
+
+impl<'c> Cluster<'c> {
+    pub(super) fn of(kms: &'c Kms, store: &KeyStore, settings: &ClusterSettings) -> Self {
+        let create = || shared_user(kms, store, settings);
+        let user = Arc::clone(&*store.clients.get_or_insert_with(create));
+        Self { kms, user }
+    }
+
+    /// Returns a client with its own login, for a password that the cluster may have adopted.
+    pub(super) fn with_password(
+        kms: &'c Kms,
+        store: &KeyStore,
+        settings: &ClusterSettings,
+        password: &SecretText,
+    ) -> Self {
+        let user = Arc::new(user(store, settings, password));
+        Self { kms, user }
+    }
+
+    /// Checks that `kmsuser` can use an HSM now.
+    pub(super) async fn check_login(&self) -> Result<(), UserError> {
+        self.user
+            .call(self.kms, &api::CountLogins {})
+            .await
+            .map(drop)
+    }
+
+    pub(super) async fn failed_logins(&self) -> Result<u8, UserError> {
+        let query = api::GetTokenState {
+            user: USER.as_bytes(),
+            admin: &[],
+        };
+        Ok(self.user.call(self.kms, &query).await?.user_attempts)
+    }
+
+    /// Returns whether anybody else is logged in as `kmsuser` on any HSM.
+    pub(super) async fn has_other_logins(&self) -> Result<bool, UserError> {
+        let counts = self.user.call_each(self.kms, &api::CountLogins {}).await?;
+        Ok(counts.iter().any(|count| *count > 0))
+    }
+
+    pub(super) async fn change_password(
+        &self,
+        current: &SecretText,
+        next: &SecretText,
+    ) -> Result<(), UserError> {
+        let command = api::ChangePassword {
+            role: Role::CryptoUser,
+            name: USER.as_bytes(),
+            current: current.expose().as_bytes(),
+            password: next.expose().as_bytes(),
+        };
+        self.user.call(self.kms, &command).await
+    }
+
+    /// Generates a non-extractable AES-256 key, and returns its handle. As with AWS, its label is
+    /// the ARN of the KMS key.
+    pub(super) async fn generate_key(&self, arn: &str, id: &MaterialId) -> Result<u64, UserError> {
+        let mut template = AttributeSet::default();
+        template.set_number(cka::CLASS, class::SECRET_KEY);
+        template.set_number(cka::KEY_TYPE, key_type::AES);
+        template.set_number(cka::VALUE_LEN, KEY_BYTES);
+        template.set(cka::LABEL, arn);
+        template.set(cka::ID, id.as_slice());
+        for flag in [
+            cka::TOKEN,
+            cka::PRIVATE,
+            cka::SENSITIVE,
+            cka::ENCRYPT,
+            cka::DECRYPT,
+        ] {
+            template.set_flag(flag, true);
+        }
+        let uses = [cka::SIGN, cka::VERIFY, cka::WRAP, cka::UNWRAP, cka::DERIVE];
+        for flag in uses.into_iter().chain([cka::EXTRACTABLE, cka::COPYABLE]) {
+            template.set_flag(flag, false);
+        }
+        let template = template.encode();
+        let command = api::GenerateKey {
+            mechanism: ckm::AES_KEY_GEN,
+            parameter: Parameter::None,
+            template: Attributes::from_encoded(&template),
+        };
+        Ok(self.user.call(self.kms, &command).await?.handle)
+    }
+
+    pub(super) async fn destroy_key(&self, object: u64) -> Result<(), UserError> {
+        let command = api::DestroyObject { object };
+        self.user.call(self.kms, &command).await
+    }
+
+    pub(super) async fn generate_random(&self, length: u16) -> Result<Secret<Vec<u8>>, UserError> {
+        Ok(self
+            .user
+            .call(self.kms, &api::GenerateRandom { length })
+            .await?
+            .data)
+    }
+
+    /// Returns the ciphertext, followed by the tag.
+    pub(super) async fn encrypt(
+        &self,
+        gcm: &Gcm<'_>,
+        data: &[u8],
+    ) -> Result<Secret<Vec<u8>>, UserError> {
+        let command = api::Encrypt {
+            mechanism: ckm::AES_GCM,
+            parameter: gcm.parameter(),
+            key: gcm.key,
+            data,
+        };
+        Ok(self.user.call(self.kms, &command).await?.data)
+    }
+
+    pub(super) async fn decrypt(
+        &self,
+        gcm: &Gcm<'_>,
+        data: &[u8],
+    ) -> Result<Secret<Vec<u8>>, UserError> {
+        let command = api::Decrypt {
+            mechanism: ckm::AES_GCM,
+            parameter: gcm.parameter(),
+            key: gcm.key,
+            data,
+        };
+        Ok(self.user.call(self.kms, &command).await?.data)
+    }
+}
+
+impl Gcm<'_> {
+    fn parameter(&self) -> Parameter<'_> {
+        Parameter::Gcm {
+            iv: self.iv,
+            associated: self.associated,
+            tag_bits: TAG_BITS,
+        }
+    }
+}
+
+/// Logs out of the clusters of stores that are no longer connected.
+pub(super) fn close_unused_logins(kms: &Kms) {
+    locked(&kms.extensions.get::<Logins>().0).retain(|name, _| {
+        let store = kms.records.key_store(name).ok().flatten();
+        store.is_some_and(|store| store.record.state == ConnectionState::Connected)
+    });
+}
+
+fn shared_user(kms: &Kms, store: &KeyStore, settings: &ClusterSettings) -> Arc<CryptoUser> {
+    let new = Arc::new(user(store, settings, &settings.password));
+    if store.record.state != ConnectionState::Connected {
+        return new;
+    }
+    let logins = kms.extensions.get::<Logins>();
+    let mut logins = locked(&logins.0);
+    if let Some(old) = logins.get(&store.name).filter(|old| old.can_replace(&new)) {
+        return Arc::clone(old);
+    }
+    logins.insert(store.name.clone(), Arc::clone(&new));
+    new
+}
+
+fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> CryptoUser {
+    CryptoUser::with_credentials(Credentials {
+        cluster: cluster_name(store, settings),
+        name: USER.to_owned(),
+        password: password.clone(),
+        attempts_max: match settings.password_state {
+            // It can only have become right by a reset, which clears the failed attempts.
+            PasswordState::Rejected => 1,
+            PasswordState::Supplied | PasswordState::Generated => ATTEMPTS_MAX,
+        },
+        is_password_generated: settings.password_state == PasswordState::Generated,
+        epoch: store.version,
+    })
+}
+
+pub(super) fn cluster_name(store: &KeyStore, settings: &ClusterSettings) -> ResourceName {
+    ResourceName {
+        account: store.name.account,
+        region: store.name.region.clone(),
+        id: settings.cluster.clone(),
+    }
+}
+
+/// Reads the caller's cluster. Errors: CloudHsmClusterNotFoundException,
+/// CloudHsmClusterNotActiveException.
+pub(super) fn active_cluster(call: &Call<'_>, id: &str) -> Result<HsmClusterRecord, Failure> {
+    let name = ResourceName {
+        account: call.caller.account,
+        region: call.region.clone(),
+        id: id.to_owned(),
+    };
+    let Some(stored) = call.kms.records.hsm_cluster(&name)? else {
+        let text = text::key_store_cluster_not_found(id);
+        return Err(refuse_with(KmsException::CloudHsmClusterNotFound, text));
+    };
+    if !cloudhsm::is_active(call.kms, &stored.record)? {
+        let text = text::key_store_cluster_not_active(id);
+        return Err(refuse_with(KmsException::CloudHsmClusterNotActive, text));
+    }
+    Ok(stored.record)
+}
+
+/// KMS API, CreateCustomKeyStore: the cluster needs two active HSMs in different Availability Zones.
+pub(super) async fn require_redundancy(
+    kms: &Kms,
+    cluster: &HsmClusterRecord,
+) -> Result<(), Failure> {
+    if health::serving_zones(kms, cluster).await >= 2 {
+        return Ok(());
+    }
+    let text = text::key_store_cluster_too_small(&cluster.id);
+    Err(refuse_with(
+        KmsException::CloudHsmClusterInvalidConfiguration,
+        text,
+    ))
+}
+
+/// Returns `exception` with the reason that the cluster cannot be used.
+pub(super) fn failure(exception: KmsException, error: UserError) -> Failure {
+    refuse_with(
+        exception,
+        text::key_store_cluster_failed(&error.to_string()),
+    )
+}

@@ -1,0 +1,74 @@
+//! ConnectCustomKeyStore and DisconnectCustomKeyStore. They only change the connection state; the
+//! monitor makes the connection attempt.
+
+use strongroom_aws::kms::{
+    ConnectCustomKeyStoreRequest, ConnectCustomKeyStoreResponse, DisconnectCustomKeyStoreRequest,
+    DisconnectCustomKeyStoreResponse,
+};
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::key_stores::ConnectionState::{
+    self, Connected, Connecting, Disconnected, Disconnecting, Failed,
+};
+use strongroom_core::storage::records::key_stores::KeyStoreRecord;
+use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_store::Expect;
+
+use super::monitor;
+use super::rules::{find, require_state};
+
+/// KMS API, ConnectCustomKeyStore.
+pub(crate) struct ConnectCustomKeyStore;
+
+impl Operation for ConnectCustomKeyStore {
+    type Input = ConnectCustomKeyStoreRequest;
+    type Output = ConnectCustomKeyStoreResponse;
+
+    fn targets(_: &Self::Input) -> Vec<Target<'_>> {
+        vec![Target::Account]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let store = find(request.call(), &request.input().custom_key_store_id)?;
+        if !matches!(store.record.state, Connecting | Connected) {
+            require_state(&store, &[Disconnected])?;
+            request.commit(change_state(&store, Connecting)).await?;
+            monitor::wake(request.kms());
+        }
+        Ok(ConnectCustomKeyStoreResponse::default())
+    }
+}
+
+/// KMS API, DisconnectCustomKeyStore.
+pub(crate) struct DisconnectCustomKeyStore;
+
+impl Operation for DisconnectCustomKeyStore {
+    type Input = DisconnectCustomKeyStoreRequest;
+    type Output = DisconnectCustomKeyStoreResponse;
+
+    fn targets(_: &Self::Input) -> Vec<Target<'_>> {
+        vec![Target::Account]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let store = find(request.call(), &request.input().custom_key_store_id)?;
+        require_state(&store, &[Connected, Connecting, Failed])?;
+        // A running attempt may still change the password of `kmsuser`.
+        let next = match store.record.state {
+            Connecting => Disconnecting,
+            _ => Disconnected,
+        };
+        request.commit(change_state(&store, next)).await?;
+        monitor::wake(request.kms());
+        Ok(DisconnectCustomKeyStoreResponse::default())
+    }
+}
+
+fn change_state(store: &KeyStore, state: ConnectionState) -> Changes {
+    let record = KeyStoreRecord {
+        state,
+        error_code: None,
+        ..store.record.clone()
+    };
+    Changes::default().put_key_store(Expect::At(store.version), &record)
+}

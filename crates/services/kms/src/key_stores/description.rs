@@ -1,0 +1,140 @@
+//! DescribeCustomKeyStores, and what DescribeKey shows of a key's store. Neither shows a secret.
+
+use strongroom_aws::error::{KmsException, Refusal};
+use strongroom_aws::kms::{
+    self as wire, BooleanType, ConnectionErrorCodeType, CustomKeyStoreType, CustomKeyStoresList,
+    CustomKeyStoresListEntry, DescribeCustomKeyStoresRequest, DescribeCustomKeyStoresResponse,
+    KeyMetadata, XksKeyConfigurationType, XksProxyAuthenticationAccessKeyIdType,
+    XksProxyConfigurationType, XksProxyConnectivityType,
+};
+use strongroom_aws::text;
+use strongroom_base::Secret;
+use strongroom_core::access::authorize::{Authorized, Operation, Target};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::{Key, wire_date};
+use strongroom_core::storage::records::key_stores::{
+    Backend, BackingKey, KeyStoreRecord, ProxySettings,
+};
+use strongroom_core::usage::quotas::KEY_STORES_MAX;
+
+use super::rules::{is_unavailable, not_found, store_of, wire_state};
+use crate::paging::{self, List};
+
+/// Marks the markers of this list.
+const KEY_STORES_LIST: u8 = 12;
+
+/// KMS API, DescribeCustomKeyStores.
+pub(crate) struct DescribeCustomKeyStores;
+
+impl Operation for DescribeCustomKeyStores {
+    type Input = DescribeCustomKeyStoresRequest;
+    type Output = DescribeCustomKeyStoresResponse;
+
+    fn check(input: &Self::Input) -> Result<(), Refusal> {
+        match input.custom_key_store_id.is_some() && input.custom_key_store_name.is_some() {
+            true => Err(Refusal::new(
+                KmsException::Validation,
+                text::CUSTOM_KEY_STORE_ID_AND_NAME,
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn targets(_: &Self::Input) -> Vec<Target<'_>> {
+        vec![Target::Account]
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let id = input.custom_key_store_id.as_ref().map(|id| id.as_str());
+        let name = input
+            .custom_key_store_name
+            .as_ref()
+            .map(|name| name.as_str());
+        let mut stores = (call.kms.records).key_stores(&call.caller.account, &call.region)?;
+        stores.retain(|it| {
+            id.is_none_or(|id| it.id == id) && name.is_none_or(|name| it.name == name)
+        });
+        if let Some(wanted) = id.or(name).filter(|_| stores.is_empty()) {
+            return Err(not_found(wanted));
+        }
+        stores.sort_by(|first, second| first.id.cmp(&second.id));
+        let list = List {
+            kind: KEY_STORES_LIST,
+            owner: &format!("{} {}", call.caller.account, call.region),
+        };
+        let limit = paging::limit(input.limit, KEY_STORES_MAX, KEY_STORES_MAX);
+        let (page, next_marker) = list.page(&stores, |it| &it.id, input.marker.as_ref(), limit)?;
+        Ok(DescribeCustomKeyStoresResponse {
+            custom_key_stores: Some(CustomKeyStoresList(page.iter().map(entry).collect())),
+            truncated: Some(BooleanType(next_marker.is_some())),
+            next_marker,
+        })
+    }
+}
+
+/// Returns the metadata of any key, including the members that depend on its store.
+pub(crate) fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure> {
+    let mut metadata = key.metadata();
+    let Some(link) = &key.record.key_store else {
+        return Ok(metadata);
+    };
+    let store = store_of(kms, key, link)?;
+    metadata.custom_key_store_id = Some(link.store.as_str().into());
+    if let Backend::Cluster(settings) = &store.record.backend {
+        metadata.cloud_hsm_cluster_id = Some(settings.cluster.as_str().into());
+    }
+    if let BackingKey::External(id) = &link.backing_key {
+        let id = Some(id.as_str().into());
+        metadata.xks_key_configuration = Some(XksKeyConfigurationType { id });
+    }
+    if is_unavailable(key, &store) {
+        metadata.key_state = Some(wire::KeyState::Unavailable);
+        metadata.enabled = Some(BooleanType(false));
+    }
+    Ok(metadata)
+}
+
+fn entry(store: &KeyStoreRecord) -> CustomKeyStoresListEntry {
+    let common = CustomKeyStoresListEntry {
+        custom_key_store_id: Some(store.id.as_str().into()),
+        custom_key_store_name: Some(store.name.as_str().into()),
+        connection_state: Some(wire_state(store.state)),
+        connection_error_code: store
+            .error_code
+            .as_deref()
+            .and_then(ConnectionErrorCodeType::named),
+        creation_date: Some(wire_date(store.created)),
+        ..CustomKeyStoresListEntry::default()
+    };
+    match &store.backend {
+        Backend::Cluster(settings) => CustomKeyStoresListEntry {
+            custom_key_store_type: Some(CustomKeyStoreType::AwsCloudHsm),
+            cloud_hsm_cluster_id: Some(settings.cluster.as_str().into()),
+            trust_anchor_certificate: Some(settings.trust_anchor.as_str().into()),
+            ..common
+        },
+        Backend::Proxy(settings) => CustomKeyStoresListEntry {
+            custom_key_store_type: Some(CustomKeyStoreType::ExternalKeyStore),
+            xks_proxy_configuration: Some(proxy_configuration(settings)),
+            ..common
+        },
+    }
+}
+
+fn proxy_configuration(settings: &ProxySettings) -> XksProxyConfigurationType {
+    let service = settings.vpc_service.as_ref();
+    let access_key_id = Secret::new(settings.access_key_id.clone());
+    XksProxyConfigurationType {
+        connectivity: Some(match service {
+            Some(_) => XksProxyConnectivityType::VpcEndpointService,
+            None => XksProxyConnectivityType::PublicEndpoint,
+        }),
+        access_key_id: Some(XksProxyAuthenticationAccessKeyIdType(access_key_id)),
+        uri_endpoint: Some(settings.endpoint.as_str().into()),
+        uri_path: Some(settings.path.as_str().into()),
+        vpc_endpoint_service_name: service.map(|it| it.name.as_str().into()),
+        vpc_endpoint_service_owner: service.map(|it| it.owner.as_str().into()),
+    }
+}

@@ -1,0 +1,172 @@
+//! The part of CreateKey that concerns a custom key store.
+
+use std::sync::Arc;
+
+use strongroom_aws::error::{KmsException, Refusal};
+use strongroom_aws::kms::{CreateKeyRequest, OriginType};
+use strongroom_aws::text;
+use strongroom_core::audit::recorded;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse, refuse_with};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::key_stores::{
+    Backend, BackingKey, ClusterSettings, ConnectionState, KeyStoreLink,
+};
+use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, MaterialRecord};
+use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_service_cloudhsm::crypto_user::UserError;
+use strongroom_service_cloudhsm::queries::HsmQueries;
+
+use super::cluster::{self, Cluster, cluster_name, require_redundancy};
+use super::proxy::{ExternalKey, ProxyError};
+use super::rules::{lookup, require_absent, require_state, required};
+
+/// A key that its store is ready for, but that is not yet committed.
+pub(crate) struct NewKey(Arc<KeyStore>);
+
+/// Checks that the members of a request fit its origin.
+pub(crate) fn check_create_key(input: &CreateKeyRequest, spec: KeySpec) -> Result<(), Refusal> {
+    let origin = input.origin.unwrap_or(OriginType::AwsKms);
+    if origin == OriginType::ExternalKeyStore {
+        required(input.xks_key_id.as_ref(), "xksKeyId")?;
+    } else {
+        let kind = format!("Origin {}", origin.as_str());
+        require_absent(&[("XksKeyId", input.xks_key_id.is_some())], &kind)?;
+    }
+    if matches!(origin, OriginType::AwsKms | OriginType::External) {
+        return Ok(());
+    }
+    required(input.custom_key_store_id.as_ref(), "customKeyStoreId")?;
+    if spec != KeySpec::SymmetricDefault {
+        let text = text::key_spec_without_origin(spec.wire().as_str(), origin.as_str());
+        return Err(Refusal::new(KmsException::Validation, text));
+    }
+    if input
+        .multi_region
+        .is_some_and(|multi_region| multi_region.0)
+    {
+        let text = text::CUSTOM_KEY_STORE_MULTI_REGION;
+        return Err(Refusal::new(KmsException::UnsupportedOperation, text));
+    }
+    Ok(())
+}
+
+impl NewKey {
+    /// Generates the HSM key or checks the external key, and notes it in `record`. Returns `None`
+    /// if the request names no store.
+    pub(crate) async fn prepare(
+        call: &Call<'_>,
+        input: &CreateKeyRequest,
+        record: &mut KeyRecord,
+    ) -> Result<Option<Self>, Failure> {
+        let Some(id) = &input.custom_key_store_id else {
+            return Ok(None);
+        };
+        let store =
+            lookup(call, id)?.ok_or_else(|| refuse(KmsException::CustomKeyStoreNotFound))?;
+        let has_chosen_material = call.chosen_key().is_some_and(|it| !it.materials.is_empty());
+        require_absent(
+            &[("Chosen key material", has_chosen_material)],
+            "a custom key store",
+        )?;
+        let backing_key = match (&store.record.backend, record.origin, &input.xks_key_id) {
+            (Backend::Cluster(settings), KeyOrigin::CloudHsm, _) => {
+                require_state(&store, &[ConnectionState::Connected])?;
+                BackingKey::Handle(generate(call.kms, &store, settings, record).await?)
+            }
+            (Backend::Proxy(settings), KeyOrigin::ExternalKeyStore, Some(id)) => {
+                let (store, id) = (&*store, id.as_str());
+                check_external_key(&ExternalKey {
+                    call,
+                    store,
+                    settings,
+                    id,
+                })
+                .await?;
+                BackingKey::External(id.to_owned())
+            }
+            (_, origin, _) => {
+                let origin = format!("Origin {}", origin.wire().as_str());
+                let text = text::member_not_valid_for(&origin, "this custom key store");
+                return Err(refuse_with(KmsException::Validation, text));
+            }
+        };
+        let link = record.key_store.insert(KeyStoreLink {
+            store: store.name.id.clone(),
+            backing_key,
+        });
+        for (name, value) in recorded::key_store(link) {
+            call.note_additional(&name, value);
+        }
+        Ok(Some(Self(store)))
+    }
+
+    /// Adds the key to its store.
+    pub(crate) fn join(&self, changes: Changes, record: &KeyRecord) -> Changes {
+        changes.join_key_store(&self.0, record)
+    }
+
+    /// Destroys the HSM key of a KMS key whose commit has certainly failed.
+    pub(crate) async fn abandon(&self, kms: &Kms, record: &KeyRecord) {
+        let backing_key = record.key_store.as_ref().map(|link| &link.backing_key);
+        if let Backend::Cluster(settings) = &self.0.record.backend
+            && let Some(BackingKey::Handle(handle)) = backing_key
+            && let Err(error) = Cluster::of(kms, &self.0, settings)
+                .destroy_key(*handle)
+                .await
+        {
+            let (cluster, label) = (&settings.cluster, KeyName::of(record).arn());
+            tracing::warn!(cluster, label, %error, "an unused key stays in its cluster");
+        }
+    }
+}
+
+/// Generates the HSM key, adds its material to `record`, and returns its handle.
+async fn generate(
+    kms: &Kms,
+    store: &KeyStore,
+    settings: &ClusterSettings,
+    record: &mut KeyRecord,
+) -> Result<u64, Failure> {
+    let failure = |error| match error {
+        UserError::Refused(ErrorCode::DeviceMemory) => {
+            cluster::failure(KmsException::LimitExceeded, error)
+        }
+        _ => cluster::failure(KmsException::CustomKeyStoreInvalidState, error),
+    };
+    let stored = kms.records.hsm_cluster(&cluster_name(store, settings))?;
+    let stored = stored.ok_or_else(|| failure(UserError::ClusterNotFound))?;
+    require_redundancy(kms, &stored.record).await?;
+    let (arn, id) = (KeyName::of(record).arn(), kms.env.random_bytes());
+    let handle = Cluster::of(kms, store, settings)
+        .generate_key(&arn, &id)
+        .await;
+    record.materials.push(MaterialRecord {
+        token: None,
+        ..MaterialRecord::new(id, Vec::new())
+    });
+    handle.map_err(failure)
+}
+
+async fn check_external_key(key: &ExternalKey<'_>) -> Result<(), Failure> {
+    if key.store.record.state != ConnectionState::Connected {
+        return Err(refuse_with(
+            KmsException::CustomKeyStoreInvalidState,
+            text::XKS_NOT_CONNECTED,
+        ));
+    }
+    if key
+        .call
+        .kms
+        .records
+        .is_external_key_in_use(&key.store.name, key.id)?
+    {
+        return Err(refuse_with(
+            KmsException::XksKeyAlreadyInUse,
+            text::XKS_KEY_IN_USE,
+        ));
+    }
+    key.check().await.map_err(ProxyError::in_create_key)
+}

@@ -1,0 +1,164 @@
+//! The leader's work for stores: it makes connection attempts, notices when `kmsuser` has lost its
+//! access, and destroys the HSM keys of deleted KMS keys.
+//!
+//! No use of a key depends on it: the HSM or the proxy decides each one.
+
+mod connect;
+mod watch;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use strongroom_aws::kms::ConnectionErrorCodeType as Code;
+use strongroom_base::id::uuid;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::key_stores::{
+    Backend, ConnectionState, KeyStoreRecord, PasswordState,
+};
+use strongroom_core::storage::repository::{Changes, KeyStore, KeyStoreName};
+use strongroom_core::threads::sharded::locked;
+use strongroom_service_cloudhsm::crypto_user::UserError;
+use strongroom_store::{Expect, StoreError};
+use tokio::time::Instant;
+
+use super::{cluster, proxy};
+use connect::connect_cluster;
+use watch::watch_cluster;
+
+/// The time between rounds while no store is connecting or disconnecting.
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+struct Monitor(Mutex<Progress>);
+
+#[derive(Default)]
+struct Progress {
+    /// `None` if the next tick must begin a round.
+    last_round: Option<Instant>,
+    /// The stores that have a running task.
+    busy: BTreeSet<KeyStoreName>,
+}
+
+/// Has the next tick look at all stores.
+pub(super) fn wake(kms: &Kms) {
+    locked(&kms.extensions.get::<Monitor>().0).last_round = None;
+}
+
+/// Starts a task for each store that needs one, so that a slow store delays nothing else.
+pub(crate) fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
+    cluster::close_unused_logins(kms);
+    let monitor = kms.extensions.get::<Monitor>();
+    let mut progress = locked(&monitor.0);
+    let is_recent = progress
+        .last_round
+        .is_some_and(|time| time.elapsed() < ROUND_INTERVAL);
+    if is_recent || kms.lead().is_none() {
+        return Ok(());
+    }
+    progress.last_round = Some(Instant::now());
+    for record in kms.records.all_key_stores()? {
+        match (record.state, &record.backend) {
+            (ConnectionState::Connecting | ConnectionState::Disconnecting, _) => {
+                progress.last_round = None
+            }
+            (ConnectionState::Connected, Backend::Cluster(_)) => {}
+            _ => continue,
+        }
+        let name = KeyStoreName::of(&record);
+        if progress.busy.insert(name.clone()) {
+            tokio::spawn(run(Arc::clone(kms), name));
+        }
+    }
+    Ok(())
+}
+
+async fn run(kms: Arc<Kms>, name: KeyStoreName) {
+    match step(&kms, &name).await {
+        // The next round looks again.
+        Ok(()) | Err(Failure::Conflict) => {}
+        Err(failure) => {
+            tracing::warn!(store = name.id, %failure, "cannot update a custom key store")
+        }
+    }
+    locked(&kms.extensions.get::<Monitor>().0)
+        .busy
+        .remove(&name);
+}
+
+async fn step(kms: &Kms, name: &KeyStoreName) -> Result<(), Failure> {
+    let Some(store) = kms.records.key_store(name)? else {
+        return Ok(());
+    };
+    match (store.record.state, &store.record.backend) {
+        (ConnectionState::Connecting, Backend::Cluster(settings)) => {
+            connect_cluster(kms, &store, settings).await
+        }
+        (ConnectionState::Connecting, Backend::Proxy(settings)) => {
+            let request_id = uuid(&*kms.env.random);
+            let cause = ("ConnectCustomKeyStore", request_id.as_str());
+            match proxy::check_health(kms, settings, &name.region, cause).await {
+                Ok(()) => set_state(kms, &store, ConnectionState::Connected).await,
+                Err(error) => fail(kms, &store, error.connection_error()).await,
+            }
+        }
+        (ConnectionState::Connected, Backend::Cluster(settings)) => {
+            watch_cluster(kms, &store, settings).await
+        }
+        (ConnectionState::Disconnecting, _) => {
+            set_state(kms, &store, ConnectionState::Disconnected).await
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the code of an error that only the cluster's owner can repair.
+fn lasting_error(error: UserError) -> Option<Code> {
+    match error {
+        UserError::ClusterNotFound => Some(Code::ClusterNotFound),
+        UserError::UserNotFound => Some(Code::UserNotFound),
+        UserError::WrongPassword => Some(Code::InvalidCredentials),
+        UserError::LockedOut => Some(Code::UserLockedOut),
+        UserError::Unavailable | UserError::Refused(_) => None,
+    }
+}
+
+async fn fail(kms: &Kms, store: &KeyStore, code: Code) -> Result<(), Failure> {
+    let mut record = store.record.clone();
+    record.state = ConnectionState::Failed;
+    record.error_code = Some(code.as_str().to_owned());
+    if let (Backend::Cluster(settings), Code::InvalidCredentials) = (&mut record.backend, code) {
+        settings.password_state = PasswordState::Rejected;
+    }
+    save(kms, store.version, &record).await?;
+    let code = code.as_str();
+    tracing::warn!(
+        store = record.id,
+        code,
+        "the connection of a custom key store failed"
+    );
+    Ok(())
+}
+
+async fn set_state(kms: &Kms, store: &KeyStore, state: ConnectionState) -> Result<(), Failure> {
+    let record = KeyStoreRecord {
+        state,
+        ..store.record.clone()
+    };
+    save(kms, store.version, &record).await
+}
+
+async fn save(kms: &Kms, version: u64, record: &KeyStoreRecord) -> Result<(), Failure> {
+    commit(
+        kms,
+        Changes::default().put_key_store(Expect::At(version), record),
+    )
+    .await
+}
+
+/// Only the version protects a change, because a wait for an HSM must not delay an election.
+async fn commit(kms: &Kms, changes: Changes) -> Result<(), Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+    kms.records.commit(changes).await
+}

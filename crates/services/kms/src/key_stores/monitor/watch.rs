@@ -1,0 +1,79 @@
+//! The periodic work for a store that is connected to its cluster.
+
+use std::sync::Mutex;
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::key_stores::ClusterSettings;
+use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::threads::sharded::locked;
+use strongroom_hsm_api::error::ErrorCode;
+use strongroom_service_cloudhsm::crypto_user::UserError;
+
+use super::{commit, fail, lasting_error};
+use crate::key_stores::cluster::Cluster;
+
+/// The failed logins of `kmsuser` in the last two rounds, the older first.
+#[derive(Default)]
+struct FailedLogins(Mutex<[u8; 2]>);
+
+pub(super) async fn watch_cluster(
+    kms: &Kms,
+    store: &KeyStore,
+    settings: &ClusterSettings,
+) -> Result<(), Failure> {
+    let cluster = Cluster::of(kms, store, settings);
+    match cluster.check_login().await.map_err(lasting_error) {
+        Ok(()) => {}
+        Err(Some(code)) => return fail(kms, store, code).await,
+        Err(None) => return Ok(()),
+    }
+    if let Ok(count) = cluster.failed_logins().await {
+        report_failed_logins(store, count);
+    }
+    destroy_discarded_keys(kms, store, &cluster).await
+}
+
+/// Warns once of each count that lasts two rounds. A login in progress also counts as failed.
+fn report_failed_logins(store: &KeyStore, count: u8) {
+    let history = store.clients.get::<FailedLogins>();
+    let mut history = locked(&history.0);
+    let [older, last] = *history;
+    *history = [last, count];
+    if count > 0 && count == last && count != older {
+        tracing::warn!(
+            store = store.name.id,
+            count,
+            "kmsuser has failed logins; after four, KMS cannot log in again"
+        );
+    }
+}
+
+async fn destroy_discarded_keys(
+    kms: &Kms,
+    store: &KeyStore,
+    cluster: &Cluster<'_>,
+) -> Result<(), Failure> {
+    for discarded in kms.records.discarded_hsm_keys(&store.name)? {
+        let (id, key) = (&store.name.id, &discarded.record.key);
+        let is_settled = match cluster.destroy_key(discarded.record.handle).await {
+            Ok(()) => true,
+            Err(UserError::Refused(ErrorCode::ObjectHandleInvalid)) => {
+                tracing::warn!(store = id, %key, "the material of a deleted key is not in this cluster");
+                true
+            }
+            Err(error @ UserError::Refused(code)) => {
+                let is_final = code == ErrorCode::ActionProhibited;
+                tracing::warn!(store = id, %key, %error, will_retry = !is_final, "cannot destroy the material of a deleted key");
+                is_final
+            }
+            // The next round tries again.
+            Err(_) => return Ok(()),
+        };
+        if is_settled {
+            let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
+            commit(kms, changes).await?;
+        }
+    }
+    Ok(())
+}

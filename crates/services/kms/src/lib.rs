@@ -1,0 +1,245 @@
+//! The Key Management Service: its operations.
+
+#![expect(missing_docs, reason = "public only to this workspace")]
+
+use strongroom_aws::kms as wire;
+use strongroom_aws::shape::NotShape;
+use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::request::json;
+use strongroom_core::state::RSA_WAIT_MAX;
+use strongroom_core::table;
+use strongroom_core::usage::quotas::{ALIASES_PER_KEY_MAX, GRANTS_PER_KEY_MAX, KEY_STORES_MAX};
+
+mod agreement;
+mod aliases;
+mod cipher;
+mod cryptography;
+mod data_keys;
+mod deletion;
+mod encryption;
+mod grants;
+mod imports;
+pub(crate) mod key_stores;
+mod keys;
+mod macs;
+mod multi_region;
+mod paging;
+pub(crate) mod policies;
+mod public_keys;
+mod random;
+mod recipient;
+mod rotation;
+mod signing;
+mod state;
+mod tags;
+mod usage;
+pub mod uses;
+
+/// The operations and background work of KMS.
+pub static DEFINITION: Definition = Definition {
+    jobs: &[Job {
+        name: "key store checks",
+        schedule: Schedule::Tick,
+        run: |kms| Box::pin(async { key_stores::tick(kms) }),
+    }],
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
+
+/// Key Management Service.
+pub static SERVICE: Service = Service {
+    name: "kms",
+    title: "Key Management Service",
+    action_prefix: "kms",
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: wire::CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input: NotShape::json,
+    errors: ErrorForm::Plain,
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+table! {
+    "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5;
+    "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5;
+    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5;
+    "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5;
+    "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50;
+    "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5;
+    "Decapsulate" json::<agreement::Decapsulate>, Key ["kms:Decapsulate"], Cryptographic;
+    "Decrypt" json::<encryption::Decrypt>, CiphertextKey ["kms:Decrypt"], Cryptographic;
+    "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15;
+    "DeleteCustomKeyStore" json::<key_stores::DeleteCustomKeyStore>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5;
+    "DeleteImportedKeyMaterial" json::<imports::DeleteImportedKeyMaterial>, OwnKey ["kms:DeleteImportedKeyMaterial"], Mutation, FirstKey, 15;
+    "DeriveSharedSecret" json::<agreement::DeriveSharedSecret>, Key ["kms:DeriveSharedSecret"], Cryptographic;
+    "DescribeCustomKeyStores" json::<key_stores::DescribeCustomKeyStores>, Account ["kms:DescribeCustomKeyStores"], Read, 5;
+    "DescribeKey" json::<keys::DescribeKey>, Key ["kms:DescribeKey"], Read, 2000;
+    "DisableKey" json::<state::DisableKey>, OwnKey ["kms:DisableKey"], Mutation, FirstKey, 5;
+    "DisableKeyRotation" json::<rotation::DisableKeyRotation>, OwnKey ["kms:DisableKeyRotation"], Mutation, 5;
+    "DisconnectCustomKeyStore" json::<key_stores::DisconnectCustomKeyStore>, Account ["kms:DisconnectCustomKeyStore"], Mutation, 5;
+    "EnableKey" json::<state::EnableKey>, OwnKey ["kms:EnableKey"], Mutation, FirstKey, 5;
+    "EnableKeyRotation" json::<rotation::EnableKeyRotation>, OwnKey ["kms:EnableKeyRotation"], Mutation, FirstKey, 15;
+    "Encapsulate" json::<agreement::Encapsulate>, Key ["kms:Encapsulate"], Cryptographic;
+    "Encrypt" json::<encryption::Encrypt>, Key ["kms:Encrypt"], Cryptographic;
+    "GenerateDataKey" json::<data_keys::GenerateDataKey>, Key ["kms:GenerateDataKey"], Cryptographic;
+    "GenerateDataKeyPair" json::<data_keys::GenerateDataKeyPair>, Key ["kms:GenerateDataKeyPair"], Cryptographic;
+    "GenerateDataKeyPairWithoutPlaintext" json::<data_keys::GenerateDataKeyPairWithoutPlaintext>, Key ["kms:GenerateDataKeyPairWithoutPlaintext"], Cryptographic;
+    "GenerateDataKeyWithoutPlaintext" json::<data_keys::GenerateDataKeyWithoutPlaintext>, Key ["kms:GenerateDataKeyWithoutPlaintext"], Cryptographic;
+    "GenerateMac" json::<macs::GenerateMac>, Key ["kms:GenerateMac"], Cryptographic;
+    "GenerateRandom" json::<random::GenerateRandom>, Account ["kms:GenerateRandom"], Cryptographic;
+    "GetKeyLastUsage" json::<usage::GetKeyLastUsage>, OwnKey ["kms:GetKeyLastUsage"], Read, 5;
+    "GetKeyPolicy" json::<policies::GetKeyPolicy>, OwnKey ["kms:GetKeyPolicy"], Read, 1000;
+    "GetKeyRotationStatus" json::<rotation::GetKeyRotationStatus>, Key ["kms:GetKeyRotationStatus"], Read, 1000;
+    "GetParametersForImport" json::<imports::GetParametersForImport>, OwnKey ["kms:GetParametersForImport"], Read, 1;
+    "GetPublicKey" json::<public_keys::GetPublicKey>, Key ["kms:GetPublicKey"], Read, 2000;
+    "ImportKeyMaterial" json::<imports::ImportKeyMaterial>, OwnKey ["kms:ImportKeyMaterial"], Mutation, Noted, 15;
+    "ListAliases" json::<aliases::ListAliases>, Account ["kms:ListAliases"], Read, 500;
+    "ListGrants" json::<grants::ListGrants>, Key ["kms:ListGrants"], Read, 100;
+    "ListKeyPolicies" json::<policies::ListKeyPolicies>, OwnKey ["kms:ListKeyPolicies"], Read, 100;
+    "ListKeyRotations" json::<rotation::ListKeyRotations>, OwnKey ["kms:ListKeyRotations"], Read, 100;
+    "ListKeys" json::<keys::ListKeys>, Account ["kms:ListKeys"], Read, 500;
+    "ListResourceTags" json::<tags::ListResourceTags>, OwnKey ["kms:ListResourceTags"], Read, 2000;
+    "ListRetirableGrants" json::<grants::ListRetirableGrants>, Account ["kms:ListRetirableGrants"], Read, 100;
+    "PutKeyPolicy" json::<policies::PutKeyPolicy>, OwnKey ["kms:PutKeyPolicy"], Mutation, 15;
+    "ReEncrypt" json::<encryption::ReEncrypt>, TwoKeys ["kms:ReEncryptFrom", "kms:ReEncryptTo"], Cryptographic;
+    "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5;
+    "RetireGrant" json::<grants::RetireGrant>, Grant ["kms:RetireGrant"], Mutation, 50;
+    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50;
+    "RotateKeyOnDemand" json::<rotation::RotateKeyOnDemand>, OwnKey ["kms:RotateKeyOnDemand"], Mutation, KeyAsTyped, 5;
+    "ScheduleKeyDeletion" json::<deletion::ScheduleKeyDeletion>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation, Noted, 15;
+    "Sign" json::<signing::Sign>, Key ["kms:Sign"], Cryptographic;
+    "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10;
+    "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5;
+    "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5;
+    "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5;
+    "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5;
+    "UpdatePrimaryRegion" json::<multi_region::UpdatePrimaryRegion>, TwoOwnKeys ["kms:UpdatePrimaryRegion"], Mutation, FirstKey, 5;
+    "Verify" json::<signing::Verify>, Key ["kms:Verify"], Cryptographic;
+    "VerifyMac" json::<macs::VerifyMac>, Key ["kms:VerifyMac"], Cryptographic;
+}
+
+/// What users of AWS would notice, by operation. An empty list is the goal.
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "ConnectCustomKeyStore",
+        "KMS replaces a supplied kmsuser password once, and never uses that user's last login attempt. The error codes about subnets do not occur.",
+    ),
+    (
+        "CreateCustomKeyStore",
+        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created.",
+    ),
+    (
+        "CreateGrant",
+        "A grant works at once. An encryption context with two names that differ only in case fits no constraint.",
+    ),
+    ("CreateKey", "If a policy is malformed, the text says how."),
+    (
+        "Decrypt",
+        "Cannot decrypt ciphertext of AWS, whose keys never leave AWS.",
+    ),
+    (
+        "DisconnectCustomKeyStore",
+        "Takes effect before it returns. Only a store that was CONNECTING passes through DISCONNECTING.",
+    ),
+    (
+        "Encrypt",
+        "Symmetric ciphertext has the outer shape of AWS's but is 114 bytes longer than the plaintext, or up to 238 in a custom key store.",
+    ),
+    (
+        "GetKeyLastUsage",
+        "After a crash, uses of the last half minute may be missing. So may uses while more than 65,536 keys await recording.",
+    ),
+    (
+        "ListKeys",
+        "The list of keys that other accounts share is empty, because there is no RAM.",
+    ),
+    (
+        "ListRetirableGrants",
+        "Services cannot list the grants that they may retire.",
+    ),
+    (
+        "PutKeyPolicy",
+        "If the policy is malformed, the text says how.",
+    ),
+    (
+        "ReplicateKey",
+        "You can use the replica as soon as the call returns, although the answer says Creating, as AWS's does. If a policy is malformed, the text says how.",
+    ),
+    (
+        "RotateKeyOnDemand",
+        "Rotates before it answers, so OnDemandRotationStartDate never appears, and a second call rotates again.",
+    ),
+    (
+        "ScheduleKeyDeletion",
+        "The key is deleted within a second of its DeletionDate, not within a day. If its AWS CloudHSM key store is not connected then, the HSM key is destroyed after the next connection.",
+    ),
+    (
+        "UpdatePrimaryRegion",
+        "Takes effect at once; no key is ever Updating.",
+    ),
+];
+
+/// What its callers may have at most, in the order of documents.
+const LIMITS: &[Limit] = &[
+    Limit(
+        "bytes of all keys and values of an encryption context",
+        Most::Count(&cryptography::CONTEXT_BYTES_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "aliases of a key",
+        Most::Count(&ALIASES_PER_KEY_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "grants on a key",
+        Most::Count(&GRANTS_PER_KEY_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "custom key stores of an account in a Region",
+        Most::Count(&KEY_STORES_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "pairs in a constraint of a grant",
+        Most::Count(&grants::CONTEXT_PAIRS_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "characters of a value in a constraint of a grant",
+        Most::Count(&grants::CONTEXT_VALUE_LENGTH_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "tags of a key",
+        Most::Count(&tags::TAGS_MAX),
+        "TagException",
+    ),
+    Limit(
+        "rotations of a key on demand",
+        Most::Count(&rotation::ON_DEMAND_ROTATIONS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "materials of a key that is replicated",
+        Most::Count(&multi_region::REPLICATED_MATERIALS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "time until the key process begins to make an RSA key pair",
+        Most::Time(RSA_WAIT_MAX),
+        "ThrottlingException",
+    ),
+];
+
+#[cfg(test)]
+mod workbench;

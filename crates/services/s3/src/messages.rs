@@ -1,0 +1,373 @@
+//! Handles the gateway's messages, on the socket that only the service `s3.amazonaws.com` can
+//! reach. Replies are JSON; a failure is an S3 error with its HTTP status.
+
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::{HeaderMap, StatusCode};
+use minicbor::{Decode, Encode};
+use serde::de::DeserializeOwned;
+use strongroom_aws::s3::admission::{
+    AdmitAll, BucketRequest, BucketResponse, CheckStore, ClaimStore, Done, DryRun, FindRegion,
+    GenerateOwnedKey, Head, MatchCors, Message, OwnedKey, ReportOutcome, STORE_HEADER,
+    UnwrapOwnedKey, VerifyChunks,
+};
+use strongroom_aws::s3::operation::{Executor, Level};
+use strongroom_aws::s3::wire::{self, Response};
+use strongroom_aws::s3::{Address, Code, Error, Operation, Request};
+use strongroom_aws::sigv4::s3::Chunks;
+use strongroom_aws::text::{NO_LEADER, s3 as text};
+use strongroom_base::hex;
+use strongroom_base::id::uuid;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Cause;
+use strongroom_core::identity::Caller;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes;
+use strongroom_core::operation::{AuditClass, Input};
+use strongroom_core::request;
+use strongroom_core::storage::buckets::Bucket;
+use strongroom_crypto::digest::sha256;
+use strongroom_store::StoreError;
+use zeroize::Zeroize;
+
+use super::admission::{admit, find, region_of, to_gateway_bucket};
+use super::authentication::Authentication;
+use super::errors::{call_error, s3_error};
+use super::{SERVICE, cors, events, object_store, owned_keys};
+
+/// The path prefix of all messages.
+pub const PREFIX: &str = "/strongroom/s3/";
+
+/// A gateway's message that changes a bucket, on its way to the leader.
+#[derive(Encode, Decode)]
+struct ChangeBucket {
+    #[n(0)]
+    path: String,
+    #[cbor(n(1), with = "minicbor::bytes")]
+    body: Vec<u8>,
+}
+
+impl nodes::Message for ChangeBucket {
+    const KIND: &'static str = "s3.change-bucket";
+    /// The reply for the gateway.
+    type Reply = Option<String>;
+}
+
+/// Handles what other nodes leave to the leader. Does nothing on a single machine.
+pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
+    owned_keys::serve(kms);
+    kms.handle(|kms, ChangeBucket { path, body }| async move {
+        let _lead = kms.lead().filter(|_| kms.accepts_calls())?;
+        let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
+        // As for any change, a retry must not be answered before all nodes have its result.
+        kms.nodes()?.settle().await;
+        Some(serde_json::to_string(&reply).unwrap_or_default())
+    });
+}
+
+/// Returns whether the message posted to `path` begins an S3 request that has an audit record.
+pub fn begins_request(path: &str) -> bool {
+    [AdmitAll::PATH, BucketRequest::PATH, DryRun::PATH].contains(&path)
+}
+
+/// Handles the message posted to `path`, and returns the status and body of the reply.
+pub async fn handle(
+    kms: &Kms,
+    (path, headers): (&str, &HeaderMap),
+    body: &[u8],
+) -> (StatusCode, Vec<u8>) {
+    let store = headers.get(STORE_HEADER).and_then(|it| it.to_str().ok());
+    if ![CheckStore::PATH, ClaimStore::PATH].contains(&path)
+        && let Err(error) = object_store::require(kms, store).await
+    {
+        return refusal(&error);
+    }
+    let result = match path {
+        CheckStore::PATH => match object_store::check(kms, store) {
+            Ok(check) => encode::<CheckStore>(&check),
+            Err(failure) => Err(s3_error(&failure)),
+        },
+        ClaimStore::PATH => claim_store(kms, store, body).await,
+        AdmitAll::PATH => admit_all(kms, body).await,
+        FindRegion::PATH => find_region(kms, body),
+        ReportOutcome::PATH => report_outcome(kms, body).await,
+        MatchCors::PATH => {
+            decode(body).and_then(|message| encode::<MatchCors>(&cors::evaluate(kms, &message)?))
+        }
+        BucketRequest::PATH | DryRun::PATH => bucket_request(kms, path, body).await,
+        VerifyChunks::PATH => decode(body).and_then(|message| verify_chunks(kms, &message)),
+        GenerateOwnedKey::PATH => generate_key(kms, body).await,
+        UnwrapOwnedKey::PATH => unwrap_key(kms, body).await,
+        _ => Err(Code::MethodNotAllowed.into()),
+    };
+    result.map_or_else(|error| refusal(&error), |body| (StatusCode::OK, body))
+}
+
+/// Serializes an error reply.
+pub fn refusal(error: &Error) -> (StatusCode, Vec<u8>) {
+    let status = StatusCode::from_u16(error.code.status());
+    let body = serde_json::to_vec(error).unwrap_or_default();
+    (status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body)
+}
+
+fn decode<M: DeserializeOwned>(body: &[u8]) -> Result<M, Error> {
+    // Drop the parser's error: it could quote a customer-provided key.
+    serde_json::from_slice(body).map_err(|_| Code::InvalidRequest.into())
+}
+
+fn encode<M: Message>(reply: &M::Reply) -> Result<Vec<u8>, Error> {
+    serde_json::to_vec(reply)
+        .map_err(|_| s3_error(&Cause::Encoding("a reply to the gateway").into()))
+}
+
+async fn claim_store(kms: &Kms, store: Option<&str>, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let ClaimStore { found } = decode(body)?;
+    let claimed = object_store::claim(kms, store, found.as_ref()).await;
+    claimed.map_err(|failure| s3_error(&failure))?;
+    object_store::require(kms, store).await?;
+    encode::<ClaimStore>(&Done {})
+}
+
+async fn admit_all(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let AdmitAll(batch) = decode(body)?;
+    let mut results = Vec::with_capacity(batch.len());
+    for admission in &batch {
+        results.push(admit(kms, admission).await);
+    }
+    encode::<AdmitAll>(&results)
+}
+
+fn find_region(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let FindRegion { bucket } = decode(body)?;
+    encode::<FindRegion>(&find(kms, &bucket)?.record.region.to_string())
+}
+
+async fn report_outcome(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let report: ReportOutcome = decode(body)?;
+    events::finish(kms, &report).await?;
+    encode::<ReportOutcome>(&Done {})
+}
+
+/// Fails with SignatureDoesNotMatch, also if the upload's signing key has expired.
+fn verify_chunks(kms: &Kms, message: &VerifyChunks) -> Result<Vec<u8>, Error> {
+    let upload = kms.forwards.upload(&kms.env, &message.claim.key);
+    let upload = upload.ok_or(Code::SignatureDoesNotMatch)?;
+    let (timestamp, scope) = (upload.timestamp, &upload.scope);
+    let mut chunks = Chunks::after(&upload.key, timestamp, scope, &message.claim.seed);
+    for chunk in &message.chunks {
+        chunks.verify(&chunk.digest, &chunk.signature)?;
+    }
+    if let Some(trailer) = &message.trailer {
+        chunks.verify_trailer(&trailer.digest, &trailer.signature)?;
+    }
+    encode::<VerifyChunks>(&Done {})
+}
+
+async fn generate_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let GenerateOwnedKey { bucket } = decode(body)?;
+    let generated = owned_keys::generate(kms, &bucket).await;
+    encode_and_zeroize(generated.map_err(|failure| s3_error(&failure))?)
+}
+
+/// Fails with AccessDenied if the key was not generated for this bucket ID.
+async fn unwrap_key(kms: &Kms, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let UnwrapOwnedKey { bucket, sealed } = decode(body)?;
+    let opened = owned_keys::unwrap(kms, &bucket, &sealed).await;
+    let opened = opened.map_err(|failure| s3_error(&failure))?;
+    encode_and_zeroize(opened.ok_or(Code::AccessDenied)?)
+}
+
+fn encode_and_zeroize(mut key: OwnedKey) -> Result<Vec<u8>, Error> {
+    let body = encode::<GenerateOwnedKey>(&key);
+    key.plaintext.zeroize();
+    body
+}
+
+/// Executes a bucket operation: a read here, and a change on the leader.
+async fn bucket_request(kms: &Kms, path: &str, body: &[u8]) -> Result<Vec<u8>, Error> {
+    let message: BucketRequest = decode(body)?;
+    let Some(nodes) = kms.nodes().filter(|_| is_change(kms, &message)) else {
+        return encode::<BucketRequest>(&answer_bucket_request(kms, path, &message).await);
+    };
+    let (path, body) = (path.to_owned(), body.to_vec());
+    match nodes.ask_leader(&ChangeBucket { path, body }).await {
+        Ok(reply) => Ok(reply.into_bytes()),
+        Err(nodes::LinkError::NotSent(_)) => Err(Error::new(Code::ServiceUnavailable, NO_LEADER)),
+        Err(nodes::LinkError::Lost) => Err(s3_error(&StoreError::Uncertain.into())),
+    }
+}
+
+/// Executes a bucket operation that changes nothing, for a client that bypasses the gateway. Any
+/// other operation fails with MethodNotAllowed.
+pub async fn read_bucket(kms: &Kms, head: Head, body: Vec<u8>) -> BucketResponse {
+    let message = BucketRequest { head, body };
+    if is_change(kms, &message) {
+        let request_id = uuid(&*kms.env.random);
+        return error_response(
+            kms,
+            &message,
+            &Code::MethodNotAllowed.into(),
+            &request_id,
+            "",
+        );
+    }
+    answer_bucket_request(kms, BucketRequest::PATH, &message).await
+}
+
+fn is_change(kms: &Kms, message: &BucketRequest) -> bool {
+    let request = Request::parse(&message.head).ok();
+    let known = request.and_then(|it| kms.catalog.find(&SERVICE, it.route.operation.name()));
+    known.is_some_and(|known| known.op.audit == AuditClass::Mutation)
+}
+
+/// Errors become part of the response for the client.
+async fn answer_bucket_request(kms: &Kms, path: &str, message: &BucketRequest) -> BucketResponse {
+    let request_id = uuid(&*kms.env.random);
+    let host_id = STANDARD.encode(sha256(&[request_id.as_bytes()]));
+    let mut response = match execute(kms, path, message, &request_id).await {
+        Ok(response) => response,
+        Err(error) => error_response(kms, message, &error, &request_id, &host_id),
+    };
+    let ids = [("x-amz-request-id", request_id), ("x-amz-id-2", host_id)];
+    let ids = ids.map(|(name, id)| (name.to_owned(), id));
+    response.headers.extend(ids);
+    response
+}
+
+fn error_response(
+    kms: &Kms,
+    message: &BucketRequest,
+    error: &Error,
+    request_id: &str,
+    host_id: &str,
+) -> BucketResponse {
+    let path = message.head.target.split('?').next().unwrap_or_default();
+    // SDKs use this header to find the bucket's Region, since a response to HEAD has no body.
+    let address = Address::parse(path, message.head.host_bucket.as_deref()).unwrap_or_default();
+    let bucket = address.bucket.and_then(|name| find(kms, &name).ok());
+    let region = bucket.map(|it| {
+        (
+            "x-amz-bucket-region".to_owned(),
+            it.record.region.to_string(),
+        )
+    });
+    let mut headers: Vec<(String, String)> = region.into_iter().collect();
+    let mut body = String::new();
+    if message.head.method != "HEAD" {
+        headers.push(("content-type".to_owned(), "application/xml".to_owned()));
+        body = error.body(path, request_id, host_id);
+    }
+    BucketResponse {
+        status: error.code.status(),
+        headers,
+        body,
+        bucket: None,
+    }
+}
+
+async fn execute(
+    kms: &Kms,
+    path: &str,
+    message: &BucketRequest,
+    request_id: &str,
+) -> Result<BucketResponse, Error> {
+    let request = Request::parse(&message.head)?;
+    let route = request.route;
+    if route.executor != Executor::Service {
+        return Err(Code::MethodNotAllowed.into());
+    }
+    let bucket = existing_bucket(kms, &request, route.level, route.operation);
+    let known = bucket.as_ref().ok().and_then(Option::as_ref);
+    let auth = Authentication::verify(kms, &request, &region_of(known)?).await?;
+    require_digest(&request, &message.body)?;
+    let bucket = bucket?;
+    if let Some(bucket) = &bucket {
+        auth.require_region(bucket)?;
+    }
+    let name = route.operation.name();
+    let known = kms
+        .catalog
+        .find(&SERVICE, name)
+        .ok_or(Code::MethodNotAllowed)?;
+    let op = &known.op;
+    let mut models = SERVICE.shapes.iter();
+    let model = models.find(|model| model.name == name);
+    let model = model.ok_or(Code::MethodNotAllowed)?;
+    let (caller, region) = match (&auth.caller, &auth.region, &bucket) {
+        (Some(caller), Some(region), _) => (caller.clone(), region.clone()),
+        (Some(caller), None, Some(bucket)) if op.audit == AuditClass::Read => {
+            (caller.clone(), bucket.record.region.clone())
+        }
+        // An anonymous caller whom a policy allows may read settings, but never change them.
+        (None, _, Some(bucket)) if op.audit == AuditClass::Read => {
+            let record = &bucket.record;
+            (Caller::anonymous(record.account), record.region.clone())
+        }
+        _ => return Err(Code::AccessDenied.into()),
+    };
+    let input = Input::Json(wire::input(&request, &message.body, model.input)?);
+    let source = auth.source(&message.head, &request);
+    let mut call = Call::new(kms, op, caller, region, request_id, source, input);
+    call.is_dry_run = path == DryRun::PATH;
+    let result = request::answer(&call, known.run).await;
+    let output = result.map_err(|failure| {
+        let error = call_error(&failure, request_id, name);
+        match &request.address.bucket {
+            Some(bucket) => error.with("BucketName", bucket),
+            None => error,
+        }
+    })?;
+    let Response { headers, body } = wire::response(name, model.output, &output);
+    Ok(BucketResponse {
+        status: if message.head.method == "DELETE" {
+            204
+        } else {
+            200
+        },
+        headers,
+        body,
+        bucket: match route.operation {
+            Operation::CreateBucket => created_bucket(kms, &request)?,
+            Operation::DeleteBucket | Operation::PutBucketVersioning => bucket,
+            _ => None,
+        }
+        .map(|bucket| to_gateway_bucket(&bucket)),
+    })
+}
+
+/// Looks up the operation's bucket, except for CreateBucket. Fails with NoSuchBucket.
+fn existing_bucket(
+    kms: &Kms,
+    request: &Request,
+    level: Level,
+    operation: Operation,
+) -> Result<Option<Arc<Bucket>>, Error> {
+    match &request.address.bucket {
+        Some(name) if level == Level::Bucket && operation != Operation::CreateBucket => {
+            find(kms, name).map(Some)
+        }
+        _ => Ok(None),
+    }
+}
+
+fn created_bucket(kms: &Kms, request: &Request) -> Result<Option<Arc<Bucket>>, Error> {
+    let name = request.address.bucket.as_deref().unwrap_or_default();
+    kms.records
+        .bucket(name)
+        .map_err(|failure| s3_error(&failure))
+}
+
+/// Checks the body against `x-amz-content-sha256`. Chunked bodies, which no client sends for bucket
+/// operations, fail with NotImplemented.
+fn require_digest(request: &Request, body: &[u8]) -> Result<(), Error> {
+    match request.header("x-amz-content-sha256") {
+        None | Some("UNSIGNED-PAYLOAD") => Ok(()),
+        Some(declared) if declared.starts_with("STREAMING-") => {
+            Err(Error::new(Code::NotImplemented, text::NO_CHUNKS))
+        }
+        Some(declared) if declared == hex::encode(&sha256(&[body])) => Ok(()),
+        Some(_) => Err(Code::XAmzContentSha256Mismatch.into()),
+    }
+}

@@ -1,0 +1,133 @@
+//! LastAccessedDate. The first read of a version on each day is noted in memory and stored soon
+//! after, so a read never waits for a commit. A crash loses the notes until the next read.
+
+use std::collections::BTreeMap;
+
+use strongroom_base::UnixMillis;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
+use strongroom_core::storage::records::{Millis, Record};
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::threads::sharded::{SHARDS, Sharded};
+
+/// The maximum number of secrets with notes. A later read notes what did not fit.
+const SECRETS_MAX: usize = 65_536;
+/// The maximum number of secrets in one commit.
+const COMMIT_SECRETS_MAX: usize = 64;
+/// No further secret is added to a commit of this size.
+const COMMIT_BYTES_MAX: usize = 128 * 1024;
+const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
+
+/// The days of reads, by version id.
+type Days = BTreeMap<String, Millis>;
+
+/// The reads that are not stored yet, by the ARN of the secret.
+#[derive(Default)]
+struct Accesses(Sharded<String, Days>);
+
+/// Notes that the value of `version` was read.
+pub(super) fn note(kms: &Kms, record: &SecretRecord, version: &VersionRecord) {
+    let UnixMillis(now) = kms.env.clock.now();
+    let today = Millis(now - now.rem_euclid(DAY_MILLIS));
+    if version.accessed >= Some(today) {
+        return;
+    }
+    let (accesses, arn) = (kms.extensions.get::<Accesses>(), record.arn());
+    let mut shard = accesses.0.shard(&arn);
+    if shard.len() < SECRETS_MAX / SHARDS {
+        shard
+            .entry(arn)
+            .or_default()
+            .insert(version.id.clone(), today);
+    }
+}
+
+/// Returns the last day on which the secret was read, or only its version `version`.
+pub(super) fn last(
+    kms: &Kms,
+    record: &SecretRecord,
+    version: Option<&VersionRecord>,
+) -> Option<UnixMillis> {
+    let (accesses, arn) = (kms.extensions.get::<Accesses>(), record.arn());
+    let shard = accesses.0.shard(&arn);
+    let noted = shard.get(&arn);
+    let day = match version {
+        Some(version) => noted
+            .and_then(|days| days.get(&version.id))
+            .copied()
+            .max(version.accessed),
+        None => noted
+            .and_then(|days| days.values().max())
+            .copied()
+            .max(record.accessed),
+    };
+    day.map(Into::into)
+}
+
+/// Stores the notes of at most `limit` secrets.
+pub(super) async fn flush(kms: &Kms, limit: usize) -> Result<(), Failure> {
+    let accesses = kms.extensions.get::<Accesses>();
+    let mut notes = Vec::new();
+    for shard in accesses.0.shards() {
+        let some = shard.iter().take(limit.div_ceil(SHARDS));
+        notes.extend(some.map(|(arn, days)| (arn.clone(), days.clone())));
+    }
+    notes.sort();
+    let mut rest = notes.as_slice();
+    while !rest.is_empty() {
+        let (count, result) = store(kms, rest).await?;
+        let (stored, later) = rest.split_at(count);
+        rest = later;
+        if result == Stored::No {
+            continue;
+        }
+        for (arn, days) in stored {
+            let mut shard = accesses.0.shard(arn);
+            if shard.get(arn) == Some(days) {
+                shard.remove(arn);
+            }
+        }
+    }
+    Ok(())
+}
+
+#[derive(PartialEq, Eq)]
+enum Stored {
+    Yes,
+    /// A secret changed meanwhile. The next flush tries again.
+    No,
+}
+
+/// Commits the first of `notes`, and returns how many it took.
+async fn store(kms: &Kms, notes: &[(String, Days)]) -> Result<(usize, Stored), Failure> {
+    let (mut changes, mut bytes, mut count) = (Changes::default(), 0, 0);
+    for (arn, days) in notes.iter().take(COMMIT_SECRETS_MAX) {
+        if bytes >= COMMIT_BYTES_MAX {
+            break;
+        }
+        count += 1;
+        let Some(secret) = kms.records.secret_with_arn(arn)? else {
+            continue;
+        };
+        let mut record = secret.record.clone();
+        record.accessed = record.accessed.max(days.values().max().copied());
+        for version in &mut record.versions {
+            version.accessed = version.accessed.max(days.get(&version.id).copied());
+        }
+        if record != secret.record {
+            bytes += record.to_bytes().len();
+            changes = kms
+                .records
+                .change_secret(changes, Some(&secret), Some(&record))?;
+        }
+    }
+    if bytes == 0 {
+        return Ok((count, Stored::Yes));
+    }
+    match kms.records.commit_from_any_node(changes).await {
+        Ok(()) => Ok((count, Stored::Yes)),
+        Err(Failure::Conflict) => Ok((count, Stored::No)),
+        Err(failure) => Err(failure),
+    }
+}

@@ -1,0 +1,86 @@
+//! Locks a secret, and commits a change of it. Labels and versions are in one record, so every
+//! reader sees exactly one AWSCURRENT.
+
+use std::sync::Arc;
+
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_core::access::authorize::{Authorized, Operation};
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::request;
+use strongroom_core::storage::records::Record;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::threads::locks::{LockClass, WriteGuard};
+
+use super::draft::Draft;
+use super::rules::{existing, limit_exceeded};
+use super::{replication, versions};
+
+/// Locks a secret and its replicas in other Regions, by account and name.
+const SECRET_LOCK: LockClass = LockClass("secretsmanager:secret");
+/// Leaves room in the store's largest record for access dates and the state of a rotation.
+pub(super) const RECORD_BYTES_MAX: usize = 224 * 1024;
+
+/// Locks the secret of the request until the guard is dropped, and authorizes the request again.
+/// Errors: ResourceNotFoundException.
+pub(super) async fn lock<'r, O: Operation>(
+    request: Authorized<'r, O>,
+) -> Result<(WriteGuard, Authorized<'r, O>, Arc<Secret>), Failure> {
+    let name = existing(&request)?.record.full_name();
+    let (guard, request) = lock_name(request, &name).await?;
+    let secret = existing(&request)?;
+    Ok((guard, request, secret))
+}
+
+/// As [`lock`], for a secret that need not exist.
+pub(super) async fn lock_name<'r, O: Operation>(
+    request: Authorized<'r, O>,
+    name: &SecretName,
+) -> Result<(WriteGuard, Authorized<'r, O>), Failure> {
+    request::lock_and_reauthorize(request, SECRET_LOCK, &(name.account, &name.name)).await
+}
+
+/// Locks a secret for a change that the server makes itself.
+pub(super) async fn lock_for_timer(kms: &Kms, name: &SecretName) -> WriteGuard {
+    kms.locks
+        .write(SECRET_LOCK, &(name.account, &name.name))
+        .await
+}
+
+/// Commits `draft` with the audit record of the request, and then updates the replicas. Returns the
+/// committed record.
+pub(super) async fn save<O: Operation>(
+    request: &Authorized<'_, O>,
+    mut draft: Draft,
+) -> Result<SecretRecord, Failure> {
+    let kms = request.kms();
+    draft.record.changed = kms.env.clock.now().into();
+    versions::enforce_limits(&mut draft.record, kms.domain_time())?;
+    replication::prepare(request.call(), &mut draft).await?;
+    if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
+        return Err(limit_exceeded(text::METADATA_TOO_LARGE));
+    }
+    let (old, record) = (draft.old.as_deref(), draft.record);
+    let changes = kms
+        .records
+        .change_secret(draft.changes, old, Some(&record))?;
+    request.commit(changes).await?;
+    // The call has succeeded. If this fails, the secret's timer repeats it.
+    if !record.replicas.is_empty()
+        && let Err(failure) = replication::synchronize(kms, &record.full_name()).await
+    {
+        tracing::warn!(%failure, secret = record.arn(), "replication is delayed");
+    }
+    Ok(record)
+}
+
+/// Commits a change that the server makes itself. The secret's timer updates the replicas.
+pub(super) async fn save_for_timer(kms: &Kms, mut draft: Draft) -> Result<(), Failure> {
+    for replica in &mut draft.record.replicas {
+        replica.is_behind = true;
+    }
+    let (old, new) = (draft.old.as_deref(), Some(&draft.record));
+    let changes = kms.records.change_secret(draft.changes, old, new)?;
+    kms.records.commit(changes).await
+}

@@ -1,0 +1,166 @@
+//! Invokes rotation functions, one task for each secret. No lock is held and the service is not
+//! kept open while a function runs.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use serde_json::json;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::request::ATTEMPTS_MAX;
+use strongroom_core::storage::records::secrets::RunRecord;
+use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::threads::sharded::locked;
+use strongroom_store::StoreError;
+
+use super::change::{lock_for_timer, save_for_timer};
+use super::draft::Draft;
+use super::runs;
+
+/// The maximum number of concurrent invocations of one function.
+pub(super) const INVOCATIONS_PER_FUNCTION_MAX: usize = 8;
+
+/// The secrets that have a task, each with the ARN of its function.
+#[derive(Default)]
+struct Tasks(Mutex<HashMap<SecretName, String>>);
+
+/// An entry of [`Tasks`], until it is dropped.
+struct Task {
+    tasks: Arc<Tasks>,
+    name: SecretName,
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        locked(&self.tasks.0).remove(&self.name);
+    }
+}
+
+/// Starts a task that runs the due steps of `secret`, unless it has one or its function is busy.
+pub(super) fn spawn(kms: &Arc<Kms>, secret: &Secret) {
+    let (tasks, name) = (kms.extensions.get::<Tasks>(), secret.record.full_name());
+    let function = secret.record.rotation_function().unwrap_or_default();
+    let mut running = locked(&tasks.0);
+    let load = running.values().filter(|known| *known == function).count();
+    if load >= INVOCATIONS_PER_FUNCTION_MAX || running.contains_key(&name) {
+        return;
+    }
+    running.insert(name.clone(), function.to_owned());
+    drop(running);
+    let (kms, task) = (Arc::downgrade(kms), Task { tasks, name });
+    tokio::spawn(async move {
+        match run_steps(&kms, &task.name).await {
+            Ok(()) | Err(Failure::Conflict) => {}
+            // The new leader goes on at the deadline of the open step.
+            Err(failure) if failure.is_not_leader() => {}
+            Err(failure) => {
+                tracing::warn!(%failure, secret = task.name.name, "a rotation is delayed")
+            }
+        }
+    });
+}
+
+/// Returns the number of running tasks.
+#[cfg(test)]
+pub(super) fn count(kms: &Kms) -> usize {
+    locked(&kms.extensions.get::<Tasks>().0).len()
+}
+
+/// Returns whether a step of the secret's rotation is due.
+pub(super) fn is_due(kms: &Kms, secret: &Secret) -> bool {
+    let run = runs::current(&secret.record).filter(|_| secret.record.deletion.is_none());
+    run.is_some_and(|run| run.due <= kms.domain_time().into())
+}
+
+async fn run_steps(service: &Weak<Kms>, name: &SecretName) -> Result<(), Failure> {
+    while let Some(kms) = service.upgrade() {
+        let Some((secret, run)) = open_step(&kms, name).await? else {
+            break;
+        };
+        let functions = Arc::clone(&kms.settings.rotation_functions);
+        drop(kms);
+        let event = json!({
+            "SecretId": secret.arn,
+            "ClientRequestToken": run.version_id,
+            "Step": runs::name(run.step),
+            "RotationToken": run.token,
+        });
+        let arn = secret.record.rotation_function().unwrap_or_default();
+        let result = match functions.find(arn, name.account, &name.region) {
+            Some(function) => function.invoke(&event).await,
+            None => Err(format!("no [[rotation]] table has the function {arn}")),
+        };
+        if let Some(kms) = service.upgrade() {
+            close_step(&kms, name, &run, &result).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn open_step(
+    kms: &Kms,
+    name: &SecretName,
+) -> Result<Option<(Arc<Secret>, RunRecord)>, Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = lock_for_timer(kms, name).await;
+    let Some(secret) = kms
+        .records
+        .secret(name)?
+        .filter(|secret| is_due(kms, secret))
+    else {
+        return Ok(None);
+    };
+    let arn = secret.record.rotation_function().unwrap_or_default();
+    let function = kms
+        .settings
+        .rotation_functions
+        .find(arn, name.account, &name.region);
+    let timeout = function.map_or(Duration::ZERO, |function| function.timeout);
+    let mut draft = Draft::of(&secret);
+    let run = runs::open_step(kms, &mut draft, timeout)?;
+    save_for_timer(kms, draft).await?;
+    Ok(run.map(|run| (secret, run)))
+}
+
+/// Commits the result of `run`'s open step, unless the rotation was cancelled or replaced meanwhile.
+async fn close_step(
+    kms: &Kms,
+    name: &SecretName,
+    run: &RunRecord,
+    result: &Result<(), String>,
+) -> Result<(), Failure> {
+    let _lead = kms.lead().ok_or(StoreError::NotLeader)?;
+    let _guard = lock_for_timer(kms, name).await;
+    for _ in 0..ATTEMPTS_MAX {
+        let Some(secret) = kms.records.secret(name)? else {
+            break;
+        };
+        let mut draft = Draft::of(&secret);
+        match draft
+            .record
+            .rotation
+            .as_mut()
+            .and_then(|rotation| rotation.run.as_mut())
+        {
+            Some(stored) if stored == run => {
+                runs::close_step(
+                    kms,
+                    &mut draft,
+                    result.as_ref().copied().map_err(String::as_str),
+                )?;
+            }
+            // The successor has waited for this invocation.
+            Some(stored) if !stored.is_open && stored.due == run.due => {
+                stored.due = kms.domain_time().into();
+            }
+            _ => break,
+        }
+        match save_for_timer(kms, draft).await {
+            // An access date was stored meanwhile.
+            Err(Failure::Conflict) => {}
+            saved => return saved,
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,206 @@
+//! AWS Secrets Manager: secrets with versions and staging labels, their replicas, and rotation.
+//!
+//! A value is encrypted under a data key of its own, which only KMS calls with the caller's
+//! permissions create and decrypt. No plaintext is stored or cached.
+
+use strongroom_aws::error::{KmsException, Refusal, SecretsException};
+use strongroom_aws::kms::CONTENT_TYPE;
+use strongroom_aws::secretsmanager as wire;
+use strongroom_aws::shape::NotShape;
+use strongroom_core::catalog::{Definition, Job, Schedule};
+use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::request::json;
+use strongroom_core::table;
+
+mod accesses;
+mod change;
+mod creation;
+mod cross_account;
+mod deletion;
+mod description;
+mod draft;
+mod encryption;
+mod filters;
+mod invocations;
+mod listing;
+pub mod overdue;
+mod passwords;
+mod policies;
+mod reading;
+mod replicas;
+mod replication;
+mod rotation;
+mod rules;
+mod runs;
+pub mod schedule;
+mod stages;
+mod tags;
+pub mod timers;
+mod versions;
+mod writing;
+
+pub use rules::is_valid_name;
+pub use versions::KEEP_VERSIONS_TAG;
+pub use writing::{CheckAndSet, EXPECTED_NUMBER};
+
+/// The resource type of most operations, in the API reference.
+const SECRET: &str = "the secret, of any account";
+
+/// The operations and background work of Secrets Manager.
+pub static DEFINITION: Definition = Definition {
+    jobs: &[
+        Job {
+            name: "secret timers",
+            schedule: Schedule::Tick,
+            run: |kms| Box::pin(timers::tick(kms)),
+        },
+        Job {
+            name: "access dates of secrets",
+            schedule: Schedule::StoreFlush,
+            run: |kms| Box::pin(timers::settle(kms)),
+        },
+    ],
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
+
+/// The description of the service.
+pub static SERVICE: Service = Service {
+    name: "secretsmanager",
+    title: "Secrets Manager",
+    action_prefix: "secretsmanager",
+    json: Some(JsonForm {
+        target_prefix: wire::TARGET_PREFIX,
+        content_type: CONTENT_TYPE,
+    }),
+    query: None,
+    cbor: None,
+    refuse_input,
+    errors: ErrorForm::PlainWith("InternalServiceError"),
+    place: Place::Regions,
+    changes_rights: false,
+    serves_user_sessions: true,
+    shapes: wire::OPERATIONS,
+    differences: DIFFERENCES,
+    limits: LIMITS,
+};
+
+table! {
+    "AssociateCrossAccountReplica" json::<cross_account::AssociateCrossAccountReplica>, Named("the secret") ["secretsmanager:AssociateCrossAccountReplica", "secretsmanager:GetSecretValue"], Mutation, Arn;
+    "BatchGetSecretValue" json::<reading::BatchGetSecretValue>, Account ["secretsmanager:BatchGetSecretValue"], Read;
+    "CancelRotateSecret" json::<rotation::CancelRotateSecret>, Named(SECRET) ["secretsmanager:CancelRotateSecret"], Mutation, Arn;
+    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn;
+    "DeleteResourcePolicy" json::<policies::DeleteResourcePolicy>, Named(SECRET) ["secretsmanager:DeleteResourcePolicy"], Mutation, Arn;
+    "DeleteSecret" json::<deletion::DeleteSecret>, Named(SECRET) ["secretsmanager:DeleteSecret"], Mutation, Arn;
+    "DescribeSecret" json::<description::DescribeSecret>, Named(SECRET) ["secretsmanager:DescribeSecret"], Read;
+    "DisassociateCrossAccountReplica" json::<cross_account::DisassociateCrossAccountReplica>, Named(SECRET) ["secretsmanager:DisassociateCrossAccountReplica"], Mutation, Arn;
+    "GetRandomPassword" json::<passwords::GetRandomPassword>, Account ["secretsmanager:GetRandomPassword"], Read;
+    "GetResourcePolicy" json::<policies::GetResourcePolicy>, Named(SECRET) ["secretsmanager:GetResourcePolicy"], Read;
+    "GetSecretValue" json::<reading::GetSecretValue>, Named(SECRET) ["secretsmanager:GetSecretValue"], Read;
+    "ListResourcePolicies" json::<policies::ListResourcePolicies>, Named(SECRET) ["secretsmanager:ListResourcePolicies"], Read;
+    "ListSecretVersionIds" json::<stages::ListSecretVersionIds>, Named(SECRET) ["secretsmanager:ListSecretVersionIds"], Read;
+    "ListSecrets" json::<listing::ListSecrets>, Account ["secretsmanager:ListSecrets"], Read;
+    "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn;
+    "PutSecretValue" json::<writing::PutSecretValue>, Named(SECRET) ["secretsmanager:PutSecretValue"], Mutation, Arn;
+    "RemoveRegionsFromReplication" json::<replicas::RemoveRegionsFromReplication>, Named(SECRET) ["secretsmanager:RemoveRegionsFromReplication"], Mutation, Arn;
+    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn;
+    "RestoreSecret" json::<deletion::RestoreSecret>, Named(SECRET) ["secretsmanager:RestoreSecret"], Mutation, Arn;
+    "RotateSecret" json::<rotation::RotateSecret>, Named("the secret") ["secretsmanager:RotateSecret"], Mutation, Arn;
+    "StopReplicationToReplica" json::<replicas::StopReplicationToReplica>, Named(SECRET) ["secretsmanager:StopReplicationToReplica"], Mutation, Arn;
+    "TagResource" json::<tags::TagResource>, Named(SECRET) ["secretsmanager:TagResource"], Mutation;
+    "UntagResource" json::<tags::UntagResource>, Named(SECRET) ["secretsmanager:UntagResource"], Mutation;
+    "UpdateSecret" json::<writing::UpdateSecret>, Named(SECRET) ["secretsmanager:UpdateSecret"], Mutation, Arn;
+    "UpdateSecretVersionStage" json::<stages::UpdateSecretVersionStage>, Named(SECRET) ["secretsmanager:UpdateSecretVersionStage"], Mutation, Arn;
+    "ValidateResourcePolicy" json::<policies::ValidateResourcePolicy>, Named(SECRET) ["secretsmanager:ValidateResourcePolicy", "secretsmanager:PutResourcePolicy"], Read;
+}
+
+/// The known differences from AWS, by operation.
+const DIFFERENCES: &[(&str, &str)] = &[
+    (
+        "AssociateCrossAccountReplica",
+        "ReplicaRestriction must be NoRestriction, and ReplicationRoleARN is refused. Only the caller's identity policies decide on secretsmanager:AcceptCrossAccountReplication.",
+    ),
+    (
+        "CreateSecret",
+        "Type is refused: there are no managed external secrets. AddReplicaRegions also requires secretsmanager:GetSecretValue.",
+    ),
+    (
+        "DeleteSecret",
+        "With ForceDeleteWithoutRecovery, the name is free as soon as the call returns.",
+    ),
+    (
+        "ListSecrets",
+        "The filters `description` and `all` split text into words only at punctuation and spaces, and every word of a value must match.",
+    ),
+    (
+        "PutSecretValue",
+        "A secret with the tag `strongroom:keep-versions` keeps its deprecated versions. The call fails if a replica cannot receive a new AWSCURRENT or AWSPENDING version.",
+    ),
+    (
+        "ReplicateSecretToRegions",
+        "Also requires secretsmanager:GetSecretValue, and its own permission on a secret that it overwrites. A new replica receives the versions that have a staging label, or all if the secret has the tag `strongroom:keep-versions`. If another principal changes the secret's key, call it again.",
+    ),
+    (
+        "RotateSecret",
+        "The function must be in a `[[rotation]]` table of the configuration; the caller needs lambda:InvokeFunction on it. A rotation starts at the beginning of its window, and removes AWSPENDING when it succeeds. After CancelRotateSecret, it resumes an unfinished rotation and returns that VersionId. The members for managed external secrets are refused.",
+    ),
+    (
+        "StopReplicationToReplica",
+        "The promoted secret has no rotation configuration.",
+    ),
+    (
+        "UpdateSecret",
+        "Type is refused. Changing the key requires kms:Decrypt on the old key, unless it is deleted. Naming the same key again re-encrypts the versions that were skipped. A new value fails if a replica cannot receive it. To change the key of a replica, remove the replica and add it again.",
+    ),
+    (
+        "UpdateSecretVersionStage",
+        "Moving AWSCURRENT or AWSPENDING to a version that is only under a former key of the secret requires kms:Decrypt on that key. It fails if a replica cannot receive that version.",
+    ),
+];
+
+/// The fixed limits, in the order of the API reference.
+const LIMITS: &[Limit] = &[
+    Limit(
+        "secrets of an account in a Region",
+        Most::Count(&creation::SECRETS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "value of a secret",
+        Most::Bytes(encryption::VALUE_BYTES_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "versions of a secret",
+        Most::Count(&versions::VERSIONS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "staging labels of a secret, besides AWSCURRENT",
+        Most::Count(&versions::LABELS_MAX),
+        "LimitExceededException",
+    ),
+    Limit(
+        "tags of a secret",
+        Most::Count(&tags::TAGS_MAX),
+        "InvalidParameterException",
+    ),
+    Limit(
+        "replicas of a secret",
+        Most::Count(&replicas::REPLICAS_MAX),
+        "InvalidParameterException",
+    ),
+];
+
+/// Only ValidationException has its text in a lowercase `message`.
+fn refuse_input(error: &NotShape) -> Refusal {
+    let mut refusal = error.json();
+    if refusal.exception == KmsException::Validation.into() {
+        refusal.exception = SecretsException::Validation.into();
+    }
+    refusal
+}
+
+#[cfg(test)]
+mod tests;
+#[cfg(test)]
+mod workbench;

@@ -1,0 +1,45 @@
+//! The number of secrets whose rotation has failed, for Prometheus and CloudWatch.
+
+use std::sync::Mutex;
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::MetricKind;
+use strongroom_core::storage::repository::Series;
+use strongroom_core::threads::sharded::locked;
+use strongroom_core::usage::series::{Minute, note_sample};
+
+/// The last total, and the minute in which it was counted.
+#[derive(Default)]
+struct LastCount(Mutex<Option<(usize, Minute)>>);
+
+/// Returns the number of overdue rotations of all accounts, once they have been counted.
+pub fn total(kms: &Kms) -> Option<usize> {
+    let last = kms.extensions.get::<LastCount>();
+    locked(&last.0).map(|(total, _)| total)
+}
+
+/// Updates the total. The leader also samples CloudWatch's metric, once in a minute.
+pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
+    let timers = kms.records.secret_timers().await?;
+    let total = timers.overdue().map(|(_, count)| count).sum();
+    drop(timers);
+    let minute = Minute::of(kms.env.clock.now());
+    let last = kms.extensions.get::<LastCount>();
+    let previous = locked(&last.0).replace((total, minute));
+    if previous.is_none_or(|(_, counted)| counted != minute) && kms.lead().is_some() {
+        sample(kms).await?;
+    }
+    Ok(())
+}
+
+/// Records the number of overdue rotations of each account and Region that has any.
+pub async fn sample(kms: &Kms) -> Result<(), Failure> {
+    let timers = kms.records.secret_timers().await?;
+    for ((account, region), count) in timers.overdue() {
+        let metric = MetricKind::OverdueSecretRotations;
+        let series = Series::in_region(*account, region, metric, Vec::new());
+        note_sample(&kms.measurements, series, kms.env.clock.now(), count as f64);
+    }
+    Ok(())
+}

@@ -1,0 +1,187 @@
+//! UpdateSecretVersionStage and ListSecretVersionIds.
+
+use strongroom_aws::secretsmanager::{
+    CreatedDateType, KmsKeyIdListType, LastAccessedDateType, ListSecretVersionIdsRequest,
+    ListSecretVersionIdsResponse, SecretVersionsListEntry, SecretVersionsListType,
+    UpdateSecretVersionStageRequest, UpdateSecretVersionStageResponse,
+};
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::page_tokens;
+use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
+use strongroom_core::storage::secrets::{CURRENT, Secret};
+use strongroom_core::threads::aside::aside;
+
+use super::change::{lock, save};
+use super::draft::Draft;
+use super::encryption::Keyring;
+use super::rules::{
+    existing, invalid_next_token, invalid_parameter, not_found, require_writable, targets,
+};
+use super::{accesses, description, versions};
+
+const PAGE_SIZE: usize = 100;
+/// The number of values that are read before other work gets its turn.
+const VALUES_AT_ONCE: usize = 8;
+
+/// Secrets Manager API, UpdateSecretVersionStage.
+pub(super) struct UpdateSecretVersionStage;
+
+impl Operation for UpdateSecretVersionStage {
+    type Input = UpdateSecretVersionStageRequest;
+    type Output = UpdateSecretVersionStageResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        keys.one("secretsmanager:versionstage", input.version_stage.as_str());
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (_guard, request, secret) = lock(request).await?;
+        require_writable(&secret.record)?;
+        let mut draft = Draft::of(&secret);
+        move_label(&mut draft.record, request.input())?;
+        let label = request.input().version_stage.as_str();
+        if let Some(id) = draft.record.labelled(label)
+            && versions::ROTATED.contains(&label)
+            && secret.record.labelled(label) != Some(id)
+        {
+            require_former_key(request.call(), &secret, id).await?;
+        }
+        save(&request, draft).await?;
+        Ok(UpdateSecretVersionStageResponse {
+            arn: Some(secret.arn.as_str().into()),
+            name: Some(secret.record.name.as_str().into()),
+        })
+    }
+}
+
+/// If the version `id` is not under the secret's present key, checks that the caller may decrypt it.
+async fn require_former_key(call: &Call<'_>, secret: &Secret, id: &str) -> Result<(), Failure> {
+    let value = secret.record.version(id).and_then(|version| version.value);
+    let value = call
+        .kms
+        .records
+        .secret_value(secret, value.ok_or(versions::NO_VALUE)?)?;
+    let arn = &secret.arn;
+    let keyring = Keyring { call, arn };
+    let present = keyring.key_arn(secret.record.kms_key_id.as_deref())?;
+    if value
+        .keys
+        .iter()
+        .any(|key| Some(&key.key_arn) == present.as_ref())
+    {
+        return Ok(());
+    }
+    keyring.require_reader(&value).await
+}
+
+fn move_label(
+    record: &mut SecretRecord,
+    input: &UpdateSecretVersionStageRequest,
+) -> Result<(), Failure> {
+    let label = input.version_stage.as_str();
+    let from = input.remove_from_version_id.as_ref().map(|id| id.as_str());
+    let to = input.move_to_version_id.as_ref().map(|id| id.as_str());
+    if let Some(id) = to.filter(|id| record.version(id).is_none()) {
+        return Err(not_found(text::no_value_for_version(id)));
+    }
+    match (record.labelled(label), from) {
+        // A repeated request finds the label where it is to go.
+        (holder @ Some(_), _) if holder == to => return Ok(()),
+        (Some(holder), None) if to.is_some() => {
+            return Err(invalid_parameter(text::label_attached(label, holder)));
+        }
+        (holder, Some(from)) if holder != Some(from) => {
+            return Err(invalid_parameter(text::label_not_attached(label, from)));
+        }
+        _ => {}
+    }
+    match (from, to) {
+        (_, Some(to)) => versions::attach(record, label, to),
+        (None, None) => Err(invalid_parameter(text::NO_VERSION_NAMED)),
+        (Some(_), None) if label == CURRENT => {
+            Err(invalid_parameter(text::CURRENT_CANNOT_BE_REMOVED))
+        }
+        (Some(_), None) => {
+            versions::detach(record, label);
+            Ok(())
+        }
+    }
+}
+
+/// Secrets Manager API, ListSecretVersionIds. Lists the newest version first.
+pub(super) struct ListSecretVersionIds;
+
+impl Operation for ListSecretVersionIds {
+    type Input = ListSecretVersionIdsRequest;
+    type Output = ListSecretVersionIdsResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (input, secret) = (request.input(), existing(&request)?);
+        let record = &secret.record;
+        let has_deprecated = input.include_deprecated.is_some_and(|flag| flag.0);
+        let list = format!("{} {has_deprecated}", secret.arn);
+        let before = input.next_token.as_ref().map(|token| {
+            let number = page_tokens::position(&list, token.as_str());
+            number
+                .and_then(|number| number.parse::<u32>().ok())
+                .ok_or_else(invalid_next_token)
+        });
+        let before = before.transpose()?.unwrap_or(u32::MAX);
+        let limit = input
+            .max_results
+            .and_then(|limit| usize::try_from(limit.0).ok());
+        let mut listed = record.versions.iter().rev().filter(|version| {
+            version.number.is_some_and(|number| number < before)
+                && (has_deprecated || record.labels_of(&version.id).next().is_some())
+        });
+        let page: Vec<_> = listed.by_ref().take(limit.unwrap_or(PAGE_SIZE)).collect();
+        let last = listed.next().and(page.last()).and_then(|last| last.number);
+        let mut entries = Vec::new();
+        for (count, version) in (1..).zip(page) {
+            if count % VALUES_AT_ONCE == 0 {
+                aside().await;
+            }
+            entries.push(entry(request.kms(), &secret, version)?);
+        }
+        Ok(ListSecretVersionIdsResponse {
+            versions: Some(SecretVersionsListType(entries)),
+            next_token: last.map(|last| page_tokens::issue(&list, &last.to_string()).into()),
+            arn: Some(secret.arn.as_str().into()),
+            name: Some(record.name.as_str().into()),
+        })
+    }
+}
+
+fn entry(
+    kms: &Kms,
+    secret: &Secret,
+    version: &VersionRecord,
+) -> Result<SecretVersionsListEntry, Failure> {
+    let value = kms
+        .records
+        .secret_value(secret, version.value.ok_or(versions::NO_VALUE)?)?;
+    let keys = value.keys.iter().map(|key| match key.is_default {
+        true => "DefaultEncryptionKey".into(),
+        false => key.key_arn.as_str().into(),
+    });
+    Ok(SecretVersionsListEntry {
+        version_id: Some(version.id.as_str().into()),
+        version_stages: description::stages(&secret.record, &version.id),
+        last_accessed_date: accesses::last(kms, &secret.record, Some(version))
+            .map(LastAccessedDateType),
+        created_date: Some(CreatedDateType(version.created.into())),
+        kms_key_ids: Some(KmsKeyIdListType(keys.collect())),
+    })
+}

@@ -1,0 +1,131 @@
+//! TagResource and UntagResource. A change that would take the caller's own permission away is
+//! refused.
+
+use std::collections::BTreeSet;
+
+use strongroom_aws::secretsmanager::{Tag, TagListType, TagResourceRequest, UntagResourceRequest};
+use strongroom_aws::shape::NoOutput;
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::TagRecord;
+use strongroom_core::storage::records::secrets::SecretRecord;
+
+use super::change::{lock, save};
+use super::draft::Draft;
+use super::policies::require_kept_permission;
+use super::rules::{invalid_parameter, require_manageable, targets};
+
+/// The maximum number of tags of a secret.
+pub(super) const TAGS_MAX: usize = 50;
+
+/// Secrets Manager API, TagResource.
+pub(super) struct TagResource;
+
+impl Operation for TagResource {
+    type Input = TagResourceRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &TagResourceRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    fn condition_keys<'i>(input: &'i TagResourceRequest, _: usize, keys: &mut Keys<'i>) {
+        condition_keys(Some(&input.tags), keys);
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let tags = &request.input().tags;
+        change(request, |record| add(record, tags)).await
+    }
+}
+
+/// Secrets Manager API, UntagResource.
+pub(super) struct UntagResource;
+
+impl Operation for UntagResource {
+    type Input = UntagResourceRequest;
+    type Output = NoOutput;
+
+    fn targets(input: &UntagResourceRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    fn condition_keys<'i>(input: &'i UntagResourceRequest, _: usize, keys: &mut Keys<'i>) {
+        let removed = input.tag_keys.0.iter().map(|key| key.as_str().into());
+        keys.many("aws:tagkeys", removed.collect());
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        let removed = &request.input().tag_keys.0;
+        change(request, |record| {
+            record
+                .tags
+                .retain(|tag| removed.iter().all(|key| key.as_str() != tag.key));
+            Ok(())
+        })
+        .await
+    }
+}
+
+/// Adds `aws:RequestTag/…` and `aws:TagKeys`.
+pub(super) fn condition_keys<'i>(tags: Option<&'i TagListType>, keys: &mut Keys<'i>) {
+    keys.request_tag_texts(tags.iter().flat_map(|tags| &tags.0).map(pair));
+}
+
+/// Adds tags to a secret, or replaces their values. Errors: InvalidParameterException.
+pub(super) fn add(record: &mut SecretRecord, tags: &TagListType) -> Result<(), Failure> {
+    let mut seen = BTreeSet::new();
+    for (key, value) in tags.0.iter().map(pair) {
+        if !is_valid(key, value) || !seen.insert(key) {
+            return Err(invalid_parameter(text::INVALID_TAGS));
+        }
+        let (key, value) = (key.to_owned(), value.to_owned());
+        match record.tags.iter_mut().find(|tag| tag.key == key) {
+            Some(tag) => tag.value = value,
+            None => record.tags.push(TagRecord { key, value }),
+        }
+        if record.tags.len() > TAGS_MAX {
+            return Err(invalid_parameter(text::too_many("tags", TAGS_MAX)));
+        }
+    }
+    Ok(())
+}
+
+async fn change<O: Operation>(
+    request: Authorized<'_, O>,
+    edit: impl FnOnce(&mut SecretRecord) -> Result<(), Failure>,
+) -> Result<NoOutput, Failure> {
+    let (_guard, request, secret) = lock(request).await?;
+    require_manageable(&secret.record)?;
+    let mut draft = Draft::of(&secret);
+    edit(&mut draft.record)?;
+    if draft.record != secret.record {
+        let action = request
+            .call()
+            .op
+            .actions
+            .first()
+            .copied()
+            .unwrap_or_default();
+        require_kept_permission(&request, action, &draft.record, text::TAGS_LOCK_OUT)?;
+        save(&request, draft).await?;
+    }
+    Ok(NoOutput)
+}
+
+fn pair(tag: &Tag) -> (&str, &str) {
+    (
+        tag.key.as_ref().map_or("", |key| key.as_str()),
+        tag.value.as_ref().map_or("", |value| value.as_str()),
+    )
+}
+
+fn is_valid(key: &str, value: &str) -> bool {
+    let is_reserved = key
+        .get(..4)
+        .is_some_and(|start| start.eq_ignore_ascii_case("aws:"));
+    let is_allowed =
+        |character: char| character.is_alphanumeric() || " _.:/=+-@".contains(character);
+    !key.is_empty() && !is_reserved && key.chars().chain(value.chars()).all(is_allowed)
+}

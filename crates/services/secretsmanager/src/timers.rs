@@ -1,0 +1,107 @@
+//! What happens to secrets without a call: deletion at the end of the recovery window, rotation,
+//! delayed replication, and the storing of access dates. Decisions come from the records.
+
+use std::sync::Arc;
+
+use super::change::{lock_for_timer, save_for_timer};
+use super::draft::Draft;
+use super::{accesses, invocations, overdue, replication, runs};
+use strongroom_aws::time::iso8601;
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::secrets::SecretName;
+
+/// The maximum number of due secrets that one round looks at.
+const DUE_SECRETS_MAX: usize = 1_024;
+/// The maximum number of secrets whose access dates one round stores.
+const ACCESSES_MAX: usize = 256;
+
+/// Does one round. A node that does not lead only counts, and stores its access dates.
+pub(crate) async fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
+    if let Some(_lead) = kms.lead() {
+        lead_round(kms).await?;
+    }
+    let counted = overdue::count(kms).await;
+    accesses::flush(kms, ACCESSES_MAX).await.and(counted)
+}
+
+async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
+    run_due(kms).await?;
+    let limit = invocations::INVOCATIONS_PER_FUNCTION_MAX;
+    let due = kms
+        .records
+        .secret_timers()
+        .await?
+        .due_steps(kms.domain_time(), limit);
+    for name in due {
+        if let Some(secret) = kms.records.secret(&name)?
+            && invocations::is_due(kms, &secret)
+        {
+            invocations::spawn(kms, &secret);
+        }
+    }
+    if let Some(changes) = kms.records.sweep_secret_values()? {
+        kms.records.commit(changes).await?;
+    }
+    Ok(())
+}
+
+/// Does what is due to secrets, except invoking functions.
+pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
+    let timers = kms.records.secret_timers().await?;
+    let due = timers.due(kms.domain_time(), DUE_SECRETS_MAX);
+    drop(timers);
+    for name in due {
+        match look_at(kms, &name).await {
+            // The next round looks again.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => {
+                tracing::warn!(%failure, secret = name.name, "a change of a secret is delayed")
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Stores all access dates.
+pub(crate) async fn settle(kms: &Kms) -> Result<(), Failure> {
+    accesses::flush(kms, usize::MAX).await
+}
+
+async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
+    let _guard = lock_for_timer(kms, name).await;
+    replication::synchronize(kms, name).await?;
+    let now = kms.domain_time().into();
+    let secret = kms.records.secret(name)?;
+    let Some(secret) = secret.filter(|it| it.record.timer().is_some_and(|timer| timer.due <= now))
+    else {
+        return Ok(());
+    };
+    if let Some(mut deletion) = secret.record.deletion
+        && let Some(deadline) = kms.extended_deadline(deletion.due)
+    {
+        let mut draft = Draft::of(&secret);
+        deletion.due = deadline;
+        draft.record.deletion = Some(deletion);
+        save_for_timer(kms, draft).await?;
+        tracing::warn!(
+            secret = secret.arn,
+            until = iso8601(deadline.into()),
+            "deletion postponed because the store was full"
+        );
+    } else if secret.record.deletion.is_some() {
+        let changes = kms
+            .records
+            .change_secret(Changes::default(), Some(&secret), None)?;
+        let changes =
+            runs::put_event(kms, changes, &secret.record, "EndSecretVersionDelete", None)?;
+        kms.records.commit(changes).await?;
+        tracing::info!(secret = secret.arn, "secret deleted");
+    } else if runs::current(&secret.record).is_none() {
+        let mut draft = Draft::of(&secret);
+        runs::start_scheduled(kms, &mut draft)?;
+        save_for_timer(kms, draft).await?;
+    }
+    Ok(())
+}

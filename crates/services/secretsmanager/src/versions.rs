@@ -1,0 +1,180 @@
+//! The rules for versions and staging labels, applied to a record in memory.
+
+use std::time::Duration;
+
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_base::UnixMillis;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::records::TagRecord;
+use strongroom_core::storage::records::secrets::{
+    LabelRecord, SecretRecord, ValueId, VersionRecord,
+};
+use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS};
+
+use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
+
+/// A secret with this tag keeps all its versions, as databases need for their old keys.
+pub const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
+/// The labels of the versions whose fields a rotation may copy under the secret's present key.
+pub(super) const ROTATED: [&str; 2] = [CURRENT, PENDING];
+/// The maximum number of versions, including those that are too new to delete.
+pub(super) const VERSIONS_MAX: usize = 1_000;
+/// The maximum number of labels besides AWSCURRENT.
+pub(super) const LABELS_MAX: usize = 20;
+/// Every version that has a number has a value.
+pub(super) const NO_VALUE: Cause = Cause::Inconsistent("a secret's version has no value");
+/// The maximum number of characters of a VersionId.
+const ID_LENGTH_MAX: usize = 64;
+/// Beyond this number, the oldest versions without a label are deleted.
+const VERSIONS_KEPT: usize = 100;
+/// A version is kept at least this long.
+const VERSION_AGE_MIN: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Adds a version with a value, or gives its value to a version that has none.
+pub(super) fn add(record: &mut SecretRecord, id: &str, value: ValueId, created: Millis) {
+    record.versions.retain(|version| version.id != id);
+    // Rotation functions compare dates, so those that a wrong clock put in the future must move.
+    let mut limit = created;
+    for version in record.versions.iter_mut().rev() {
+        if version.created > created {
+            limit = Millis(limit.0.saturating_sub(1));
+            version.created = limit;
+        }
+    }
+    record.last_number = record.last_number.saturating_add(1);
+    record.versions.push(VersionRecord {
+        id: id.to_owned(),
+        created,
+        value: Some(value),
+        number: Some(record.last_number),
+        accessed: None,
+    });
+}
+
+/// Adds the AWSPENDING version of a rotation. Only a test has a value at this point.
+pub(super) fn add_pending(
+    record: &mut SecretRecord,
+    id: &str,
+    value: Option<ValueId>,
+    created: Millis,
+) {
+    record.versions.push(VersionRecord {
+        id: id.to_owned(),
+        created,
+        value,
+        number: None,
+        accessed: None,
+    });
+    set_label(record, PENDING, id);
+}
+
+/// Moves `label` to the version `id`. AWSPREVIOUS goes to the version that loses AWSCURRENT.
+pub(super) fn attach(record: &mut SecretRecord, label: &str, id: &str) -> Result<(), Failure> {
+    let old = record.labelled(label).map(str::to_owned);
+    if old.as_deref() == Some(id) {
+        return Ok(());
+    }
+    if record
+        .version(id)
+        .is_none_or(|version| version.number.is_none())
+    {
+        return Err(invalid_request(text::VERSION_WITHOUT_VALUE));
+    }
+    if label == PREVIOUS && record.labelled(CURRENT) == Some(id) {
+        return Err(invalid_parameter(text::CURRENT_AND_PREVIOUS));
+    }
+    set_label(record, label, id);
+    if let (CURRENT, Some(old)) = (label, old) {
+        set_label(record, PREVIOUS, &old);
+    }
+    Ok(())
+}
+
+/// Removes `label`. A version that never got a value of its own goes with it.
+pub(super) fn detach(record: &mut SecretRecord, label: &str) {
+    let Some(id) = record.labelled(label).map(str::to_owned) else {
+        return;
+    };
+    record.labels.retain(|known| known.label != label);
+    record
+        .versions
+        .retain(|version| version.id != id || version.number.is_some());
+}
+
+/// Returns the version that has AWSPENDING but not AWSCURRENT, which means an unfinished rotation.
+pub(super) fn unfinished(record: &SecretRecord) -> Option<&str> {
+    let pending = record.labelled(PENDING);
+    pending.filter(|_| pending != record.labelled(CURRENT))
+}
+
+/// Deletes old versions without a label, and then checks the limits. AWSPENDING does not count as a
+/// label here, so that a scheduled rotation can always start.
+pub(super) fn enforce_limits(record: &mut SecretRecord, now: UnixMillis) -> Result<(), Failure> {
+    let labels = record.labels.iter();
+    if labels
+        .filter(|known| ![CURRENT, PENDING].contains(&&*known.label))
+        .count()
+        > LABELS_MAX
+    {
+        return Err(limit_exceeded(text::too_many("staging labels", LABELS_MAX)));
+    }
+    // A replica follows its primary, which may keep more.
+    if record.primary.is_none() && !keeps_versions(record) {
+        delete_deprecated(record, now);
+    }
+    let numbered = record
+        .versions
+        .iter()
+        .filter(|version| version.number.is_some());
+    // An id beyond ASCII may count several times, so that versions leave room for a policy.
+    let count: usize = numbered
+        .map(|version| version.id.len().div_ceil(ID_LENGTH_MAX))
+        .sum();
+    if count > VERSIONS_MAX {
+        return Err(limit_exceeded(text::too_many("versions", VERSIONS_MAX)));
+    }
+    Ok(())
+}
+
+/// Tags a promoted replica of another account, which has its own tags, so that it loses no version
+/// that its primary kept.
+pub(super) fn inherit_retention(record: &mut SecretRecord, primary: Option<&SecretRecord>) {
+    let was_kept = primary.is_some_and(keeps_versions) || record.versions.len() > VERSIONS_KEPT;
+    if was_kept && !keeps_versions(record) {
+        record.tags.push(TagRecord {
+            key: KEEP_VERSIONS_TAG.to_owned(),
+            value: String::new(),
+        });
+    }
+}
+
+/// Returns whether the secret keeps its versions without a label.
+pub(super) fn keeps_versions(record: &SecretRecord) -> bool {
+    record.tags.iter().any(|tag| tag.key == KEEP_VERSIONS_TAG)
+}
+
+fn delete_deprecated(record: &mut SecretRecord, now: UnixMillis) {
+    let mut excess = record.versions.len().saturating_sub(VERSIONS_KEPT);
+    record.versions.retain(|version| {
+        let is_deleted = excess > 0
+            && now.since(version.created.into()) >= VERSION_AGE_MIN
+            && !record
+                .labels
+                .iter()
+                .any(|known| known.version_id == version.id);
+        excess -= usize::from(is_deleted);
+        !is_deleted
+    });
+}
+
+fn set_label(record: &mut SecretRecord, label: &str, id: &str) {
+    if record.labelled(label) == Some(id) {
+        return;
+    }
+    detach(record, label);
+    record.labels.push(LabelRecord {
+        label: label.to_owned(),
+        version_id: id.to_owned(),
+    });
+}

@@ -1,0 +1,345 @@
+//! PutSecretValue and UpdateSecret. A request that repeats a token and its value adds no version.
+
+use strongroom_aws::error::SecretsException;
+use strongroom_aws::json::Json;
+use strongroom_aws::secretsmanager::{
+    ClientRequestTokenType, DescriptionType, KmsKeyIdType, MedeaTypeType, PutSecretValueRequest,
+    PutSecretValueResponse, UpdateSecretRequest, UpdateSecretResponse,
+};
+use strongroom_aws::text::secretsmanager as text;
+use strongroom_base::id::uuid;
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::operation::Input;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret};
+
+use super::change::{lock, save};
+use super::draft::Draft;
+use super::encryption::{KeyError, Keyring, Plaintext};
+use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
+use super::versions::ROTATED;
+use super::{description, schedule, versions};
+
+/// The input member of [`CheckAndSet`] that holds the number of the current version, or 0.
+pub const EXPECTED_NUMBER: &str = "ExpectedNumber";
+
+/// The maximum number of KMS keys that can decrypt one version.
+const KEYS_PER_VALUE_MAX: usize = 8;
+const INVALID_CHECK: Cause = Cause::Invariant("a check-and-set request is malformed");
+
+/// Secrets Manager API, PutSecretValue.
+pub(super) struct PutSecretValue;
+
+impl Operation for PutSecretValue {
+    type Input = PutSecretValueRequest;
+    type Output = PutSecretValueResponse;
+
+    fn targets(input: &PutSecretValueRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<PutSecretValueResponse, Failure> {
+        put(request, None).await
+    }
+}
+
+/// PutSecretValue for Vault clients, which may require that no other write came first. Errors:
+/// also PreconditionNotMetException.
+pub struct CheckAndSet;
+
+impl Operation for CheckAndSet {
+    type Input = PutSecretValueRequest;
+    type Output = PutSecretValueResponse;
+
+    fn targets(input: &PutSecretValueRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<PutSecretValueResponse, Failure> {
+        let Input::Json(input) = &request.call().input else {
+            return Err(INVALID_CHECK.into());
+        };
+        let expected = match input.get(EXPECTED_NUMBER) {
+            Some(Json::Number(number)) => Some(number.parse().map_err(|_| INVALID_CHECK)?),
+            _ => None,
+        };
+        put(request, expected).await
+    }
+}
+
+async fn put<O: Operation<Input = PutSecretValueRequest>>(
+    request: Authorized<'_, O>,
+    expected_number: Option<u32>,
+) -> Result<PutSecretValueResponse, Failure> {
+    let (call, input) = (request.call(), request.input());
+    let value = Plaintext::of(input.secret_string.as_ref(), input.secret_binary.as_ref())?;
+    let value = value.ok_or_else(|| invalid_request(text::NO_VALUE))?;
+    let (_guard, request, secret) = lock(request).await?;
+    require_writable(&secret.record)?;
+    check_rotation_token(input, &secret.record)?;
+    let current = secret.record.labelled(CURRENT);
+    let number = current.and_then(|id| secret.record.version(id)?.number);
+    if expected_number.is_some_and(|expected| expected != number.unwrap_or(0)) {
+        return Err(refuse_with(
+            SecretsException::PreconditionNotMet,
+            text::CHECK_AND_SET,
+        ));
+    }
+    let id = version_id(call, input.client_request_token.as_ref());
+    let stages = input.version_stages.iter().flat_map(|stages| &stages.0);
+    let mut labels: Vec<&str> = stages.map(|stage| stage.as_str()).collect();
+    let mut draft = Draft::of(&secret);
+    if !is_retry(call, &secret, &id, value).await? {
+        let is_first = current.is_none() && secret.record.version(&id).is_none();
+        if labels.is_empty() || is_first {
+            labels.push(CURRENT);
+        }
+        draft.add_version(call, &id, value).await?;
+    }
+    if labels.contains(&CURRENT) && labels.contains(&PREVIOUS) {
+        return Err(invalid_parameter(text::CURRENT_AND_PREVIOUS));
+    }
+    for label in labels {
+        versions::attach(&mut draft.record, label, &id)?;
+    }
+    if draft.record.labelled(CURRENT) != current {
+        schedule::count_as_rotation(&mut draft.record, call.kms.domain_time());
+    }
+    let record = save_if_changed(&request, &secret, draft).await?;
+    Ok(PutSecretValueResponse {
+        arn: Some(secret.arn.as_str().into()),
+        name: Some(record.name.as_str().into()),
+        version_stages: description::stages(&record, &id),
+        version_id: Some(id.into()),
+    })
+}
+
+/// Secrets Manager API, UpdateSecret.
+pub(super) struct UpdateSecret;
+
+impl Operation for UpdateSecret {
+    type Input = UpdateSecretRequest;
+    type Output = UpdateSecretResponse;
+
+    fn targets(input: &UpdateSecretRequest) -> Vec<Target<'_>> {
+        targets(&input.secret_id)
+    }
+
+    fn condition_keys<'i>(input: &'i UpdateSecretRequest, _: usize, keys: &mut Keys<'i>) {
+        let (description, key_id) = (input.description.as_ref(), input.kms_key_id.as_ref());
+        condition_keys(description, key_id, input.kind.as_ref(), keys);
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<UpdateSecretResponse, Failure> {
+        let (call, input) = (request.call(), request.input());
+        let value = Plaintext::of(input.secret_string.as_ref(), input.secret_binary.as_ref())?;
+        if input
+            .kind
+            .as_ref()
+            .is_some_and(|kind| !kind.as_str().is_empty())
+        {
+            return Err(invalid_parameter(text::NO_EXTERNAL_SECRETS));
+        }
+        let (_guard, request, secret) = lock(request).await?;
+        require_writable(&secret.record)?;
+        let mut draft = Draft::of(&secret);
+        if let Some(description) = &input.description {
+            draft.record.description = non_empty(description.as_str());
+        }
+        if let Some(key_id) = &input.kms_key_id {
+            change_key(call, &secret, &mut draft, non_empty(key_id.as_str())).await?;
+        }
+        let id = version_id(call, input.client_request_token.as_ref());
+        if let Some(value) = value
+            && !is_retry(call, &secret, &id, value).await?
+        {
+            draft.add_version(call, &id, value).await?;
+            versions::attach(&mut draft.record, CURRENT, &id)?;
+            if secret.record.labelled(PENDING) != secret.record.labelled(CURRENT) {
+                versions::detach(&mut draft.record, PENDING);
+            }
+            schedule::count_as_rotation(&mut draft.record, call.kms.domain_time());
+        }
+        let record = save_if_changed(&request, &secret, draft).await?;
+        Ok(UpdateSecretResponse {
+            arn: Some(secret.arn.as_str().into()),
+            name: Some(record.name.into()),
+            version_id: value.map(|_| id.into()),
+        })
+    }
+}
+
+/// Adds the condition keys that CreateSecret and UpdateSecret share.
+pub(super) fn condition_keys<'i>(
+    description: Option<&'i DescriptionType>,
+    key_id: Option<&'i KmsKeyIdType>,
+    kind: Option<&'i MedeaTypeType>,
+    keys: &mut Keys<'i>,
+) {
+    keys.maybe(
+        "secretsmanager:description",
+        description.map(DescriptionType::as_str),
+    );
+    keys.maybe("secretsmanager:kmskeyid", key_id.map(KmsKeyIdType::as_str));
+    keys.maybe("secretsmanager:type", kind.map(MedeaTypeType::as_str));
+}
+
+/// Returns the ClientRequestToken, or a new id for a client that sends none.
+pub(super) fn version_id(call: &Call<'_>, token: Option<&ClientRequestTokenType>) -> String {
+    token.map_or_else(
+        || uuid(&*call.kms.env.random),
+        |token| token.as_str().to_owned(),
+    )
+}
+
+/// An empty string resets a member.
+pub(super) fn non_empty(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+/// A repeated request is saved only to retry the replicas that failed.
+async fn save_if_changed<O: Operation>(
+    request: &Authorized<'_, O>,
+    secret: &Secret,
+    draft: Draft,
+) -> Result<SecretRecord, Failure> {
+    let mut replicas = draft.record.replicas.iter();
+    match draft.record == secret.record && replicas.all(|replica| replica.error.is_none()) {
+        true => Ok(draft.record),
+        false => save(request, draft).await,
+    }
+}
+
+/// Returns whether the version `id` already has `value`. Errors: ResourceExistsException if it has
+/// another.
+async fn is_retry(
+    call: &Call<'_>,
+    secret: &Secret,
+    id: &str,
+    value: Plaintext<'_>,
+) -> Result<bool, Failure> {
+    let Some(stored) = secret.record.version(id).and_then(|version| version.value) else {
+        return Ok(false);
+    };
+    let stored = call.kms.records.secret_value(secret, stored)?;
+    if (Keyring {
+        call,
+        arn: &secret.arn,
+    })
+    .matches(&stored, value)
+    .await?
+    {
+        return Ok(true);
+    }
+    let message = text::token_in_use(id, &secret.arn);
+    Err(refuse_with(SecretsException::ResourceExists, message))
+}
+
+fn check_rotation_token(
+    input: &PutSecretValueRequest,
+    record: &SecretRecord,
+) -> Result<(), Failure> {
+    let Some(token) = &input.rotation_token else {
+        return Ok(());
+    };
+    let run = record
+        .rotation
+        .as_ref()
+        .and_then(|rotation| rotation.run.as_ref());
+    match run.is_some_and(|run| token.0.matches(run.token.as_bytes())) {
+        true => Ok(()),
+        false => Err(invalid_parameter(text::WRONG_ROTATION_TOKEN)),
+    }
+}
+
+/// The choice of the key discloses what others write later, and the fields that a rotation copies.
+/// A disabled or deleted key may be replaced.
+async fn require_old_keys(keyring: Keyring<'_>, secret: &Secret) -> Result<(), Failure> {
+    let record = &secret.record;
+    match keyring
+        .require_decryption(record.kms_key_id.as_deref())
+        .await
+    {
+        Ok(_) | Err(KeyError::Unusable(_)) => {}
+        Err(error) => return Err(error.into()),
+    }
+    // The secret's alias may no longer name the key of these versions.
+    for label in ROTATED {
+        if let Some(value) = record
+            .labelled(label)
+            .and_then(|id| record.version(id)?.value)
+        {
+            let value = keyring.call.kms.records.secret_value(secret, value)?;
+            keyring.require_reader(&value).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Selects the key for new versions, and lets it also decrypt the versions with AWS's labels. As in
+/// AWS, a version stays as it is if the caller lacks a permission or its key is unusable. Naming the
+/// same key again retries those versions.
+async fn change_key(
+    call: &Call<'_>,
+    secret: &Secret,
+    draft: &mut Draft,
+    key_id: Option<String>,
+) -> Result<(), Failure> {
+    let keyring = Keyring {
+        call,
+        arn: &secret.arn,
+    };
+    let is_changed = key_id != secret.record.kms_key_id;
+    if is_changed {
+        require_old_keys(keyring, secret).await?;
+        if let Some(key_id) = &key_id {
+            keyring.test_key(key_id).await?;
+        }
+    }
+    let key_arn = keyring.key_arn(key_id.as_deref())?;
+    for (index, version) in secret.record.versions.iter().enumerate() {
+        let mut labels = secret.record.labels_of(&version.id);
+        let is_labelled = labels.any(|label| [CURRENT, PENDING, PREVIOUS].contains(&label));
+        let Some(value) = version.value.filter(|_| is_labelled) else {
+            continue;
+        };
+        let mut value = (*call.kms.records.secret_value(secret, value)?).clone();
+        let mut keys = value.keys.iter();
+        if !is_changed && keys.any(|key| Some(&key.key_arn) == key_arn.as_ref()) {
+            continue;
+        }
+        let wrapped = async {
+            let data_key = keyring.data_key(&value).await?;
+            keyring
+                .wrap(key_id.as_deref(), &value.version_id, &data_key)
+                .await
+        };
+        let key = match wrapped.await {
+            Ok(key) => key,
+            Err(KeyError::Transient(failure)) => return Err(failure),
+            Err(KeyError::Denied(failure) | KeyError::Unusable(failure)) => {
+                tracing::warn!(
+                    %failure,
+                    secret = secret.arn,
+                    version = version.id,
+                    "a version stays under its former key; repeat UpdateSecret when both are usable"
+                );
+                continue;
+            }
+        };
+        value.keys.retain(|known| known.key_arn != key.key_arn);
+        value.keys.insert(0, key);
+        value.keys.truncate(KEYS_PER_VALUE_MAX);
+        let id = draft.add_value(&call.kms.env, &value);
+        draft
+            .record
+            .versions
+            .get_mut(index)
+            .ok_or(Cause::Invariant("a key change lost a version"))?
+            .value = Some(id);
+    }
+    draft.record.kms_key_id = key_id;
+    Ok(())
+}
