@@ -87,8 +87,8 @@ impl fmt::Display for Rejected {
             }
             Rejected::NotADocument => "not a signed attestation document",
             Rejected::Certificate => "a certificate is malformed",
-            Rejected::Untrusted => "the certificates do not lead to a trusted root",
-            Rejected::Expired => "the document or a certificate is not valid at this time",
+            Rejected::Untrusted => "the certificate chain does not end at a trusted root",
+            Rejected::Expired => "the document or a certificate is expired or not yet valid",
             Rejected::BadSignature => "the signature is not valid",
             Rejected::NoPublicKey => "the document has no public key",
             Rejected::PublicKey => "the public key is not an RSA key of 2048 to 4096 bits",

@@ -41,8 +41,8 @@ pub enum RootRejected {
 impl fmt::Display for RootRejected {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            RootRejected::NotPem => formatter.write_str("not certificates in PEM"),
-            RootRejected::None => formatter.write_str("there is no certificate"),
+            RootRejected::NotPem => formatter.write_str("expected certificates in PEM format"),
+            RootRejected::None => formatter.write_str("no certificate was found"),
             RootRejected::TooMany => {
                 write!(formatter, "there are more than {ROOTS_MAX} certificates")
             }

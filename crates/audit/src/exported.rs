@@ -415,8 +415,8 @@ impl fmt::Display for What {
                 return write!(out, "public key not found for fingerprint {fingerprint}");
             }
             Self::Signature => "signature verification failed",
-            Self::NotThePrevious => "is not the digest that its successor names",
-            Self::Unreached => "no digest leads to it",
+            Self::NotThePrevious => "does not match the previous digest recorded in its successor",
+            Self::Unreached => "is not reachable through the digest chain",
             Self::Hash => "hash value doesn't match",
         })
     }

@@ -10,7 +10,7 @@ use crate::input::is_blank;
 /// [`EXPECTED`].
 const QUOTING: [(&str, &str); 5] = [
     ("unknown field ", "unknown field"),
-    ("unknown variant ", "unknown word"),
+    ("unknown variant ", "unknown value"),
     ("invalid type: ", "invalid type"),
     ("invalid value: ", "invalid value"),
     ("invalid length ", "invalid length"),
@@ -41,9 +41,9 @@ impl FileFault {
         let reason = match (error.raw_os_error(), error.kind()) {
             (Some(code), _) => io::Error::from_raw_os_error(code).to_string(),
             (None, io::ErrorKind::InvalidData) => {
-                "it is no text in UTF-8; save it as such".to_owned()
+                "the file is not UTF-8 text; save it as UTF-8".to_owned()
             }
-            (None, io::ErrorKind::FileTooLarge) => "it is too long".to_owned(),
+            (None, io::ErrorKind::FileTooLarge) => "the file is too large".to_owned(),
             (None, kind) => kind.to_string(),
         };
         Self::because(path, reason)
@@ -80,7 +80,7 @@ impl FileFault {
         } else if line.trim_end().ends_with('=') && line.matches('=').count() == 1 {
             "the setting has no value; enter one, or remove the line"
         } else {
-            "it is no TOML; look at quotes, brackets and line breaks"
+            "invalid TOML; check the quotes, brackets and line breaks"
         };
         Self::syntax(path, line, reason)
     }
@@ -126,7 +126,7 @@ pub fn without_input(message: &str) -> String {
     }
     let quoting = QUOTING.iter().find(|(head, _)| message.starts_with(head));
     let Some((_, kept)) = quoting else {
-        return "a value that does not fit".to_owned();
+        return "invalid value".to_owned();
     };
     // What was found comes first and may have these words itself; what was expected has none of them.
     match message.rsplit_once(EXPECTED) {
@@ -153,7 +153,7 @@ fn in_words(expected: &str) -> &str {
     match expected {
         "u8" | "u16" | "u32" | "u64" | "usize" => "a whole number",
         "f64" => "a number",
-        "a string" | "path string" => "a text in quotes",
+        "a string" | "path string" => "a string in quotes",
         "a boolean" => "true or false",
         "a sequence" => "a list",
         "a map" => "a table",
@@ -179,7 +179,7 @@ mod tests {
             ),
             (
                 "unknown variant `hunter2`, expected one of `hex`, `pem`",
-                "unknown word, expected one of `hex`, `pem`",
+                "unknown value, expected one of `hex`, `pem`",
             ),
             (
                 "invalid type: string \"hunter2, expected hunter2\", expected u16",
@@ -193,8 +193,8 @@ mod tests {
                 "unknown field `hunter2`, there are no fields",
                 "unknown field",
             ),
-            ("hunter2 is no date", "a value that does not fit"),
-            ("", "a value that does not fit"),
+            ("hunter2 is no date", "invalid value"),
+            ("", "invalid value"),
         ] {
             assert_eq!(without_input(message), told);
         }

@@ -46,11 +46,11 @@ impl Endpoint {
         let is_tls = match uri.scheme() {
             Some(scheme) if *scheme == Scheme::HTTPS => true,
             Some(scheme) if *scheme == Scheme::HTTP => false,
-            _ => return Err(invalid("the endpoint is no http or https URL")),
+            _ => return Err(invalid("the endpoint is not a valid http or https URL")),
         };
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
         if host.is_empty() || uri.query().is_some() {
-            return Err(invalid("the endpoint is no http or https URL"));
+            return Err(invalid("the endpoint is not a valid http or https URL"));
         }
         // `Uri` reports an invalid port as absent, which would select the default port.
         let authority = uri.authority().map_or("", |authority| authority.as_str());
@@ -170,8 +170,8 @@ impl fmt::Display for Unreachable {
         match self {
             Self::Connect(error) => write!(out, "{error}"),
             Self::Tls(error) => write!(out, "TLS failed: {error}"),
-            Self::Timeout => out.write_str("there was no answer in time"),
-            Self::Ended(reason) => write!(out, "the connection ended: {reason}"),
+            Self::Timeout => out.write_str("the request timed out"),
+            Self::Ended(reason) => write!(out, "the connection was closed: {reason}"),
         }
     }
 }

@@ -91,9 +91,7 @@ impl fmt::Display for NotDone {
             Self::Unreachable(error) => write!(out, "{error}"),
             Self::Refused { code, message } if message.is_empty() => out.write_str(code),
             Self::Refused { code, message } => write!(out, "{code}: {message}"),
-            Self::Credentials => {
-                out.write_str("the credentials have characters that none can have")
-            }
+            Self::Credentials => out.write_str("the credentials contain invalid characters"),
         }
     }
 }

@@ -30,7 +30,7 @@ pub fn roots(path: &Path) -> Result<Trusted, FileFault> {
     for certificate in certificates(path)? {
         trusted
             .add(certificate)
-            .map_err(|_| FileFault::new(path, "a certificate in it cannot be read"))?;
+            .map_err(|_| FileFault::new(path, "the file contains an invalid certificate"))?;
     }
     Ok(trusted)
 }
@@ -46,7 +46,7 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileFau
         .collect::<Result<_, _>>()
         .map_err(|error| pem_fault(path, &error))?;
     match found.is_empty() {
-        true => Err(FileFault::new(path, "there is no PEM certificate in it")),
+        true => Err(FileFault::new(path, "the file contains no PEM certificate")),
         false => Ok(found),
     }
 }
@@ -65,10 +65,10 @@ pub fn private_key(
     key.map_err(|error| match error {
         // RFC 7468 §11, and RFC 1421 §4.6.1.1 as OpenSSL has it.
         _ if pem.expose().windows(9).any(|word| word == b"ENCRYPTED") => {
-            let reason = "the private key in it is encrypted; `openssl pkey` writes it without";
+            let reason = "the private key is encrypted; decrypt it with `openssl pkey`";
             FileFault::new(path, reason)
         }
-        PemError::NoItemsFound => FileFault::new(path, "there is no PEM private key in it"),
+        PemError::NoItemsFound => FileFault::new(path, "the file contains no PEM private key"),
         error => pem_fault(path, &error),
     })
 }
@@ -87,7 +87,7 @@ fn pem_in(file: File, path: &Path) -> Result<Secret<Vec<u8>>, FileFault> {
     let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
     // X.690 §8.1: a SEQUENCE with a length that takes bytes of its own, which no text begins with.
     if let [0x30, 0x80..=0x84, ..] = read.expose().as_slice() {
-        let reason = "it is binary (DER or PKCS #12) and must be PEM, which Windows calls Base-64; `openssl` converts it";
+        let reason = "the file is binary (DER or PKCS #12) and must be PEM, which Windows calls Base-64; convert it with `openssl`";
         return Err(FileFault::new(path, reason));
     }
     Ok(saved::pem(read))
@@ -97,16 +97,16 @@ fn pem_in(file: File, path: &Path) -> Result<Secret<Vec<u8>>, FileFault> {
 fn pem_fault(path: &Path, error: &PemError) -> FileFault {
     match error {
         PemError::Io(error) => FileFault::unreadable(path, error),
-        PemError::MissingSectionEnd { .. } => {
-            FileFault::new(path, "a PEM block in it has no line that ends it")
-        }
+        PemError::MissingSectionEnd { .. } => FileFault::new(path, "a PEM block has no END line"),
         PemError::IllegalSectionStart { .. } => FileFault::new(
             path,
-            "a PEM block in it has no whole first line; were its line breaks lost?",
+            "a PEM block has a malformed BEGIN line; check that its line breaks are intact",
         ),
-        PemError::Base64Decode(_) => FileFault::new(path, "a PEM block in it is no base64"),
-        PemError::NoItemsFound => FileFault::new(path, "there is no PEM block of this kind in it"),
-        _ => FileFault::new(path, "it is no PEM file"),
+        PemError::Base64Decode(_) => FileFault::new(path, "a PEM block contains invalid base64"),
+        PemError::NoItemsFound => {
+            FileFault::new(path, "the file contains no PEM block of the expected type")
+        }
+        _ => FileFault::new(path, "the file is not valid PEM"),
     }
 }
 
@@ -154,7 +154,10 @@ fn bundle(path: &Path) -> Result<Trusted, FileFault> {
         is_empty &= trusted.add(certificate).is_err();
     }
     match is_empty {
-        true => Err(FileFault::new(path, "no certificate in it can be read")),
+        true => Err(FileFault::new(
+            path,
+            "the file contains no valid certificate",
+        )),
         false => Ok(trusted),
     }
 }
@@ -165,7 +168,7 @@ fn system_roots() -> io::Result<RootCertStore> {
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {
         return Err(invalid(
-            "the system trusts no certificates; name a file of them as ca",
+            "the system has no trusted CA certificates; specify a CA file as ca",
         ));
     }
     Ok(roots)

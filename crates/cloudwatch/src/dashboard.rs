@@ -80,7 +80,7 @@ impl Report {
         self.known_members(body, BODY_MEMBERS);
         self.optional_texts(body, &["start", "end"]);
         if body.optional("end").is_some() && body.optional("start").is_none() {
-            self.error(&body.member("start"), "Should be present if end is");
+            self.error(&body.member("start"), "Should be present if end is present");
         }
         self.optional_choice(body, "periodOverride", &["auto", "inherit"]);
         if let Some(variables) = body.optional("variables") {

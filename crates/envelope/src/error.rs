@@ -31,12 +31,12 @@ impl fmt::Display for SealError {
             Self::Write(error) => write!(out, "the message cannot be written: {error}"),
             Self::Reserved(key) => write!(
                 out,
-                "the context must not have {key}: what begins with {RESERVED_PREFIX} belongs to the format"
+                "the encryption context must not contain {key}: the prefix {RESERVED_PREFIX} is reserved"
             ),
             Self::ContextTooLong => {
-                out.write_str("the context is too long: 65,535 bytes are the most")
+                out.write_str("the encryption context is too long: the limit is 65,535 bytes")
             }
-            Self::DataKeys => out.write_str("no header can hold the data keys"),
+            Self::DataKeys => out.write_str("the header has no encrypted data key, or too many"),
             Self::TooLong => out.write_str("the plaintext is too long for one message"),
             Self::NotSigned => out.write_str("the message could not be signed"),
         }
@@ -91,13 +91,14 @@ impl fmt::Display for OpenError {
             Self::Read(error) => write!(out, "the message cannot be read: {error}"),
             Self::Write(error) => write!(out, "the plaintext cannot be written: {error}"),
             Self::NoMessage => out.write_str(
-                "this is no encrypted message: it does not begin as one of the AWS Encryption SDK",
+                "the input is not an encrypted message in the AWS Encryption SDK format",
             ),
             Self::Base64 => out.write_str("the message is in base64: decode it first"),
             Self::WithoutCommitment(suite) => write!(
                 out,
-                "the message is of the old suite 0x{suite:04x}, which does not commit to its key: it could open to \
-                 something else for somebody else, and is not opened"
+                "the message uses the legacy algorithm suite 0x{suite:04x}, which is not \
+                 supported: without key commitment, it could decrypt to different plaintexts for \
+                 different recipients"
             ),
             Self::Malformed(part) => write!(out, "the {part} in the header is malformed"),
             Self::HeaderTooLong => {
@@ -105,19 +106,21 @@ impl fmt::Display for OpenError {
             }
             Self::FrameTooLong(bytes) => write!(
                 out,
-                "the message has frames of {bytes} bytes: more than {FRAME_BYTES_MAX} are not held in memory"
+                "the message has frames of {bytes} bytes, which exceeds the limit of {FRAME_BYTES_MAX}"
             ),
-            Self::Cut => out.write_str("the message is cut: its end is missing"),
-            Self::OtherDataKey => out
-                .write_str("the data key is not that of the message: its commitment is to another"),
-            Self::HeaderChanged => out.write_str("the header of the message was changed"),
+            Self::Cut => out.write_str("the message is truncated"),
+            Self::OtherDataKey => {
+                out.write_str("the data key does not match the message's key commitment")
+            }
+            Self::HeaderChanged => out.write_str("the message header was modified"),
             Self::FrameChanged(number) => write!(
                 out,
-                "frame {number} of the message was changed, or is not where it belongs"
+                "frame {number} of the message was modified or is out of order"
             ),
-            Self::Signature => out
-                .write_str("the signature of the message is missing or not valid: it was changed"),
-            Self::Trailing => out.write_str("something follows the end of the message"),
+            Self::Signature => {
+                out.write_str("the message was modified: its signature is missing or not valid")
+            }
+            Self::Trailing => out.write_str("unexpected data follows the end of the message"),
         }
     }
 }

@@ -239,12 +239,12 @@ fn what_is_no_message_is_told_apart() {
         let error = open(message, &data_key(7)).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     };
-    check(b"", "is cut");
-    check(b"-----BEGIN PGP MESSAGE-----", "no encrypted message");
-    check(&[2, 4, 0x79], "no encrypted message");
+    check(b"", "is truncated");
+    check(b"-----BEGIN PGP MESSAGE-----", "not an encrypted message");
+    check(&[2, 4, 0x79], "not an encrypted message");
     let text = STANDARD.encode(seal(Suite::Signed, b"x"));
     check(text.as_bytes(), "in base64");
-    check(&[1, 0x80, 3, 0x78], "old suite 0x0378");
+    check(&[1, 0x80, 3, 0x78], "legacy algorithm suite 0x0378");
     check(b"AYADeA==", "in base64");
 }
 

@@ -79,7 +79,7 @@ impl std::fmt::Display for Code {
             Self::SealUnreadable => "the seal is damaged or from a newer version; restore it",
             Self::ChangePending => "another change of the domain is in progress; try again",
             Self::NothingPending => "no such change is pending",
-            Self::EpochRefused => "the epoch is unknown or current",
+            Self::EpochRefused => "the epoch is unknown or is the current epoch",
             Self::TokenRefused => "a stored key is damaged, or its domain key is unknown",
             Self::NotOwner => "the session does not own the key",
             Self::KeyStateRefused => "the key's state forbids its use",

@@ -6,7 +6,7 @@ use crate::{Cluster, Endpoint};
 
 /// The HSM is not the configured one.
 pub(crate) const UNTRUSTED: &str =
-    "the HSM is not the one that the configuration names; check `ca` or `key`";
+    "the HSM's identity does not match the configuration; check `ca` or `key`";
 
 /// Prefixes a cause with the socket or address that it concerns.
 pub(crate) fn with_endpoint(endpoint: &Endpoint, cause: &str) -> String {
@@ -58,7 +58,7 @@ fn closed_by_server(endpoint: &Endpoint) -> &'static str {
             "the server closed the connection; `strongroom status` shows the state of its HSMs"
         }
         Endpoint::Address { cluster: None, .. } => {
-            "the server has no active HSM for this cluster, or cannot tell which one is meant; check `strongroom status`, or configure the cluster's `id`"
+            "the server has no active HSM for this cluster, or cannot determine the cluster; check `strongroom status`, or configure the cluster's `id`"
         }
         Endpoint::Address { .. } => {
             "the server has no active HSM for this cluster id; check the id and `strongroom status`"

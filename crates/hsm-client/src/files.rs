@@ -43,13 +43,13 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
     let pem = pem(path)?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.expose()).collect();
     let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| FileFault::new(path, "there is no PEM certificate in it"))
+    found.ok_or_else(|| FileFault::new(path, "the file contains no PEM certificate"))
 }
 
 /// Reads the private key in a PEM file.
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, FileFault> {
     let pem = pem(path)?;
-    let reason = "there is no PEM private key without a password in it";
+    let reason = "the file contains no unencrypted PEM private key";
     PrivateKeyDer::from_pem_slice(pem.expose()).map_err(|_| FileFault::new(path, reason))
 }
 

@@ -104,9 +104,9 @@ impl fmt::Display for ArenaError {
         match self {
             Self::TooSmall { granted, .. } => write!(
                 out,
-                "the secret arena needs {ARENA_BYTES_MIN} bytes of locked memory, RLIMIT_MEMLOCK grants {granted}"
+                "the secret arena needs {ARENA_BYTES_MIN} bytes of locked memory, but RLIMIT_MEMLOCK allows {granted}"
             ),
-            Self::AlreadyEntered => out.write_str("the heap is in an arena already"),
+            Self::AlreadyEntered => out.write_str("the heap already uses an arena"),
         }
     }
 }

@@ -53,7 +53,7 @@ pub(crate) async fn read(
         ..Declared::parse(request, Algorithm::Crc32)?
     };
     if matches!(declared.framing, Framing::Chunked { is_signed: true }) {
-        let message = "Only uploads take signed chunks. Sign the SHA-256 of this body instead.";
+        let message = "Only uploads support signed chunks. Sign the SHA-256 of this body instead.";
         return Err(Error::new(Code::NotImplemented, message));
     }
     if declared.length > bytes_max as u64 {

@@ -153,7 +153,7 @@ impl fmt::Display for Failure {
         match self {
             Self::Unreachable(cause) => write!(out, "is unreachable: {cause}"),
             Self::Timeout => out.write_str("did not respond in time"),
-            Self::Superseded => out.write_str("failed another call"),
+            Self::Superseded => out.write_str("was abandoned because a concurrent call failed"),
             Self::Disconnected(cause) => write!(out, "closed the connection: {cause}"),
             Self::Interrupted(cause) => write!(out, "did not complete the call: {cause}"),
             Self::NoLeader => out.write_str("has no quorum"),

@@ -131,7 +131,7 @@ fn handshake_failure(error: io::Error) -> Failure {
 }
 
 fn unparsable(path: &Path) -> String {
-    FileFault::new(path, "a certificate in it cannot be read").to_string()
+    FileFault::new(path, "the file contains an invalid certificate").to_string()
 }
 
 fn unreachable(error: io::Error) -> Failure {

@@ -78,15 +78,15 @@ pub enum BackupFault {
 impl fmt::Display for BackupFault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotABackup => out.write_str("this is no backup that strongroom made"),
+            Self::NotABackup => out.write_str("this file is not a Strongroom backup"),
             Self::Newer { found } => write!(
                 out,
-                "this backup was made by a newer strongroom (format {found}, this one knows {BACKUP_FORMAT}); \
-                 use that version"
+                "this backup was created by a newer version of Strongroom (format {found}; this \
+                 version supports {BACKUP_FORMAT}); use that version"
             ),
             Self::Cut { length } => write!(
                 out,
-                "this backup is cut off after {length} bytes; use another copy"
+                "this backup is truncated after {length} bytes; use another copy"
             ),
             Self::Damaged { offset } => write!(
                 out,

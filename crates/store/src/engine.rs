@@ -55,11 +55,11 @@ impl std::fmt::Display for StoreError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str(match self {
             Self::Full => "the disk of the data folder is full",
-            Self::Damaged => "the store is damaged here",
+            Self::Damaged => "the stored data is damaged",
             Self::Busy => "the store is busy",
-            Self::TooLarge => "too large for the store",
+            Self::TooLarge => "a key, value or commit is too large for the store",
             Self::Closed => "the store is closed",
-            Self::Unanchored => "the key process does not vouch for the store",
+            Self::Unanchored => "the key process did not confirm the store's rollback anchor",
             Self::NotLeader => "no leader accepted the change; see `strongroom status --all`",
             Self::SharedFull => "etcd is full; compact and defragment it, or raise its quota",
             Self::Uncertain => "the change was not confirmed; check whether it took effect",

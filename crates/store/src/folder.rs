@@ -83,36 +83,36 @@ impl std::fmt::Display for FolderError {
         match self {
             Self::InUse => write!(
                 out,
-                "another strongroom uses this data folder; stop it, or choose another folder"
+                "another strongroom process is using this data folder; stop it, or choose another folder"
             ),
             Self::Newer { found } => write!(
                 out,
-                "this data folder was written by a newer strongroom \
-                 (format {found}, this one knows {FORMAT_VERSION}); start that version"
+                "this data folder was written by a newer version of Strongroom (format {found}; \
+                 this version supports {FORMAT_VERSION}); start that version"
             ),
             Self::OtherKind {
                 found: Kind::Server,
             } => write!(
                 out,
-                "dev refuses a folder made by init; choose another folder, or use serve"
+                "dev cannot use a production data folder; choose another folder, or use `strongroom serve`"
             ),
             Self::OtherKind { found: Kind::Dev } => write!(
                 out,
-                "serve refuses a folder made by dev; make one with strongroom init"
+                "serve cannot use a development data folder; create a production folder with `strongroom init`"
             ),
             Self::NoFormat => write!(
                 out,
-                "this folder holds files but no format file, so it is no data folder; \
-                 choose an empty folder"
+                "this folder is not a data folder: it contains files but no format file; choose \
+                 an empty folder"
             ),
             Self::UnknownFormat => write!(
                 out,
-                "the format file of this data folder is not understood; restore it from a backup"
+                "the format file of this data folder is invalid; restore it from a backup"
             ),
             Self::NotEmpty => write!(out, "this folder is not empty; choose an empty folder"),
             Self::Missing => write!(
                 out,
-                "there is no data folder here; check the path, or make one with strongroom init"
+                "there is no data folder here; check the path, or create one with `strongroom init`"
             ),
             Self::Io(error) => write!(
                 out,

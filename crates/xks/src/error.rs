@@ -164,7 +164,7 @@ impl fmt::Display for Invalid {
         match self {
             Self::NotJson => out.write_str("the body must be a JSON object with unique names"),
             Self::UnknownMember => {
-                out.write_str("the operation does not define one of the members")
+                out.write_str("the body has a member that the operation does not define")
             }
             Self::Missing(member) => write!(out, "{member} is required"),
             Self::Malformed(member, form) => write!(out, "{member} must be {form}"),

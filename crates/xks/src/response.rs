@@ -179,7 +179,7 @@ impl HealthStatus {
         Members::parse(body, |members| {
             let fleet = entries(members, FLEET)?;
             if fleet.is_empty() {
-                return Err(Invalid::Malformed(FLEET, "an array with an entry"));
+                return Err(Invalid::Malformed(FLEET, "a non-empty array"));
             }
             let fleet = fleet.iter();
             let fleet = fleet.map(|entry| KeyManager::read(Members::of(FLEET, entry)?));

@@ -99,7 +99,7 @@ impl fmt::Display for Fault {
         let after = self.after.as_ref().map_or(0, |after| after.sequence);
         write!(
             out,
-            "; what is wrong lies between the checkpoints of {after} and of {} records",
+            "; the fault is between the checkpoints at {after} and {} records",
             before.sequence
         )
     }
@@ -108,28 +108,28 @@ impl fmt::Display for Fault {
 impl fmt::Display for What {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
-            Self::Damaged => "the frame is not the one that was written here",
-            Self::BeginsLate => "the log begins late: earlier segments are missing",
-            Self::NoHeader => "the segment has no header, and the one before it has",
-            Self::HeaderWithin => "a header stands within the segment",
-            Self::OtherWriter => "the segment is of another log",
+            Self::Damaged => "the frame is damaged or was modified",
+            Self::BeginsLate => "the log is incomplete: earlier segments are missing",
+            Self::NoHeader => "the segment has no header, although the previous segment has one",
+            Self::HeaderWithin => "the segment contains a misplaced header",
+            Self::OtherWriter => "the segment belongs to another log",
             Self::OtherSegment(stated) => {
-                return write!(out, "the header is that of segment {stated}");
+                return write!(out, "the header belongs to segment {stated}");
             }
             Self::NotContinued(stated) => {
                 return write!(
                     out,
-                    "the segment does not go on where the one before it ended: its header states {stated} records before it"
+                    "the segment does not continue the previous one: its header reports {stated} earlier records"
                 );
             }
-            Self::UnknownKind => "the frame is of a kind that this version does not know",
+            Self::UnknownKind => "the frame type is unknown to this version",
             Self::Checkpoint(fault) => return fault.fmt(out),
-            Self::KeptOfOtherLog => "the checkpoint that was kept is of another log",
-            Self::KeptDiffers => "the checkpoint that was kept covers other records",
+            Self::KeptOfOtherLog => "the saved checkpoint belongs to another log",
+            Self::KeptDiffers => "the saved checkpoint does not match the records",
             Self::Cut(covered) => {
                 return write!(
                     out,
-                    "the log is cut: the checkpoint that was kept covers {covered} records"
+                    "the log is truncated: the saved checkpoint covers {covered} records"
                 );
             }
         };
@@ -140,22 +140,22 @@ impl fmt::Display for What {
 impl fmt::Display for CheckpointFault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Self::Malformed => "the checkpoint cannot be read",
-            Self::OtherWriter => "the checkpoint is of another log",
+            Self::Malformed => "the checkpoint is malformed",
+            Self::OtherWriter => "the checkpoint belongs to another log",
             Self::UnknownKey(key) => {
                 return write!(
                     out,
-                    "the checkpoint is signed by the key {}, of which there is no public key",
+                    "the checkpoint is signed by key {}, whose public key is not available",
                     hex::encode(key)
                 );
             }
             Self::Signature => "the checkpoint's signature is not valid",
-            Self::NotAhead => "the checkpoint covers no more than the one before it",
-            Self::Ahead => "the checkpoint covers more records than there are",
-            Self::Behind => "the checkpoint comes too long after what it covers",
-            Self::OtherRecords => "the checkpoint covers other records",
-            Self::BootEnded => "the checkpoint is signed by a key process that had ended",
-            Self::ClockBack => "the checkpoint was signed long before the one before it",
+            Self::NotAhead => "the checkpoint covers no more records than the previous one",
+            Self::Ahead => "the checkpoint covers more records than the log contains",
+            Self::Behind => "the checkpoint is too far from the records that it covers",
+            Self::OtherRecords => "the checkpoint does not match the records",
+            Self::BootEnded => "the checkpoint is signed by a key process that had already exited",
+            Self::ClockBack => "the checkpoint's time is earlier than the previous checkpoint's by more than the clock tolerance",
         })
     }
 }

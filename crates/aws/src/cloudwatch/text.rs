@@ -69,7 +69,7 @@ pub const NO_QUERIES: &str = "The parameter MetricDataQueries must not be empty.
 /// OWN: which ids there are, DOC.
 pub fn invalid_query_id(id: &str) -> String {
     format!(
-        "The value {id} for parameter Id must begin with a lower-case letter and hold letters, digits and underscores only."
+        "The value {id} for parameter Id must begin with a lower-case letter and contain only letters, digits and underscores."
     )
 }
 

@@ -145,7 +145,7 @@ pub fn not_yet_current(timestamp: &str, latest: &str, now: &str, minutes: i64) -
 
 /// OWN: of S3's gateway on its own socket.
 pub const NOT_FORWARDED: &str =
-    "A session of the gateway is good for GenerateDataKey, Decrypt and DescribeKey only.";
+    "A gateway session can call only GenerateDataKey, Decrypt and DescribeKey.";
 
 /// OWN: of a service on its own socket.
 pub fn malformed_service_scope(header: &str) -> String {
@@ -156,7 +156,7 @@ pub fn malformed_service_scope(header: &str) -> String {
 
 /// OWN: of a service on its own socket.
 pub fn unknown_service_account(account: &str) -> String {
-    format!("There is no account '{account}' on whose behalf to call.")
+    format!("The account '{account}' that the service acts for does not exist.")
 }
 
 /// OWN: of a service on its own socket.

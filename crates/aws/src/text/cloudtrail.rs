@@ -108,7 +108,7 @@ pub fn insufficient_key_policy(key: &str) -> String {
 
 /// OWN
 pub fn too_many_selectors(max: usize) -> String {
-    format!("A trail has from 1 to {max} event selectors.")
+    format!("A trail must have 1 to {max} event selectors.")
 }
 
 /// OWN
@@ -154,7 +154,7 @@ pub fn invalid_selector_field(field: &str, requirement: &str) -> String {
 
 /// OWN
 pub fn too_many_tags(max: usize) -> String {
-    format!("A trail has at most {max} tags.")
+    format!("A trail can have at most {max} tags.")
 }
 
 /// OWN
@@ -165,11 +165,11 @@ pub const RESERVED_TAG_KEY: &str = "Tag keys must not begin with aws:.";
 
 /// OWN
 pub const TAG_CHARACTERS: &str =
-    "Tags can have letters, digits, spaces and the characters _ . : / = + - @.";
+    "Tags can contain only letters, digits, spaces and the characters _ . : / = + - @.";
 
 /// OWN: `max` resources.
 pub fn wrong_number_of_resources(max: usize) -> String {
-    format!("The tags of 1 to {max} resources can be listed at one time.")
+    format!("Specify 1 to {max} resources to list their tags.")
 }
 
 // --- LookupEvents and lists ---
@@ -180,7 +180,8 @@ pub fn invalid_max_results(value: &str, max: usize) -> String {
 }
 
 /// OWN, InvalidLookupAttributesException
-pub const READ_ONLY_VALUE: &str = "The value of the lookup attribute ReadOnly is true or false.";
+pub const READ_ONLY_VALUE: &str =
+    "The value of the lookup attribute ReadOnly must be true or false.";
 
 /// OWN, InvalidTimeRangeException
 pub const START_AFTER_END: &str = "The start time must not be after the end time.";

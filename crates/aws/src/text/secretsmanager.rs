@@ -91,7 +91,7 @@ pub const INCOMPLETE_FILTER: &str = "Each filter must have a Key and Values.";
 /// OWN.
 pub const INVALID_TAGS: &str = "Each tag needs a unique key that does not begin with aws:. Keys and values can contain letters, digits, spaces and _.:/=+-@";
 /// OWN.
-pub const NO_CHARACTERS: &str = "All characters are excluded, or all of a type that is required. Exclude fewer, or set RequireEachIncludedType to false.";
+pub const NO_CHARACTERS: &str = "All characters are excluded, or all characters of a required type. Exclude fewer, or set RequireEachIncludedType to false.";
 /// MEM.
 pub const PASSWORD_TOO_SHORT: &str = "Password length is too short based on the required types.";
 /// CAP.

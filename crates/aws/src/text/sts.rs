@@ -26,7 +26,7 @@ pub fn unknown_context_provider(arn: &str) -> String {
 
 /// OWN: RoleSessionName is not what the token names the session.
 pub const SESSION_NAME_DIFFERS: &str =
-    "RoleSessionName must be the role_session_name that the ID Token claims";
+    "RoleSessionName must match the role_session_name claim of the ID Token";
 
 /// CAP: a session of a role that has another one.
 pub const SOURCE_IDENTITY_SET: &str =

@@ -15,7 +15,7 @@ pub const INVALID_TAG: &str = "Invalid tag";
 /// OWN, ValidationException: a development server is asked for a key with this id.
 pub fn custom_id_invalid(id: &str) -> String {
     format!(
-        "'{id}' cannot be the id of this key: it must be a UUID, or of a multi-Region key mrk- and 32 hexadecimal digits"
+        "'{id}' is not a valid ID for this key: it must be a UUID or, for a multi-Region key, mrk- followed by 32 hexadecimal digits"
     )
 }
 
@@ -25,13 +25,13 @@ pub const CUSTOM_KEY_MATERIAL_INVALID: &str =
 
 /// OWN, ValidationException: the same; `form` is what the material of such keys is.
 pub fn key_material_unfit(key_spec: &str, form: &str) -> String {
-    format!("The key material does not fit KeySpec {key_spec}: it must be {form}")
+    format!("The key material is not valid for KeySpec {key_spec}: it must be {form}")
 }
 
 /// OWN, ValidationException: the same.
 pub fn too_many_key_materials(key_spec: &str, most: usize) -> String {
-    format!("A key with KeySpec {key_spec} can be given {most} key material at most")
+    format!("The number of key materials for KeySpec {key_spec} must not exceed {most}")
 }
 
 /// OWN, ValidationException: the same.
-pub const KEY_MATERIAL_TWICE: &str = "The same key material is given twice";
+pub const KEY_MATERIAL_TWICE: &str = "The same key material is specified twice";

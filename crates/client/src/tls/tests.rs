@@ -8,7 +8,7 @@ fn files_without_certificates_are_refused_by_their_names() {
         (
             "broken.pem",
             Some(b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"),
-            "cannot be read",
+            "invalid certificate",
         ),
         ("binary.cer", Some(b"\x30\x82\x01\x02\x30"), "must be PEM"),
         ("none.pem", None, "No such file"),
@@ -36,10 +36,7 @@ fn what_keeps_a_private_key_from_being_read_is_named() {
             "is encrypted",
         ),
         ("", "no PEM private key"),
-        (
-            "-----BEGIN PRIVATE KEY-----\nAAAA\n",
-            "no line that ends it",
-        ),
+        ("-----BEGIN PRIVATE KEY-----\nAAAA\n", "no END line"),
     ] {
         std::fs::write(&path, content).unwrap();
         let error = private_key(&path, "a setting").unwrap_err().to_string();

@@ -87,7 +87,7 @@ impl Report {
         if index == 0 && (has(".") || has("...")) {
             self.error(
                 row,
-                "Should not repeat a previous metric, as it is the first",
+                "Should not repeat values of a previous metric, because it is the first metric",
             );
         } else if (is_expression && !items.is_empty()) || (!is_expression && !is_metric) {
             let text = "Should be an expression, or a namespace, a metric name and pairs of \

@@ -60,16 +60,20 @@ impl fmt::Display for StartError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Arena(error) => write!(out, "{error}"),
-            Self::Ordinary(_) => out.write_str("there is no memory"),
-            Self::Allocator => out.write_str("the crypto library would keep keys elsewhere"),
-            Self::Scratch(_) => out.write_str("there is no memory to try a passphrase in"),
-            Self::Sockets(_) => out.write_str("the sockets are not those of this role"),
+            Self::Ordinary(_) => out.write_str("cannot allocate memory"),
+            Self::Allocator => {
+                out.write_str("the crypto library would allocate keys outside the secret arena")
+            }
+            Self::Scratch(_) => out.write_str("cannot allocate memory for passphrase derivation"),
+            Self::Sockets(_) => {
+                out.write_str("the inherited sockets are not valid for this process's role")
+            }
             Self::Jail(error) => write!(out, "{error}"),
             Self::Thread(error) => write!(out, "{error}"),
             Self::NoRoom { least, allowed } => write!(
                 out,
-                "keys need at least {} MiB of memory that is never swapped out, and the limit RLIMIT_MEMLOCK is {} KiB; \
-                 {RAISE_LOCK_LIMIT}",
+                "keys need at least {} MiB of locked memory, but the limit RLIMIT_MEMLOCK is {} \
+                 KiB; {RAISE_LOCK_LIMIT}",
                 least.div_ceil(1 << 20),
                 allowed >> 10
             ),
@@ -80,8 +84,8 @@ impl fmt::Display for StartError {
             } => match cause.kind() {
                 io::ErrorKind::OutOfMemory | io::ErrorKind::WouldBlock => write!(
                     out,
-                    "{} MiB of secret memory are required, but less is left of the limit of {} KiB, \
-                     which other processes of this user may share; {RAISE_LOCK_LIMIT}",
+                    "{} MiB of secret memory are required, but less is available under the limit \
+                     of {} KiB, which other processes of this user may share; {RAISE_LOCK_LIMIT}",
                     least.div_ceil(1 << 20),
                     allowed >> 10
                 ),

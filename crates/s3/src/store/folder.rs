@@ -65,11 +65,11 @@ impl fmt::Display for OpenError {
         match self {
             Self::InUse => out.write_str("another process is using this object folder"),
             Self::Newer => out.write_str(
-                "this object folder was written by a newer strongroom; start that version",
+                "this object folder was written by a newer version of Strongroom; start that version",
             ),
             Self::Unreleased => out.write_str(
-                "this object folder has a pre-release format; copy its objects out with the strongroom \
-                 that wrote it, then start this version with a new folder",
+                "this object folder has a pre-release format; copy its objects out with the \
+                 version that wrote it, then start this version with a new folder",
             ),
             Self::StaleIndex(files) => write!(
                 out,

@@ -164,15 +164,15 @@ fn another_format_is_refused_in_words() {
     let check = |bytes: &[u8], expected: &str| {
         assert_eq!(read(bytes).unwrap_err().to_string(), expected);
     };
-    check(b"", "this is no backup that strongroom made");
-    check(b"SRBACKUP\0\0", "this is no backup that strongroom made");
+    check(b"", "this file is not a Strongroom backup");
+    check(b"SRBACKUP\0\0", "this file is not a Strongroom backup");
     check(
         b"SRBACKUP\0\x02",
-        "this backup was made by a newer strongroom (format 2, this one knows 1); use that version",
+        "this backup was created by a newer version of Strongroom (format 2; this version supports 1); use that version",
     );
     check(
         b"SRBACKUP\0\x01\x01",
-        "this backup is cut off after 11 bytes; use another copy",
+        "this backup is truncated after 11 bytes; use another copy",
     );
     check(
         b"SRBACKUP\0\x01\x01\xff\xff\xff\xff",

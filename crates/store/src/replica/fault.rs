@@ -77,12 +77,12 @@ impl fmt::Display for Fault {
             ),
             Self::Diverged => write!(
                 out,
-                "etcd holds another history than this node's copy, as after restoring a snapshot; \
-                 {START_OVER}"
+                "the history in etcd differs from this node's copy, as after restoring a \
+                 snapshot; {START_OVER}"
             ),
             Self::Outdated => out.write_str(
-                "the leader changed too often while this node was away to prove that etcd \
-                 continues its copy; remove the node and join it again",
+                "this node cannot verify that etcd continues its copy, because the leader changed \
+                 too often while it was offline; remove the node and join it again",
             ),
             Self::Moved => out.write_str(
                 "`strongroom move` has closed this prefix in etcd; if it was interrupted on this \

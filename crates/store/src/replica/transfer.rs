@@ -58,8 +58,8 @@ impl fmt::Display for TransferError {
                 "this prefix in etcd does not hold this cluster's store; check the etcd address",
             ),
             Self::Incomplete => out.write_str(
-                "etcd did not return the records that it was given; make sure that nothing else \
-                 writes to this prefix",
+                "etcd did not return the records that were written to it; make sure that nothing \
+                 else writes to this prefix",
             ),
             Self::Running => out.write_str(
                 "other nodes of this cluster are running; stop them all, and this node last",

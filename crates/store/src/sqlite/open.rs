@@ -66,8 +66,8 @@ impl std::fmt::Display for OpenError {
         match self {
             Self::LostCommits { .. } => write!(
                 out,
-                "the store lost commits that were acknowledged; restore it from a backup, or \
-                 delete {MARK_FILE} to go on without them"
+                "the store lost acknowledged commits; restore it from a backup, or delete \
+                 {MARK_FILE} to continue without them"
             ),
             Self::Damaged(what) => write!(
                 out,
@@ -75,8 +75,8 @@ impl std::fmt::Display for OpenError {
             ),
             Self::Newer { found } => write!(
                 out,
-                "{STORE_FILE} was written by a newer strongroom (schema {found}, this one knows \
-                 {SCHEMA_VERSION}); start that version"
+                "{STORE_FILE} was written by a newer version of Strongroom (schema {found}; this \
+                 version supports {SCHEMA_VERSION}); start that version"
             ),
             Self::Older => write!(
                 out,
@@ -298,7 +298,7 @@ fn finish(connection: Connection) -> rusqlite::Result<()> {
 
 pub(super) fn check_identity(connection: &Connection) -> Result<(), OpenError> {
     if pragma_number(connection, "application_id")? != APPLICATION_ID {
-        return Err(OpenError::Damaged("its header is not that of a store"));
+        return Err(OpenError::Damaged("invalid file header"));
     }
     let found = pragma_number(connection, "user_version")?;
     match found.cmp(&SCHEMA_VERSION) {
@@ -316,7 +316,7 @@ pub(super) fn check_identity(connection: &Connection) -> Result<(), OpenError> {
     if fits {
         Ok(())
     } else {
-        Err(OpenError::Damaged("its schema is not that of a store"))
+        Err(OpenError::Damaged("unexpected schema or settings"))
     }
 }
 

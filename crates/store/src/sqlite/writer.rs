@@ -315,8 +315,9 @@ impl Writer {
 
     /// Ends the open transaction with `statement`, durably.
     fn commit_statement(&self, statement: &Statement) -> Result<(), StoreError> {
-        write_statement(&self.connection, &statement.bytes)
-            .map_err(|error| self.undo(failure::of_transaction(&error), "write a statement"))?;
+        write_statement(&self.connection, &statement.bytes).map_err(|error| {
+            self.undo(failure::of_transaction(&error), "write an anchor statement")
+        })?;
         self.commit()
     }
 

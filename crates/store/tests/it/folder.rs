@@ -40,7 +40,9 @@ fn one_folder_has_one_user() {
         Folder::open(&path, Kind::Dev),
         Folder::open_or_create(&path, Kind::Dev),
     ] {
-        assert!(refusal(second).starts_with("another strongroom uses this data folder"));
+        assert!(
+            refusal(second).starts_with("another strongroom process is using this data folder")
+        );
     }
     drop(first);
     Folder::open(&path, Kind::Dev).unwrap();
@@ -53,22 +55,22 @@ fn the_format_file_decides() {
         (
             "strongroom-data dev 2 more\n",
             Kind::Dev,
-            "this data folder was written by a newer strongroom (format 2, this one knows 1)",
+            "this data folder was written by a newer version of Strongroom (format 2; this version supports 1)",
         ),
         (
             "strongroom-data cluster 3\n",
             Kind::Dev,
-            "this data folder was written by a newer strongroom (format 3, this one knows 1)",
+            "this data folder was written by a newer version of Strongroom (format 3; this version supports 1)",
         ),
         (
             "strongroom-data server 1\n",
             Kind::Dev,
-            "dev refuses a folder made by init",
+            "dev cannot use a production data folder",
         ),
         (
             "strongroom-data dev 1\n",
             Kind::Server,
-            "serve refuses a folder made by dev",
+            "serve cannot use a development data folder",
         ),
         ("strongroom-data dev 0\n", Kind::Dev, "the format file"),
         ("strongroom-data dev 1 x\n", Kind::Dev, "the format file"),
@@ -95,7 +97,7 @@ fn folders_of_others_are_left_alone() {
     let folder = scratch();
     fs::write(folder.path().join("thesis.tex"), "x").unwrap();
     let opened = Folder::open_or_create(folder.path(), Kind::Dev);
-    assert!(refusal(opened).contains("no data folder"));
+    assert!(refusal(opened).contains("not a data folder"));
     let created = Folder::create(folder.path(), Kind::Dev);
     assert!(refusal(created).contains("not empty"));
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);

@@ -153,11 +153,15 @@ fn files_of_others_and_of_other_versions_are_refused() {
         assert!(text.contains(expected), "{text}");
     };
     // The fields of SQLite's file header, https://www.sqlite.org/fileformat2.html §1.3.
-    check(60, &3_u32.to_be_bytes(), "schema 3, this one knows 2");
+    check(
+        60,
+        &3_u32.to_be_bytes(),
+        "schema 3; this version supports 2",
+    );
     check(60, &1_u32.to_be_bytes(), "before strongroom 0.1.0");
-    check(68, &7_u32.to_be_bytes(), "not that of a store");
+    check(68, &7_u32.to_be_bytes(), "invalid file header");
     check(0, b"something else", "is damaged");
-    check(18, &[1, 1], "not that of a store");
+    check(18, &[1, 1], "unexpected schema");
 }
 
 /// Finds the index entry of `key`: the key, then the number of its row in one byte.

@@ -207,8 +207,8 @@ fn what_only_a_later_version_knows_is_told() {
 fn faults_are_told_in_words() {
     let log = with_checkpoint(|log| signed(log, |one| one.link[0] ^= 1));
     let text = log.verify().unwrap_err().to_string();
-    let expected = ", record 10: the checkpoint covers other records; \
-                    what is wrong lies between the checkpoints of 5 and of 10 records";
+    let expected = ", record 10: the checkpoint does not match the records; \
+                    the fault is between the checkpoints at 5 and 10 records";
     assert!(
         text.starts_with("segment 1, byte ") && text.ends_with(expected),
         "{text}"

@@ -101,7 +101,7 @@ pub const DUPLICATE_PUBLIC_KEY: &str =
     "The SSH public key is already associated with the specified IAM user.";
 
 /// OWN: InvalidInput, of a certificate or SSH public key.
-pub const STATUS_NOT_TO_BE_SET: &str = "The status can be set to Active or Inactive.";
+pub const STATUS_NOT_TO_BE_SET: &str = "The status must be Active or Inactive.";
 
 /// OWN: InvalidInput, after IAM API, ListServiceSpecificCredentials.
 pub const ALL_USERS_WITH_NAME: &str = "AllUsers cannot be specified together with UserName.";

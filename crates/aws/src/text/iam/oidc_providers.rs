@@ -32,8 +32,10 @@ pub const NO_THUMBPRINT: &str = "Thumbprint list must contain at least one entry
 
 /// OWN
 pub fn invalid_url(url: &str) -> String {
-    format!("{url} is no https URL of a host in lower case and a path.")
+    format!(
+        "{url} is not a valid provider URL. Use https, a lower-case host name and an optional path."
+    )
 }
 
 /// OWN: of a provider for IAM Identity Center.
-pub const NO_IDENTITY_CENTER: &str = "Strongroom has no IAM Identity Center: leave out ContextProvider and IdentityCenterInstanceArn.";
+pub const NO_IDENTITY_CENTER: &str = "Strongroom does not support IAM Identity Center. Omit ContextProvider and IdentityCenterInstanceArn.";

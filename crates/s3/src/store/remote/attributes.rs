@@ -99,7 +99,9 @@ pub(super) fn from_headers(headers: &HeaderMap) -> Result<Attributes, StoreError
     }
     match attributes.envelope.is_empty() {
         false => Ok(attributes),
-        true => Err(StoreError::Corrupt("an object that no gateway stored")),
+        true => Err(StoreError::Corrupt(
+            "an object that was not written by a gateway",
+        )),
     }
 }
 

@@ -73,7 +73,7 @@ pub(super) async fn enter(
             Err(error) if is_unavailable(&error) => {
                 warn!(
                     bucket = bucket.name,
-                    "the store keeps no versions; enable versioning there"
+                    "versioning is off in the backing store; enable it there"
                 );
                 // The next attempt follows when the cached binding expires.
                 remember(inner, bucket, Versioning::Enabled);
@@ -381,7 +381,7 @@ async fn forward_versioning(
     }
     if versioning_state::creates_versions(inner, &bucket.name).await? != is_enabled {
         return Err(unsupported(
-            "this change of versioning, or the gateway may not make it",
+            "this change of versioning, or does not permit the gateway to make it",
         ));
     }
     write_binding(inner, bucket, options).await?;
