@@ -18,7 +18,11 @@ export function mfaFields() {
   const device = input();
   return {
     code: field(optionalLabel("MFA code"), code),
-    device: field(optionalLabel("MFA device ARN"), device, "Needed if you have several devices, or may not list them."),
+    device: field(
+      optionalLabel("MFA device ARN"),
+      device,
+      "Needed if you have several devices, or lack permission to list them.",
+    ),
     /** @returns {Mfa} */
     value() {
       if (device.value && !code.value) {

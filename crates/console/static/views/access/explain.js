@@ -70,7 +70,7 @@ export function explainPage() {
   return page(
     {
       title: "Explain access",
-      description: "Ask the authorizer whether a call is allowed, and why. Nothing is called or changed.",
+      description: "Check whether a call is allowed, and why. Nothing is called or changed.",
     },
     h(
       "div",
@@ -79,7 +79,7 @@ export function explainPage() {
       panel(
         {
           title: "Decision",
-          description: "For this request alone, by the current policies and without session policies.",
+          description: "For this request only, under the current policies and without session policies.",
         },
         result.element,
       ),

@@ -185,7 +185,7 @@ function principalName({ Arn, Name, Type }) {
  * @param {() => Promise<Child>} explain
  */
 function decisionButton({ Name }, result, explain) {
-  if (!result) return ["Unknown", h("small", {}, "You may not evaluate this principal")];
+  if (!result) return ["Unknown", h("small", {}, "You are not allowed to evaluate this principal")];
   const open = () =>
     openDialog(`${result.Action} by ${Name}`, () => h("div", { class: "explanation" }, loaded(explain)));
   const subject = h("span", { class: "visually-hidden" }, `${result.Action} by ${Name}: `);

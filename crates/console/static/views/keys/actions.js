@@ -49,7 +49,7 @@ export function disable({ key, name }) {
 function enable({ key, name }) {
   confirmChange({
     title: "Enable key",
-    content: note(`Everyone whom the policies and grants of ${name} allow can use it again.`),
+    content: note(`Principals allowed by the policies and grants of ${name} can use it again.`),
     confirm: "Enable key",
     changes: () => [{ operation: "kms:EnableKey", input: { KeyId: key.Arn } }],
     success: `Enabled key ${name}.`,
