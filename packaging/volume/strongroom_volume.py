@@ -232,7 +232,7 @@ def change_key(device: Path, key: str) -> None:
         except (VolumeError, KeyboardInterrupt) as error:
             # LUKS2 has two copies of its header, and the first may have been written.
             cause = str(error) or "interrupted"
-            raise VolumeError(f"{cause}; {device} may be under either key now, and `show` prints which") from None
+            raise VolumeError(f"{cause}; {device} may now use either key; run `show` to check") from None
 
 
 def add_recovery_key(device: Path) -> None:
@@ -402,7 +402,7 @@ def data_layout(path: Device) -> tuple[int, int]:
     if others or segment["size"] != "dynamic" or "integrity" in segment or segment["offset"] == "0":
         raise VolumeError(f"{path} has a detached header, a fixed size or integrity protection, and cannot be copied")
     if path.size <= int(segment["offset"]):
-        raise VolumeError(f"{path} is only a header, without data; name the whole volume")
+        raise VolumeError(f"{path} is only a header, without data; specify the whole volume")
     return int(segment["offset"]), segment["sector_size"]
 
 
@@ -487,7 +487,7 @@ def opened_source(path: Path, target: Path) -> Iterator[Device]:
 @contextlib.contextmanager
 def opened_target(path: Path, size_min: int, *, erase: bool) -> Iterator[Device]:
     if not path.exists():
-        raise VolumeError(f"{path} does not exist; name a disk, or create an image file of at least {size_min} bytes")
+        raise VolumeError(f"{path} does not exist; use a disk, or create an image file of at least {size_min} bytes")
     with locked(path, os.O_RDWR, fcntl.LOCK_EX) as target:
         with claimed(target):
             if target.size < size_min:
@@ -777,7 +777,7 @@ def mapping_name(text: str) -> str:
 
 def key_arn(text: str) -> str:
     if not KEY_ARN.fullmatch(text):
-        raise argparse.ArgumentTypeError("expected a key ARN, as `show` prints it")
+        raise argparse.ArgumentTypeError("expected a key ARN, as printed by `show`")
     return text
 
 

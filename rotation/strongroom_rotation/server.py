@@ -64,7 +64,7 @@ class Request(http.server.BaseHTTPRequestHandler):
         if not re.fullmatch("[0-9]{1,3}", seconds) or not 0 < int(seconds) <= TIMEOUT_SECONDS_MAX:
             return self.refuse(HTTPStatus.BAD_REQUEST, f"the timeout must be 1 to {TIMEOUT_SECONDS_MAX} seconds")
         if self.headers.get("X-Amz-Invocation-Type", "RequestResponse") != "RequestResponse":
-            return self.refuse(HTTPStatus.BAD_REQUEST, "the only invocation type is RequestResponse")
+            return self.refuse(HTTPStatus.BAD_REQUEST, "the only supported invocation type is RequestResponse")
         match = INVOKE.fullmatch(urllib.parse.unquote(self.path))
         if not match or match[2] not in self.server.functions:
             return self.refuse(HTTPStatus.NOT_FOUND, "no such function; add it with --function")

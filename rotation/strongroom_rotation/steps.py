@@ -126,7 +126,7 @@ class Rotation(abc.ABC):
         """Ends a rotation that would redirect the change or undo a correction, but keeps the valid password."""
         login = current.login
         if not pending.login.has_server_of(login) or pending.login.username != self.next_username(login):
-            cause = "AWSPENDING names another server or user than the rotation of AWSCURRENT requires"
+            cause = "AWSPENDING does not name the server and user that the rotation of AWSCURRENT requires"
         elif self.has_later_changes(current, pending):
             cause = "AWSCURRENT has changed since AWSPENDING was created"
         else:
@@ -137,7 +137,7 @@ class Rotation(abc.ABC):
         self.client.update_secret_version_stage(
             SecretId=self.arn, VersionStage="AWSPENDING", RemoveFromVersionId=self.version
         )
-        raise RotationError(f"{cause}, so this rotation is abandoned; AWSCURRENT logs in; call rotate-secret again")
+        raise RotationError(f"{cause}, so this rotation is abandoned; AWSCURRENT still works; call rotate-secret again")
 
     def has_later_changes(self, current: Version, pending: Version) -> bool:
         """Other differences are intended: they come from a pending version that was written by hand."""
@@ -260,7 +260,7 @@ class AlternatingUsers(Rotation):
         if not administrator.has_server_of(current):
             raise RotationError('the secret in "masterarn" must have the same host and port')
         if administrator.username in self.usernames(current):
-            raise RotationError('the secret in "masterarn" must be that of another user')
+            raise RotationError('the secret in "masterarn" must belong to another user')
         return administrator
 
 
