@@ -35,7 +35,7 @@ pub fn written<T>(result: io::Result<T>) -> io::Result<T> {
 
 impl fmt::Display for Unwritten {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "standard output cannot be written: {}", self.1)
+        write!(out, "cannot write to standard output: {}", self.1)
     }
 }
 

@@ -27,7 +27,7 @@ pub fn not_a_key(path: &Path) -> Failed {
 pub fn read(path: &Path) -> Result<String, Failed> {
     let pem = read_pem(path)?;
     let text = std::str::from_utf8(pem.expose());
-    let text = text.map_err(|_| FileFault::new(path, "it is no text in UTF-8"))?;
+    let text = text.map_err(|_| FileFault::new(path, "the file is not valid UTF-8"))?;
     Ok(text.to_owned())
 }
 

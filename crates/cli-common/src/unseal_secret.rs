@@ -16,7 +16,7 @@ use crate::Failed;
 pub(crate) const SECRET_BYTES_MAX: u64 = 4096;
 /// What some editors write before a text.
 const BYTE_ORDER_MARK: char = '\u{feff}';
-const NOT_A_SHARE: &str = "this is not a share: it is mistyped or cut off";
+const NOT_A_SHARE: &str = "invalid share: it is mistyped or truncated";
 
 /// What unseals a domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,7 +93,7 @@ pub fn read(file: impl Read, path: &Path) -> Result<Secret<String>, FileFault> {
     let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
     let text = without_last_break(text);
     match text.expose().is_empty() {
-        true => Err(FileFault::new(path, "there is nothing in it")),
+        true => Err(FileFault::new(path, "the file is empty")),
         false => Ok(text),
     }
 }

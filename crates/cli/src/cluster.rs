@@ -190,7 +190,9 @@ impl Destination {
 /// Returns the table, which every node must have.
 pub(crate) fn required(cluster: Option<&Configured>) -> Result<&Configured, Failed> {
     cluster.ok_or_else(|| {
-        "a node of a cluster needs the table [cluster] in its configuration; add it, with at least `name` and `listen`".into()
+        "a cluster node needs a [cluster] table in its configuration; add one with at least \
+         `name` and `listen`"
+            .into()
     })
 }
 
@@ -199,7 +201,8 @@ pub(crate) fn check_seal(data: &Path) -> Result<(), Failed> {
     match staged_seals(data)?.first() {
         None => Ok(()),
         Some(staged) => Err(format!(
-            "a change of the domain keys is unfinished; start and unseal this node; if it serves and {} remains, that change failed and you can delete the file",
+            "a domain key change is unfinished; start and unseal this node; if it is serving and \
+             {} remains, the change failed and you can delete the file",
             staged.display()
         )
         .into()),

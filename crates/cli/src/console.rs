@@ -22,13 +22,13 @@ pub(crate) struct Listen {
 
 #[derive(clap::Args)]
 pub(crate) struct ConsoleArguments {
-    /// Where to serve the web console; a free port of 127.0.0.1 by default
+    /// Serve the web console at this address; defaults to a free port of 127.0.0.1
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     console: Option<SocketAddr>,
-    /// Serve no web console
+    /// Disable the web console
     #[arg(long, conflicts_with_all = ["console", "console_files"])]
     no_console: bool,
-    /// Read the console's files from this folder at each request, to work on them
+    /// Read the console's files from this folder on each request, for console development
     #[arg(long, value_name = "DIR", hide = true)]
     console_files: Option<PathBuf>,
 }

@@ -38,13 +38,13 @@ const RESULTS: [(&str, &str); 4] = [
 /// Where the KMS API is, and whose certificates are trusted. Credentials come from the environment alone.
 #[derive(clap::Args)]
 pub(crate) struct Api {
-    /// Where the KMS API is; by default what AWS_ENDPOINT_URL_KMS or AWS_ENDPOINT_URL says, and AWS without them
+    /// The API endpoint; defaults to AWS_ENDPOINT_URL_KMS, then AWS_ENDPOINT_URL, then AWS
     #[arg(long, value_name = "URL")]
     endpoint_url: Option<String>,
-    /// The Region; by default that of the key's ARN, or what AWS_REGION says
+    /// The Region; defaults to the Region in the key's ARN, then AWS_REGION
     #[arg(long)]
     region: Option<String>,
-    /// PEM certificates to trust instead of the system's; by default what AWS_CA_BUNDLE says
+    /// Trust the certificates in this PEM file instead of the system's; defaults to AWS_CA_BUNDLE
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
 }
@@ -116,7 +116,7 @@ impl Customer {
     /// Directs the following calls to `service`, at the same endpoint and in the same Region.
     pub(crate) fn switch_to(&mut self, service: Service) -> Result<(), Failed> {
         if self.settings.endpoint.is_none() {
-            return Err("name the server with --endpoint-url, or in AWS_ENDPOINT_URL".into());
+            return Err("no endpoint is set; pass --endpoint-url or set AWS_ENDPOINT_URL".into());
         }
         self.client = connect(&self.settings, self.client.region())?.for_service(service);
         Ok(())
@@ -146,7 +146,7 @@ impl Customer {
         output.filter(is_result).ok_or_else(|| NotDone::Refused {
             code: "InvalidResponse".to_owned(),
             message: format!(
-                "the endpoint did not respond with JSON of {operation}; check its URL"
+                "the endpoint did not return a JSON response to {operation}; check its URL"
             ),
         })
     }
@@ -215,7 +215,7 @@ impl Customer {
         }
         Err(NotDone::Refused {
             code: "InvalidResponse".to_owned(),
-            message: format!("{operation} does not come to an end"),
+            message: format!("{operation} returned too many pages"),
         })
     }
 

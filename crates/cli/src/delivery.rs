@@ -105,7 +105,7 @@ impl Configured {
     pub(crate) fn open(&self, env: &Env, usual: Duration) -> Result<Arc<Delivery>, Failed> {
         let sink = match (&self.folder, &self.s3) {
             (Some(_), Some(_)) => {
-                return Err("delivery: either a folder or an S3 endpoint, not both".into());
+                return Err("[delivery]: set either a folder or an S3 endpoint, not both".into());
             }
             (Some(folder), None) => Some(open_folder(folder)?),
             (None, Some(s3)) => Some(open_s3(s3, env)?),
@@ -127,43 +127,46 @@ fn interval(seconds: Option<u64>, usual: Duration) -> Result<Duration, Failed> {
     match seconds {
         None => Ok(usual),
         Some(seconds @ 1..=INTERVAL_SECONDS_MAX) => Ok(Duration::from_secs(seconds)),
-        Some(_) => {
-            Err(format!("delivery: an interval is 1 to {INTERVAL_SECONDS_MAX} seconds").into())
-        }
+        Some(_) => Err(format!(
+            "[delivery]: an interval must be 1 to {INTERVAL_SECONDS_MAX} seconds"
+        )
+        .into()),
     }
 }
 
 fn open_folder(folder: &Path) -> Result<Arc<dyn Sink>, Failed> {
     let opened = FolderSink::open(folder);
-    let fault = |error| format!("the folder of delivery, {}: {error}", folder.display());
+    let fault = |error| format!("the delivery folder {}: {error}", folder.display());
     Ok(Arc::new(opened.map_err(fault)?))
 }
 
 fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
     let endpoint = url(&s3.endpoint);
-    let access_key_id = read_secret(&s3.access_key_id_file, "what access_key_id_file names")?;
+    let access_key_id = read_secret(
+        &s3.access_key_id_file,
+        "the file named by access_key_id_file",
+    )?;
     if !access_key_id
         .expose()
         .bytes()
         .all(|byte| byte.is_ascii_graphic())
     {
-        let reason = "an access key id has no white space";
+        let reason = "an access key ID must not contain white space";
         return Err(FileFault::new(&s3.access_key_id_file, reason).into());
     }
     let secret_access_key = read_secret(
         &s3.secret_access_key_file,
-        "what secret_access_key_file names",
+        "the file named by secret_access_key_file",
     )?;
     let options = S3Options {
-        endpoint: endpoint.map_err(|error| format!("the endpoint of delivery: {error}"))?,
+        endpoint: endpoint.map_err(|error| format!("[delivery.s3] endpoint: {error}"))?,
         region: s3.region.clone(),
         access_key_id: access_key_id.expose().clone(),
         secret_access_key: Secret::new(secret_access_key.expose().clone().into_bytes()),
         trusted: s3.ca.as_deref().map(strongroom_client::roots).transpose()?,
         clock: Arc::clone(&env.clock),
     };
-    let sink =
-        S3Sink::new(options).map_err(|error| format!("the endpoint of delivery: {error}"))?;
+    let sink = S3Sink::new(options).map_err(|error| format!("[delivery.s3] endpoint: {error}"))?;
     Ok(Arc::new(sink))
 }
 
@@ -174,10 +177,10 @@ pub(crate) fn read_secret(path: &Path, setting: &'static str) -> Result<Secret<S
     let read = read.map_err(|error| FileFault::unreadable(path, &error))?;
     let text = input::trim(read.expose());
     if text.is_empty() {
-        return Err(FileFault::new(path, "there is nothing in it"));
+        return Err(FileFault::new(path, "the file is empty"));
     }
     if text.contains(char::is_control) {
-        return Err(FileFault::new(path, "it has more than one line"));
+        return Err(FileFault::new(path, "the file has more than one line"));
     }
     Ok(Secret::new(text.to_owned()))
 }
@@ -189,7 +192,7 @@ fn open_syslog(syslog: &Syslog) -> Result<SyslogSink, Failed> {
             SyslogAddress::Tcp(input::address::remote(address, None).map_err(invalid)?)
         }
         (None, Some(socket)) => SyslogAddress::Unix(socket.clone()),
-        _ => return Err("delivery to syslog: either an address or a socket".into()),
+        _ => return Err("[delivery.syslog]: set either an address or a socket".into()),
     };
     let uname = rustix::system::uname();
     let host_name = uname.nodename().to_string_lossy().into_owned();

@@ -65,7 +65,7 @@ pub(crate) fn from_yaml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<
 fn yaml_reason(error: &Error) -> Option<&'static str> {
     Some(match error {
         Error::ExternalMessage { .. } | Error::Eof { .. } => {
-            "it is no YAML; look at indentation, tabs and quotes"
+            "invalid YAML; check indentation, tabs and quotes"
         }
         Error::MultipleDocuments { .. } => "a second document starts here; remove the `---`",
         Error::DuplicateMappingKey { .. } => "this key appears twice; remove one, or merge them",
@@ -90,7 +90,7 @@ pub(crate) fn from_json<T: DeserializeOwned>(path: &Path, text: &str) -> Result<
             _ => FileFault::syntax(
                 path,
                 line_of(text, Some(error.line())),
-                "it is no JSON, or was cut short",
+                "invalid or truncated JSON",
             ),
         };
         fault.at_line(error.line())

@@ -15,7 +15,7 @@ pub(crate) type Pair = (String, String);
 /// Values may have equal signs, keys have none.
 pub(crate) fn pair(text: &str) -> Result<Pair, String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
-    let (key, value) = pair.ok_or("it is not KEY=VALUE")?;
+    let (key, value) = pair.ok_or("expected KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
@@ -24,7 +24,7 @@ pub(crate) fn context(pairs: &[Pair]) -> Result<Context, Failed> {
     let mut context = Context::new();
     for (key, value) in pairs {
         if context.insert(key.clone(), value.clone()).is_some() {
-            return Err(format!("the context has {key} twice").into());
+            return Err(format!("the encryption context has the key {key} twice").into());
         }
     }
     Ok(context)

@@ -23,12 +23,12 @@ const INTERRUPTED: i32 = 130;
 /// What to read, and where the result goes.
 #[derive(clap::Args)]
 pub(crate) struct Files {
-    /// The file; - is standard input
+    /// The input file, or - for standard input
     file: PathBuf,
-    /// The file to make; - is standard output
+    /// The output file, or - for standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Replace the file that is to be made, if there is one
+    /// Overwrite the output file if it exists
     #[arg(long)]
     force: bool,
     /// Print JSON
@@ -75,7 +75,7 @@ impl Files {
     /// Opens the file to read.
     pub(crate) fn open(&self) -> Result<Input, Failed> {
         if self.file.is_dir() {
-            let told = "is a folder: pack it first, as with tar";
+            let told = "is a folder; archive it first, for example with tar";
             return Err(format!("{} {told}", self.file.display()).into());
         }
         open(&self.file)
@@ -156,7 +156,7 @@ pub(crate) fn open(file: &Path) -> Result<Input, Failed> {
 pub(crate) fn check(target: &Path, existing: Existing) -> Result<(), Failed> {
     match fs::metadata(target) {
         Ok(found) if !found.is_file() => {
-            Err(format!("{} is there, and no file", target.display()).into())
+            Err(format!("{} exists and is not a regular file", target.display()).into())
         }
         Ok(_) if existing == Existing::Stays => Err(exists(target)),
         _ => Ok(()),
@@ -274,7 +274,7 @@ fn duplicate(stream: BorrowedFd<'_>) -> io::Result<File> {
 
 fn exists(target: &Path) -> Failed {
     let target = target.display();
-    format!("{target} is there already\n  replace it with --force, or name another file").into()
+    format!("{target} already exists\n  overwrite it with --force, or name another file").into()
 }
 
 /// Ends the program on the signals that would have ended it anyway, without leaving the file behind.

@@ -17,7 +17,8 @@ pub(crate) fn from_environment(default: Level) -> EnvFilter {
     let (directives, unknown) = parse(&setting.to_string_lossy());
     for word in unknown {
         output::note(&format!(
-            "strongroom: STRONGROOM_LOG: {word:?} names no level or target of Strongroom; use error, warn, info, debug or trace"
+            "strongroom: STRONGROOM_LOG: {word:?} is not a log level or a Strongroom target; use \
+             error, warn, info, debug or trace"
         ));
     }
     // The builder reports malformed directives on standard error.

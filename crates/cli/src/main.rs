@@ -45,7 +45,7 @@ use crate::commands::cloudhsm::LocalServer;
 #[global_allocator]
 static HEAP: Heap = Heap::over(&MiMalloc);
 
-/// A key management service and software HSM that speaks the AWS KMS API.
+/// A self-hosted key management service and software HSM with the AWS KMS API
 #[derive(Parser)]
 #[command(
     name = "strongroom",
@@ -60,63 +60,63 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start everything for development: one command, nothing to configure, no protection of the root key
+    /// Start a development server; its root key is not protected
     Dev(Box<commands::dev::Arguments>),
-    /// Make a data folder: a domain with its seal, and a first account
+    /// Create a production data folder, its seal and a first account
     Init(commands::init::Arguments),
-    /// Serve a data folder that `init` made
+    /// Start a production server
     Serve(commands::serve::Arguments),
-    /// Serve S3 beside a server: objects lie sealed in a folder or in another S3 store
+    /// Run the S3 gateway, which stores objects encrypted
     S3(commands::s3::Arguments),
-    /// Run the KMS v2 plugin with which a Kubernetes API server encrypts its Secrets
+    /// Run the KMS v2 plugin that encrypts Kubernetes Secrets
     Kubernetes(commands::kubernetes::Arguments),
-    /// Give a sealed server a passphrase or one share
+    /// Unseal a server with its passphrase or shares
     Unseal(commands::unseal::Arguments),
-    /// Have a running server forget its keys until it is unsealed again
+    /// Erase a server's keys from memory until it is unsealed again
     Seal(commands::seal::Arguments),
-    /// Encrypt the passphrase or shares under a key of another KMS, for auto-unseal
+    /// Encrypt the unseal secret under another KMS, for auto-unseal
     EncryptSecret(commands::encrypt_secret::Arguments),
-    /// List, create and describe keys
+    /// List, create and describe KMS keys
     Key(commands::key::Arguments),
-    /// List, create and delete the names of keys
+    /// List, create and delete key aliases
     Alias(commands::alias::Arguments),
-    /// Encrypt a file of any size under a key
+    /// Encrypt a file of any size under a KMS key
     Encrypt(commands::encrypt::Arguments),
     /// Decrypt a file
     Decrypt(commands::decrypt::Arguments),
     /// Create and list certificate authorities, and set up ACME
     Ca(commands::ca::Arguments),
-    /// Print the token with which a database reads secrets through the Vault listener
+    /// Print a token for reading secrets through the Vault listener
     VaultToken(commands::vault_token::Arguments),
-    /// Tell how a server is
+    /// Show the status of a server
     Status(commands::status::Arguments),
-    /// Create accounts, list them, and limit what they may do
+    /// Manage accounts, their guardrails and strict audit
     Account(commands::account::Arguments),
-    /// Tell whether somebody may do something, and which statement says so
+    /// Show whether a principal may perform an action, and why
     Explain(commands::explain::Arguments),
-    /// Back up a data folder, or check a backup; the server goes on meanwhile
+    /// Back up a data folder without downtime, or verify a backup
     Backup(commands::backup::Arguments),
-    /// Make a data folder of a backup
+    /// Create a data folder from a backup
     Restore(commands::restore::Arguments),
-    /// Tell how far the store is, and go on with one that was put back
+    /// Check the store for a rollback, or accept a restored store
     Anchor(commands::anchor::Arguments),
     /// Rotate and retire domain keys, or confirm the system clock
     Domain(commands::domain::Arguments),
-    /// Invite and remove the nodes of a cluster
+    /// Invite, remove and resume cluster nodes
     Node(commands::node::Arguments),
-    /// Make the data folder of a new node from an invitation
+    /// Create the data folder of a new node from an invitation
     Join(commands::join::Arguments),
     /// Move the store of a stopped server between SQLite and etcd
     Move(commands::move_store::Arguments),
-    /// Read the audit log and verify it
+    /// Read and verify the audit log
     Audit(commands::audit::Arguments),
-    /// Count calls and keys of a period, as a price estimate needs them
+    /// Report the calls and keys of a period, and estimate their cost
     Usage(commands::usage::Arguments),
-    /// Manage users and keys of an HSM, with the words of AWS's cloudhsm-cli
+    /// Manage HSM users and keys with the commands of cloudhsm-cli
     Cloudhsm(cloudhsm_cli::Arguments<LocalServer>),
-    /// Print the script with which a shell completes these commands
+    /// Print a shell completion script
     Completions(commands::completions::Arguments),
-    /// Print the manual, or write its pages
+    /// Print the manual, or write its pages to a folder
     Man(commands::man::Arguments),
 }
 

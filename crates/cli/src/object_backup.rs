@@ -105,9 +105,10 @@ pub(crate) fn require_empty(folder: &Path) -> Result<(), Failed> {
     for entry in entries {
         if entry?.file_name() != strongroom_store::LOST_AND_FOUND {
             let folder = folder.display();
-            return Err(
-                format!("{folder} is not empty\n  stop the gateway and move it away").into(),
-            );
+            return Err(format!(
+                "{folder} is not empty\n  stop the gateway and move the folder aside"
+            )
+            .into());
         }
     }
     Ok(())

@@ -84,7 +84,7 @@ impl Server {
                 return Err(no_answer(&data, &error));
             }
             if looks == 0 {
-                output::note("strongroom: no server answers yet; waiting for one that is starting");
+                output::note("strongroom: no server is responding yet; waiting for it to start");
             }
             looks += 1;
             tokio::time::sleep(LOOK_PAUSE).await;
@@ -118,7 +118,8 @@ pub(crate) fn quoted(path: &Path) -> String {
 
 /// The error of an answer that is none to what was asked.
 pub(crate) fn unexpected() -> Failed {
-    "the server answered something else than it was asked for; is it of another version?".into()
+    "unexpected response from the server; check that it runs the same version as this command"
+        .into()
 }
 
 fn open(data: &Path) -> io::Result<io::Result<Conversation>> {
@@ -132,7 +133,7 @@ fn no_answer(data: &Path, error: &io::Error) -> Failed {
         ErrorKind::PermissionDenied => "run this command as the server's user or as root",
         _ => "is it running?",
     };
-    format!("no server answers for {data} ({error}); {remedy}").into()
+    format!("cannot reach a server for {data} ({error}); {remedy}").into()
 }
 
 /// A connection to a server.
@@ -157,7 +158,9 @@ impl Conversation {
         stream.read_line(&mut reply)?;
         // The parser's own error could quote a secret of the reply.
         let answer = serde_json::from_str(&reply);
-        Ok(answer.map_err(|_| "the server's answer is cut short, or of another version")?)
+        Ok(answer.map_err(
+            |_| "the server's response is truncated, or the server runs another version",
+        )?)
     }
 }
 

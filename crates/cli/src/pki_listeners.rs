@@ -37,13 +37,13 @@ pub(crate) struct Acme {
 #[derive(Clone, clap::Args)]
 #[group(skip)]
 pub(crate) struct Listen {
-    /// Where to serve the revocation lists of certificate authorities; port 0 chooses a free one
+    /// Serve certificate revocation lists at this address
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     crl: Option<SocketAddr>,
-    /// Where to serve ACME clients; port 0 chooses a free one
+    /// Serve ACME clients at this address
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     acme: Option<SocketAddr>,
-    /// The URL at which ACME clients reach that address; by default http://ADDR
+    /// The URL at which ACME clients reach that address; defaults to http://ADDR
     #[arg(long, value_name = "URL", requires = "acme", value_parser = base_url)]
     acme_url: Option<String>,
 }

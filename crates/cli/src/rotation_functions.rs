@@ -35,7 +35,7 @@ pub(crate) struct Function {
 
 #[derive(clap::Args)]
 pub(crate) struct RotationArguments {
-    /// A function that rotates secrets: its Lambda ARN and the URL of its runner. Repeat for more
+    /// Add a secret rotation function, by Lambda ARN and runner URL; may be repeated
     #[arg(long, value_name = "ARN=URL", value_parser = parse_option)]
     rotation: Vec<Function>,
     /// A file with the bearer token that the server presents to rotation functions
@@ -84,7 +84,7 @@ impl Function {
         let token = self
             .token_file
             .as_deref()
-            .map(|file| read_secret(file, "what token_file names"));
+            .map(|file| read_secret(file, "the file named by token_file"));
         Ok(FunctionOptions {
             arn: self.function.clone(),
             endpoint: Endpoint::new(uri, self.ca.as_deref().map(roots).transpose()?)?,

@@ -55,7 +55,7 @@ impl Configured {
             (Some(name), None, None) => Ok(Source::Credential(name.clone())),
             (None, Some(path), None) => Ok(Source::File(path.clone())),
             (None, None, Some(kms)) => Ok(Source::Kms(kms.clone())),
-            _ => Err("[seal] names one of credential, file and kms".into()),
+            _ => Err("[seal] must set exactly one of credential, file and kms".into()),
         }
     }
 }
@@ -64,7 +64,7 @@ impl Source {
     /// What a person may be told of it: not a name, for which somebody may have taken the secret itself.
     pub(crate) fn told(&self) -> &'static str {
         match self {
-            Self::Credential(_) => "a credential of systemd",
+            Self::Credential(_) => "a systemd credential",
             Self::File(_) => "a file",
             Self::Kms(_) => "another KMS",
         }
@@ -88,21 +88,22 @@ fn read_credential(name: &str) -> Result<Secret<String>, Failed> {
     )]
     let folder = std::env::var("CREDENTIALS_DIRECTORY");
     let folder = folder.map_err(|_| {
-        "there are no credentials of systemd: the unit of the service needs LoadCredentialEncrypted= or LoadCredential="
+        "systemd provided no credentials; add LoadCredentialEncrypted= or LoadCredential= to the \
+         service unit"
     })?;
     let path = Path::new(&folder).join(name);
     let file = File::open(&path)
-        .map_err(|error| FileFault::unopened("what [seal] credential names", &error))?;
+        .map_err(|error| FileFault::unopened("the file named by [seal] credential", &error))?;
     Ok(unseal_secret::read(file, &path)?)
 }
 
 fn read_file(path: &Path) -> Result<Secret<String>, FileFault> {
-    let file =
-        File::open(path).map_err(|error| FileFault::unopened("what [seal] file names", &error))?;
+    let file = File::open(path)
+        .map_err(|error| FileFault::unopened("the file named by [seal] file", &error))?;
     let metadata = file.metadata();
     let metadata = metadata.map_err(|error| FileFault::unreadable(path, &error))?;
     if !metadata.is_file() || metadata.mode() & 0o7777 != OWNER_READS {
-        let reason = "its mode must be 0400, so that nobody but its owner can read it";
+        let reason = "its mode must be 0400, so that only its owner can read it";
         return Err(FileFault::new(path, reason));
     }
     unseal_secret::read(file, path)

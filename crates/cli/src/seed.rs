@@ -24,7 +24,8 @@ const YAML_STARTS: [&str; 5] = ["---", "{", "Version:", "Keys:", "Aliases:"];
 
 #[derive(clap::Args)]
 pub(crate) struct SeedArguments {
-    /// What there shall be from the start: accounts, users, keys, aliases, grants and secrets in TOML, or a seed.yaml of local-kms
+    /// Create the accounts, users, keys, aliases, grants and secrets in this TOML file or local-kms
+    /// seed.yaml
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
     /// The account of the keys in a seed.yaml
@@ -77,12 +78,12 @@ fn refuse_doubles(seed: &Seed) -> Result<(), Failed> {
     let mut secrets = HashSet::new();
     for secret in &seed.secrets {
         if !secrets.insert((secret.account, &secret.region, &secret.name)) {
-            return Err(format!("{}: the secret is there twice", secret.place).into());
+            return Err(format!("{}: the secret is defined twice", secret.place).into());
         }
     }
     let mut known: HashSet<&KeyName> = HashSet::new();
     match seed.keys.iter().find(|key| !known.insert(&key.name)) {
-        Some(double) => Err(format!("{}: the key is there twice", double.place).into()),
+        Some(double) => Err(format!("{}: the key is defined twice", double.place).into()),
         None => Ok(()),
     }
 }

@@ -113,10 +113,10 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failed>>) -> Resu
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// An object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -218,7 +218,8 @@ async fn bind_console(address: Option<SocketAddr>) -> Result<Option<TcpListener>
         return bind(address).await.map(Some);
     }
     let bound = bind(console::DEFAULT_ADDRESS.into()).await;
-    let warn = |error: &Failed| tracing::warn!(%error, "there is no console; set --console ADDR");
+    let warn =
+        |error: &Failed| tracing::warn!(%error, "cannot start the web console; set --console ADDR");
     Ok(bound.inspect_err(warn).ok())
 }
 
@@ -270,7 +271,7 @@ fn listen_failed(listen: SocketAddr, error: &std::io::Error) -> Failed {
                 .into()
         }
         ErrorKind::PermissionDenied => {
-            format!("{listen} may not be listened on by this user; choose a port above 1023").into()
+            format!("this user may not listen on {listen}; choose a port above 1023").into()
         }
         _ => format!("cannot listen on {listen}: {error}").into(),
     }

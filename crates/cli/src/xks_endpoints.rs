@@ -38,7 +38,8 @@ pub(crate) struct XksEndpoint {
 
 #[derive(clap::Args)]
 pub(crate) struct XksArguments {
-    /// An XKS proxy that external key stores may use: its URI endpoint, and where to connect. Repeat for more
+    /// Allow external key stores to use this XKS proxy, optionally at another address; may be
+    /// repeated
     #[arg(long, value_name = "URI[=HOST:PORT]", value_parser = parse_option)]
     xks_endpoint: Vec<XksEndpoint>,
     /// A PEM file with the certificates to trust for XKS proxies, instead of the system's

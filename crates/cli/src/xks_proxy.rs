@@ -88,7 +88,7 @@ impl Configured {
     /// Validates the settings and reads the files. The renewals reload those that may change.
     pub(crate) fn open(self) -> Result<(XksProxy, Vec<Renewal>), Failed> {
         self.validate()?;
-        let setting = "what [xks_proxy] key names";
+        let setting = "the file named by [xks_proxy] key";
         let certificate = Certificate::read_for(setting, &self.certificate, &self.key)?;
         let clients = self.client_certificates.as_ref();
         let clients = clients.map(|clients| (clients.ca.as_path(), &*clients.common_names));

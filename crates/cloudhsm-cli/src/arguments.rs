@@ -27,7 +27,7 @@ impl Approval {
 /// Selects a key.
 #[derive(clap::Args)]
 pub(super) struct Filter {
-    /// Selects the key: key-reference=0x…, or one or more attr.NAME=VALUE
+    /// Select the key by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     pub(super) filter: Vec<Condition>,
 }

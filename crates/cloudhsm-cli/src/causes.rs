@@ -42,7 +42,7 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "A user with this name and role already exists"
         }
         (api::CreateUser::NUMBER, ErrorCode::ArgumentsBad) => {
-            "A username has 1 to 31 letters, digits, underscores or hyphens"
+            "A username must have 1 to 31 letters, digits, underscores or hyphens"
         }
         (api::CreateUser::NUMBER | api::ImportUserReplica::NUMBER, ErrorCode::DeviceMemory) => {
             "The cluster has 1,024 users, or the HSM is out of memory: delete users or keys"
@@ -85,7 +85,8 @@ fn cluster_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The value of quorum must be at least that of user"
         }
         (api::SetQuorumValue::NUMBER, ErrorCode::ArgumentsBad) => {
-            "A quorum value is at most 8, and is set for the service user, quorum or cluster"
+            "A quorum value must be at most 8, and applies only to the services user, quorum and \
+             cluster"
         }
         (api::NewToken::NUMBER, ErrorCode::ActionProhibited) => {
             "This key has no quorum value, so it needs no token"

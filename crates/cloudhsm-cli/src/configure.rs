@@ -47,7 +47,7 @@ struct AddCluster {
     /// name
     #[arg(long)]
     cluster_id: String,
-    /// A name to use instead of the id
+    /// A name to use instead of the ID
     #[arg(long)]
     name: Option<String>,
     /// The address of an HSM: HOST, HOST:PORT, a socket, or a folder of sockets. May be repeated
@@ -100,7 +100,7 @@ impl Arguments {
                 let text = remove_table(&text, index);
                 if entries(path, &text)?.len() + 1 != existing.len() {
                     return Err(CommandError::new(
-                        "The cluster is not in a [[cluster]] table: edit the file by hand",
+                        "The cluster is not in a [[cluster]] table: edit the file manually",
                     ));
                 }
                 replace(path, &text)?;
@@ -188,7 +188,8 @@ impl AddCluster {
             cluster.insert("address".to_owned(), addresses.into());
             if !Cluster::is_id(&self.cluster_id) {
                 output::note(
-                    "Warning: a server with several clusters needs the real id: use --cluster-id cluster-… with --name",
+                    "Warning: a server with several clusters needs the cluster ID: use \
+                     --cluster-id cluster-… with --name",
                 );
             }
         }

@@ -140,7 +140,7 @@ pub(super) enum Shake256 {
 /// Selects the key.
 #[derive(clap::Args)]
 pub(super) struct KeyFilter {
-    /// Selects the key: key-reference=0x…, or one or more attr.NAME=VALUE
+    /// Select the key by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     key_filter: Vec<Condition>,
 }

@@ -34,7 +34,7 @@ pub(super) struct Arguments {
 }
 
 fn parse_reference(text: &str) -> Result<u64, &'static str> {
-    parse_number(text).ok_or("a key reference is a number, such as 0x1c0686")
+    parse_number(text).ok_or("expected a number, such as 0x1c0686")
 }
 
 #[derive(Serialize)]

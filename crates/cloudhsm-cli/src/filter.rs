@@ -29,15 +29,16 @@ impl FromStr for Condition {
     fn from_str(text: &str) -> Result<Self, String> {
         let (name, value) = text
             .split_once('=')
-            .ok_or("a filter is key-reference=0x… or attr.NAME=VALUE")?;
+            .ok_or("expected key-reference=0x… or attr.NAME=VALUE")?;
         if name == "key-reference" {
             let reference = parse_number(value);
-            let reference = reference.ok_or("a key reference is a number, such as 0x1c0686")?;
+            let reference =
+                reference.ok_or("a key reference must be a number, such as 0x1c0686")?;
             return Ok(Self::Reference(reference));
         }
         let name = name
             .strip_prefix("attr.")
-            .ok_or("a filter is key-reference=0x… or attr.NAME=VALUE")?;
+            .ok_or("expected key-reference=0x… or attr.NAME=VALUE")?;
         let known = NAMES.iter().find(|known| **known == name);
         let known = known.ok_or_else(|| format!("there is no attribute {name}"))?;
         Ok(Self::Attribute(known, value.to_owned()))

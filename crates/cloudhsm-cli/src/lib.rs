@@ -62,7 +62,7 @@ enum TopCommand<S: BackupServer> {
     Interactive,
     /// Configure the clusters that this machine uses
     Configure(configure::Arguments),
-    /// Ask the local server to back up a cluster now, in addition to its daily backup
+    /// Back up a cluster now through the local server, in addition to its daily backup
     Backup(S),
     #[command(flatten)]
     Command(Command),

@@ -31,7 +31,7 @@ pub(super) enum TokenSign {
         /// The token file to write
         #[arg(long, value_name = "FILE")]
         token: PathBuf,
-        /// Selects the key, for key-usage and key-management
+        /// Select the key, for key-usage and key-management
         #[arg(long, num_args = 1.., value_name = "FILTER")]
         filter: Vec<Condition>,
     },

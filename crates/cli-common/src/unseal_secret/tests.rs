@@ -55,7 +55,7 @@ fn what_is_no_share_is_told_by_file_and_line() {
     let file = Path::new("shares.txt");
     let check = |text: &str, told: &str| {
         let refused = Kind::Shares.parts(text, Some(file)).err().unwrap();
-        let wanted = format!("shares.txt, {told}: this is not a share: it is mistyped or cut off");
+        let wanted = format!("shares.txt, {told}: invalid share: it is mistyped or truncated");
         assert_eq!(refused.to_string(), wanted);
     };
     check(&format!("{one}\r\n\r\n{}", &one[..40]), "line 3");
@@ -79,7 +79,7 @@ fn a_secret_ends_before_the_last_line_breaks() {
     }
     let long = "a".repeat(4097);
     for (saved, told) in [
-        ("\n", "there is nothing in it"),
+        ("\n", "the file is empty"),
         (&*long, "it is too long"),
         ("a\0b\0", "it is no text in UTF-8; save it as such"),
     ] {

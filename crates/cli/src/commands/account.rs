@@ -24,30 +24,30 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Create an account; its root's secret access key is shown once
+    /// Create an account and print its root credentials once
     Create {
         #[command(flatten)]
         server: Server,
-        /// Twelve digits; random by default
+        /// The 12-digit account ID; random by default
         #[arg(long, value_name = "ID")]
         id: Option<String>,
     },
-    /// Print the stored accounts, one a line
+    /// List the stored accounts
     List {
         #[command(flatten)]
         server: Server,
     },
-    /// Set whether every call of an account waits until its audit record is on the disk
+    /// Turn strict audit on or off for an account
     Audit {
         #[command(flatten)]
         server: Server,
-        /// Twelve digits
+        /// The 12-digit account ID
         account: String,
-        /// Whether it does
+        /// Delay each response until its audit record is durable
         #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set)]
         strict: bool,
     },
-    /// Set, show or remove the policy that limits everyone in an account, its root too
+    /// Manage the guardrail, a policy that limits all principals of an account, including its root
     Guardrail {
         #[command(subcommand)]
         action: GuardrailAction,
@@ -56,19 +56,19 @@ enum Action {
 
 #[derive(clap::Subcommand)]
 enum GuardrailAction {
-    /// Put a policy document over an account, in place of what was there
+    /// Set or replace the guardrail of an account
     Set {
         #[command(flatten)]
         of: OfAccount,
-        /// The document: an identity-based policy, of which some statement must allow what is to stay allowed
+        /// An identity-based policy in JSON; actions that it does not allow are denied
         file: PathBuf,
     },
-    /// Print the policy document, if there is one
+    /// Print the guardrail of an account
     Get {
         #[command(flatten)]
         of: OfAccount,
     },
-    /// Take the policy away
+    /// Remove the guardrail of an account
     Remove {
         #[command(flatten)]
         of: OfAccount,
@@ -79,7 +79,7 @@ enum GuardrailAction {
 struct OfAccount {
     #[command(flatten)]
     server: Server,
-    /// Twelve digits
+    /// The 12-digit account ID
     #[arg(long, value_name = "ID")]
     account: String,
 }
@@ -114,7 +114,7 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
     };
     let void = |error: Failed| {
         output::note(&format!(
-            "strongroom: account {id} was not created; credentials that were shown are void"
+            "strongroom: account {id} was not created; any credentials shown are invalid"
         ));
         error
     };
@@ -126,7 +126,8 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
         Ok(Answer::Done) => Ok(()),
         Ok(Answer::Refused { reason }) => Err(void(reason.into())),
         Ok(_) | Err(_) => Err(format!(
-            "the server did not say whether it created account {id}: keep the credentials, and look for it with `strongroom account list`"
+            "the server did not confirm that it created account {id}; keep the credentials, and \
+             check with `strongroom account list`"
         )
         .into()),
     }
@@ -190,7 +191,7 @@ fn guardrail(action: &GuardrailAction) -> Result<(), Failed> {
             document: Some(document),
         } => writeln!(Standard, "{document}")?,
         Answer::Guardrail { document: None } => {
-            output::note(&format!("Nothing limits account {}.", of.account));
+            output::note(&format!("Account {} has no guardrail.", of.account));
         }
         _ => return Err(unexpected()),
     }
@@ -207,7 +208,7 @@ fn document(path: &Path) -> Result<String, Failed> {
         .keys()
         .all(|name| ELEMENTS.contains(&name.as_str()));
     if !is_policy {
-        let reason = "it is no policy, which has only Version, Id and Statement";
+        let reason = "not a policy document; expected only the elements Version, Id and Statement";
         return Err(FileFault::new(path, reason).into());
     }
     Ok(text)

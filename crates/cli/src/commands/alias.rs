@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Print the aliases of a Region, with their keys
+    /// List the aliases of a Region and their keys
     List {
         #[command(flatten)]
         api: Api,
@@ -29,20 +29,20 @@ enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Name a key
+    /// Create an alias for a key
     Create {
-        /// The name, such as files
+        /// The alias name, such as files or alias/files
         #[arg(value_parser = identifier)]
         name: String,
-        /// The key: an id or an ARN
+        /// The ID or ARN of the key
         #[arg(value_parser = identifier)]
         key: String,
         #[command(flatten)]
         api: Api,
     },
-    /// Take a name away; the key stays
+    /// Delete an alias, but not its key
     Delete {
-        /// The name
+        /// The alias name
         #[arg(value_parser = identifier)]
         name: String,
         #[command(flatten)]

@@ -19,7 +19,7 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Tell where store and anchor are, and whether they fit
+    /// Compare the store with its rollback anchor
     Show {
         #[command(flatten)]
         server: Server,
@@ -27,17 +27,19 @@ enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Go on with a store that does not fit its anchor, as after restoring a backup: changes since then are given up
+    /// Accept a store that does not match its anchor, such as a restored one
+    ///
+    /// Changes that the store lacks, such as those made after the backup, are lost.
     Accept {
         #[command(flatten)]
         server: Server,
-        /// Go back to the backup of this time, of which `strongroom restore` made the data folder
+        /// Accept the restored backup made at this time, as printed by `strongroom restore`
         #[arg(long, value_name = "TIME", conflicts_with_all = ["store", "reason"])]
         backup: Option<String>,
-        /// The sequence that the store is at, as `strongroom anchor show` tells it
+        /// The sequence number of the store, as printed by `strongroom anchor show`
         #[arg(long, value_name = "N", required_unless_present = "backup")]
         store: Option<u64>,
-        /// Why, for the audit log
+        /// The reason to record in the audit log
         #[arg(long, value_name = "TEXT", required_unless_present = "backup")]
         reason: Option<String>,
     },
@@ -73,7 +75,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             })?;
             writeln!(
                 Standard,
-                "The store is accepted as it is. The server is open."
+                "The store was accepted in its current state. The server is open."
             )?;
             hsms::report_sealed(server)?;
         }
@@ -92,7 +94,7 @@ fn go_back(server: &Server, backup: &str) -> Result<(), Failed> {
     };
     writeln!(Standard, "The server is open, as it was at {backup}.")?;
     if let Some(changes) = changes {
-        writeln!(Standard, "Changes made since then and given up: {changes}")?;
+        writeln!(Standard, "Changes discarded since then: {changes}")?;
     }
     hsms::report_sealed(server)
 }
@@ -117,20 +119,17 @@ fn advise(server: &Server, found: &AnchorAnswer) -> Result<(), Failed> {
     let (what, which) = match origin.filter(|origin| origin.is_at(epoch, sequence)) {
         Some(origin) => {
             let made = origin.name();
-            (
-                format!("back to the backup of {made}"),
-                format!("--backup {made}"),
-            )
+            (format!("the backup of {made}"), format!("--backup {made}"))
         }
         None => (
-            "on with the store as it is".to_owned(),
+            "the store in its current state".to_owned(),
             format!("--store {sequence} --reason TEXT"),
         ),
     };
     let option = server.option();
     writeln!(
         Standard,
-        "To go {what}: strongroom anchor accept {option} {which}"
+        "To accept {what}: strongroom anchor accept {option} {which}"
     )?;
     Ok(())
 }
@@ -141,6 +140,6 @@ fn told(position: Option<&PositionAnswer>) -> String {
             "epoch {}, sequence {}, hsm.seal version {}",
             at.epoch, at.sequence, at.seal
         ),
-        None => "says nothing".to_owned(),
+        None => "unavailable".to_owned(),
     }
 }

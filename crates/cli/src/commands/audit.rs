@@ -25,22 +25,25 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Print every record, one a line
+    /// Print the audit records, one per line
     List {
         #[command(flatten)]
         server: Server,
-        /// Print CloudTrail's events as JSON, one a line: of a call that another account is told of too, two
+        /// Print CloudTrail events as JSON, one per line; a cross-account call can have two events
         #[arg(long)]
         json: bool,
     },
-    /// Verify the log: every link of its chain and every signature. Exit code 0: intact, 1: a fault, 2: not readable, or nothing in it is signed
+    /// Verify the hash chain and signatures of the log
+    ///
+    /// The exit status is 0 if the log is intact, 1 if it has a fault, and 2 if it is unreadable or
+    /// nothing in it is signed.
     Verify(verify::Arguments),
-    /// Print the last signed checkpoint, to be kept elsewhere: `verify --checkpoint` holds the log against it
+    /// Print the last signed checkpoint, to store off the server for `verify --checkpoint`
     Checkpoint {
         #[command(flatten)]
         server: Server,
     },
-    /// Print the public keys that checkpoints are verified with, as PEM, to be kept elsewhere
+    /// Print the public keys that verify checkpoints, in PEM, to store off the server
     Key {
         #[command(flatten)]
         server: Server,

@@ -23,16 +23,16 @@ use crate::{Failed, cluster, files, object_backup, output};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     action: Option<Action>,
-    /// The file to make; - is standard output
+    /// The backup file to create, or - for standard output
     #[arg(required = true)]
     file: Option<PathBuf>,
-    /// Replace the file, if there is one
+    /// Overwrite the file if it exists
     #[arg(long)]
     force: bool,
-    /// Also back up the S3 objects in this folder of the gateway; the backup is then a directory
+    /// Also back up the S3 objects in this gateway folder; the backup is then a directory
     #[arg(long, value_name = "DIR", conflicts_with = "force")]
     objects: Option<PathBuf>,
-    /// Back up a node of a cluster that does not serve, although its copy may lack recent changes
+    /// Back up a cluster node that is not serving, although its copy may lack recent changes
     #[arg(long)]
     allow_stale: bool,
     #[command(flatten)]
@@ -41,9 +41,9 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Check that a backup is whole, and tell what it is of; no secret is needed
+    /// Verify a backup and describe its contents; needs no secret
     Verify {
-        /// The backup; - is standard input
+        /// The backup, or - for standard input
         file: PathBuf,
     },
 }
@@ -60,9 +60,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
                 let data = data()?;
                 print(&data).map(|()| note_omitted_samples(&data))
             }
-            Some(_) => {
-                Err("a backup with --objects is a directory\n  name one instead of -".into())
-            }
+            Some(_) => Err(
+                "a backup with --objects is a directory\n  pass a directory name instead of -"
+                    .into(),
+            ),
         },
         (None, Some(target)) => {
             let data = data()?;
@@ -82,7 +83,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             }
             Ok(())
         }
-        (None, None) => Err("which file is to be made?".into()),
+        (None, None) => {
+            Err("no backup file was given; pass a file name, or - for standard output".into())
+        }
     }
 }
 
@@ -102,9 +105,17 @@ fn check_current(arguments: &Arguments, data: &Path) -> Result<(), Failed> {
         return Ok(());
     }
     match arguments.server.ask(&Question::Status) {
-        Ok(Answer::Status(status)) if status.node.as_ref().is_some_and(|it| it.state == "serving") => Ok(()),
+        Ok(Answer::Status(status))
+            if status.node.as_ref().is_some_and(|it| it.state == "serving") =>
+        {
+            Ok(())
+        }
         _ if arguments.allow_stale => cluster::check_seal(data),
-        _ => Err("this node does not serve, so its copy may lack recent keys\n  back up a node that serves, or add --allow-stale".into()),
+        _ => Err(
+            "this node is not serving, so its copy may lack recent keys\n  \
+             back up a serving node, or add --allow-stale"
+                .into(),
+        ),
     }
 }
 
@@ -129,7 +140,10 @@ fn make(data: &Path, target: &Path, existing: Existing) -> Result<Summary, Faile
 /// Writes the backup to standard output.
 fn print(data: &Path) -> Result<(), Failed> {
     if files::is_output_seen() {
-        return Err("a backup is nothing for a terminal\n  name a file".into());
+        return Err(
+            "cannot write a backup to a terminal\n  name a file, or redirect standard output"
+                .into(),
+        );
     }
     let env = Env::system();
     let mut output = Output::standard()?;

@@ -28,11 +28,11 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Create a root CA, or a subordinate one, with its key and certificate; prints its ARN
+    /// Create a root or subordinate CA with its key and certificate, and print its ARN
     Create(create::Arguments),
-    /// Let ACME clients obtain certificates from a CA; prints the URL and credentials they need
+    /// Let ACME clients obtain certificates from a CA, and print their URL and credentials
     Acme(acme::Arguments),
-    /// Print the CAs of a Region, with their status and expiry
+    /// List the CAs of a Region, with their status and expiry
     List {
         #[command(flatten)]
         api: Api,

@@ -10,7 +10,7 @@ use crate::output::Standard;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The shell that will read the script
+    /// The shell to generate the script for
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }

@@ -25,14 +25,16 @@ const HELD_BYTES_MAX: usize = 64 << 20;
 pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
-    /// The one key that may have encrypted the file: an id, an ARN or an alias; by default any that the file names
+    /// Decrypt only with this key ID, ARN or alias; by default, any key that the file names
     #[arg(short, long, value_parser = identifier)]
     key: Option<String>,
-    /// What the file must be bound to, such as tenant=7. Again for more
+    /// Require this encryption context pair, such as tenant=7; may be repeated
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<Pair>,
-    /// Write to standard output before the signature is checked, which is at the end: when this command fails, whoever
-    /// reads it must undo all that it did with it
+    /// Stream plaintext to standard output before the signature is verified
+    ///
+    /// The signature is at the end of the file. If the command fails, you must discard the output
+    /// and undo anything done with it.
     #[arg(long)]
     danger_before_signature: bool,
     #[command(flatten)]
@@ -95,7 +97,7 @@ fn check_context(wanted: &Context, found: &Context) -> Result<(), Failed> {
         found => found,
     };
     let text = format!(
-        "the file is not bound to {}, but to {found}",
+        "the file's encryption context does not match: expected {}, found {found}",
         listed(wanted)
     );
     Err(printable(&text).into())
@@ -117,10 +119,10 @@ fn without_ending(file: &Path) -> PathBuf {
     }
 }
 
-const TOO_LONG_TO_HOLD: &str = "a signed file is let out to standard output when its signature is checked, which is at its end, \
-     and this one is too long to be held in memory until then: 64 MiB are the most\n  \
+const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signature is verified, and this one exceeds the \
+     limit of 64 MiB for standard output\n  \
      write it to a file: --output FILE\n  \
-     or leave the signature out when encrypting: --unsigned";
+     or encrypt it without a signature: --unsigned";
 
 /// A plaintext that waits for its signature.
 struct Held(Secret<Vec<u8>>);

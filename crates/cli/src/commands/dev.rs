@@ -40,77 +40,78 @@ const ENV_FILE: &str = "aws.env";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The data folder, kept between starts
+    /// The data folder, which persists across restarts
     #[arg(long, value_name = "DIR", default_value = "strongroom-data")]
     data: PathBuf,
-    /// Where to listen; port 0 chooses a free one
+    /// The address to listen on; port 0 selects a free port
     #[arg(long, value_name = "ADDR", default_value_t = config::default_listen(), value_parser = input::listen)]
     listen: SocketAddr,
-    /// Keep nothing: the data lies in memory where there is room, and is gone at the end
+    /// Use a temporary data folder, in memory if possible, and delete it on exit
     #[arg(long, conflicts_with = "data")]
     ephemeral: bool,
     #[command(flatten)]
     seed: seed::SeedArguments,
-    /// Print one line of JSON when ready, and nothing else, on standard output
+    /// Print only one line of JSON on standard output, when the server is ready
     #[arg(long)]
     json: bool,
-    /// Tell nothing but errors, and what --json asks for
+    /// Print only errors, and the line of --json
     #[arg(long, short)]
     quiet: bool,
-    /// Whose enclaves may be recipients: a PEM file of root certificates instead of AWS's
+    /// Trust the enclave root certificates in this PEM file instead of AWS's
     #[arg(long, value_name = "FILE")]
     attestation_roots: Option<PathBuf>,
-    /// Whose tokens begin sessions of roles: a TOML file with [[oidc]] tables of issuer, keys and audiences
+    /// Accept tokens from the OpenID Connect providers in this TOML file of [[oidc]] tables
     #[arg(long, value_name = "FILE")]
     oidc: Option<PathBuf>,
-    /// Let every call wait until its audit record is on the disk
+    /// Delay each response until its audit record is durable
     #[arg(long)]
     strict_audit: bool,
-    /// Refuse to start unless all keys can be kept in memory that is hidden from root
+    /// Refuse to start unless all keys fit in secret memory, which root cannot read
     #[arg(long)]
     require_secret_memory: bool,
-    /// A service, such as s3.amazonaws.com, and where its socket is to be; relative to the data folder. Again for more
+    /// Open a socket for a service such as s3.amazonaws.com, relative to the data folder; may be
+    /// repeated
     #[arg(long, value_name = "PRINCIPAL=PATH", value_parser = service)]
     service: Vec<(String, PathBuf)>,
-    /// The folder that files of CloudTrail trails are delivered to, every five seconds
+    /// Deliver the files of CloudTrail trails to this folder every five seconds
     #[arg(long, value_name = "DIR")]
     delivery: Option<PathBuf>,
-    /// Where the audit log is delivered to: a TOML file with a [delivery] table
+    /// Deliver the audit log as set by the [delivery] table of this TOML file
     #[arg(long, value_name = "FILE", hide = true, conflicts_with = "delivery")]
     delivery_config: Option<PathBuf>,
-    /// Where to tell metrics, health and readiness, to everyone who asks; port 0 chooses a free one
+    /// Serve metrics, health and readiness at this address, without authentication
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     metrics: Option<SocketAddr>,
-    /// Where to serve secrets to clients of Vault's KV API; port 0 chooses a free one
+    /// Serve secrets through Vault's KV API at this address
     #[arg(long, value_name = "ADDR", value_parser = input::listen)]
     vault: Option<SocketAddr>,
     #[command(flatten)]
     pki: crate::pki_listeners::Listen,
     #[command(flatten)]
     console: console::ConsoleArguments,
-    /// Serve as an XKS proxy for AWS KMS: a TOML file with an [xks_proxy] table
+    /// Serve as an XKS proxy for AWS KMS, as set by the [xks_proxy] table of this TOML file
     #[arg(long, value_name = "FILE")]
     xks_proxy: Option<PathBuf>,
     #[command(flatten)]
     rotation: rotation_functions::RotationArguments,
-    /// A webhook that alarms can notify: its SNS topic ARN and its URL. Repeat for more
+    /// Add a webhook for alarms, by SNS topic ARN and URL; may be repeated
     #[arg(long, value_name = "ARN=URL", value_parser = webhooks::Webhook::parse_option)]
     webhook: Vec<webhooks::Webhook>,
     #[command(flatten)]
     xks: xks_endpoints::XksArguments,
-    /// What goes wrong, and which quotas there are: a TOML file (docs/reference/faults.md)
+    /// Inject faults and apply quotas from this TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
-    /// When the clock of deletion, expiry and rotation begins, if not now: 2030-01-31T00:00:00Z
+    /// Start the clock for deletion, expiry and rotation at this time, such as 2030-01-31T00:00:00Z
     #[arg(long, value_name = "TIME")]
     now: Option<String>,
-    /// How lines of the log are written
+    /// The log format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: server::LogFormat,
 }
 
 fn service(text: &str) -> Result<(String, PathBuf), String> {
-    let (principal, path) = text.split_once('=').ok_or("not PRINCIPAL=PATH")?;
+    let (principal, path) = text.split_once('=').ok_or("expected PRINCIPAL=PATH")?;
     let path = input::identifier(path)?;
     let path = strongroom_base::input::path::expand(Path::new(""), Path::new(&path))?;
     Ok((input::identifier(principal)?, path))
@@ -349,16 +350,21 @@ fn announce(
         }
         writeln!(
             out,
-            "WARNING: the root key lies in {KEY_FILE} beside the data: whoever reads the data folder has every key."
+            "WARNING: the root key is protected only by {KEY_FILE} in the data folder: anyone who \
+             can read the folder has every key."
         )?;
         if arguments.ephemeral {
-            writeln!(out, "Nothing is kept: the data is gone when this ends.")?;
+            writeln!(
+                out,
+                "Ephemeral mode: the data is deleted when the server stops."
+            )?;
         }
         let reachable = std::iter::once(address).chain(addresses.console);
         for address in reachable.filter(|address| !address.ip().is_loopback()) {
             writeln!(
                 out,
-                "WARNING: everyone who reaches {address} can use every key: the credentials are test/test."
+                "WARNING: anyone who can reach {address} can use every key: the credentials are \
+                 test/test."
             )?;
         }
         writeln!(

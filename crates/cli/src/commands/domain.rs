@@ -17,22 +17,24 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Make a new domain key and wrap every key again under it, while the server goes on
+    /// Create a new domain key and rewrap all keys under it, without downtime
     Rotate {
         #[command(flatten)]
         server: Server,
     },
-    /// Forget the domain key of an epoch: what is wrapped under it in old copies of the store is gone for good
+    /// Destroy the domain key of an old epoch
+    ///
+    /// Keys that are wrapped under it in old copies of the store become unrecoverable.
     Retire {
         #[command(flatten)]
         server: Server,
-        /// The epoch, as `strongroom status` shows it
+        /// The epoch, as shown by `strongroom status`
         epoch: u32,
     },
-    /// Confirm that the system clock is right, and set domain time to it
+    /// Confirm that the system clock is correct, and set domain time to it
     ///
-    /// Every deletion, rotation and expiry that is due by the system clock then happens at once, and
-    /// cannot be undone. Check both clocks with `strongroom status` first.
+    /// Every deletion, rotation and expiry that is due by the system clock then happens at once,
+    /// and cannot be undone. Check both clocks with `strongroom status` first.
     ConfirmClock {
         #[command(flatten)]
         server: Server,
@@ -55,7 +57,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             left,
         } => writeln!(
             Standard,
-            "Epoch {epoch} is current; {rewrapped} keys wrapped again, {left} left."
+            "Epoch {epoch} is current; {rewrapped} keys rewrapped, {left} left."
         )?,
         Answer::ClockConfirmed {
             before: Some(before),

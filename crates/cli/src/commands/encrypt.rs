@@ -22,13 +22,15 @@ pub(crate) const ENDING: &str = ".encrypted";
 pub(crate) struct Arguments {
     #[command(flatten)]
     files: Files,
-    /// The key: an id, an ARN, or an alias such as alias/files
+    /// The key ID, ARN or alias, such as alias/files
     #[arg(short, long, value_parser = identifier)]
     key: Option<String>,
-    /// What the file is bound to, such as tenant=7; anybody can read it. Again for more
+    /// Bind the file to this encryption context pair, such as tenant=7, which is not secret; may be
+    /// repeated
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<Pair>,
-    /// Leave the signature out: faster, and decrypted piece by piece; but whoever can decrypt the file can change it, too
+    /// Omit the signature: faster, and decrypts as a stream, but anyone who can decrypt the file
+    /// can also modify it
     #[arg(long)]
     unsigned: bool,
     #[command(flatten)]
@@ -38,8 +40,9 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let key = arguments.key.as_deref().ok_or(
-        "which key? Name it with --key\n  see which there are: strongroom key list\n  \
-         make one: strongroom key create --alias files",
+        "no key was given; pass --key\n  \
+         list the keys: strongroom key list\n  \
+         create one: strongroom key create --alias files",
     )?;
     // Signed as the SDKs do: a right to decrypt is none to write what others take for genuine.
     let suite = match arguments.unsigned {
@@ -53,7 +56,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let target = files.target(with_ending)?;
     if target.is_none() && files::is_output_seen() {
         return Err(
-            "what is encrypted is nothing for a terminal\n  name a file: --output FILE".into(),
+            "cannot write encrypted data to a terminal\n  name a file: --output FILE".into(),
         );
     }
     let mut customer = arguments.api.open()?;

@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
     /// The configuration file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Read the passphrase or shares from a file (- for standard input) instead of asking for them
+    /// Read the passphrase or shares from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE", alias = "passphrase-file")]
     secret_file: Option<PathBuf>,
 }
@@ -33,7 +33,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let source = config.seal.as_ref().map(|seal| seal.source()).transpose()?;
     let Some(Source::Kms(kms)) = source else {
         return Err(
-            "the configuration has no [seal.kms]: it names the key to encrypt under".into(),
+            "the configuration has no [seal.kms] table; add one that names the key to encrypt \
+             under"
+                .into(),
         );
     };
     let secret_file = arguments.secret_file.as_deref();
@@ -54,7 +56,8 @@ fn require_own(data: &Path) -> Result<(), Failed> {
     }
     let data = data.display();
     Err(format!(
-        "run this as the user of the server, who owns {data}: others make files that it cannot read"
+        "run this command as the server's user, who owns {data}; the server cannot read files \
+         that other users create"
     )
     .into())
 }
@@ -72,15 +75,19 @@ async fn encrypt(
     let encrypted = kms.encrypt(credentials, &domain, &secret).await?;
     let decrypted = kms.decrypt(&encrypted.ciphertext, &domain).await;
     let decrypted = decrypted.map_err(|error| {
-        format!("nothing was kept, as the server could not decrypt it\n  {error}")
+        format!("nothing was saved, because the server could not decrypt the result\n  {error}")
     })?;
     if !decrypted.matches(secret.expose().as_bytes()) {
-        return Err("nothing was kept: the KMS decrypts something else than it encrypted".into());
+        return Err(
+            "nothing was saved: the KMS returned a different plaintext than it encrypted".into(),
+        );
     }
     let path = kms::store(data, &encrypted.ciphertext)?;
     let (path, key) = (path.display(), encrypted.key);
     Ok(output::print(&format!(
-        "Made {path}, encrypted under {key}\nand bound to the encryption context {CONTEXT_KEY}={domain}.\nFrom its next start the server opens without people.\n"
+        "Created {path}, encrypted under {key}\n\
+         and bound to the encryption context {CONTEXT_KEY}={domain}.\n\
+         From its next start, the server unseals automatically.\n"
     ))?)
 }
 
@@ -104,10 +111,10 @@ async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, Faile
             }
         }
         if is_wrong {
-            return Err("this does not unseal the server".into());
+            return Err("this secret does not unseal the server".into());
         }
         if file.is_some() {
-            return Err("these are not enough shares to unseal the server".into());
+            return Err("the file has too few shares to unseal the server".into());
         }
     }
 }

@@ -14,19 +14,20 @@ use crate::{Failed, output};
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Who: the ARN of a root, user, role or role's session, an account id, or a service such as s3.amazonaws.com
+    /// The caller: the ARN of a root, user, role or role session, an account ID, or a service such
+    /// as s3.amazonaws.com
     #[arg(long, value_name = "ARN", value_parser = principal)]
     principal: String,
-    /// What: an action such as kms:Encrypt
+    /// The action, such as kms:Encrypt
     #[arg(long, value_parser = identifier)]
     action: String,
-    /// On what: a key by ARN, id or alias, or another ARN
+    /// The resource: a key ID, ARN or alias, or the ARN of another resource
     #[arg(long, value_name = "KEY", value_parser = identifier)]
     resource: Option<String>,
-    /// The Region called
+    /// The Region of the request
     #[arg(long, default_value = "us-east-1")]
     region: String,
-    /// A condition key of the request, such as kms:EncryptionContext:bucket=logs; again for more
+    /// A condition key of the request, such as kms:EncryptionContext:bucket=logs; may be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<(String, String)>,
     /// Print JSON
@@ -42,7 +43,8 @@ fn principal(text: &str) -> Result<String, &'static str> {
 /// Values may have equal signs, keys have none.
 fn pair(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| key.contains(':'));
-    let (key, value) = pair.ok_or("not KEY=VALUE with a condition key such as aws:SourceIp")?;
+    let (key, value) =
+        pair.ok_or("expected KEY=VALUE with a condition key such as aws:SourceIp")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
@@ -81,12 +83,12 @@ fn told(explanation: &Explanation) -> Result<String, std::fmt::Error> {
         tell_statement(&mut out, statement)?;
     }
     if let Some(message) = &explanation.message {
-        writeln!(out, "\nThe client is told:\n  {message}")?;
+        writeln!(out, "\nThe client receives:\n  {message}")?;
     }
     if explanation.policies.is_empty() {
-        writeln!(out, "\nNo policy had a say.")?;
+        writeln!(out, "\nNo policy was evaluated.")?;
     } else {
-        writeln!(out, "\nPolicies that had a say:")?;
+        writeln!(out, "\nPolicies evaluated:")?;
     }
     for policy in &explanation.policies {
         writeln!(out, "  {:<9} {}", policy.policy_type, policy.policy)?;

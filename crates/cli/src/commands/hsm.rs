@@ -33,7 +33,7 @@ pub(crate) fn run(heap: &'static Heap) -> ExitCode {
     let secret_memory = match std::env::args().nth(4).as_deref() {
         None => SecretMemory::Preferred,
         Some(REQUIRE_SECRET_MEMORY) => SecretMemory::Required,
-        Some(_) => return failed(&"there is no such option"),
+        Some(_) => return failed(&"unknown option"),
     };
     let start = Start {
         heap,
@@ -43,7 +43,7 @@ pub(crate) fn run(heap: &'static Heap) -> ExitCode {
     let ended = match std::env::args().nth(3).as_deref() {
         None | Some("keys") => process::run::<Server<'static>>(start),
         Some("partition") => process::run::<HsmProcess>(start),
-        Some(_) => return failed(&"there is no such role"),
+        Some(_) => return failed(&"unknown role"),
     };
     let Err(error) = ended;
     match error.source() {

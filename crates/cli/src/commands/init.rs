@@ -29,13 +29,13 @@ pub(crate) struct Arguments {
     /// The configuration file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Seal by this many shares instead of a passphrase
+    /// Seal with this many shares instead of a passphrase
     #[arg(long, value_name = "N", requires = "threshold", value_parser = clap::value_parser!(u8).range(2..=16))]
     shares: Option<u8>,
-    /// How many of the shares unseal
+    /// The number of shares required to unseal
     #[arg(long, value_name = "M", requires = "shares", value_parser = clap::value_parser!(u8).range(2..=16))]
     threshold: Option<u8>,
-    /// Read the passphrase from a file instead of asking for it
+    /// Read the passphrase from this file instead of prompting
     #[arg(
         long,
         value_name = "FILE",
@@ -43,10 +43,10 @@ pub(crate) struct Arguments {
         conflicts_with = "shares"
     )]
     passphrase_file: Option<PathBuf>,
-    /// The id of the first account, 12 digits; random by default
+    /// The 12-digit ID of the first account; random by default
     #[arg(long, value_name = "ID")]
     account: Option<String>,
-    /// Keep the store in etcd, as the first node of a cluster; needs the table [cluster]
+    /// Keep the store in etcd, as the first node of a cluster; requires a [cluster] table
     #[arg(long, value_name = "etcd://HOST:PORT,…/PREFIX")]
     store: Option<Location>,
 }
@@ -57,7 +57,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let env = Env::system();
     let account = account(arguments, &env)?;
     if config.cluster.is_some() && arguments.store.is_none() {
-        return Err("the configuration has a table [cluster]; add --store etcd://HOST:PORT/PREFIX for the first node, or use `strongroom join` for the others".into());
+        return Err(
+            "the configuration has a [cluster] table; add --store etcd://HOST:PORT/PREFIX for the \
+             first node, or use `strongroom join` for the others"
+                .into(),
+        );
     }
     if let Some(store) = &arguments.store {
         server::block_on(Destination::check(config.cluster.as_ref(), store))?;
@@ -71,21 +75,28 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         (None, Some(count), Some(threshold)) if threshold <= count => {
             NewSeal::Shares { threshold, count }
         }
-        _ => return Err("--threshold must not be more than --shares".into()),
+        _ => return Err("--threshold must not exceed --shares".into()),
     };
     if arguments.shares.is_some() && output::is_discarded() {
-        return Err("nobody would see the shares, without which the server cannot be unsealed; print them to a terminal or a file".into());
+        return Err(
+            "standard output is discarded, so the shares that unseal the server would be lost; \
+             print them to a terminal or a file"
+                .into(),
+        );
     }
     server::block_on(make(&config, &env, &seal, account))?;
     if let Some(store) = &arguments.store {
         server::block_on(share(&config, &env, store)).map_err(|error| {
             let next = operator::command(&format!("move --to {store}"), &arguments.config);
-            format!("the data folder was made and its secrets are valid, but it is not in etcd: {error}; to finish, run `{next}`, with another prefix if this one is in use")
+            format!(
+                "the data folder was created and its secrets are valid, but it is not in etcd: \
+                 {error}; to finish, run `{next}`, with another prefix if this one is in use"
+            )
         })?;
     }
     let next = |name| operator::command(name, &arguments.config);
     Ok(output::print(&format!(
-        "\nMade {}. Keep a copy of hsm.seal apart from the data. Then:\n{}\n{}\n",
+        "\nCreated {}. Keep a copy of hsm.seal separate from the data. Next, run:\n{}\n{}\n",
         config.data.display(),
         next("serve"),
         next("unseal")
@@ -137,20 +148,21 @@ async fn fill(
 ) -> Result<(), Failed> {
     let data = folder.path().display();
     if domain::exists(folder)? {
-        return Err(format!("{data} is initialised already; choose another folder").into());
+        return Err(format!("{data} is already initialised; choose another folder").into());
     }
     let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
     output::show_once(secrets(&draft)?.expose()).inspect_err(|_| {
         output::note(&format!(
-            "strongroom: {data} was not made; secrets that were shown are void"
+            "strongroom: {data} was not created; any secrets shown are invalid"
         ));
     })?;
     draft.store(env, folder, anchor).await.map_err(|error| match error {
         NotStored::Nothing(error) => {
-            format!("{data} was not made, and the secrets that were shown are void: {error}")
+            format!("{data} was not created, and the secrets shown are invalid: {error}")
         }
         NotStored::NoAccount(error) => format!(
-            "{data} was made, but not the first account, whose secret is void ({error}); unseal the server and use `strongroom account create`"
+            "{data} was created without its first account, so the credentials shown are invalid \
+             ({error}); unseal the server and run `strongroom account create`"
         ),
     })?;
     Ok(())
@@ -171,7 +183,11 @@ fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
     let file = terminal::unless_terminal(arguments.passphrase_file.as_deref());
     let first = terminal::secret("Passphrase that will unseal the server", file)?;
     if is_fragile(first.expose()) {
-        return Err("a passphrase is one line with no white space but plain spaces between words: what else there is gets lost when it is typed, or its file saved again".into());
+        return Err(
+            "a passphrase must be one line with no white space except plain spaces between words, \
+             because other white space is easily lost when it is typed or saved"
+                .into(),
+        );
     }
     if first.expose().len() < PASSPHRASE_BYTES_MIN {
         return Err(format!("a passphrase needs at least {PASSPHRASE_BYTES_MIN} bytes").into());
@@ -180,7 +196,7 @@ fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
         return Err(format!("a passphrase can have at most {PASSPHRASE_BYTES_MAX} bytes").into());
     }
     if file.is_none() && !first.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
-        return Err("the two passphrases differ; nothing was made".into());
+        return Err("the two passphrases differ; nothing was created".into());
     }
     Ok(first)
 }
@@ -191,9 +207,10 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
     let mut secrets = Secret::new(String::with_capacity(SECRETS_BYTES_MAX));
     let text = secrets.expose_mut();
     if !draft.shares.is_empty() {
-        text.push_str("The shares, shown this once. Give each to another person:\n");
+        text.push_str("The unseal shares are shown only once. Give each to a different person:\n");
         for share in &draft.shares {
-            let share = UnsealShare::from_bytes(share.expose()).map_err(|_| "no share")?;
+            let share = UnsealShare::from_bytes(share.expose())
+                .map_err(|_| "the key process returned an invalid share")?;
             writeln!(text, "{}", share.to_text().expose())?;
         }
         text.push('\n');
@@ -201,7 +218,9 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
     let account = &draft.account;
     writeln!(
         text,
-        "The root of account {}. The secret is shown this once:\nexport AWS_ACCESS_KEY_ID={}\nexport AWS_SECRET_ACCESS_KEY={}",
+        "The root credentials of account {} are shown only once:\n\
+         export AWS_ACCESS_KEY_ID={}\n\
+         export AWS_SECRET_ACCESS_KEY={}",
         account.id,
         account.access_key_id,
         account.secret_access_key.expose()

@@ -14,10 +14,10 @@ use crate::{Failed, cluster, config, operator, output, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The file that `strongroom node invite` wrote
+    /// The invitation file from `strongroom node invite`
     #[arg(value_name = "INVITATION")]
     invitation: PathBuf,
-    /// The configuration file of the new node, with the table [cluster]
+    /// The configuration file of the new node, with a [cluster] table
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 }
@@ -40,7 +40,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::block_on(make(&config, &invitation))?;
     let next = |name| operator::command(name, &arguments.config);
     Ok(output::print(&format!(
-        "Made {}. Delete the invitation, and unseal with the same secret as the other nodes:\n{}\n{}\n",
+        "Created {}. Delete the invitation, and unseal with the same secret as the other \
+         nodes:\n{}\n{}\n",
         config.data.display(),
         next("serve"),
         next("unseal")

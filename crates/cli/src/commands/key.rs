@@ -22,7 +22,7 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Print the keys of a Region, with their aliases
+    /// List the keys of a Region and their aliases
     List {
         #[command(flatten)]
         api: Api,
@@ -32,9 +32,9 @@ enum Action {
     },
     /// Create a key
     Create(Create),
-    /// Print what KMS knows of a key
+    /// Show the metadata and aliases of a key
     Describe {
-        /// An id, an ARN, or an alias such as alias/files
+        /// The key ID, ARN or alias, such as alias/files
         #[arg(value_parser = identifier)]
         key: String,
         #[command(flatten)]
@@ -47,19 +47,19 @@ enum Action {
 
 #[derive(clap::Args)]
 struct Create {
-    /// A name for it, such as files
+    /// An alias for the key, such as files
     #[arg(long, value_name = "NAME", value_parser = identifier)]
     alias: Option<String>,
-    /// What it is for
+    /// A description of the key
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Its kind, such as RSA_2048 or HMAC_256; SYMMETRIC_DEFAULT encrypts files
+    /// The key spec, such as RSA_2048 or HMAC_256; file encryption needs SYMMETRIC_DEFAULT
     #[arg(long, default_value = "SYMMETRIC_DEFAULT")]
     spec: String,
-    /// What it can do, such as SIGN_VERIFY or GENERATE_VERIFY_MAC; by default ENCRYPT_DECRYPT
+    /// The key usage, such as SIGN_VERIFY or GENERATE_VERIFY_MAC; defaults to ENCRYPT_DECRYPT
     #[arg(long)]
     usage: Option<String>,
-    /// Let it have replicas in other Regions
+    /// Create a multi-Region key, which can be replicated to other Regions
     #[arg(long)]
     multi_region: bool,
     #[command(flatten)]
@@ -166,7 +166,7 @@ fn require_free(customer: &mut Customer, name: &str) -> Result<(), Failed> {
     match known.map(|alias| text(alias, "TargetKeyId")) {
         None => Ok(()),
         Some(key) => Err(format!(
-            "{name} is there already, and names the key {key}; no key was created"
+            "{name} already exists and refers to the key {key}; no key was created"
         )
         .into()),
     }

@@ -26,10 +26,10 @@ const GROUP_MAY_ENTER: u32 = 0o010;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The ARN of the symmetric key that encrypts
+    /// The ARN of the symmetric key to encrypt with
     #[arg(long, value_name = "ARN", value_parser = key_arn)]
     key: KeyArn,
-    /// The ARN of an earlier key, which only decrypts; repeat for more
+    /// The ARN of an earlier key, used only to decrypt; may be repeated
     #[arg(long, value_name = "ARN", value_parser = key_arn)]
     previous_key: Vec<KeyArn>,
     /// The Unix socket to listen on. Its folder must have mode 0700, and is created if it is missing
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// Let the group of the socket's folder connect too; the folder must have mode 2750
     #[arg(long)]
     socket_group: bool,
-    /// A pair of the encryption context, such as cluster=blue; repeat for more. Never change it later
+    /// An encryption context pair, such as cluster=blue, which must never change; may be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
     context: Vec<Pair>,
     /// How often to check that the key works, and whether it was rotated
@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     probe_interval: u64,
     #[command(flatten)]
     api: Api,
-    /// How lines of the log are written
+    /// The log format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     log_format: server::LogFormat,
 }

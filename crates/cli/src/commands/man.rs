@@ -11,7 +11,8 @@ use crate::output::Standard;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Write the pages of all commands into this folder, such as /usr/local/share/man/man1, instead of printing the first
+    /// Write a page for each command to this folder, such as /usr/local/share/man/man1, instead of
+    /// printing the main page
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
 }

@@ -17,7 +17,7 @@ use crate::{Failed, config, operator, output, ownership, server};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The configuration file, with the table [cluster]
+    /// The configuration file, with a [cluster] table
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
     /// `sqlite` for a single server, or an unused prefix as etcd://HOST:PORT,…/PREFIX
@@ -51,7 +51,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let folder = Folder::open(&config.data, Kind::Server)?;
     let old = NodeFile::read(folder.path())?;
     if old.is_none() && (arguments.abandon_etcd || matches!(arguments.to, Target::Sqlite)) {
-        return Err("this data folder is a single server's, and has no etcd to leave".into());
+        return Err(
+            "this data folder belongs to a single server, so its store is not in etcd".into(),
+        );
     }
     if Standing::read(folder.path())? == Standing::Removed {
         return Err(
@@ -71,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let next = |name| operator::command(name, &arguments.config);
     let (serve, unseal) = (next("serve"), next("unseal"));
     Ok(output::print(&format!(
-        "{done} Then:\n{serve}\n{unseal}\n"
+        "{done} Next, run:\n{serve}\n{unseal}\n"
     ))?)
 }
 
@@ -95,7 +97,7 @@ async fn move_store(
         close_old().await?;
         NodeFile::remove(&config.data)?;
         return Ok(
-            "This is now a single server. Remove the table [cluster] from its configuration."
+            "This is now a single server. Remove the [cluster] table from its configuration."
                 .into(),
         );
     };

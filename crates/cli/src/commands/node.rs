@@ -19,7 +19,7 @@ pub(crate) struct Arguments {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Write the file with which one new node joins, within 24 hours
+    /// Write an invitation that admits one new node within 24 hours
     Invite {
         #[command(flatten)]
         server: Server,
@@ -27,14 +27,15 @@ enum Action {
         #[arg(long, value_name = "FILE")]
         output: PathBuf,
     },
-    /// Remove another node for good, or withdraw an invitation
+    /// Remove another node permanently, or withdraw an invitation
     Remove {
         #[command(flatten)]
         server: Server,
-        /// Its name, as `strongroom status --all` shows it
+        /// The node name, as shown by `strongroom status --all`
         name: String,
     },
-    /// Serve although the nodes that were present are gone; never after restoring a snapshot of etcd
+    /// Resume serving although the other nodes are gone; never use this after restoring an etcd
+    /// snapshot
     Resume {
         #[command(flatten)]
         server: Server,
@@ -82,8 +83,10 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     };
     writeln!(
         Standard,
-        "Removed {name}; it no longer serves. Keep its folder audit/: LookupEvents no longer shows those events.\n\
-         If you do not trust its machine, revoke its access to etcd, run `{}` and retire the old epoch.",
+        "Removed {name}; it no longer serves. Keep its audit/ folder: LookupEvents no longer \
+         shows those events.\n\
+         If you do not trust its machine, revoke its access to etcd, run `{}` and retire the old \
+         epoch.",
         server.command("domain rotate")
     )?;
     if !is_drained {
@@ -102,7 +105,7 @@ fn resume(server: &Server) -> Result<(), Failed> {
     };
     writeln!(
         Standard,
-        "This node serves. Remove the nodes that are gone with `strongroom node remove`."
+        "This node is serving. Remove the nodes that are gone with `strongroom node remove`."
     )?;
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::{Failed, files, object_backup};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The backup; - is standard input
+    /// The backup, or - for standard input
     file: PathBuf,
     /// Restore the S3 objects of a backup made with --objects into this new folder
     #[arg(long, value_name = "DIR")]
@@ -51,7 +51,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     let (made, option) = (iso8601(restored.made), server.option());
     writeln!(
         Standard,
-        "Made {} of the backup of {made}. Start the server, unseal it, and go back to this backup:\n\
+        "Restored {} from the backup of {made}. Start the server, unseal it, and accept the \
+         backup:\n\
          strongroom anchor accept {option} --backup {made}",
         data.display()
     )?;

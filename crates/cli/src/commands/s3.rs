@@ -176,7 +176,9 @@ async fn claim_later(gateway: Arc<Gateway>, service: PathBuf) {
         tokio::time::sleep(CLAIM_INTERVAL).await;
         match claim_store(&gateway, &service).await {
             Some(Claim::Accepted) => return,
-            Some(Claim::Refused(reason)) => return tracing::error!(reason, "the store is refused"),
+            Some(Claim::Refused(reason)) => {
+                return tracing::error!(reason, "the server rejected this object store");
+            }
             None => {}
         }
     }

@@ -12,7 +12,7 @@ use crate::output::Standard;
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Seal every node of the cluster that answers
+    /// Seal every reachable node of the cluster
     #[arg(long)]
     all: bool,
 }
@@ -26,7 +26,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         return Err(unexpected());
     };
     let next = server.command("unseal");
-    writeln!(Standard, "The server is sealed. Open it with `{next}`.")?;
+    writeln!(Standard, "The server is sealed. Unseal it with `{next}`.")?;
     Ok(())
 }
 
@@ -37,13 +37,14 @@ fn seal_all(server: &Server) -> Result<(), Failed> {
     if !unreached.is_empty() {
         let unreached = unreached.join(", ");
         return Err(format!(
-            "all nodes that answered are sealed, but these did not and may still serve: {unreached}; run `strongroom seal` on each"
+            "all reachable nodes are sealed, but these did not respond and may still be serving: \
+             {unreached}; run `strongroom seal` on each"
         )
         .into());
     }
     writeln!(
         Standard,
-        "All nodes are sealed. Open each with `strongroom unseal`."
+        "All nodes are sealed. Unseal each with `strongroom unseal`."
     )?;
     Ok(())
 }

@@ -160,7 +160,7 @@ fn listen_for_applications(address: SocketAddr) -> Result<TcpListener, Failed> {
     let listener = TcpListener::bind(address);
     let listener = listener.map_err(|error| format!("[hsm] listen {address}: {error}"))?;
     let address = listener.local_addr()?;
-    tracing::info!(%address, "applications on other machines reach HSMs here");
+    tracing::info!(%address, "listening for remote HSM clients");
     Ok(listener)
 }
 
@@ -192,7 +192,7 @@ fn renewals(
 /// What opens the server.
 fn next(config: &Path, source: Option<&Source>) -> String {
     match source {
-        Some(source) => format!("it opens with the secret from {}", source.told()),
+        Some(source) => format!("it unseals with the secret from {}", source.told()),
         None => format!("run `{}`", operator::command("unseal", config)),
     }
 }
@@ -201,7 +201,7 @@ fn warn_of_clear(scheme: &str, address: SocketAddr) {
     if scheme == "http" && !address.ip().to_canonical().is_loopback() {
         tracing::warn!(
             %address,
-            "plaintexts and data keys travel in clear beyond this machine; configure [tls]"
+            "plaintexts and data keys cross the network unencrypted; configure [tls]"
         );
     }
 }
@@ -219,6 +219,6 @@ fn greet(scheme: &str, addresses: Addresses, next: &str) {
     );
     // Whoever needs their keys needs no greeting: a full disk must not keep the server from them.
     if let Err(error) = output::print(&greeting) {
-        tracing::warn!(%error, "the server is ready, but could not say so");
+        tracing::warn!(%error, "the server is ready, but cannot write to standard output");
     }
 }

@@ -62,7 +62,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
     for fault in &status.not_renewed {
         writeln!(
             Standard,
-            "NOT RENEWED  {fault}; what was read before is in force"
+            "NOT RENEWED  {fault}; the previous version remains in use"
         )?;
     }
     if let Some(seal) = &status.seal {
@@ -93,7 +93,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
             "store        {}",
             match (store.absence_proved && store.writable, store.surveyed) {
                 (true, true) => "sound",
-                (true, false) => "as it was closed; it is being read",
+                (true, false) => "unchanged since shutdown; verification in progress",
                 (false, _) => "DAMAGED",
             }
         )?;

@@ -22,13 +22,14 @@ const LOOKS_MAX: usize = 100;
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 /// What may have happened to a passphrase that does not unseal.
-const FRAGILE: &str = "there is white space in it besides plain spaces between words, and it is wrong without that, too; check that it was copied completely and alone";
+const FRAGILE: &str = "the passphrase contains white space other than plain spaces between words, and is also wrong \
+     without it; check that you copied all of it and nothing else";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Read the passphrase or shares from a file (- for standard input) instead of asking for it
+    /// Read the passphrase or shares from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE", alias = "passphrase-file")]
     secret_file: Option<PathBuf>,
 }
@@ -38,7 +39,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match status.state.as_str() {
         "sealed" => {}
         "open" if hsms::waiting(&arguments.server)?.is_empty() => {
-            writeln!(Standard, "The server is open already.")?;
+            writeln!(Standard, "The server is already open.")?;
             return Ok(());
         }
         "open" => {
@@ -47,8 +48,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         }
         "unanchored" => {
             let show = arguments.server.command("anchor show");
-            let text = "the server is unsealed, but its store does not fit its anchor";
-            return Err(format!("{text}; `{show}` names the next step").into());
+            let text = "the server is unsealed, but its store does not match its anchor";
+            return Err(format!("{text}; `{show}` shows the next step").into());
         }
         other => return Err(format!("the key process is {other}; try again").into()),
     }
@@ -133,7 +134,7 @@ impl Secrets {
 /// A secret in a box to `key`, in hexadecimal.
 fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, Failed> {
     let sealed = seal_to(key, PURPOSE_UNSEAL, secret.expose());
-    let sealed = sealed.map_err(|_| "the server's exchange key is not one")?;
+    let sealed = sealed.map_err(|_| "the server's exchange key is invalid")?;
     Ok(hex::encode(&sealed))
 }
 
@@ -178,7 +179,7 @@ fn tell(answer: &Answer) -> Result<Progress, Failed> {
         "share-accepted" => writeln!(Standard, "Share {share} accepted: {given} of {needed}.")?,
         "share-known" => writeln!(
             Standard,
-            "Share {share} was given before: {given} of {needed}."
+            "Share {share} was already submitted: {given} of {needed}."
         )?,
         "share-wrong" => {
             return Err(format!(
@@ -186,7 +187,7 @@ fn tell(answer: &Answer) -> Result<Progress, Failed> {
             )
             .into());
         }
-        _ => return Err("this does not unseal the server".into()),
+        _ => return Err("this secret does not unseal the server".into()),
     }
     Ok(Progress::Sealed)
 }
@@ -205,7 +206,9 @@ fn for_clients(clients: &ForClients) -> String {
     let ca = match ca {
         Some(file) => format!("export AWS_CA_BUNDLE={file}\n"),
         None if endpoint.starts_with("https") => {
-            "Where the authority of its certificate is not trusted, AWS_CA_BUNDLE names a file with that.\n".to_owned()
+            "If clients do not trust the server's certificate, set AWS_CA_BUNDLE to a file with \
+             its CA.\n"
+                .to_owned()
         }
         None => String::new(),
     };

@@ -22,22 +22,23 @@ use printed::Printed;
 pub(crate) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// The first moment: a day in UTC, or a time such as 2026-11-01T12:00:00Z; by default the start of the month
+    /// The start of the period: a UTC date, or a time such as 2026-11-01T12:00:00Z; defaults to the
+    /// start of the month
     #[arg(long, value_name = "TIME", value_parser = moment)]
     from: Option<UnixMillis>,
-    /// The moment after the last; by default now
+    /// The end of the period, exclusive; defaults to now
     #[arg(long, value_name = "TIME", value_parser = moment)]
     to: Option<UnixMillis>,
-    /// Only what this account pays for: its calls, and the keys it owns
+    /// Count only this account's calls and the keys that it owns
     #[arg(long, value_name = "ID", value_parser = input::account_id)]
     account: Option<AccountId>,
-    /// What to tell calls apart by, besides account, Region and class; by default by key and principal
+    /// Group calls by this field, besides account, Region and class; defaults to key and principal
     #[arg(long, value_enum)]
     by: Option<Apart>,
-    /// How to print
+    /// The output format
     #[arg(long, value_enum, default_value_t = Format::Table)]
     format: Format,
-    /// Prices to multiply by, as a TOML file
+    /// Estimate the cost with the prices in this TOML file
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
 }

@@ -10,7 +10,7 @@ use crate::{Failed, output};
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The Region of the secrets; by default what AWS_REGION says
+    /// The Region of the secrets; defaults to AWS_REGION
     #[arg(long, value_parser = input::region)]
     region: Option<Region>,
 }
@@ -26,10 +26,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
     {
-        return Err("AWS_ACCESS_KEY_ID is not an access key id".into());
+        return Err("AWS_ACCESS_KEY_ID is not a valid access key ID".into());
     }
     let region = arguments.region.clone().or_else(region_of_environment);
-    let region = region.ok_or("name a Region such as us-east-1 with --region or in AWS_REGION")?;
+    let region = region.ok_or(
+        "no valid Region is set; pass --region or set AWS_REGION, for example to us-east-1",
+    )?;
     let token = BearerToken::issue(id, credentials.secret_access_key.expose(), &region);
     let line = Secret::new([token.expose(), "\n"].concat());
     Ok(output::print(line.expose())?)

@@ -71,12 +71,12 @@ fn unreachable(
         .iter()
         .any(|host| url.contains(host));
     let next = match error {
-        Unreachable::Tls(_) => "name whose certificates to trust: --ca FILE",
+        Unreachable::Tls(_) => "pass the CA certificate to trust: --ca FILE",
         _ if is_here => "start a server: strongroom dev",
-        _ => "name another endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL",
+        _ => "check the endpoint: --endpoint-url URL, or AWS_ENDPOINT_URL",
     };
     (
-        format!("{url} does not answer: {error}"),
+        format!("cannot reach {url}: {error}"),
         Some(next.to_owned()),
     )
 }
@@ -93,28 +93,34 @@ fn after_refusal(
         // AWS has no such command, and explains nothing.
         "AccessDeniedException" if !settings.is_aws(region) => {
             let explain = explain(message, asked, region)?;
-            Some(format!("ask why, where the server runs: {explain}"))
+            Some(format!("to see why, run this on the server: {explain}"))
         }
         "NotFoundException" if asked.key.is_some_and(is_bare_name) => {
-            Some(format!("an alias is written with its prefix: alias/{}", key?))
+            Some(format!("an alias needs its prefix: alias/{}", key?))
         }
         "NotFoundException" => Some(format!(
-            "see which there are in {region}: strongroom {} list",
-            if asked.key.is_some_and(|key| key.contains("alias/")) { "alias" } else { "key" }
+            "list those in {region}: strongroom {} list",
+            if asked.key.is_some_and(|key| key.contains("alias/")) {
+                "alias"
+            } else {
+                "key"
+            }
         )),
         "ValidationException" if message.contains("specify a KeyUsage") => {
-            Some("say what it can do, such as --usage SIGN_VERIFY".to_owned())
+            Some("specify the key usage, such as --usage SIGN_VERIFY".to_owned())
         }
         "UnrecognizedClientException"
         | "InvalidClientTokenId"
         | "InvalidSignatureException"
         | "SignatureDoesNotMatch" => Some(
-            "the credentials are not of this server; of one that `strongroom dev` started they are in \
-             strongroom-data/aws.env"
+            "this server does not accept the credentials; `strongroom dev` writes its credentials \
+             to strongroom-data/aws.env"
                 .to_owned(),
         ),
         "DisabledException" => Some(format!("enable it: aws kms enable-key --key-id {}", key?)),
-        "KMSInvalidStateException" => Some(format!("see how it is: strongroom key describe {}", key?)),
+        "KMSInvalidStateException" => {
+            Some(format!("check its state: strongroom key describe {}", key?))
+        }
         _ => None,
     }
 }

@@ -65,7 +65,7 @@ impl Customer {
         }
         if refusals.is_empty() {
             return Err(
-                "no key of KMS opens this message: its data key is not encrypted under one".into(),
+                "cannot decrypt this message: its data key is not encrypted under a KMS key".into(),
             );
         }
         // The same for each when the server does not answer.
@@ -120,5 +120,5 @@ fn data_key(plaintext: Option<PlaintextType>, operation: &str) -> Result<DataKey
 }
 
 fn no_output(operation: &str) -> Failed {
-    format!("the server's answer to {operation} is not one of the KMS API").into()
+    format!("the server's response to {operation} is not a valid KMS API response").into()
 }

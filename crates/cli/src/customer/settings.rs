@@ -57,7 +57,7 @@ impl Settings {
         };
         if !left.is_empty() {
             output::note(&format!(
-                "strongroom: no credentials are set, so those of {DEVELOPMENT} are used"
+                "strongroom: no credentials are set; using those in {DEVELOPMENT}"
             ));
         }
         Self::of(api, &|name| {
@@ -74,10 +74,10 @@ impl Settings {
         };
         let credentials = credentials(variable).ok_or_else(|| no_credentials(variable))?;
         let region = api.region.clone().or_else(|| first(&REGION));
-        let region = region.ok_or("which Region? Name one with --region, or in AWS_REGION")?;
+        let region = region.ok_or("no Region is set; pass --region or set AWS_REGION")?;
         // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
         let no_region =
-            "what --region or AWS_REGION says is no Region: they are called as us-east-1 is";
+            "--region or AWS_REGION is not a valid Region; expected a name such as us-east-1";
         let bundle = variable("AWS_CA_BUNDLE").filter(|_| api.ca.is_none());
         let bundle = bundle.map(|path| input::path::expand(Path::new(""), Path::new(&path)));
         let bundle = bundle
@@ -107,7 +107,8 @@ impl Settings {
         }
         let mut domains = AWS_DOMAINS.iter();
         let domain = domains.find(|(partition, _)| *partition == region.partition());
-        let (_, domain) = domain.ok_or("where is the KMS API? Name it with --endpoint-url")?;
+        let (_, domain) =
+            domain.ok_or("no KMS endpoint is known for this Region; pass --endpoint-url")?;
         Ok(format!("https://kms.{region}.{domain}"))
     }
 }
@@ -158,9 +159,10 @@ fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, Failed> 
     let is_own = metadata.uid() == rustix::process::geteuid().as_raw();
     if !is_own || metadata.mode() & 0o022 != 0 {
         let path = path.display();
-        return Err(
-            format!("{path} could be somebody else's: read it yourself, then `. {path}`").into(),
-        );
+        return Err(format!(
+            "{path} may have been written by another user; review it, then run `. {path}`"
+        )
+        .into());
     }
     let text = saved::read_text(file, DEVELOPMENT_BYTES_MAX);
     let text = text.map_err(|error| FileFault::unreadable(path, &error))?;
@@ -174,13 +176,15 @@ fn left_by_development(path: &Path) -> Result<BTreeMap<String, String>, Failed> 
 
 fn no_credentials(variable: &dyn Fn(&str) -> Option<String>) -> Failed {
     let next = if Path::new(DEVELOPMENT).exists() {
-        format!("those of the server in this folder: . {DEVELOPMENT}")
+        format!("use those of the development server in this folder: . {DEVELOPMENT}")
     } else if variable(PROFILE).is_some() {
-        "those of the profile: eval \"$(aws configure export-credentials --format env)\"".to_owned()
+        "export those of your profile: eval \"$(aws configure export-credentials --format env)\""
+            .to_owned()
     } else {
-        "a server to try things with, and its credentials: strongroom dev".to_owned()
+        "start a development server, which prints its credentials: strongroom dev".to_owned()
     };
-    format!("there are no credentials: {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY} are not both set\n  {next}").into()
+    format!("no credentials found: set both {ACCESS_KEY_ID} and {SECRET_ACCESS_KEY}\n  {next}")
+        .into()
 }
 
 #[cfg(test)]

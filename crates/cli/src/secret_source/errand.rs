@@ -69,11 +69,11 @@ impl Secrets for ByErrand {
                 Ok(Ok(Answer::Boxes(boxes))) => {
                     let boxes = boxes.iter().map(|text| hex::decode(text));
                     let boxes = boxes.collect::<Option<_>>();
-                    boxes.ok_or_else(|| "what came for the key process is no box".to_owned())
+                    boxes.ok_or_else(|| "the process that fetches the unseal secret returned an invalid response".to_owned())
                 }
                 Ok(Ok(Answer::Nothing(reason))) => Err(reason),
                 Ok(Err(error)) => Err(format!("the unseal secret could not be fetched: {error}")),
-                Err(_) => Err("the unseal secret did not come in time".to_owned()),
+                Err(_) => Err("fetching the unseal secret timed out".to_owned()),
             }
         })
     }
@@ -114,7 +114,8 @@ fn answer() -> Result<(), Failed> {
     let mut errand = Vec::new();
     let input = io::stdin().lock();
     input.take(MESSAGE_BYTES_MAX).read_to_end(&mut errand)?;
-    let errand: Errand = serde_json::from_slice(&errand).map_err(|_| "this is no errand")?;
+    let errand: Errand = serde_json::from_slice(&errand)
+        .map_err(|_| "invalid request on standard input; only the server runs this command")?;
     let answer = match server::block_on(errand.boxes()) {
         Ok(boxes) => Answer::Boxes(boxes),
         Err(reason) => Answer::Nothing(reason.to_string()),

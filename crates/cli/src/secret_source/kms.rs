@@ -21,7 +21,7 @@ use crate::table::printable;
 use crate::{Failed, config_paths, documents};
 
 /// What a file that cannot be opened is called: its name may be the secret itself.
-const CREDENTIALS: &str = "what [seal.kms] credentials_file names";
+const CREDENTIALS: &str = "the file named by [seal.kms] credentials_file";
 /// The file of the ciphertext, in the data folder.
 const FILE: &str = "unseal.encrypted";
 const FILE_BYTES_MAX: u64 = 64 * 1024;
@@ -83,7 +83,7 @@ impl Kms {
         });
         let output: EncryptResponse = self.call(credentials, "Encrypt", &input).await?;
         let (Some(key), Some(blob)) = (output.key_id, output.ciphertext_blob) else {
-            return Err("the answer to Encrypt has no ciphertext".into());
+            return Err("the response to Encrypt has no ciphertext".into());
         };
         Ok(Encrypted {
             ciphertext: blob.0,
@@ -106,7 +106,9 @@ impl Kms {
         let output: DecryptResponse = self.call(credentials, "Decrypt", &input).await?;
         let secret = output.plaintext.map(|plaintext| plaintext.0);
         let text = secret.and_then(|secret| String::from_utf8(secret.expose().clone()).ok());
-        Ok(Secret::new(text.ok_or("what was decrypted is no text")?))
+        Ok(Secret::new(
+            text.ok_or("the decrypted secret is not valid UTF-8")?,
+        ))
     }
 
     /// The heap of this program wipes what it frees, so that no copy of input and answer is left.
@@ -117,19 +119,21 @@ impl Kms {
         input: &Value,
     ) -> Result<S, Failed> {
         let region = strongroom_base::input::region(&self.region);
-        let region =
-            region.map_err(|_| "[seal.kms] region is none; they are called as us-east-1 is")?;
+        let region = region.map_err(
+            |_| "[seal.kms] region is not a valid Region; expected a name such as us-east-1",
+        )?;
         let endpoint = self.open()?;
         let host = endpoint.uri().host().unwrap_or_default().to_owned();
         let clock = Env::system().clock;
         let mut client = KmsClient::new(endpoint, region, Arc::new(credentials), clock);
         let output = client.call(operation, input.to_string().as_bytes()).await;
         let output = output.map_err(|error| {
-            let error = format!("{operation} by the KMS at {host}: {error}");
+            let error = format!("{operation} failed at the KMS {host}: {error}");
             printable(&error)
         })?;
         let read = shape::decode(&output);
-        Ok(read.map_err(|_| format!("the answer to {operation} is not one of the KMS API"))?)
+        Ok(read
+            .map_err(|_| format!("the response to {operation} is not a valid KMS API response"))?)
     }
 
     fn open(&self) -> Result<Endpoint, Failed> {
@@ -140,7 +144,11 @@ impl Kms {
         let endpoint = endpoint.map_err(|error| format!("[seal.kms] endpoint: {error}"))?;
         let is_clear = endpoint.uri().scheme_str() == Some("http");
         if is_clear && !is_here(endpoint.uri().host().unwrap_or_default()) {
-            return Err("[seal.kms] endpoint must be https: over http, everybody on the way can read the secret".into());
+            return Err(
+                "[seal.kms] endpoint must be https, because http would expose the secret on the \
+                 network"
+                    .into(),
+            );
         }
         Ok(endpoint)
     }
@@ -164,10 +172,9 @@ pub(crate) fn store(data: &Path, ciphertext: &[u8]) -> Result<PathBuf, Failed> {
 pub(super) fn load(data: &Path) -> Result<Vec<u8>, Failed> {
     let path = data.join(FILE);
     let text = documents::read_text(&path, FILE_BYTES_MAX);
-    let next = "`strongroom encrypt-secret` makes it";
+    let next = "create it with `strongroom encrypt-secret`";
     let text = text.map_err(|fault| format!("{fault}; {next}"))?;
-    let reason =
-        "it is none that this version writes; make it again with `strongroom encrypt-secret`";
+    let reason = "unrecognized file format; create it again with `strongroom encrypt-secret`";
     Ok(read(&text).ok_or_else(|| FileFault::new(&path, reason))?)
 }
 

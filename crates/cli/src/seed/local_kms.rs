@@ -58,7 +58,7 @@ impl<'de> Deserialize<'de> for Keys {
             type Value = Keys;
 
             fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-                out.write_str("keys by their kinds, or a list of keys")
+                out.write_str("a map of key types, or a list of keys")
             }
 
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Keys, A::Error> {
@@ -239,7 +239,7 @@ impl Reading<'_> {
             region: self.home.1.clone(),
             id: input::trim(&id.value)
                 .parse()
-                .map_err(|_| fault("a KeyId is a UUID"))?,
+                .map_err(|_| fault("KeyId must be a UUID"))?,
         };
         Ok(SeededKey {
             chosen: Arc::new(ChosenKey::new(name.id.clone(), materials, rotation)),
@@ -266,11 +266,11 @@ impl Key {
             return Ok((spec.to_owned(), vec![material]));
         }
         if self.private_key_pem.is_some() {
-            return Err("a symmetric key has BackingKeys, no PrivateKeyPem");
+            return Err("a symmetric key takes BackingKeys, not PrivateKeyPem");
         }
         let secrets = self.backing_keys.iter().map(|key| of_hex(key));
         let secrets: Option<Vec<Material>> = secrets.collect();
-        let mut secrets = secrets.ok_or("BackingKeys are hexadecimal")?;
+        let mut secrets = secrets.ok_or("BackingKeys must be hexadecimal")?;
         let spec = match (kind, told) {
             (Kind::Hmac, None) => hmac_spec(secrets.first())?,
             (Kind::Symmetric, _) | (_, None) => SYMMETRIC,
@@ -283,7 +283,8 @@ impl Key {
     }
 
     fn pair(&self) -> Result<(&'static str, Material), &'static str> {
-        const UNFIT: &str = "PrivateKeyPem is no private key of RSA or on a curve that KMS has";
+        const UNFIT: &str = "PrivateKeyPem must be an RSA private key, or an EC private key on a curve that KMS \
+             supports";
         let pem = self.private_key_pem.as_deref();
         let material = of_pem(pem.ok_or("PrivateKeyPem is missing")?).ok_or(UNFIT)?;
         let spec = match &material {
@@ -297,7 +298,7 @@ impl Key {
         let Some(date) = &self.next_key_rotation else {
             return Ok(None);
         };
-        let next = instant(date).ok_or("NextKeyRotation is no date of ISO 8601")?;
+        let next = instant(date).ok_or("NextKeyRotation must be an ISO 8601 date")?;
         Ok(Some(Rotation {
             period_days: PERIOD_DAYS,
             next: Some(UnixMillis(next.as_millisecond())),
@@ -330,7 +331,7 @@ fn hmac_spec(material: Option<&Material>) -> Result<&'static str, &'static str> 
         32 => Ok("HMAC_256"),
         48 => Ok("HMAC_384"),
         64 => Ok("HMAC_512"),
-        _ => Err("an HMAC key without a KeySpec has one of 28, 32, 48 or 64 bytes"),
+        _ => Err("an HMAC key without a KeySpec must have 28, 32, 48 or 64 bytes"),
     }
 }
 

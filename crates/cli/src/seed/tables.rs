@@ -166,13 +166,13 @@ impl AccessKey {
         let is_account = account_id(&id).is_ok();
         if !ACCESS_KEY_ID_LENGTHS.contains(&id.len()) || !id.bytes().all(is_word) || is_account {
             return Err(format!(
-                "{place}: an access key id has 16 to 128 letters, digits and underscores"
+                "{place}: an access key ID must have 16 to 128 letters, digits and underscores"
             )
             .into());
         }
         let secret = Secret::new(self.secret);
         if !SECRET_LENGTHS.contains(&secret.expose().len()) {
-            return Err(format!("{place}: a secret has 1 to 128 bytes").into());
+            return Err(format!("{place}: a secret must have 1 to 128 bytes").into());
         }
         let chosen = Arc::new(ChosenAccessKey::new(id, secret));
         Ok(SeededAccessKey { place, chosen })
@@ -196,7 +196,7 @@ impl Key {
         let place = source.place(self.id.span());
         let id = trim(self.id.get_ref()).parse();
         let id = id.map_err(|_| {
-            format!("{place}: a key id is a UUID, or mrk- and 32 hexadecimal digits")
+            format!("{place}: a key ID must be a UUID, or mrk- and 32 hexadecimal digits")
         })?;
         let region = region(self.region.as_deref().unwrap_or(DEFAULT_REGION))
             .map_err(|reason| format!("{place}: {reason}"))?;
@@ -211,8 +211,9 @@ impl Key {
             period_days,
             next: None,
         });
-        let materials = materials(self.materials, self.origin.as_deref())
-            .ok_or_else(|| format!("{place}: a material of the key cannot be read"))?;
+        let materials = materials(self.materials, self.origin.as_deref()).ok_or_else(|| {
+            format!("{place}: the key material is not valid hexadecimal, base64 or PEM")
+        })?;
         let chosen = ChosenKey::new(name.id.clone(), materials, rotation);
         Ok(SeededKey {
             place,

@@ -134,14 +134,17 @@ fn a_backup_under_load_has_all_that_was_answered_before_it() {
     let elsewhere = Elsewhere::restore(&made, &backup, "");
     let restored = elsewhere.serve();
     let wrong = elsewhere.unseal("wrong horse battery").failed();
-    assert_eq!(wrong, "strongroom: this does not unseal the server\n");
+    assert_eq!(
+        wrong,
+        "strongroom: this secret does not unseal the server\n"
+    );
     let refused = elsewhere.unseal(PASSPHRASE).failed();
     assert!(refused.contains("there is no genuine anchor"), "{refused}");
     assert_eq!(made.client(&restored).call("ListKeys", &json!({})).0, 503);
     let shown = elsewhere.run("anchor show", &[]).succeeded();
     assert!(
         shown.ends_with(&format!(
-            "To go back to the backup of {}: {}\n",
+            "To accept the backup of {}: {}\n",
             elsewhere.time(),
             elsewhere.advice
         )),
@@ -192,7 +195,7 @@ fn changes_since_a_backup_are_counted_and_given_up() {
     let told = accept(time).succeeded();
     let opened = format!("The server is open, as it was at {time}.\n");
     let given_up = told.strip_prefix(&opened).unwrap();
-    let given_up = given_up.strip_prefix("Changes made since then and given up: ");
+    let given_up = given_up.strip_prefix("Changes discarded since then: ");
     let changes: u64 = given_up.unwrap().trim_end().parse().unwrap();
     assert!(changes > 0);
     let described = made.client(&restored).ok("DescribeKey", &key);
@@ -386,7 +389,7 @@ fn what_cannot_be_backed_up_or_restored_is_refused_in_words() {
     let whole = make(&made, "whole");
     let (there, absent) = (text(&whole), folder.path().join("absent"));
     let taken =
-        format!("{there} is there already\n  replace it with --force, or name another file");
+        format!("{there} already exists\n  overwrite it with --force, or name another file");
     backup(&whole, &data, &taken);
     made.run("backup", &["--force", there]).succeeded();
     let target = made.path("target");

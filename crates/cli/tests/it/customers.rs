@@ -155,14 +155,14 @@ fn a_file_comes_back_under_its_name_and_nothing_else_is_left() {
 
     let there = person.run(&["decrypt", "plain.encrypted"]).failed();
     assert!(
-        there.contains("plain is there already\n  replace it with --force"),
+        there.contains("plain already exists\n  overwrite it with --force"),
         "{there}"
     );
     let other = person
         .run(&["decrypt", "plain.encrypted", "-o", "x", "-c", "tenant=8"])
         .failed();
     assert!(
-        other.contains("not bound to tenant=8, but to tenant=7"),
+        other.contains("expected tenant=8, found tenant=7"),
         "{other}"
     );
 }
@@ -253,19 +253,19 @@ fn refusals_say_what_to_do_next() {
     check(
         &wrong,
         &["key", "list"],
-        &["the credentials are not of this server"],
+        &["this server does not accept the credentials"],
     );
     let nowhere = someone(folder, "http://127.0.0.1:1", "test", "test");
     check(
         &nowhere,
         &["key", "list"],
-        &["http://127.0.0.1:1 does not answer", "strongroom dev"],
+        &["cannot reach http://127.0.0.1:1", "strongroom dev"],
     );
     let nobody = someone(folder, "", "", "");
     check(
         &nobody,
         &["key", "list"],
-        &["there are no credentials", "strongroom dev"],
+        &["no credentials found", "strongroom dev"],
     );
 
     // The command that a denial names is one that explains it.

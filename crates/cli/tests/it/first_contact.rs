@@ -245,7 +245,7 @@ fn settings_take_keywords_in_any_case_and_an_empty_data_path() {
     fs::write(folder.path().join("c.toml"), text).unwrap();
     let user = program().within(folder.path());
     let error = user.run(["status", "--config", "c.toml"]).failed();
-    assert!(error.contains("no server answers for ."), "{error}");
+    assert!(error.contains("cannot reach a server for ."), "{error}");
 }
 
 #[test]

@@ -55,9 +55,9 @@ fn a_guardrail_is_set_shown_and_removed() {
     for (other, told) in [
         (
             r#"{"hunter2": 1}"#,
-            ": it is no policy, which has only Version, Id and Statement",
+            ": not a policy document; expected only the elements Version, Id and Statement",
         ),
-        ("hunter2", ", line 1: it is no JSON, or was cut short"),
+        ("hunter2", ", line 1: invalid or truncated JSON"),
     ] {
         fs::write(&file, other).unwrap();
         let refused = guardrail(&["set", &file]).failed();

@@ -78,17 +78,17 @@ fn a_data_folder_is_made_only_when_its_secrets_were_read() {
     let check = |(status, stderr): (ExitStatus, String), code, told: &str| {
         assert_eq!(status.code(), Some(code), "{stderr}");
         assert!(
-            stderr.contains("was not made") && stderr.contains(told),
+            stderr.contains("was not created") && stderr.contains(told),
             "{stderr}"
         );
         assert!(!data.exists() && !folder.path().join("anchor").exists());
     };
     for lines in [0, 1, 3, LINES_OF_INIT - 1] {
-        check(read_lines(&init, lines), READER_GONE, "void");
+        check(read_lines(&init, lines), READER_GONE, "shown are invalid");
     }
     check(end(spawn(&init, full())), 1, "No space left on device");
     let unseen = end(spawn(&init, Stdio::null()));
-    assert!(!unseen.0.success() && unseen.1.contains("nobody would see the shares"));
+    assert!(!unseen.0.success() && unseen.1.contains("would be lost"));
     // A folder that was there stays, and is as empty.
     fs::create_dir(&data).unwrap();
     assert_eq!(read_lines(&init, 1).0.code(), Some(READER_GONE));
@@ -116,13 +116,13 @@ fn an_account_is_created_only_when_its_secret_was_read() {
     for lines in 0..LINES_OF_ACCOUNT {
         let (status, stderr) = read_lines(&create, lines);
         assert_eq!(status.code(), Some(READER_GONE), "{stderr}");
-        assert!(stderr.contains("void"), "{stderr}");
+        assert!(stderr.contains("shown are invalid"), "{stderr}");
         assert_eq!(accounts(), 1);
     }
     let (status, stderr) = end(spawn(&create, full()));
     assert_eq!(status.code(), Some(1));
     assert!(
-        stderr.contains("void") && stderr.contains("No space left"),
+        stderr.contains("shown are invalid") && stderr.contains("No space left"),
         "{stderr}"
     );
     assert_eq!(accounts(), 1);
@@ -142,7 +142,7 @@ fn check(words: &[&str]) {
     );
     let (status, stderr) = end(spawn(words, full()));
     assert!(matches!(status.code(), Some(1 | 2)), "{words:?}: {status}");
-    let told = "standard output cannot be written: No space left on device";
+    let told = "cannot write to standard output: No space left on device";
     assert!(stderr.contains(told), "{words:?}: {stderr}");
     for deaf in [writer.into(), full().into()] as [std::os::fd::OwnedFd; 2] {
         let output = deaf.try_clone().unwrap();

@@ -173,7 +173,7 @@ fn a_passphrase_opens_and_a_killed_key_process_seals() {
     assert!(text.contains("state        sealed"), "{text}");
     assert_eq!(
         made.unseal("wrong horse battery").failed(),
-        "strongroom: this does not unseal the server\n"
+        "strongroom: this secret does not unseal the server\n"
     );
     check_sealed(&made, &server);
     let endpoint = format!("http://{}", server.address());
@@ -185,7 +185,7 @@ fn a_passphrase_opens_and_a_killed_key_process_seals() {
     );
     assert_eq!(
         made.unseal(PASSPHRASE).succeeded(),
-        "The server is open already.\n"
+        "The server is already open.\n"
     );
     assert_eq!(made.status()["state"], "open");
     let key = made.client(&server).create_key();
@@ -212,7 +212,7 @@ fn shares_open_and_every_mistake_is_named() {
     let all = made.shares();
     assert_eq!(all.len(), 3);
     let no_share = format!(
-        "strongroom: {}, line 1: this is not a share: it is mistyped or cut off\n",
+        "strongroom: {}, line 1: invalid share: it is mistyped or truncated\n",
         made.path("typed").display()
     );
     let mistyped = all[0].replace(
@@ -237,7 +237,7 @@ fn shares_open_and_every_mistake_is_named() {
     );
     assert_eq!(
         made.unseal(all[2]).succeeded(),
-        "Share 3 was given before: 1 of 2.\n"
+        "Share 3 was already submitted: 1 of 2.\n"
     );
     assert_eq!(made.status()["shares_given"], 1);
     check_sealed(&made, &server);
@@ -269,7 +269,7 @@ fn a_passphrase_opens_however_its_file_was_saved() {
         made.run("seal", &[]).succeeded();
     }
     let told = made.unseal(&format!("{PASSPHRASE}x ")).failed();
-    assert!(told.contains("there is white space in it"), "{told}");
+    assert!(told.contains("contains white space"), "{told}");
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn init_refuses_what_would_be_weak_or_overwrite() {
     assert_eq!(
         again.failed(),
         format!(
-            "strongroom: {} is initialised already; choose another folder\n",
+            "strongroom: {} is already initialised; choose another folder\n",
             made.path("data").display()
         )
     );
@@ -331,7 +331,7 @@ fn init_refuses_what_would_be_weak_or_overwrite() {
     assert_eq!(
         made.run("init", &["--shares", "2", "--threshold", "3"])
             .failed(),
-        "strongroom: --threshold must not be more than --shares\n"
+        "strongroom: --threshold must not exceed --shares\n"
     );
     assert!(!made.path("other").exists());
 }
@@ -424,7 +424,7 @@ fn a_folder_that_cannot_be_read_right_is_refused() {
     let server = made.serve();
     assert_eq!(
         made.unseal(PASSPHRASE).failed(),
-        "strongroom: this does not unseal the server\n"
+        "strongroom: this secret does not unseal the server\n"
     );
     drop(server);
     fs::write(&seal, good).unwrap();

@@ -260,7 +260,7 @@ fn no_complaint_about_a_share_shows_it() {
     let made = Made::new(&["--shares", "2", "--threshold", "2"]);
     let _server = made.serve();
     let share = made.path("share");
-    check(&share, "$CANARY\n", "this is not a share", || {
+    check(&share, "$CANARY\n", "invalid share", || {
         made.run("unseal", &["--secret-file", share.to_str().unwrap()])
     });
 }

@@ -275,7 +275,7 @@ fn a_seed_that_cannot_be_applied_says_where_and_why() {
             "seed.toml",
             format!("{key}materials = [{{ pem = \"no\" }}]"),
             "line 4",
-            "cannot be read",
+            "key material is not valid",
         ),
         (
             "seed.toml",

@@ -177,7 +177,7 @@ fn check_without_server(data: &Path) {
     assert_eq!(found["keys"].as_array().unwrap().len(), 3);
     let table = usage(data, &[]);
     assert!(
-        table.contains("Keys are told by the audit log alone"),
+        table.contains("Key data comes only from the audit log"),
         "{table}"
     );
     let before = ["--to", "2020-01-02", "--by", "account"];

@@ -60,7 +60,7 @@ fn a_credential_of_systemd_opens_the_server_whenever_it_starts() {
     fs::write(folder.join("unseal"), format!("{PASSPHRASE}\n")).unwrap();
     let plain = Server::serve(&program(), &config);
     let told = reason(&made);
-    assert!(told.contains("needs LoadCredentialEncrypted="), "{told}");
+    assert!(told.contains("add LoadCredentialEncrypted="), "{told}");
     drop(plain);
 
     let program = program()
@@ -70,7 +70,7 @@ fn a_credential_of_systemd_opens_the_server_whenever_it_starts() {
     assert!(
         server
             .ready_line()
-            .ends_with("it opens with the secret from a credential of systemd"),
+            .ends_with("it unseals with the secret from a systemd credential"),
         "{}",
         server.ready_line()
     );
@@ -108,7 +108,7 @@ fn a_file_that_others_can_read_opens_nothing() {
     set_mode(&file, 0o440);
     let server = made.serve_with(config);
     let wanted = format!(
-        "{}: its mode must be 0400, so that nobody but its owner can read it",
+        "{}: its mode must be 0400, so that only its owner can read it",
         file.display()
     );
     assert_eq!(reason(&made), format!("{wanted}; trying again"));
@@ -152,7 +152,7 @@ fn what_an_operator_sealed_opens_by_hand_or_with_the_next_start() {
         let next = format!("strongroom unseal --config {}", config.display());
         assert_eq!(
             told,
-            format!("The server is sealed. Open it with `{next}`.\n")
+            format!("The server is sealed. Unseal it with `{next}`.\n")
         );
         wait_for(&made, "sealed");
     };
@@ -211,7 +211,7 @@ fn another_kms_opens_the_server_as_soon_as_it_answers() {
     };
     assert_eq!(
         secret("wrong horse battery").failed(),
-        "strongroom: this does not unseal the server\n"
+        "strongroom: this secret does not unseal the server\n"
     );
     assert!(!made.path("data/unseal.encrypted").exists());
     let told = secret(PASSPHRASE).succeeded();
@@ -220,13 +220,13 @@ fn another_kms_opens_the_server_as_soon_as_it_answers() {
 
     let server = made.serve();
     let told = reason(&made);
-    assert!(told.starts_with("Decrypt by the KMS at 127."), "{told}");
+    assert!(told.starts_with("Decrypt failed at the KMS 127."), "{told}");
     assert!(told.contains("Connection refused"), "{told}");
     assert!(server.stderr().contains("Connection refused"));
     assert_eq!(made.client(&server).call("ListKeys", &json!({})).0, 503);
     let text = made.run("status", &[]).succeeded();
     assert!(
-        text.contains("\nbecause      Decrypt by the KMS at"),
+        text.contains("\nbecause      Decrypt failed at the KMS"),
         "{text}"
     );
     let kms = Server::dev_on(&program(), &data, &address, &[]);
@@ -274,7 +274,7 @@ fn a_second_strongroom_over_tls_opens_the_server() {
     };
     assert_eq!(
         encrypt(one).failed(),
-        "strongroom: these are not enough shares to unseal the server\n"
+        "strongroom: the file has too few shares to unseal the server\n"
     );
     encrypt(&format!("{one}\n{other}\n")).succeeded();
     let _server = made.serve();

@@ -13,11 +13,11 @@ fn a_filter_is_a_reference_or_attributes() {
     let label = Condition::Attribute("label", "a=b".to_owned());
     assert_eq!(read("attr.label=a=b"), [label]);
     for (text, expected) in [
-        ("label", "a filter is"),
-        ("label=x", "a filter is"),
+        ("label", "expected key-reference="),
+        ("label=x", "expected key-reference="),
         ("attr.colour=red", "no attribute colour"),
-        ("key-reference=0x+1", "is a number"),
-        ("key-reference=x", "is a number"),
+        ("key-reference=0x+1", "must be a number"),
+        ("key-reference=x", "must be a number"),
     ] {
         let error = text.parse::<Condition>().unwrap_err();
         assert!(error.contains(expected), "{error}");

@@ -10,8 +10,8 @@ use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 
 #[derive(clap::Args)]
-pub(crate) struct Arguments {
-    /// Selects keys: key-reference=0x…, or one or more attr.NAME=VALUE
+pub(in crate::commands::cloudhsm) struct Arguments {
+    /// Select keys by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., value_name = "FILTER")]
     filter: Vec<Condition>,
     /// The maximum number of keys to list; if more match, the response has a next_token

@@ -18,11 +18,11 @@ use crate::{approvals, files};
 
 /// The key arguments of `key wrap`.
 #[derive(clap::Args)]
-pub(crate) struct WrapKeys {
-    /// Selects the key to wrap: key-reference=0x…, or one or more attr.NAME=VALUE
+pub(in crate::commands::cloudhsm) struct WrapKeys {
+    /// Select the key to wrap by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     payload_filter: Vec<Condition>,
-    /// Selects the wrapping key
+    /// Select the wrapping key
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     wrapping_filter: Vec<Condition>,
     /// A file to write the wrapped key to

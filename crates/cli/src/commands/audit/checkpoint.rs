@@ -19,5 +19,5 @@ pub(super) fn run(server: &Server) -> Result<(), Failed> {
             return Ok(());
         }
     }
-    Err("there is no signed checkpoint in the audit log yet".into())
+    Err("the audit log has no signed checkpoint yet".into())
 }

@@ -55,7 +55,7 @@ pub(super) fn run(asked: &Asked<'_>) -> Result<Verdict, Failed> {
         return Ok(Verdict::Fault);
     }
     if report.digests_valid == 0 {
-        return Err("there are no digests in this folder: nothing was verified".into());
+        return Err("this folder contains no digests, so nothing was verified".into());
     }
     writeln!(Standard, "intact")?;
     Ok(Verdict::Intact)
@@ -81,7 +81,8 @@ struct ListedKey {
 fn trusted(files: &[PathBuf]) -> Result<PublicKeys, Failed> {
     if files.is_empty() {
         return Err(
-            "delivered files need --public-key: what `aws cloudtrail list-public-keys` printed, as JSON"
+            "verifying delivered files requires --public-key with the JSON output of `aws \
+             cloudtrail list-public-keys`"
                 .into(),
         );
     }
@@ -91,7 +92,8 @@ fn trusted(files: &[PathBuf]) -> Result<PublicKeys, Failed> {
         let listed: Listed = documents::from_json(path, &text)?;
         for key in listed.public_key_list {
             let value = STANDARD.decode(compact(&key.value));
-            let value = value.map_err(|_| FileFault::new(path, "a Value in it is no base64"))?;
+            let value =
+                value.map_err(|_| FileFault::new(path, "a Value field is not valid base64"))?;
             keys.trust(&value);
         }
     }
@@ -125,7 +127,8 @@ fn show(report: &Report) -> io::Result<()> {
     if report.is_kept_missing {
         writeln!(
             Standard,
-            "FAULT        the digest that was kept is not among these: the end was cut, or it is of another trail"
+            "FAULT        the digest given with --digest is missing: the newest digests were \
+             removed, or it belongs to another trail"
         )?;
     }
     Ok(())
@@ -136,14 +139,15 @@ fn show_limits(asked: &Asked<'_>, report: &Report) -> io::Result<()> {
     if report.logs_uncovered > 0 {
         writeln!(
             Standard,
-            "caution      {} log files are named by no digest: they are newer than the last one, or were put there",
+            "caution      {} log files are not covered by a digest: they are newer than the last \
+             digest, or were added after delivery",
             report.logs_uncovered
         )?;
     }
     if asked.digest.is_none() {
         writeln!(
             Standard,
-            "caution      that the newest digests were removed cannot be seen without --digest"
+            "caution      removal of the newest digests cannot be detected without --digest"
         )?;
     }
     Ok(())
@@ -211,7 +215,7 @@ fn walk(
     let too_much = || {
         io::Error::new(
             io::ErrorKind::InvalidData,
-            "more files than can be verified",
+            "the folder has too many files or levels to verify",
         )
     };
     let depth = depth.checked_sub(1).ok_or_else(too_much)?;
@@ -272,6 +276,9 @@ fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         .read_to_end(&mut bytes)?;
     match u64::try_from(bytes.len()) {
         Ok(length) if length <= bytes_max => Ok(bytes),
-        _ => Err(io::Error::new(io::ErrorKind::InvalidData, "too long")),
+        _ => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the file is too large",
+        )),
     }
 }

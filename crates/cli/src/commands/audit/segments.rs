@@ -25,7 +25,7 @@ pub(super) fn of_files(files: &[PathBuf]) -> Result<Vec<(u64, PathBuf)>, Failed>
         let number = stem.and_then(|stem| stem.parse().ok());
         let number = number.ok_or_else(|| {
             format!(
-                "{}: a segment's file is named by its number",
+                "{}: the name of a segment file must be its number",
                 path.display()
             )
         })?;

@@ -19,27 +19,29 @@ const KEPT_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// The most notes that are printed.
 const NOTES_SHOWN_MAX: usize = 50;
 /// Why a log is not called intact in which no fault is found: anybody can write such a one, or take everything away.
-const NOTHING_SIGNED: &str =
-    "nothing in this log is signed: it cannot be said whether it is what was written";
+const NOTHING_SIGNED: &str = "nothing in this log is signed, so its integrity cannot be verified";
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     #[command(flatten)]
     server: Server,
-    /// Segments to verify, consecutive, instead of those of the data folder; or a folder of delivered files
+    /// Consecutive segment files, or a folder of delivered files, to verify instead of the data
+    /// folder
     #[arg(value_name = "FILES")]
     files: Vec<PathBuf>,
-    /// A public key that was kept elsewhere, as PEM, instead of those beside the log. Again for more. Of delivered
-    /// files: what `aws cloudtrail list-public-keys` printed, as JSON
+    /// A trusted PEM public key to use instead of those beside the log; may be repeated
+    ///
+    /// For delivered files, pass the JSON output of `aws cloudtrail list-public-keys`.
     #[arg(long, value_name = "FILE")]
     public_key: Vec<PathBuf>,
-    /// Checkpoints that were kept elsewhere: lines that `audit checkpoint` printed
+    /// A file of saved checkpoints, as printed by `strongroom audit checkpoint`
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
-    /// Of delivered files: only digests whose period ends after this time, such as 2026-11-22T09:00:00Z
+    /// For delivered files: verify only digests that end after this time, such as
+    /// 2026-11-22T09:00:00Z
     #[arg(long, value_name = "TIME", conflicts_with = "checkpoint")]
     since: Option<String>,
-    /// Of delivered files: the signature of a digest that was kept elsewhere, which must be found
+    /// For delivered files: the signature of a saved digest, which must be present
     #[arg(long, value_name = "SIGNATURE", conflicts_with = "checkpoint")]
     digest: Option<String>,
 }
@@ -62,7 +64,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Verdict, Failed> {
         });
     }
     if arguments.since.is_some() || arguments.digest.is_some() {
-        return Err("--since and --digest are for a folder of delivered files".into());
+        return Err("--since and --digest apply only to a folder of delivered files".into());
     }
     let kept = match &arguments.checkpoint {
         Some(path) => checkpoints(path)?,
@@ -100,7 +102,7 @@ fn verify(
     let mut verifier = Verifier::new(&key, begins);
     for checkpoint in kept {
         let kept = verifier.keep(checkpoint.clone());
-        kept.map_err(|fault| format!("a checkpoint that was kept is not right: {fault}"))?;
+        kept.map_err(|fault| format!("a saved checkpoint is invalid: {fault}"))?;
     }
     for (number, path) in segments {
         match verifier.segment(number, segments::open(&path)?, &mut |_| {}) {
@@ -117,7 +119,10 @@ fn trusted_keys(arguments: &Arguments) -> Result<keys::Keys, Failed> {
         return keys::load(&arguments.public_key);
     }
     if !arguments.files.is_empty() {
-        return Err("files need --public-key: there is no key beside them".into());
+        return Err(
+            "verifying segment files requires --public-key; `strongroom audit key` prints the keys"
+                .into(),
+        );
     }
     keys::load(&keys::beside(&arguments.server.data()?)?)
 }
@@ -127,9 +132,9 @@ fn checkpoints(path: &Path) -> Result<Vec<Checkpoint>, Failed> {
     let fault = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let text = documents::read_text(path, KEPT_BYTES_MAX)?;
     let kept = Checkpoint::all_in(&text)
-        .map_err(|_| fault(&"not lines that `strongroom audit checkpoint` printed"))?;
+        .map_err(|_| fault(&"expected the output of `strongroom audit checkpoint`"))?;
     if kept.is_empty() || kept.len() > KEPT_MAX {
-        return Err(fault(&format!("not 1 to {KEPT_MAX} checkpoints")).into());
+        return Err(fault(&format!("expected 1 to {KEPT_MAX} checkpoints")).into());
     }
     Ok(kept)
 }
@@ -143,7 +148,8 @@ fn show(report: &Report) -> io::Result<()> {
     if report.unchained > 0 {
         writeln!(
             Standard,
-            "unchained    {} more, of a version before the chain: nothing is known of them",
+            "unchained    {} more, written by a version without the hash chain: they cannot be \
+             verified",
             report.unchained
         )?;
     }
@@ -179,19 +185,21 @@ fn show_limits(arguments: &Arguments, report: &Report) -> io::Result<()> {
     if arguments.public_key.is_empty() {
         writeln!(
             Standard,
-            "caution      the public keys beside the log were used: this proves nothing against who can write there"
+            "caution      the public keys beside the log were used: anyone with write access \
+             could have replaced them; pass --public-key"
         )?;
     }
     if arguments.checkpoint.is_none() {
         writeln!(
             Standard,
-            "caution      that the log was cut at the end of a checkpoint cannot be seen without --checkpoint"
+            "caution      truncation of the log at a checkpoint cannot be detected without \
+             --checkpoint"
         )?;
     }
     if report.unsigned > 0 {
         writeln!(
             Standard,
-            "caution      the {} unsigned records could be others, for all that is signed",
+            "caution      changes to the {} unsigned records cannot be detected",
             report.unsigned
         )?;
     }
@@ -214,33 +222,38 @@ fn told(note: &Note) -> String {
             segment,
             offset,
             bytes,
-        } => format!("segment {segment}: a crash tore {bytes} bytes off its end, at byte {offset}"),
+        } => format!(
+            "segment {segment}: a crash left an incomplete write of {bytes} bytes at its end, at \
+             byte {offset}"
+        ),
         Note::Unchained { segment } => {
-            format!("segment {segment} was written before the chain, nothing ties it")
+            format!("segment {segment} predates the hash chain and cannot be verified")
         }
         Note::BeginsAt(sequence) => {
-            format!("{sequence} records came before the first segment given")
+            format!("{sequence} records precede the first segment given")
         }
         Note::TimesApart {
             sequence,
             signed,
             recorded,
         } => format!(
-            "the checkpoint of {sequence} records was signed {}, and the first to cover a record of {}",
+            "the checkpoint of {sequence} records was signed at {}, but is the first to cover a \
+             record from {}",
             iso8601(UnixMillis(*signed)),
             iso8601(UnixMillis(*recorded))
         ),
-        Note::CoversEarlier { sequence } => format!(
-            "the checkpoint of {sequence} records covers nothing but segments that were not given"
-        ),
+        Note::CoversEarlier { sequence } => {
+            format!("the checkpoint of {sequence} records covers only segments that were not given")
+        }
         Note::ClockBack { sequence } => format!(
-            "the key process's clock had been set back a little at the checkpoint of {sequence} records"
+            "the key process's clock had moved back slightly at the checkpoint of {sequence} \
+             records"
         ),
         Note::Unreadable { segment, offset } => format!(
             "segment {segment}: this version cannot read the intact record at byte {offset}"
         ),
         Note::KeptEarlier(sequence) => format!(
-            "the kept checkpoint of {sequence} records speaks of segments that were not given"
+            "the saved checkpoint of {sequence} records refers to segments that were not given"
         ),
     }
 }

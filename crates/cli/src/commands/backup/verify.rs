@@ -77,7 +77,7 @@ fn show_log(verified: Result<Report, Box<Fault>>) -> io::Result<()> {
     match verified {
         Ok(report) => writeln!(
             Standard,
-            "audit log  {} records, of which {} are not signed for",
+            "audit log  {} records, of which {} are unsigned",
             report.records, report.unsigned
         ),
         Err(fault) => writeln!(Standard, "audit log  FAULT, before the backup: {fault}"),

@@ -28,7 +28,7 @@ const IAM_VERSION: &str = "2010-05-08";
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("names").required(true).multiple(true)))]
 pub(super) struct Arguments {
-    /// The ARN of the CA that issues
+    /// The ARN of the issuing CA
     #[arg(value_parser = identifier)]
     authority: String,
     /// Allow this domain and every name below it, including wildcards; may be repeated
@@ -37,7 +37,7 @@ pub(super) struct Arguments {
     /// Allow exactly this name; may be repeated
     #[arg(long, group = "names", value_name = "NAME", value_parser = dns_name)]
     host: Vec<String>,
-    /// How long clients can register with the credentials; by default without limit
+    /// How long clients can register with the credentials; unlimited by default
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
     register_days: Option<u16>,
     /// Print JSON
@@ -67,7 +67,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
         created.retain(|arn| deleted.is_err() || *arn != endpoint);
         match created.is_empty() {
             true => error,
-            false => format!("{error}\n  delete what remains: {}", created.join(", ")).into(),
+            false => format!(
+                "{error}\n  delete the remaining resources: {}",
+                created.join(", ")
+            )
+            .into(),
         }
     })
 }

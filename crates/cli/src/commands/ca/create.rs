@@ -22,13 +22,13 @@ pub(super) struct Arguments {
     /// The organization in the subject
     #[arg(long, value_name = "NAME")]
     organization: Option<String>,
-    /// The ARN of the CA that signs its certificate; without it, the CA is a root
+    /// The ARN of the parent CA; omit it to create a root CA
     #[arg(long, value_name = "ARN", value_parser = identifier)]
     parent: Option<String>,
-    /// The type of its key
+    /// The key type
     #[arg(long, value_enum, default_value = "p256", ignore_case = true)]
     key_type: KeyType,
-    /// The validity in days; by default 3650 for a root, and 1825 otherwise
+    /// The validity in days; defaults to 3650 for a root CA and 1825 for a subordinate CA
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     days: Option<u32>,
     /// Publish a CRL, which clients fetch from the server's CRL listener at this address
@@ -77,7 +77,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
     if let Err(error) = activate(&mut customer, arguments, &arn, &signing_algorithm) {
         let input = json!({ "CertificateAuthorityArn": arn, "PermanentDeletionTimeInDays": 7 });
         let outcome = match call(&mut customer, "DeleteCertificateAuthority", &input) {
-            Ok(_) => "was deleted again",
+            Ok(_) => "was deleted",
             Err(_) => "remains without a certificate",
         };
         return Err(format!("{error}\n  the new CA {arn} {outcome}").into());

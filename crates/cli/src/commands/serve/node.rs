@@ -28,7 +28,11 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
     // It explains a missing or unreadable folder better than the file's error does.
     Folder::check(&config.data, Kind::Server)?;
     let Some(file) = read? else {
-        return Err("the configuration has a table [cluster], but the data folder is a single server's; remove the table, or run `strongroom move --to etcd://…`".into());
+        return Err(
+            "the configuration has a [cluster] table, but the data folder belongs to a single \
+             server; remove the table, or run `strongroom move --to etcd://…`"
+                .into(),
+        );
     };
     let cluster = cluster::required(config.cluster.as_ref())?;
     let listener = TcpListener::bind(cluster.listen);

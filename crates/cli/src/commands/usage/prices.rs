@@ -62,7 +62,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Prices, FileFault> {
     let prices: Prices = documents::from_toml(path, text)?;
     let all = prices.all();
     if !all.iter().all(|price| price.is_finite() && *price >= 0.0) {
-        return Err(FileFault::new(path, "prices are numbers of at least 0"));
+        return Err(FileFault::new(path, "prices must be numbers of at least 0"));
     }
     if prices.hours_per_key_month <= 0.0 {
         return Err(FileFault::new(

@@ -66,10 +66,11 @@ impl Printed {
         let (from, to) = (time(self.scope.from), time(self.scope.to));
         writeln!(out, "Usage from {from} until {to}.")?;
         match &self.without_server {
-            None => writeln!(out, "Keys are told by the server and the audit log.")?,
+            None => writeln!(out, "Key data comes from the server and the audit log.")?,
             Some(reason) => writeln!(
                 out,
-                "Keys are told by the audit log alone, as the server did not tell them: {reason}."
+                "Key data comes only from the audit log, because the server did not provide it: \
+                 {reason}."
             )?,
         }
         write_table(&mut out, "Calls", &self.calls())?;
@@ -78,7 +79,7 @@ impl Printed {
             let Total { price, unpriced } = self.total(prices);
             let currency = prices.currency.escape_debug();
             writeln!(out, "\nEstimate: {price:.2} {currency}")?;
-            writeln!(out, "Not in it: {unpriced} calls of unknown class.")?;
+            writeln!(out, "Not included: {unpriced} calls of unknown class.")?;
         }
         Ok(out)
     }

@@ -156,17 +156,17 @@ fn a_table_says_where_the_keys_are_told_from() {
     let mut printed = printed(EXAMPLE);
     let text = printed.table().unwrap();
     assert!(
-        text.contains("\nKeys are told by the server and the audit log.\n"),
+        text.contains("\nKey data comes from the server and the audit log.\n"),
         "{text}"
     );
     assert!(
-        text.contains("\nEstimate: 1.56 USD\nNot in it: 7 calls of unknown class.\n"),
+        text.contains("\nEstimate: 1.56 USD\nNot included: 7 calls of unknown class.\n"),
         "{text}"
     );
     printed.without_server = Some("nobody".to_owned());
     let text = printed.table().unwrap();
     assert!(
-        text.contains("the audit log alone, as the server did not tell them: nobody.\n"),
+        text.contains("the audit log, because the server did not provide it: nobody.\n"),
         "{text}"
     );
 }

@@ -72,7 +72,7 @@ fn endpoint_and_region_are_found_as_by_aws() {
 fn what_is_missing_is_asked_for() {
     let refused = |variables: &[(&str, &str)]| settings(&api(None, None), variables).err().unwrap();
     assert!(refused(&[]).contains("AWS_REGION"));
-    assert!(refused(&[("AWS_REGION", "evil.example/")]).contains("is no Region"));
+    assert!(refused(&[("AWS_REGION", "evil.example/")]).contains("is not a valid Region"));
     let none = Settings::of(&api(None, Some("us-east-1")), &|_| None);
     assert!(
         none.err()

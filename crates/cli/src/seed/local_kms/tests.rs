@@ -85,7 +85,7 @@ fn what_does_not_fit_is_told_by_its_line() {
         ),
         (
             &format!("Keys:\n- KeyId: {ID}\n  Metadata: {{}}\n  BackingKeys: [hunter2]\n"),
-            "line 2: BackingKeys are hexadecimal",
+            "line 2: BackingKeys must be hexadecimal",
         ),
         (
             &format!("Keys: []\nAliases:\n- AliasName: a\n  TargetKeyId: {ID}\n"),
