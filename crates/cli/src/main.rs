@@ -11,6 +11,7 @@ mod documents;
 mod envelope;
 mod ephemeral;
 mod files;
+mod help;
 mod key_sets;
 mod log_filter;
 mod name_lookups;
@@ -40,6 +41,7 @@ use strongroom_cloudhsm_cli as cloudhsm_cli;
 use strongroom_hsm::arena::Heap;
 
 use crate::commands::cloudhsm::LocalServer;
+use crate::help::GroupCommands;
 
 /// Wipes what it frees; in the key process it is the secret arena.
 #[global_allocator]
@@ -51,7 +53,8 @@ static HEAP: Heap = Heap::over(&MiMalloc);
     name = "strongroom",
     version,
     propagate_version = true,
-    arg_required_else_help = true
+    arg_required_else_help = true,
+    group_commands()
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -60,63 +63,160 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// List, create and describe KMS keys
+    #[command(after_help = help::examples(&[
+        "strongroom key create --alias files",
+        "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
+        "strongroom key describe alias/files",
+        "strongroom key list",
+    ]))]
+    Key(commands::key::Arguments),
+    /// List, create and delete key aliases
+    #[command(after_help = help::examples(&[
+        r#"strongroom alias create reports "$KEY_ID""#,
+        "strongroom alias list",
+        "strongroom alias delete reports",
+    ]))]
+    Alias(commands::alias::Arguments),
+    /// Encrypt a file of any size under a KMS key
+    ///
+    /// The file is encrypted locally with a data key from KMS, in the format of the AWS Encryption
+    /// SDK. The output defaults to FILE.encrypted.
+    #[command(after_help = help::examples(&[
+        "strongroom encrypt report.pdf --key alias/files",
+        "strongroom encrypt report.pdf --key alias/files --context tenant=7 --output report.bin",
+    ]))]
+    Encrypt(commands::encrypt::Arguments),
+    /// Decrypt a file
+    ///
+    /// The input comes from `strongroom encrypt` or an AWS Encryption SDK. The output defaults to
+    /// FILE without .encrypted, or else to FILE.decrypted.
+    #[command(after_help = help::examples(&[
+        "strongroom decrypt report.pdf.encrypted",
+        "strongroom decrypt report.bin --context tenant=7 --output copy.pdf",
+    ]))]
+    Decrypt(commands::decrypt::Arguments),
+    /// Create and list certificate authorities, and set up ACME
+    #[command(after_help = help::examples(&[
+        r#"strongroom ca create "Example Root CA""#,
+        r#"strongroom ca create "Example Issuing CA" --parent "$ROOT_CA_ARN""#,
+        r#"strongroom ca root "$ROOT_CA_ARN" > root.pem"#,
+    ]))]
+    Ca(commands::ca::Arguments),
+    /// Manage HSM users and keys with the commands of cloudhsm-cli
+    ///
+    /// STRONGROOM_PKCS11 names the client configuration. Single commands log in with CLOUDHSM_ROLE
+    /// and CLOUDHSM_PIN (username:password).
+    #[command(after_help = help::examples(&[
+        "strongroom cloudhsm user list",
+        "strongroom cloudhsm key generate-symmetric aes --label files --key-length-bytes 32",
+        "strongroom cloudhsm interactive",
+    ]))]
+    Cloudhsm(cloudhsm_cli::Arguments<LocalServer>),
     /// Start a development server; its root key is not protected
+    ///
+    /// The server needs no configuration and accepts the credentials test/test. Anyone who can read
+    /// its data folder can use every key, so never use it in production.
+    #[command(after_help = help::examples(&[
+        "strongroom dev",
+        "strongroom dev --ephemeral --listen 127.0.0.1:0 --json",
+    ]))]
     Dev(Box<commands::dev::Arguments>),
     /// Create a production data folder, its seal and a first account
+    #[command(after_help = help::examples(&[
+        "strongroom init --config strongroom.toml",
+        "strongroom init --config strongroom.toml --shares 5 --threshold 3",
+    ]))]
     Init(commands::init::Arguments),
     /// Start a production server
+    ///
+    /// The data folder must come from `strongroom init`. The server starts sealed: run `strongroom
+    /// unseal`, or configure auto-unseal in the [seal] table.
+    #[command(after_help = help::examples(&["strongroom serve --config strongroom.toml"]))]
     Serve(commands::serve::Arguments),
-    /// Run the S3 gateway, which stores objects encrypted
-    S3(commands::s3::Arguments),
-    /// Run the KMS v2 plugin that encrypts Kubernetes Secrets
-    Kubernetes(commands::kubernetes::Arguments),
     /// Unseal a server with its passphrase or shares
+    #[command(after_help = help::examples(&[
+        "strongroom unseal --config strongroom.toml",
+        "strongroom unseal --config strongroom.toml --secret-file shares.txt",
+    ]))]
     Unseal(commands::unseal::Arguments),
     /// Erase a server's keys from memory until it is unsealed again
+    #[command(after_help = help::examples(&["strongroom seal --config strongroom.toml"]))]
     Seal(commands::seal::Arguments),
     /// Encrypt the unseal secret under another KMS, for auto-unseal
     EncryptSecret(commands::encrypt_secret::Arguments),
-    /// List, create and describe KMS keys
-    Key(commands::key::Arguments),
-    /// List, create and delete key aliases
-    Alias(commands::alias::Arguments),
-    /// Encrypt a file of any size under a KMS key
-    Encrypt(commands::encrypt::Arguments),
-    /// Decrypt a file
-    Decrypt(commands::decrypt::Arguments),
-    /// Create and list certificate authorities, and set up ACME
-    Ca(commands::ca::Arguments),
-    /// Print a token for reading secrets through the Vault listener
-    VaultToken(commands::vault_token::Arguments),
     /// Show the status of a server
+    #[command(after_help = help::examples(&[
+        "strongroom status",
+        "strongroom status --config strongroom.toml --json",
+    ]))]
     Status(commands::status::Arguments),
     /// Manage accounts, their guardrails and strict audit
+    #[command(after_help = help::examples(&[
+        "strongroom account create --config strongroom.toml --id 111122223333",
+        "strongroom account list --config strongroom.toml",
+    ]))]
     Account(commands::account::Arguments),
     /// Show whether a principal may perform an action, and why
+    #[command(after_help = help::examples(&[
+        "strongroom explain --principal 000000000000 --action kms:Decrypt --resource alias/files",
+    ]))]
     Explain(commands::explain::Arguments),
-    /// Back up a data folder without downtime, or verify a backup
-    Backup(commands::backup::Arguments),
-    /// Create a data folder from a backup
-    Restore(commands::restore::Arguments),
-    /// Check the store for a rollback, or accept a restored store
-    Anchor(commands::anchor::Arguments),
     /// Rotate and retire domain keys, or confirm the system clock
     Domain(commands::domain::Arguments),
+    /// Read and verify the audit log
+    #[command(after_help = help::examples(&[
+        "strongroom audit list --json",
+        "strongroom audit checkpoint > checkpoints.txt",
+        "strongroom audit verify --checkpoint checkpoints.txt",
+    ]))]
+    Audit(commands::audit::Arguments),
+    /// Report the calls and keys of a period, and estimate their cost
+    #[command(after_help = help::examples(&[
+        "strongroom usage",
+        "strongroom usage --from 2026-01-01 --by account --format csv",
+    ]))]
+    Usage(commands::usage::Arguments),
+    /// Back up a data folder without downtime, or verify a backup
+    #[command(after_help = help::examples(&[
+        "strongroom backup nightly.backup --config strongroom.toml",
+        "strongroom backup verify nightly.backup",
+    ]))]
+    Backup(commands::backup::Arguments),
+    /// Create a data folder from a backup
+    #[command(after_help = help::examples(&[
+        "strongroom restore nightly.backup --config strongroom.toml",
+    ]))]
+    Restore(commands::restore::Arguments),
+    /// Check the store for a rollback, or accept a restored store
+    #[command(after_help = help::examples(&[
+        "strongroom anchor show --config strongroom.toml",
+        "strongroom anchor accept --config strongroom.toml --backup 2026-12-01T12:00:00Z",
+    ]))]
+    Anchor(commands::anchor::Arguments),
     /// Invite, remove and resume cluster nodes
     Node(commands::node::Arguments),
     /// Create the data folder of a new node from an invitation
     Join(commands::join::Arguments),
     /// Move the store of a stopped server between SQLite and etcd
     Move(commands::move_store::Arguments),
-    /// Read and verify the audit log
-    Audit(commands::audit::Arguments),
-    /// Report the calls and keys of a period, and estimate their cost
-    Usage(commands::usage::Arguments),
-    /// Manage HSM users and keys with the commands of cloudhsm-cli
-    Cloudhsm(cloudhsm_cli::Arguments<LocalServer>),
+    /// Run the S3 gateway, which stores objects encrypted
+    ///
+    /// The gateway runs beside a server, and keeps objects in a folder or in another S3 store.
+    #[command(after_help = help::examples(&[
+        "strongroom s3 --service data/s3.sock --folder objects",
+    ]))]
+    S3(commands::s3::Arguments),
+    /// Run the KMS v2 plugin that encrypts Kubernetes Secrets
+    Kubernetes(commands::kubernetes::Arguments),
+    /// Print a token for reading secrets through the Vault listener
+    #[command(after_help = help::examples(&["strongroom vault-token --region us-east-1"]))]
+    VaultToken(commands::vault_token::Arguments),
     /// Print a shell completion script
+    #[command(after_help = help::examples(&["strongroom completions bash > strongroom.bash"]))]
     Completions(commands::completions::Arguments),
     /// Print the manual, or write its pages to a folder
+    #[command(after_help = help::examples(&["strongroom man | man -l -"]))]
     Man(commands::man::Arguments),
 }
 

@@ -31,6 +31,10 @@ enum Action {
         json: bool,
     },
     /// Create a key
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key create --alias files",
+        "strongroom key create --alias signing --spec ECC_NIST_P256 --usage SIGN_VERIFY",
+    ]))]
     Create(Create),
     /// Show the metadata and aliases of a key
     Describe {

@@ -36,7 +36,7 @@ fn bash_completes_commands_options_and_values() {
     fs::write(&script, program().run(["completions", "bash"]).succeeded()).unwrap();
     run(Command::new("bash").arg("-n").arg(&script));
     for (words, wanted) in [
-        (&["de"][..], "dev decrypt"),
+        (&["de"][..], "decrypt dev"),
         (&["dev", "--eph"], "--ephemeral"),
         (&["dev", "--log-format", "j"], "json"),
         (&["account", "guard"], "guardrail"),

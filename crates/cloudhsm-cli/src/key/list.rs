@@ -10,7 +10,7 @@ use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 
 #[derive(clap::Args)]
-pub(in crate::commands::cloudhsm) struct Arguments {
+pub(crate) struct Arguments {
     /// Select keys by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., value_name = "FILTER")]
     filter: Vec<Condition>,

@@ -18,7 +18,7 @@ use crate::{approvals, files};
 
 /// The key arguments of `key wrap`.
 #[derive(clap::Args)]
-pub(in crate::commands::cloudhsm) struct WrapKeys {
+pub(crate) struct WrapKeys {
     /// Select the key to wrap by key-reference=0x…, or by one or more attr.NAME=VALUE
     #[arg(long, num_args = 1.., required = true, value_name = "FILTER")]
     payload_filter: Vec<Condition>,
