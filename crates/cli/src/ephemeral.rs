@@ -41,7 +41,7 @@ impl Drop for EphemeralData {
         match fs::remove_dir_all(&self.0) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 let path = self.0.display();
-                tracing::error!(%path, %error, "cannot remove the ephemeral data folder; remove it manually");
+                tracing::error!(%path, %error, "cannot remove the data folder; remove it manually");
             }
             _ => {}
         }
@@ -68,7 +68,7 @@ fn remove_left_behind(place: &Path) {
             continue;
         };
         if let Err(error) = fs::remove_dir_all(&path) {
-            tracing::warn!(path = %path.display(), %error, "cannot remove the data folder of a killed ephemeral server");
+            tracing::warn!(path = %path.display(), %error, "cannot remove stale ephemeral data");
         }
     }
 }

@@ -119,8 +119,8 @@ fn without_ending(file: &Path) -> PathBuf {
     }
 }
 
-const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signature is verified, and this one exceeds the \
-     limit of 64 MiB for standard output\n  \
+const TOO_LONG_TO_HOLD: &str = "a signed file is held in memory until its signature is \
+     verified, and this one exceeds the limit of 64 MiB for standard output\n  \
      write it to a file: --output FILE\n  \
      or encrypt it without a signature: --unsigned";
 

@@ -22,8 +22,8 @@ const LOOKS_MAX: usize = 100;
 const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 /// What may have happened to a passphrase that does not unseal.
-const FRAGILE: &str = "the passphrase contains white space other than plain spaces between words, and is also wrong \
-     without it; check that you copied all of it and nothing else";
+const FRAGILE: &str = "the passphrase contains white space other than plain spaces between \
+     words, and is also wrong without it; check that you copied all of it and nothing else";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

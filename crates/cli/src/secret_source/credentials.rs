@@ -18,8 +18,8 @@ pub(crate) fn read(path: &Path, setting: &'static str) -> Result<Credentials, Fi
     let file = File::open(path).map_err(|error| FileFault::unopened(setting, &error))?;
     let read = saved::read_text(file, FILE_BYTES_MAX);
     let text = read.map_err(|error| FileFault::unreadable(path, &error))?;
-    let reason = "expected aws_access_key_id and aws_secret_access_key, each with its value on one line, \
-         and under [default] if the file has profiles";
+    let reason = "expected aws_access_key_id and aws_secret_access_key, each with its value on \
+         one line, and under [default] if the file has profiles";
     credentials(text.expose()).ok_or_else(|| FileFault::new(path, reason))
 }
 

@@ -69,7 +69,7 @@ impl Secrets for ByErrand {
                 Ok(Ok(Answer::Boxes(boxes))) => {
                     let boxes = boxes.iter().map(|text| hex::decode(text));
                     let boxes = boxes.collect::<Option<_>>();
-                    boxes.ok_or_else(|| "the process that fetches the unseal secret returned an invalid response".to_owned())
+                    boxes.ok_or_else(|| "the fetched unseal secret is malformed".to_owned())
                 }
                 Ok(Ok(Answer::Nothing(reason))) => Err(reason),
                 Ok(Err(error)) => Err(format!("the unseal secret could not be fetched: {error}")),

@@ -283,8 +283,8 @@ impl Key {
     }
 
     fn pair(&self) -> Result<(&'static str, Material), &'static str> {
-        const UNFIT: &str = "PrivateKeyPem must be an RSA private key, or an EC private key on a curve that KMS \
-             supports";
+        const UNFIT: &str = "PrivateKeyPem must be an RSA private key, or an EC private key on a \
+             curve that KMS supports";
         let pem = self.private_key_pem.as_deref();
         let material = of_pem(pem.ok_or("PrivateKeyPem is missing")?).ok_or(UNFIT)?;
         let spec = match &material {
