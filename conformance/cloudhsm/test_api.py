@@ -50,8 +50,7 @@ def test_raised_retention_outlives_the_cluster(cluster: Cluster) -> None:
     back_up(cluster)
     client.delete_hsm(ClusterId=cluster.id, EniId=cluster.shown()["Hsms"][0]["EniId"])
     cluster.wait("ACTIVE", 0)
-    client.delete_cluster(ClusterId=cluster.id)
-    until(cluster.shown, lambda shown: not shown)
+    cluster.delete()
     advance(owner, 336)
     (expired,) = until(lambda: backups(cluster, states=["PENDING_DELETION"]), bool)
     assert (expired["DeleteTimestamp"] - expired["CreateTimestamp"]).days == 366 + 7

@@ -126,9 +126,7 @@ def test_a_cluster_ends_after_its_hsms(tmp_path: pathlib.Path) -> None:
         owner.client.delete_cluster(ClusterId=cluster.id)
     owner.client.delete_hsm(ClusterId=cluster.id, HsmId=hsm)
     cluster.wait("UNINITIALIZED", 0)
-    owner.client.delete_cluster(ClusterId=cluster.id)
-    while cluster.shown():
-        pass
+    cluster.delete()
     assert not owner.hsm_processes()
     owner.stop()
 

@@ -130,4 +130,4 @@ def test_the_backup_of_a_deleted_hsm_has_every_key(cluster: Cluster) -> None:
         cluster.command(*GENERATE.split(), **ALICE)
         client.delete_hsm(ClusterId=restored.id, HsmId=hsm)
         restored.wait("ACTIVE", 0)
-        client.delete_cluster(ClusterId=restored.id)
+        restored.delete()

@@ -302,7 +302,7 @@ def test_a_restored_cluster_serves_the_same_keys(server: KeyStoreServer, setup: 
     calls = all_calls(server, store)
     delete_hsms(cluster, 2)
     backups = server.client.describe_backups(Filters={"clusterIds": [cluster.id]}, SortAscending=False)["Backups"]
-    server.client.delete_cluster(ClusterId=cluster.id)
+    cluster.delete()
     store.wait("CLUSTER_NOT_FOUND")
 
     restored = Cluster(server, SourceBackupId=backups[0]["BackupId"])

@@ -207,8 +207,8 @@ def test_a_backup_restores_a_cluster_in_other_zones(nodes: Nodes, zones: Zones) 
         key.sign(session)
     client.delete_hsm(ClusterId=clone.id, HsmId=hsm)
     clone.wait("ACTIVE", 0)
-    client.delete_cluster(ClusterId=clone.id)
-    until(lambda: (clone.shown(), (nodes.all[2].data / "hsm" / clone.id).exists()), lambda left: left == ({}, False))
+    clone.delete()
+    until((nodes.all[2].data / "hsm" / clone.id).exists, lambda exists: not exists)
     assert len(nodes.all[2].hsm_processes()) == 1
 
 

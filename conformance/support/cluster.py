@@ -152,6 +152,11 @@ class Cluster:
         hsm = self.owner.client.create_hsm(ClusterId=self.id, AvailabilityZone=zone)["Hsm"]
         return str(hsm["HsmId"])
 
+    def delete(self) -> None:
+        """Deletes the cluster and waits until it is gone. Until then, it counts towards the quota."""
+        self.owner.client.delete_cluster(ClusterId=self.id)
+        until(self.shown, lambda shown: not shown)
+
     def begin(self, zones: tuple[str, ...]) -> None:
         """Makes an HSM in each of these zones, and has users log in there."""
         for zone in zones:
