@@ -6,7 +6,7 @@ from typing import Any
 import people
 import pytest
 from botocore.exceptions import ClientError
-from buckets import Client, encrypted_by, event, fresh_account, new_key, of, policy, read, refused
+from buckets import TRANSFER, Client, encrypted_by, event, fresh_account, new_key, of, policy, read, refused
 from test_bad_input import raw
 
 SSE = "s3:x-amz-server-side-encryption"
@@ -184,8 +184,8 @@ def test_parts_inherit_the_encryption_of_their_upload(s3: Client, account: str, 
         {"StringNotEquals": {f"{SSE}-aws-kms-key-id": key}},
     )
     settings = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": key}
-    s3.upload_fileobj(io.BytesIO(bytes(9 << 20)), bucket, "large", ExtraArgs=dict(settings))
-    s3.copy({"Bucket": bucket, "Key": "large"}, bucket, "copy", ExtraArgs=dict(settings))
+    s3.upload_fileobj(io.BytesIO(bytes(9 << 20)), bucket, "large", ExtraArgs=dict(settings), Config=TRANSFER)
+    s3.copy({"Bucket": bucket, "Key": "large"}, bucket, "copy", ExtraArgs=dict(settings), Config=TRANSFER)
     assert read(s3, bucket, "copy") == bytes(9 << 20)
     refused(s3.complete_multipart_upload, 403, "AccessDenied", **earlier)
     upload = uploaded(s3, bucket, **settings)

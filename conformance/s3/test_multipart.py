@@ -92,9 +92,9 @@ def test_parts_are_copied(s3: Client, bucket: str) -> None:
 
 def test_boto3_moves_large_files(s3: Client, bucket: str) -> None:
     content = os.urandom(20 * MIB + 17)
-    s3.upload_fileobj(io.BytesIO(content), bucket, "large")
+    s3.upload_fileobj(io.BytesIO(content), bucket, "large", Config=buckets.TRANSFER)
     back = io.BytesIO()
-    s3.download_fileobj(bucket, "large", back)
+    s3.download_fileobj(bucket, "large", back, Config=buckets.TRANSFER)
     assert back.getvalue() == content
 
 

@@ -128,8 +128,6 @@ def test_conditions(s3: Client, bucket: str) -> None:
 
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"])
 def test_checksums(s3: Client, bucket: str, algorithm: str) -> None:
-    if algorithm in ("CRC32C", "CRC64NVME"):
-        pytest.importorskip("awscrt", reason="botocore computes this one only with the AWS CRT")
     put = s3.put_object(Bucket=bucket, Key="k", Body=b"checked", ChecksumAlgorithm=algorithm)
     got = s3.get_object(Bucket=bucket, Key="k", ChecksumMode="ENABLED")
     assert got[f"Checksum{algorithm}"] == put[f"Checksum{algorithm}"]

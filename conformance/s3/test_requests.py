@@ -7,7 +7,7 @@ import io
 import people
 import pytest
 from botocore.exceptions import ClientError
-from buckets import REGION, Client, client, fresh_account, of, read, refused
+from buckets import REGION, TRANSFER, Client, client, fresh_account, of, read, refused
 from test_bad_input import raw
 from test_forms import HTTP
 
@@ -139,7 +139,8 @@ def test_completion_evaluates_the_preconditions_of_its_upload(
 
 
 def test_a_part_is_read_with_its_checksum(s3: Client, bucket: str) -> None:
-    s3.upload_fileobj(io.BytesIO(bytes(8 << 20) + b"end"), bucket, "k", ExtraArgs={"ChecksumAlgorithm": "SHA256"})
+    content = io.BytesIO(bytes(8 << 20) + b"end")
+    s3.upload_fileobj(content, bucket, "k", ExtraArgs={"ChecksumAlgorithm": "SHA256"}, Config=TRANSFER)
     part = s3.get_object(Bucket=bucket, Key="k", PartNumber=2, ChecksumMode="ENABLED")
     assert base64.b64decode(part["ChecksumSHA256"]) == hashlib.sha256(b"end").digest()
 

@@ -11,6 +11,7 @@ from typing import Any
 import boto3
 import clients
 import pytest
+from boto3.s3.transfer import TransferConfig
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
@@ -21,6 +22,8 @@ IS_REMOTE = os.environ.get("STRONGROOM_S3_STORE") == "remote"
 REGION = os.environ.get("AWS_REGION", "us-east-1")
 # Names of buckets are everybody's: each run has its own.
 RUN = f"t{os.getpid():x}"
+# On some EC2 instances, boto3 would choose the CRT's transfer client, which ignores the client's endpoint.
+TRANSFER = TransferConfig(preferred_transfer_client="classic")
 
 Client = Any
 EVENT_SECONDS_MAX = 10
