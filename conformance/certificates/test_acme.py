@@ -1,13 +1,12 @@
 """The ACME protocol and its permissions, with requests that stock clients never send."""
 
 import ipaddress
-import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from acme_client import Account, Key, Response, encode, fetch, jwk, sign
-from authorities import Authority, Endpoint, Json, csr, events, key_usage, new_key, obtain, policy, refused
+from authorities import Authority, Endpoint, Json, csr, events, history, key_usage, new_key, obtain, policy, refused
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -16,8 +15,6 @@ from linting import lint_certificate
 
 Connect = Callable[..., Client]
 WEB = "web.example.com"
-# LookupEvents allows an account two calls per second.
-LOOKUP_INTERVAL_SECONDS = 0.6
 
 
 @pytest.fixture
@@ -283,16 +280,6 @@ def test_refusals_are_audited(endpoint: Endpoint, connect: Connect) -> None:
 
 
 def test_repeated_requests_do_not_fill_the_audit_log(endpoint: Endpoint, connect: Connect) -> None:
-    def count(name: str) -> int:
-        pages = trail.get_paginator("lookup_events").paginate(
-            LookupAttributes=[{"AttributeKey": "EventName", "AttributeValue": name}]
-        )
-        total = 0
-        for page in pages:
-            total += len(page["Events"])
-            time.sleep(LOOKUP_INTERVAL_SECONDS)
-        return total
-
     trail, account, stranger = connect("cloudtrail"), endpoint.account(), Account(endpoint.url)
     order, wrong = account.order(WEB), request(names=("www.example.com",))
     for _ in range(110):
@@ -303,9 +290,11 @@ def test_repeated_requests_do_not_fill_the_audit_log(endpoint: Endpoint, connect
     endpoint.acm.revoke_acme_account(AcmeEndpointArn=endpoint.arn, AccountUrl=account.url)
     assert account.order(WEB).status == 401
     events(trail, "AuthenticateAcmeAccount", 1)
-    time.sleep(2 * LOOKUP_INTERVAL_SECONDS)
+    # The events of changes reach the log later than those of refusals. This was the last change.
+    events(trail, "RevokeAcmeAccount", 1)
+    counts = [len(history(trail, name)) for name in ("RequestCertificate", "CreateAcmeAccount", "UpdateAcmeOrder")]
     # One registration succeeded.
-    assert [count(it) for it in ("RequestCertificate", "CreateAcmeAccount", "UpdateAcmeOrder")] == [100, 101, 1]
+    assert counts == [100, 101, 1]
 
 
 def test_an_account_lists_its_orders(endpoint: Endpoint) -> None:

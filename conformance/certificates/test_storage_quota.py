@@ -1,13 +1,13 @@
 """One account's certificates and ACME orders cannot fill the store."""
 
 import base64
-import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from authorities import Authority, Endpoint, refused
 from botocore.exceptions import ClientError
+from cluster import until
 from cryptography import x509
 from dev_server import client, running
 
@@ -20,16 +20,29 @@ def issue_30_kb(authority: Authority) -> x509.Certificate:
     return authority.issue(kind="EndEntityCertificate_APIPassthrough", ApiPassthrough=passed)
 
 
+def exceeds_quota(issue: Callable[[], object]) -> bool:
+    try:
+        issue()
+    except ClientError as error:
+        assert "LimitExceededException" in str(error) and "certificate_mib" in str(error)
+        return True
+    return False
+
+
 def fill(authority: Authority) -> int:
-    """Returns how many certificates fit. It pauses, because a new server counts in the background."""
+    """Returns how many certificates of 30 kB fit."""
     for count in range(40):
-        try:
-            issue_30_kb(authority)
-        except ClientError as error:
-            assert "LimitExceededException" in str(error) and "certificate_mib" in str(error)
+        if exceeds_quota(lambda: issue_30_kb(authority)):
             return count
-        time.sleep(0.2)
     raise AssertionError("the quota was not reached")
+
+
+def wait_for_recount(full: Authority) -> None:
+    """Waits until a restarted server, which counts in the background, finds that this CA's account is full.
+
+    The certificates that it issues meanwhile are too small to fill the quota by themselves.
+    """
+    until(lambda: exceeds_quota(full.issue), bool)
 
 
 @contextmanager
@@ -53,7 +66,10 @@ def test_orders_count_towards_the_quota(tmp_path: Path) -> None:
             for number in range(200):
                 endpoint.approve(f"{number}.example.org", {"ExactDomain": "ENABLED"})
         acm.delete_acme_endpoint(AcmeEndpointArn=endpoint.arn)
+        still_full = Authority.root(client(api, "acm-pca", "222222222222"))
+        fill(still_full)
     with with_one_mib(tmp_path) as api:
+        wait_for_recount(Authority(client(api, "acm-pca", "222222222222"), still_full.arn))
         assert fill(Authority(client(api, "acm-pca", "111111111111"), root.arn)) > 30
 
 
@@ -65,4 +81,4 @@ def test_the_quota_stops_issuing_but_not_revoking(tmp_path: Path) -> None:
         root.revoke(leaf)
         issue_30_kb(Authority.root(client(endpoint, "acm-pca", "222222222222")))
     with with_one_mib(tmp_path) as endpoint:
-        assert fill(Authority(client(endpoint, "acm-pca", "111111111111"), root.arn)) < 30
+        wait_for_recount(Authority(client(endpoint, "acm-pca", "111111111111"), root.arn))

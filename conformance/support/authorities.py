@@ -71,17 +71,28 @@ def refused(code: str, text: str = "") -> Iterator[None]:
     assert error["Code"] == f"{code}Exception" and text in error["Message"], error
 
 
+def history(trail: Client, name: str) -> list[Json]:
+    """Returns all CloudTrail events with this name, oldest first. Waits while LookupEvents is throttled."""
+    request: Json = {"LookupAttributes": [{"AttributeKey": "EventName", "AttributeValue": name}]}
+
+    def next_page() -> Json:
+        try:
+            return dict(trail.lookup_events(**request))
+        except trail.exceptions.from_code("ThrottlingException"):
+            return {}
+
+    found: list[Json] = []
+    while True:
+        page = until(next_page, bool)
+        found += (json.loads(event["CloudTrailEvent"]) for event in page["Events"])
+        if "NextToken" not in page:
+            return found[::-1]
+        request["NextToken"] = page["NextToken"]
+
+
 def events(trail: Client, name: str, count: int) -> list[Json]:
     """Waits for `count` CloudTrail events with this name, and returns them oldest first."""
-
-    def look_up() -> list[Json]:
-        try:
-            found = trail.lookup_events(LookupAttributes=[{"AttributeKey": "EventName", "AttributeValue": name}])
-        except trail.exceptions.from_code("ThrottlingException"):
-            return []
-        return [json.loads(it["CloudTrailEvent"]) for it in reversed(found["Events"])]
-
-    return list(until(look_up, lambda found: len(found) == count))
+    return until(lambda: history(trail, name), lambda found: len(found) == count)
 
 
 @dataclass
