@@ -1,9 +1,15 @@
-"""A pytest plugin that makes all botocore sessions share one loader, which parses each model once."""
+"""A pytest plugin that makes all botocore sessions share one loader, which parses each model once.
+
+They also share the table of event name aliases, which takes most of the time of creating a session.
+"""
 
 import functools
 
+import botocore.hooks
 import botocore.session
 
 
 def pytest_configure() -> None:
     botocore.session.create_loader = functools.cache(botocore.session.create_loader)
+    aliaser = botocore.hooks.EventAliaser
+    aliaser._alias_event_name = staticmethod(aliaser(None)._alias_event_name)
