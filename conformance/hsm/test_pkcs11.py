@@ -93,9 +93,10 @@ def test_java_keeps_and_uses_keys(hsm: Hsm, java: str) -> None:
 
 
 def test_openssh_sees_the_public_keys(hsm: Hsm) -> None:
+    if not shutil.which("ssh-keygen"):
+        pytest.skip("ssh-keygen is not installed")
     hsm.tool("--keypairgen", "--key-type", "EC:prime256v1", "--label", "ssh", "--id", "05")
-    if shutil.which("ssh-keygen"):
-        assert "ecdsa-sha2-nistp256" in hsm.run("ssh-keygen", "-D", hsm.module)
+    assert "ecdsa-sha2-nistp256" in hsm.run("ssh-keygen", "-D", hsm.module)
 
 
 def test_five_wrong_pins_lock_even_across_a_restart(tmp_path: pathlib.Path) -> None:

@@ -120,7 +120,7 @@ pub(crate) fn conform(name: &str) -> Outcome<()> {
         None if name == "all" => queue::run_tests(jobs_for_a_change()?)?.tests,
         None => return Err(format!("there is no suite {name}")),
     };
-    println!("{} passed, {} failed", total.passed, total.failed);
+    println!("{total}");
     if total.failed > 0 {
         Err("some conformance tests failed".to_owned())
     } else {
@@ -201,9 +201,8 @@ fn run_suite(name: &str, client: Client, way: Way, programs: &Path) -> Count {
             }
         }
     };
-    let Count { passed, failed, .. } = count;
     let seconds = begun.elapsed().as_secs();
-    println!("{name}: {passed} passed, {failed} failed, {seconds} s");
+    println!("{name}: {count}, {seconds} s");
     count
 }
 

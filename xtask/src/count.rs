@@ -1,12 +1,17 @@
-//! Reads how many tests passed and failed from the closing lines of the test runners.
+//! Reads how many tests passed, failed and were skipped from the closing lines of the test runners.
+
+use std::collections::BTreeSet;
+use std::fmt;
 
 use crate::failures;
 
-/// Tests that ran.
+/// The results of the selected tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Count {
     pub(crate) passed: u64,
     pub(crate) failed: u64,
+    /// Tests that could not run. Those that a filter excludes are not counted.
+    pub(crate) skipped: u64,
     /// What the runners said of those that failed.
     pub(crate) failures: Vec<String>,
 }
@@ -17,14 +22,27 @@ impl Count {
         Self {
             passed,
             failed,
-            failures: Vec::new(),
+            ..Self::default()
         }
     }
 
     pub(crate) fn add(&mut self, other: Self) {
         self.passed += other.passed;
         self.failed += other.failed;
+        self.skipped += other.skipped;
         self.failures.extend(other.failures);
+    }
+
+    /// Counts the tests in `report` as skipped instead of passed. `testkit::skip` writes its lines,
+    /// `TEST: REASON`, and a test may have several.
+    pub(crate) fn with_skipped(mut self, report: &str) -> Self {
+        let lines = report.lines().filter_map(|line| line.split_once(": "));
+        let tests: BTreeSet<&str> = lines.map(|(test, _)| test).collect();
+        for _ in tests {
+            self.passed = self.passed.saturating_sub(1);
+            self.skipped += 1;
+        }
+        self
     }
 
     /// The count of a suite: one that failed without saying in which test counts as one failure, and so does
@@ -52,9 +70,20 @@ impl Count {
                     .iter()
                     .map(|word| number_of(&words, word))
                     .sum::<u64>();
+                // nextest reports the tests that a filter excludes as skipped.
+                if !is_nextest {
+                    count.skipped += number_of(&words, "skipped");
+                }
             }
         }
         count
+    }
+}
+
+impl fmt::Display for Count {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (passed, failed, skipped) = (self.passed, self.failed, self.skipped);
+        write!(out, "{passed} passed, {failed} failed, {skipped} skipped")
     }
 }
 
@@ -64,7 +93,7 @@ fn closing_words(line: &str) -> Option<Vec<&str>> {
         .split([' ', ',', ';'])
         .filter(|word| !word.is_empty())
         .collect();
-    if let ["#", name @ ("pass" | "fail"), number] = words.as_slice() {
+    if let ["#", name @ ("pass" | "fail" | "skipped"), number] = words.as_slice() {
         return Some(vec![number, name]);
     }
     let cargo = line.starts_with("test result:");
@@ -117,6 +146,27 @@ mod tests {
             ("error: 3 passed over", 0, 0),
         ] {
             assert_eq!(Count::read(output), Count::new(passed, failed), "{output}");
+        }
+    }
+
+    #[test]
+    fn tests_that_could_not_run_are_skipped_but_filtered_ones_are_not() {
+        let nextest = "Summary [ 0.5s] 5 tests run: 5 passed, 7 skipped";
+        let cargo = "test result: ok. 5 passed; 0 failed; 1 ignored; 0 measured; 7 filtered out";
+        let pytest = "3 passed, 2 skipped, 7 deselected in 0.12s";
+        let node = "# tests 5\n# pass 3\n# fail 0\n# skipped 2";
+        let two_tests = "it a::b: needs root\nit a::c: needs root\nit a::b: needs gcore: none\n";
+        for (output, report, expected) in [
+            (nextest, "", "5 passed, 0 failed, 0 skipped"),
+            (cargo, "", "5 passed, 0 failed, 0 skipped"),
+            (nextest, two_tests, "3 passed, 0 failed, 2 skipped"),
+            (cargo, two_tests, "3 passed, 0 failed, 2 skipped"),
+            (pytest, "", "3 passed, 0 failed, 2 skipped"),
+            (node, "", "3 passed, 0 failed, 2 skipped"),
+        ] {
+            let mut total = Count::default();
+            total.add(Count::of_suite(output, true).with_skipped(report));
+            assert_eq!(total.to_string(), expected, "{output}");
         }
     }
 

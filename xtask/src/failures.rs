@@ -5,10 +5,9 @@
 const MOST: usize = 30;
 /// No line is longer, in characters.
 const LONGEST: usize = 300;
-/// What a line begins with that names a failed test: nextest (`FLAKY` failed first and passed when it was run again), pytest, Node.
+/// What a line begins with that names a failed test: nextest, pytest, Node.
 const NAMING: &[&str] = &[
     "FAIL [",
-    "FLAKY ",
     "TIMEOUT [",
     "SIGABRT [",
     "SIGKILL [",
@@ -66,10 +65,6 @@ mod tests {
             (
                 "PASS [ 0.1s] a b\n  FAIL [ 0.2s] ( 5/12) a::it c::d\n",
                 vec!["FAIL [ 0.2s] ( 5/12) a::it c::d"],
-            ),
-            (
-                "  FLAKY 2/2 [ 0.2s] ( 5/12) a::it c::d",
-                vec!["FLAKY 2/2 [ 0.2s] ( 5/12) a::it c::d"],
             ),
             (
                 "thread 'c::d' (7) panicked at src/c.rs:1:5:\n  two is not one\nnote: more",

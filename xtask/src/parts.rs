@@ -40,9 +40,8 @@ pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
 pub(crate) fn timed(name: &str, work: impl FnOnce() -> Outcome<Proof>) -> (Proof, String) {
     let begun = Instant::now();
     let proof = work().unwrap_or_else(|reason| failure(name, &reason));
-    let Count { passed, failed, .. } = proof.tests;
     let seconds = begun.elapsed().as_secs();
-    let line = format!("{name}: {passed} passed, {failed} failed, {seconds} s");
+    let line = format!("{name}: {}, {seconds} s", proof.tests);
     (proof, line)
 }
 
@@ -78,7 +77,7 @@ fn close(summary: &[String], all: &Proof) -> Outcome<()> {
     for failure in &tests.failures {
         println!("  {failure}");
     }
-    println!("{} passed, {} failed", tests.passed, tests.failed);
+    println!("{tests}");
     match tests.failed {
         0 => Ok(()),
         _ => Err("some tests failed".to_owned()),

@@ -1,5 +1,7 @@
 //! The lints and tests that every change must pass. `.ci/run` runs them; `prove` has the slow ones.
 
+use std::fs;
+
 use crate::Outcome;
 use crate::campaign;
 use crate::conform;
@@ -10,7 +12,7 @@ use crate::options::Options;
 use crate::parts::{Part, run_all};
 use crate::python;
 use crate::queue::{self, Job, job};
-use crate::run::{cargo, exists, run, run_and_keep};
+use crate::run::{cargo, exists, run, run_and_keep, target};
 use crate::silence::{self, RUST_TEST_MAX};
 use crate::tidy;
 use crate::tools;
@@ -40,6 +42,9 @@ const MEASURING_TIME: &[&str] = &[
     "kill::the_service_is_killed_and_nothing_acknowledged_is_lost",
     "starting::clients_that_keep_connections_do_not_keep_the_server",
 ];
+
+/// Names the file to which `testkit::skip` appends the Rust tests that cannot run.
+const SKIPPED_VARIABLE: &str = "STRONGROOM_SKIPPED_TESTS";
 
 /// A named step that runs no tests.
 type Step = (&'static str, fn() -> Outcome<()>);
@@ -104,18 +109,26 @@ fn run_tests() -> Outcome<Proof> {
     queue::run_tests(jobs)
 }
 
-/// Runs the tests of the workspace that `filter` selects. nextest retries a failed test once, and
-/// reports it as flaky if the retry passes.
+/// Runs the tests of the workspace that `filter` selects, and lists those that were skipped.
 fn run_rust_tests(filter: &[&str]) -> Outcome<Proof> {
     let mut command = cargo();
     if exists(cargo().args(["nextest", "--version"])) {
-        command.args(["nextest", "run", "--retries", "1"]);
+        command.args(["nextest", "run"]);
         command.args(["--test-threads", &queue::concurrency().to_string()]);
     } else {
         command.arg("test");
     }
     command.args(["--workspace", "--locked", "--no-fail-fast", "--"]);
     command.args(filter);
+    let report = target()?.join("skipped-tests");
+    let file_error = |error: std::io::Error| format!("{}: {error}", report.display());
+    fs::write(&report, "").map_err(file_error)?;
+    command.env(SKIPPED_VARIABLE, &report);
     let (output, succeeded) = silence::at_most(RUST_TEST_MAX, || run_and_keep(&mut command))?;
-    Ok(Count::of_suite(&output, succeeded).into())
+    let skipped = fs::read_to_string(&report).map_err(file_error)?;
+    for line in skipped.lines() {
+        println!("SKIPPED {line}");
+    }
+    let count = Count::of_suite(&output, succeeded);
+    Ok(count.with_skipped(&skipped).into())
 }

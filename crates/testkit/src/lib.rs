@@ -18,6 +18,9 @@ mod request;
 mod secret_memory;
 mod server;
 pub mod sim;
+mod skip;
+#[cfg(test)]
+mod skip_tests;
 mod tether;
 mod trace;
 mod wait;
@@ -31,6 +34,7 @@ pub use program::{Ended, Program};
 pub use request::{Credentials, Request};
 pub use secret_memory::with_own_secret_memory;
 pub use server::{Ending, Server};
+pub use skip::skip;
 pub use tether::tether;
 pub use trace::{Call, calls};
 pub use wait::{elapsed_millis, eventually, now, wall_seconds};

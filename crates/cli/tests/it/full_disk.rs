@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use strongroom_testkit::{Client, Server, eventually};
+use strongroom_testkit::{Client, Server, eventually, skip};
 
 use crate::{Scratch, program, scratch};
 
@@ -32,7 +32,7 @@ impl Disk {
             .output()
             .is_ok_and(|output| output.status.success());
         if !mounted {
-            println!("skipped: mounting a small disk needs root");
+            skip("mounting a small disk needs root");
         }
         mounted.then_some(Self(scratch))
     }

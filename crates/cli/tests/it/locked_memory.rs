@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use strongroom_testkit::{Process, eventually, tether};
+use strongroom_testkit::{Process, eventually, skip, tether};
 
 use crate::{program, scratch};
 
@@ -78,7 +78,7 @@ fn with_room_for_some_keys_a_server_starts_and_its_status_tells() {
             .unwrap()
             .success()
         {
-            println!("skipped: this machine does not allow {mib} MiB");
+            skip(&format!("this machine does not allow {mib} MiB"));
             continue;
         }
         let (_folder, data) = scratch();

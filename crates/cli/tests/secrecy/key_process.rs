@@ -22,7 +22,7 @@ use strongroom_hsm_api::scheme::{
     EncryptionScheme, SignatureInput, SignatureScheme, WrappingScheme,
 };
 use strongroom_hsm_api::status::SealKind;
-use strongroom_testkit::with_own_secret_memory;
+use strongroom_testkit::{skip, with_own_secret_memory};
 
 use crate::memory::{assert_only, assert_searchable};
 use crate::needles::Needles;
@@ -526,7 +526,7 @@ pub(crate) async fn is_secret_memory_given() -> bool {
     let mut protections = status.protections.0.iter();
     let given = protections.any(|protection| protection.name == "secret-memory" && protection.held);
     if !given {
-        println!("skipped: this kernel gives no secret memory");
+        skip("this kernel gives no secret memory");
     }
     given
 }

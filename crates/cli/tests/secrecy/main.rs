@@ -29,7 +29,7 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_strongroom");
 fn may_read_memory() -> bool {
     let root = rustix::process::geteuid().is_root();
     if !root {
-        println!("skipped: only root may read the memory of another process");
+        strongroom_testkit::skip("only root may read the memory of another process");
     }
     root
 }

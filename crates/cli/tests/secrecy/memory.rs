@@ -64,7 +64,7 @@ pub(crate) fn assert_only(whose: &str, pid: u32, needles: &Needles, expected: &[
     let search = needles.search();
     for way in Way::ALL {
         let Some(Sweep { bytes, hits }) = sweep(pid, way, &search) else {
-            println!("{whose}: gcore is not installed, no core was searched");
+            strongroom_testkit::skip("gcore is not installed, so no core was searched");
             continue;
         };
         println!(

@@ -9,4 +9,7 @@
 mod jail;
 mod memory;
 mod prisoner;
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
 mod threads;

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::prisoner::Prisoner;
+use crate::skip::skip;
 
 const SEED: u64 = 0x5eed_0001;
 const CHUNK_BYTES: usize = 4096;
@@ -139,7 +140,10 @@ fn read_core(pid: u32, options: &[&str]) -> Option<Vec<u8>> {
             assert!(status.success());
             Some(core.unwrap())
         }
-        Err(_) => None,
+        Err(_) => {
+            skip("gcore is not installed, so no core was searched");
+            None
+        }
     }
 }
 
@@ -151,7 +155,11 @@ fn tempfile_folder(pid: u32) -> std::path::PathBuf {
 
 /// Without root there is nothing to test: the kernel refuses already to list the mappings.
 fn may_read_others() -> bool {
-    rustix::process::geteuid().is_root()
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
+        skip("only root may read the memory of another process");
+    }
+    is_root
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::process::Command;
 use strongroom_store::{Engine, Expect, Health, Sqlite, SqliteOptions, StoreError};
 
 use crate::scratch::{commit, delete, must, open, put, scratch, try_open};
+use crate::skip::skip;
 
 const VALUE_BYTES: usize = 50_000;
 
@@ -23,7 +24,7 @@ impl Disk {
             .output()
             .is_ok_and(|output| output.status.success());
         if !mounted {
-            println!("skipped: mounting a small disk needs root");
+            skip("mounting a small disk needs root");
         }
         mounted.then_some(disk)
     }

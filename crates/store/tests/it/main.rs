@@ -21,4 +21,7 @@ mod manifest;
 mod replica;
 mod scratch;
 mod sealed;
+#[allow(unreachable_pub, reason = "testkit exports it")]
+#[path = "../../../testkit/src/skip.rs"]
+mod skip;
 mod sqlite;
