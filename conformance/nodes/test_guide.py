@@ -12,7 +12,7 @@ import boto3
 import pytest
 from deployment import eventually
 from nodes import STANDARD_RETRIES, Client, credentials_in
-from pages import block, blocks, free_ports, is_free, process_group
+from pages import ROOT, block, blocks, free_ports, is_free, process_group
 
 pytestmark = pytest.mark.timeout(900)
 
@@ -182,7 +182,7 @@ def grow_to_three_nodes(site: Site) -> None:
 
 def start_haproxy(site: Site) -> int:
     [port], first = free_ports(1), site.machines[0]
-    configuration = block(PAGE, "listen strongroom", "haproxy").replace("bind :4599", f"bind 127.0.0.1:{port}")
+    configuration = (ROOT / "packaging/haproxy.cfg").read_text().replace("bind :4599", f"bind 127.0.0.1:{port}")
     (first.folder / "haproxy.cfg").write_text(site.localize(configuration))
     first.spawn("haproxy", "/usr/sbin/haproxy -db -n 256 -f haproxy.cfg")
     eventually(lambda: not is_free(port))

@@ -91,7 +91,7 @@ def test_rotating_a_password(server: SecretServer, postgresql: Database) -> None
         "the admin password": ADMINISTRATOR_PASSWORD,
         "systemctl restart": f"kill {server.process.pid}; flock data/lock true; systemctl restart",
     }
-    unit = replaced((ROOT / "docs/operations/strongroom-rotation.service").read_text(), here)
+    unit = replaced((ROOT / "packaging/strongroom-rotation.service").read_text(), here)
     settings = dict(re.findall(r"^(\w+)=(?:token:)?(.*)$", unit, re.MULTILINE))
     *setup, single, connect, alternating, correct = (
         replaced(text, here) for text in blocks("docs/operations/secret-rotation.md")

@@ -68,7 +68,7 @@ class Plugin:
 @contextlib.contextmanager
 def running(folder: Path, variables: dict[str, str]) -> Iterator[Plugin]:
     """Runs the command of the systemd unit with `variables` as its environment file, and `folder` for its socket."""
-    unit = (ROOT / "docs/operations/strongroom-kubernetes.service").read_text()
+    unit = (ROOT / "packaging/strongroom-kubernetes.service").read_text()
     [line] = (line for line in unit.splitlines() if line.startswith("ExecStart="))
     line = string.Template(line.replace(RUNTIME_DIRECTORY, str(folder / "run"))).substitute({"OPTIONS": ""} | variables)
     command = [os.environ["STRONGROOM"], *shlex.split(line)[1:]]

@@ -11,7 +11,7 @@ import time
 import pytest
 from node_workload import Workload
 from nodes import Nodes, running
-from pages import block, free_ports
+from pages import ROOT, free_ports
 
 MINUTES = float(os.environ.get("STRONGROOM_NODES_MINUTES", "3"))
 KILL_INTERVAL_SECONDS = 5
@@ -48,7 +48,7 @@ def test_calls_succeed_while_nodes_are_killed(folder: pathlib.Path) -> None:
 
 def start_documented_haproxy(nodes: Nodes) -> str:
     [port] = free_ports(1)
-    configuration = block("docs/operations/high-availability.md", "listen strongroom", "haproxy")
+    configuration = (ROOT / "packaging/haproxy.cfg").read_text()
     replacements = {"bind :4599": f"bind 127.0.0.1:{port}"}
     for number, node in enumerate(nodes, 1):
         replacements[f"10.0.0.{number}:4599 check port 4600"] = f"127.0.0.1:{node.port} check port {node.metrics_port}"

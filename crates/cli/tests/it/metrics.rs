@@ -316,7 +316,12 @@ fn the_dashboard_and_the_manual_name_metrics_that_exist() {
     let (dashboard, manual) = (read("grafana-dashboard.json"), read("monitoring.md"));
     let families: BTreeSet<_> = known.iter().map(|name| family(name)).collect();
     let is_known = |name: &str| known.contains(name) || families.contains(name);
-    for (file, text) in [("dashboard", &dashboard), ("manual", &manual)] {
+    let alerts = read("../../packaging/prometheus-alerts.yml");
+    for (file, text) in [
+        ("dashboard", &dashboard),
+        ("manual", &manual),
+        ("alerts", &alerts),
+    ] {
         let mut names = metric_names(text).into_iter();
         let unknown = names.find(|name| !is_known(name));
         assert_eq!(unknown, None, "{file}");
