@@ -139,7 +139,7 @@ def test_the_aws_cli_alone_creates_a_root_and_a_subordinate(shell: Shell) -> Non
 
 def test_a_failed_command_leaves_nothing_in_use(acme: Shell) -> None:
     printed = acme.run('! strongroom ca create Below --parent "$CA" --days 1')
-    assert "path length" in printed and "was deleted again" in printed
+    assert "path length" in printed and "was deleted" in printed
     count = "aws acm list-acme-endpoints --query 'length(AcmeEndpoints)'"
     before, *error, after = acme.run(count, '! strongroom ca acme "$CA" --host a-.example', count).splitlines()
     assert before == after and "ValidationException" in error[0]

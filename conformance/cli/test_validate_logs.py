@@ -185,7 +185,7 @@ def test_what_was_delivered_is_valid(delivered):
     code, said = delivered.verify()
     assert code == 0 and "intact" in said, said
     assert f"{digests}/{digests} valid" in said and f"{logs}/{logs} valid" in said, said
-    assert "named by no digest" not in said
+    assert "not covered by a digest" not in said
 
 
 def with_digest(change):
@@ -262,7 +262,7 @@ def test_what_the_stock_cli_does_not_see_is_seen(delivered):
         del objects[newest]
         assert delivered.validate_logs()[0]
         code, said = delivered.verify("--digest", signature)
-        assert code == 1 and "the digest that was kept is not among these" in said, said
+        assert code == 1 and "the digest given with --digest is missing" in said, said
 
 
 def test_keys_of_another_server_prove_nothing(delivered, tmp_path):

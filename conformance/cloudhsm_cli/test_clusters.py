@@ -71,7 +71,7 @@ def test_an_hsm_of_another_owner_gets_no_password(cluster: Cluster, tmp_path: pa
     answer = cluster.owner.run(
         cluster.owner.program, "cloudhsm", "user", "list", status=1, STRONGROOM_PKCS11=str(tmp_path / "pkcs11.toml")
     )
-    assert "not the one that the configuration names" in answer
+    assert "identity does not match the configuration" in answer
 
 
 def test_machines_without_a_certificate_stay_outside(cluster: Cluster) -> None:

@@ -43,7 +43,7 @@ def shell(hsm: Ceremony) -> Iterator[Shell]:
     [
         (ADMIN, "cluster activate --password password", "already activated"),
         (ADMIN, "user create --username BOB --role crypto-user --password password", "already exists"),
-        (ADMIN, "user create --username a.b --role crypto-user --password password", "A username has"),
+        (ADMIN, "user create --username a.b --role crypto-user --password password", "A username must"),
         (ADMIN, "user delete --username admin --role admin", "cannot delete yourself"),
         (ADMIN, "user delete --username user --role crypto-user", "still owns keys"),
         (ADMIN, "user delete --username ann --role crypto-user", "no such user with this role"),

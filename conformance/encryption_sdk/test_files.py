@@ -155,4 +155,4 @@ def test_what_the_sdk_made_without_commitment_is_not_opened(keyring, file):
     )
     sealed, _ = old.encrypt(source=b"plain", keyring=keyring)
     file.write_bytes(sealed)
-    assert "old suite 0x0378" in refused("decrypt", file)
+    assert "legacy algorithm suite 0x0378" in refused("decrypt", file)

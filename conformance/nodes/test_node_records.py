@@ -146,7 +146,7 @@ def test_a_removed_leader_delivers_its_log_and_its_removal_is_audited(nodes: Nod
     until(lambda: "".join(node.command("audit", "list") for node in others), lambda log: "RemoveNode" in log)
 
     leader.stop()
-    assert "does not serve" in leader.command("backup", "stale", status=1)
+    assert "is not serving" in leader.command("backup", "stale", status=1)
     leader.command("backup", "stale", "--allow-stale")
     assert "was removed" in leader.command("move", "--to", "sqlite", status=1)
     other.stop()

@@ -126,7 +126,7 @@ def test_seal_all_succeeds_only_if_every_node_is_sealed(nodes: Nodes) -> None:
         node.spawn()
     nodes.wait_until_ready()
     other.kill()
-    fails(first, "seal", "--all", says="may still serve: b")
+    fails(first, "seal", "--all", says="may still be serving: b")
 
 
 def test_a_silent_node_is_not_reported_as_throttling(nodes: Nodes) -> None:

@@ -136,7 +136,7 @@ def test_a_rejected_message_does_not_block_the_next(owner: Account, webhook: Web
     put_manual_alarm(owner)
     set_states(owner, "ALARM", "OK")
     eventually(lambda: len(history(owner.cloudwatch, "manual", "Action")) == 2)
-    assert all(item.endswith("given up.") for item in history(owner.cloudwatch, "manual", "Action"))
+    assert all(item.endswith("was abandoned.") for item in history(owner.cloudwatch, "manual", "Action"))
     assert len(webhook.posts) == 2
 
 
@@ -163,7 +163,7 @@ def test_an_action_must_be_a_permitted_webhook_of_the_account_and_region(owner: 
         ("pager=http://127.0.0.1:9/s3cret", "the topic must be"),
         (f"{PAGER}=http://hooks.invalid/s3cret", "must use https"),
         (f"{PAGER}=http://user:s3cret@127.0.0.1:9/", "must not contain credentials"),
-        (f"{PAGER}=ftp://127.0.0.1:9/s3cret", "no http or https URL"),
+        (f"{PAGER}=ftp://127.0.0.1:9/s3cret", "not a valid http or https URL"),
         (f"{PAGER}=/s3cret", "must have the form"),
     ],
 )

@@ -57,4 +57,4 @@ def test_a_web_page_is_not_a_result(command: str, body: bytes) -> None:
         result = run(f"http://127.0.0.1:{site.server_port}", *command.split())
         site.shutdown()
     assert result.returncode != 0
-    assert "did not respond with JSON" in result.stderr
+    assert "did not return a JSON response" in result.stderr

@@ -265,7 +265,7 @@ def test_invalid_options_are_rejected(cluster: Cluster) -> None:
             ([*usual, "--context", "a=1", "--context", "a=2"], "twice"),
             ([*usual, "--probe-interval", "0"], "--probe-interval"),
             (["--key", ARN, "--socket", "open/kms.sock"], "mode 0700"),
-            (["--key", ARN, "--socket", "run/kms.sock"], "listens there already"),
+            (["--key", ARN, "--socket", "run/kms.sock"], "already listening"),
         ]:
             command = [os.environ["STRONGROOM"], "kubernetes", *options]
             done = subprocess.run(

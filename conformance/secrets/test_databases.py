@@ -301,7 +301,7 @@ def test_a_pending_version_cannot_name_another_user(site: Site, database: Databa
     site.begin(database, ALTERNATING, arn)
     eventually(lambda: len(responses) > 1)
     site.server.secrets.cancel_rotate_secret(SecretId=arn)
-    assert b"names another server or user" in responses[1].body
+    assert b"does not name the server and user" in responses[1].body
     assert database.accepts(other)
 
 

@@ -104,7 +104,7 @@ class Operator(Owner):
 
     def address(self) -> str:
         """Where applications on other machines reach HSMs."""
-        found = re.search(r"reach HSMs here\S* address=(\S+)", (self.folder / "server.log").read_text())
+        found = re.search(r"remote HSM clients\S* address=(\S+)", (self.folder / "server.log").read_text())
         assert found
         return found[1]
 

@@ -16,7 +16,7 @@ class Production(Operator):
         super().__init__(folder)
         self.endpoint = ""
         self.credentials = self.operate("init", "--shares", "5", "--threshold", "3")
-        self.shares = self.credentials.split("another person:\n")[1].splitlines()[:5]
+        self.shares = self.credentials.split("different person:\n")[1].splitlines()[:5]
         # Arguments of `subprocess.Popen`, such as the server's user.
         self.options: dict[str, Any] = {}
 

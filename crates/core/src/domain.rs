@@ -98,17 +98,17 @@ impl std::fmt::Display for DomainError {
         match self {
             Self::KeyProcess(CallError::Refused(Code::SealUnreadable)) => write!(
                 out,
-                "{SEAL_FILE} is damaged, or was written by a newer strongroom; restore it from where it is kept"
+                "{SEAL_FILE} is damaged, or was written by a newer version of Strongroom; restore it from a copy"
             ),
             Self::KeyProcess(CallError::Refused(Code::EpochRefused)) => out.write_str(
-                "this is the current epoch, or one that is not kept; `strongroom status` shows them",
+                "this epoch is current or does not exist; `strongroom status` lists the epochs",
             ),
             Self::KeyProcess(error) => error.fmt(out),
             Self::Seal(error) => write!(out, "{SEAL_FILE} could not be read or written: {error}"),
-            Self::Anchor(error) => write!(out, "the anchor file could not be made: {error}"),
+            Self::Anchor(error) => write!(out, "the anchor file could not be created: {error}"),
             Self::NoSeal => write!(
                 out,
-                "{SEAL_FILE} is missing; restore it from where it is kept, without it no key can be used"
+                "{SEAL_FILE} is missing; restore it from a copy, because no key can be used without it"
             ),
             Self::Records(failure) => {
                 write!(out, "the store could not be read or written: {failure}")
@@ -118,10 +118,10 @@ impl std::fmt::Display for DomainError {
                 "{tokens} keys are still wrapped under this epoch; rotate first, then retire it"
             ),
             Self::NotSurveyed => out.write_str(
-                "the store is still being read since the server started; try again when `strongroom status` calls it sound",
+                "the startup check of the store is still running; try again when `strongroom status` reports the store as sound",
             ),
-            Self::NotConfirmed => write!(out, "the change is in {SEAL_FILE}, but the key process did not confirm it; it takes effect when the key process starts again"),
-            Self::NotStated(failure) => write!(out, "it is done, but the anchor does not know of it ({failure}): until the next change of a key, nobody would notice that the {SEAL_FILE} of before was put back"),
+            Self::NotConfirmed => write!(out, "the change was written to {SEAL_FILE}, but the key process did not confirm it; it takes effect when the key process restarts"),
+            Self::NotStated(failure) => write!(out, "the change took effect, but the anchor was not updated ({failure}); until the next change to a key, a rollback to the previous {SEAL_FILE} would not be detected"),
             Self::Nodes(text) => out.write_str(text),
             Self::Sealed => out.write_str("the server is sealed; run `strongroom unseal` first"),
         }
@@ -289,7 +289,7 @@ pub async fn rotate(kms: &Arc<Kms>, folder: &Folder) -> Result<Rotation, DomainE
     };
     // A new key must be had even if a record cannot be read.
     if let Err(error) = rewrap_all(kms, &mut rotation).await {
-        tracing::warn!(%error, "what an earlier rotation left could not all be wrapped again");
+        tracing::warn!(%error, "cannot rewrap all keys left over from an earlier rotation");
     }
     let change = propose(kms, || kms.key_process.call(&RotateDomain {})).await?;
     commit_change(kms, folder, &change, "RotateDomain").await?;
@@ -512,7 +512,7 @@ impl Rotation {
                 }
                 Err(Failure::Conflict) => self.left += 1,
                 Err(failure) => {
-                    tracing::warn!(%failure, "a key stays under an earlier domain key");
+                    tracing::warn!(%failure, "cannot rewrap a key; it remains under an earlier domain key");
                     self.left += 1;
                 }
             }

@@ -162,7 +162,9 @@ impl fmt::Display for Cause {
             Self::Record(error) => write!(out, "the audit record cannot be encoded: {error}"),
             Self::Log(kind) => write!(out, "the audit log cannot be read: {kind}"),
             Self::SilentNode => out.write_str("another node did not answer"),
-            Self::Contention => out.write_str("a concurrent change conflicted with it; try again"),
+            Self::Contention => {
+                out.write_str("the request conflicted with a concurrent change; try again")
+            }
         }
     }
 }

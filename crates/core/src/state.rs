@@ -230,7 +230,7 @@ fn read_domain_time(records: &Repository, env: &Env) -> DomainTime {
     let recorded = match records.clock() {
         Ok(recorded) => recorded,
         Err(failure) => {
-            tracing::error!(%failure, "domain time cannot be read: deletion is held");
+            tracing::error!(%failure, "cannot read domain time; deletions are suspended");
             return DomainTime::unknown(env.clock.monotonic());
         }
     };

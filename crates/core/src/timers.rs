@@ -75,10 +75,7 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
     }
     match kms.lead() {
         Some(_lead) => look_at_due_keys(kms).await,
-        None => log_failure(
-            "the index of timers",
-            kms.records.timers.refresh(&kms.records),
-        ),
+        None => log_failure("the timer index", kms.records.timers.refresh(&kms.records)),
     }
     run_jobs(kms, Schedule::Tick).await;
     log_failure(
@@ -86,16 +83,16 @@ async fn tick(kms: &Arc<Kms>, ticks: &mut u32) {
         outbox::empty(kms, &kms.audit, &kms.outbox).await,
     );
     log_failure(
-        "the last uses of keys",
+        "the last-use records of keys",
         last_use::flush_if_due(kms, &kms.last_uses).await,
     );
     log_failure(
-        "the metrics of keys",
+        "the key metrics",
         series::tick(kms, &kms.measurements).await,
     );
     *ticks += 1;
     if *ticks >= TICKS_PER_CLOCK_RECORD {
-        log_failure("the record of domain time", kms.record_domain_time().await);
+        log_failure("the domain time record", kms.record_domain_time().await);
         run_jobs(kms, Schedule::Minute).await;
         *ticks = 0;
     }
@@ -123,7 +120,7 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
         Err(failure) => tracing::warn!(
             %failure,
-            "{what} could not be dealt with; it is tried again"
+            "maintenance of {what} failed; retrying"
         ),
     }
 }
@@ -142,7 +139,7 @@ pub async fn look_after_audit_keys(kms: Weak<Kms>, log: PathBuf) {
                 Ok(()) | Err(Failure::Conflict) => {}
                 Err(failure) => tracing::warn!(
                     %failure,
-                    "the keys that sign the audit log could not be looked after; it is tried again"
+                    "maintenance of the audit signing keys failed; retrying"
                 ),
             }
         }
@@ -161,7 +158,7 @@ pub fn next_due(kms: &Kms) -> Result<Option<UnixMillis>, Failure> {
 /// Does what is due to keys.
 pub async fn look_at_due_keys(kms: &Kms) {
     let timers = &kms.records.timers;
-    log_failure("the index of timers", timers.refresh(&kms.records));
+    log_failure("the timer index", timers.refresh(&kms.records));
     if timers.is_incomplete() {
         return;
     }
@@ -169,10 +166,10 @@ pub async fn look_at_due_keys(kms: &Kms) {
         match look_at(kms, &name).await {
             // Changed meanwhile, perhaps cancelled: the next tick looks again.
             Ok(()) | Err(Failure::Conflict) => {}
-            Err(other) => log_failure("a key that is due", Err(other)),
+            Err(other) => log_failure("a key with a due timer", Err(other)),
         }
     }
-    log_failure("the index of timers", timers.refresh(&kms.records));
+    log_failure("the timer index", timers.refresh(&kms.records));
 }
 
 /// Does what the key's record says is due, if anything still is.

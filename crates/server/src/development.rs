@@ -183,7 +183,7 @@ pub(crate) fn invalid(message: impl Into<String>) -> Refusal {
 /// Parses a duration such as `200ms`, `1h30m` or `8 days`.
 fn duration(text: &str) -> Result<Duration, String> {
     let duration = strongroom_aws::time::typed::duration(text);
-    duration.ok_or_else(|| format!("{text:?} is no duration such as 200ms, 90s or 8d"))
+    duration.ok_or_else(|| format!("{text:?} is not a duration such as 200ms, 90s or 8d"))
 }
 
 #[cfg(test)]

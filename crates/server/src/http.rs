@@ -236,7 +236,7 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
                 }
             }
             Err(error) => {
-                tracing::warn!(%error, "a connection could not be accepted");
+                tracing::warn!(%error, "cannot accept a connection");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -288,7 +288,7 @@ async fn serve_socket(
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, service = %socket.principal(), "a service could not be accepted");
+                tracing::warn!(%error, service = %socket.principal(), "cannot accept a connection on a service socket");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
@@ -463,7 +463,7 @@ struct Lost;
 
 impl std::fmt::Display for Lost {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the answer is lost")
+        out.write_str("the response was dropped")
     }
 }
 

@@ -162,9 +162,9 @@ impl std::fmt::Display for StartError {
             Self::Anchor(error) => error.fmt(out),
             Self::Seed(error) => out.write_str(error),
             Self::Node(error) => error.fmt(out),
-            Self::Busy => {
-                out.write_str("requests of before the last sealing are still under way; try again")
-            }
+            Self::Busy => out.write_str(
+                "requests from before the server was sealed are still running; try again",
+            ),
             Self::Records(failure) => {
                 write!(out, "the store could not be read or written: {failure}")
             }
@@ -405,7 +405,7 @@ impl Server {
         let record = record.ok_or(AnchorError::NotAudited)?;
         let appended = self.audit.append(record, Durability::Synced).await;
         appended.map_err(|_| AnchorError::NotAudited)?;
-        tracing::warn!(%mismatch, reason, "a store that does not fit its anchor was accepted");
+        tracing::warn!(%mismatch, reason, "accepted a store that does not match its anchor");
         self.store_anchor.fasten(statement).await?;
         Ok(mismatch)
     }
@@ -470,7 +470,7 @@ impl Server {
         {
             tracing::warn!(
                 %failure,
-                "the audit outbox could not be emptied; the next start does it"
+                "cannot flush the audit outbox; it will be flushed at the next start"
             );
         }
         self.leave_cluster().await;
@@ -527,7 +527,7 @@ impl Server {
             match self.open_records().await {
                 // Operators decide what becomes of it.
                 Err(StartError::Anchor(AnchorError::Mismatch(mismatch))) => {
-                    tracing::error!(%mismatch, "the server stays sealed");
+                    tracing::error!(%mismatch, "the store does not match its anchor; the server stays sealed");
                 }
                 opened => opened?,
             }
@@ -573,11 +573,11 @@ impl Server {
         loop {
             match self.open_if_unsealed().await {
                 Err(StartError::Anchor(AnchorError::Mismatch(mismatch))) => {
-                    tracing::error!(%mismatch, "the server is sealed");
+                    tracing::error!(%mismatch, "the store does not match its anchor; the server is sealed");
                     return;
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the records cannot be opened again; trying again");
+                    tracing::error!(%error, "cannot reopen the records; retrying");
                     tokio::time::sleep(OPENING_PAUSE).await;
                 }
                 Ok(()) => return,
@@ -659,7 +659,7 @@ impl Server {
         if let Err(failure) = kms.records.index_grantees().await {
             tracing::error!(
                 %failure,
-                "grants cannot be indexed: those of earlier versions allow nothing until the next start"
+                "cannot index grants; grants created by earlier versions have no effect until the next start"
             );
         }
         for definition in CATALOG.definitions() {
@@ -679,7 +679,7 @@ impl Server {
         {
             tracing::error!(
                 %failure,
-                "there is no key for checkpoints: the audit log goes unsigned until one can be made"
+                "cannot create the checkpoint signing key; the audit log is unsigned until it exists"
             );
         }
         let signer = audit::keys::Checkpoints::new(Arc::clone(&kms.audit_keys));
@@ -800,7 +800,7 @@ async fn keep_key_process(server: Arc<Server>, first: JoinHandle<CallError>) {
         server.key_process_ended();
         if server.take_process().is_some() {
             let error = ended.unwrap_or(CallError::Lost);
-            tracing::error!(%error, "the key process ended; starting it again");
+            tracing::error!(%error, "the key process exited; restarting it");
             server.record_key_process_failure(error.to_string());
         }
         if server.env.clock.monotonic().since(started) >= RAN_WELL {
@@ -831,7 +831,7 @@ async fn heed_alarms(server: Weak<Server>, alarm: Arc<Notify>) {
         let Some(server) = server.upgrade() else {
             return;
         };
-        tracing::error!("the store is not what it was when it was closed");
+        tracing::error!("the store changed while it was closed; checking it against its anchor");
         server.open_anew().await;
     }
 }

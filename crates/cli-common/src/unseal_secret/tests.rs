@@ -80,8 +80,8 @@ fn a_secret_ends_before_the_last_line_breaks() {
     let long = "a".repeat(4097);
     for (saved, told) in [
         ("\n", "the file is empty"),
-        (&*long, "it is too long"),
-        ("a\0b\0", "it is no text in UTF-8; save it as such"),
+        (&*long, "the file is too large"),
+        ("a\0b\0", "the file is not UTF-8 text; save it as UTF-8"),
     ] {
         let refused = read(saved.as_bytes(), path).err().unwrap();
         assert_eq!(refused.to_string(), format!("secret.txt: {told}"));

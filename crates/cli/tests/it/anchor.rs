@@ -86,7 +86,11 @@ fn a_backup_is_refused_until_it_is_accepted() {
             .contains(&format!("the store is at sequence {store};"))
     );
     let no_reason = made.run("anchor accept", &["--store", "1", "--reason", "  "]);
-    assert!(no_reason.failed().contains("a reason has 1 to 512 bytes"));
+    assert!(
+        no_reason
+            .failed()
+            .contains("the reason must have 1 to 512 bytes")
+    );
     assert_sealed(&made, &server, "store-behind");
     let reason = "disk lost, backup of yesterday";
     let store = store.to_string();
@@ -125,7 +129,7 @@ fn a_missing_anchor_is_a_mismatch_until_it_is_back() {
     fs::rename(&anchor, &away).unwrap();
     server.restart();
     let told = made.unseal(PASSPHRASE).failed();
-    assert!(told.contains("there is no genuine anchor"), "{told}");
+    assert!(told.contains("the anchor is missing or invalid"), "{told}");
     assert_sealed(&made, &server, "anchor-missing");
     fs::rename(&away, &anchor).unwrap();
     assert_eq!(made.status()["state"], "open");

@@ -111,18 +111,18 @@ fn a_log_is_intact_until_somebody_changes_it() {
     let cut = written.changed("cut", |log| {
         edit(&segment(log, 1), |bytes| bytes.truncate(400))
     });
-    check(cut, "the log is cut");
+    check(cut, "the log is truncated");
     let later = written.changed("later", |log| fs::remove_file(segment(log, 0)).unwrap());
     check(later, "earlier segments are missing");
     let shorter = written.changed("shorter", |log| fs::remove_file(segment(log, 1)).unwrap());
-    check(shorter, "the log is cut");
+    check(shorter, "the log is truncated");
     let swapped = written.changed("swapped", |log| {
         let (one, other) = (segment(log, 0), segment(log, 1));
         fs::rename(&one, log.join("x")).unwrap();
         fs::rename(&other, &one).unwrap();
         fs::rename(log.join("x"), &other).unwrap();
     });
-    check(swapped, "the header is that of segment 2");
+    check(swapped, "the header belongs to segment 2");
 }
 
 /// Nothing is left, or nothing that is signed: no fault can be named, and nothing is proven.

@@ -139,7 +139,10 @@ fn a_backup_under_load_has_all_that_was_answered_before_it() {
         "strongroom: this secret does not unseal the server\n"
     );
     let refused = elsewhere.unseal(PASSPHRASE).failed();
-    assert!(refused.contains("there is no genuine anchor"), "{refused}");
+    assert!(
+        refused.contains("the anchor is missing or invalid"),
+        "{refused}"
+    );
     assert_eq!(made.client(&restored).call("ListKeys", &json!({})).0, 503);
     let shown = elsewhere.run("anchor show", &[]).succeeded();
     assert!(
@@ -202,7 +205,7 @@ fn changes_since_a_backup_are_counted_and_given_up() {
     assert_eq!(described["KeyMetadata"]["KeyState"], "Enabled");
     assert_eq!(
         accept(time).failed(),
-        "strongroom: the store fits its anchor; there is nothing to accept\n"
+        "strongroom: the store matches its anchor; there is nothing to accept\n"
     );
     restored.terminate();
 
@@ -335,7 +338,7 @@ fn without_room_there_is_no_half_backup_and_the_server_goes_on() {
     program().run(restore).succeeded();
     fs::write(data.join("audit/000000000000.log"), vec![7; 12 << 20]).unwrap();
     let refused = program().run(["backup", text(&target), "--data", text(&data)]);
-    let told = "the backup was given up, because the disk of the data folder has too little room left \
+    let told = "the backup was aborted, because the data folder's disk has too little space left \
                 for the server; write it to another disk";
     assert_eq!(
         refused.failed(),
@@ -396,13 +399,13 @@ fn what_cannot_be_backed_up_or_restored_is_refused_in_words() {
     backup(
         &target,
         &absent,
-        "there is no data folder here; check the path, or make one with strongroom init",
+        "there is no data folder here; check the path, or create one with `strongroom init`",
     );
     drop(Server::dev(&program(), &dev));
     backup(
         &target,
         &dev,
-        "this data folder was made by dev, which keeps the key beside the data; stop the server and copy the folder",
+        "this data folder was created by dev, which stores the key with the data; stop the server and copy the folder",
     );
     let in_use = format!(
         "{}: this folder is not empty; choose an empty folder",
@@ -410,10 +413,7 @@ fn what_cannot_be_backed_up_or_restored_is_refused_in_words() {
     );
     restore(&whole, &data, &in_use);
     let no_backup = made.path("c.toml");
-    let told = format!(
-        "{}: this is no backup that strongroom made",
-        text(&no_backup)
-    );
+    let told = format!("{}: this file is not a Strongroom backup", text(&no_backup));
     restore(&no_backup, &absent, &told);
     assert!(!absent.exists());
 
@@ -422,13 +422,13 @@ fn what_cannot_be_backed_up_or_restored_is_refused_in_words() {
     backup(
         &target,
         &data,
-        "hsm.seal is that of another domain than the store; put back the one that belongs to it",
+        "hsm.seal belongs to a different domain than the store; restore the matching file",
     );
     fs::remove_file(&seal).unwrap();
     backup(
         &target,
         &data,
-        "hsm.seal is missing; restore it from where it is kept, without it no key can be used",
+        "hsm.seal is missing; restore it from a copy, because no key can be used without it",
     );
     assert!(!target.exists());
     assert!(
@@ -450,7 +450,7 @@ fn an_anchor_of_another_domain_is_not_taken_over() {
     elsewhere.unseal(PASSPHRASE).failed();
     assert_eq!(
         elsewhere.go_back().failed(),
-        "strongroom: the anchor file is that of another store; name another file in the configuration, or remove it\n"
+        "strongroom: the anchor file belongs to another store; configure a different file, or remove it\n"
     );
     assert_eq!(fs::read(&anchor).unwrap(), before);
 }

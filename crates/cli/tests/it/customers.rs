@@ -185,10 +185,10 @@ fn what_was_changed_never_has_a_name() {
         changed
     };
     for (message, complaint) in [
-        (changed(length / 2), "was changed"),
+        (changed(length / 2), "was modified"),
         (changed(length - 1), "signature"),
-        (sealed[..length - 1].to_vec(), "is cut"),
-        ([&sealed[..], b"x"].concat(), "something follows"),
+        (sealed[..length - 1].to_vec(), "is truncated"),
+        ([&sealed[..], b"x"].concat(), "unexpected data follows"),
     ] {
         person.write("changed", &message);
         let refused = person.run(&["decrypt", "changed", "-o", "opened"]).failed();

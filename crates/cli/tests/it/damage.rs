@@ -17,8 +17,8 @@ const PLACES: usize = 12;
 const CLOSED_MAX: usize = PLACES;
 const REFUSALS: &[&str] = &[
     "strongroom: store.db is damaged (",
-    "strongroom: the store lost commits that were acknowledged; restore it from a backup, or delete store.mark to go on without them",
-    "strongroom: store.db was written by a newer strongroom (schema ",
+    "strongroom: the store lost acknowledged commits; restore it from a backup, or delete store.mark to continue without them",
+    "strongroom: store.db was written by a newer version of Strongroom (schema ",
     "strongroom: store.db was written before strongroom 0.1.0; ",
     "strongroom: the store could not be read (Internal(Store(Damaged)))",
 ];
@@ -53,7 +53,10 @@ impl Counts {
     /// The anchor tells that the store is not what it was, and nothing else keeps it from being opened.
     fn seal(&mut self, server: &Server) {
         let log = server.stderr();
-        assert!(log.contains("records of the store were put back"), "{log}");
+        assert!(
+            log.contains("records in the store were rolled back"),
+            "{log}"
+        );
         self.sealed += 1;
     }
 }

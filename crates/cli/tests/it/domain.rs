@@ -12,7 +12,8 @@ use crate::{copy_folder, program, scratch};
 const ROTATIONS: u32 = 3;
 const CLIENTS: usize = 3;
 
-const NOT_KEPT: &str = "strongroom: this is the current epoch, or one that is not kept; `strongroom status` shows them\n";
+const NOT_KEPT: &str =
+    "strongroom: this epoch is current or does not exist; `strongroom status` lists the epochs\n";
 
 pub(crate) fn domain(data: &Path, words: &[&str]) -> Ended {
     let data = data.display().to_string();

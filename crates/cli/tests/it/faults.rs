@@ -107,7 +107,7 @@ fn a_server_begins_at_a_later_time_and_stays_ahead() {
     let start = |time: &str| Server::try_dev_with(&program(), &data, &["--now", time]);
     let refused = start("2020-01-01T00:00:00Z").err().unwrap();
     assert!(
-        refused.stderr.contains("never goes back"),
+        refused.stderr.contains("cannot move back"),
         "{}",
         refused.stderr
     );

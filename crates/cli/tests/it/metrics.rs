@@ -268,7 +268,7 @@ fn text_is_the_default_and_unknown_settings_are_refused() {
         ),
         (
             "format = \"xml\"\n",
-            "unknown word, expected `text` or `json`",
+            "unknown value, expected `text` or `json`",
         ),
     ] {
         let (made, config) = (Made::new(&[]), format!("[log]\n{more}"));

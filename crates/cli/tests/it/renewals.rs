@@ -127,7 +127,7 @@ fn a_new_certificate_is_shown_without_a_restart() {
     assert!(told.starts_with(&path), "{told}");
     let log = server.stderr();
     assert!(
-        log.contains("stays in force") && log.contains(&path),
+        log.contains("previous contents remain in use") && log.contains(&path),
         "{log}"
     );
     let text = made.run("status", &[]).succeeded();
@@ -232,7 +232,7 @@ fn new_keys_of_an_identity_provider_count_without_a_restart() {
     let told = eventually("a fault", RENEWED_MAX, || not_renewed(&made).pop());
     let told = told.as_str().unwrap().to_owned();
     assert!(
-        told.contains("other.json: the keys are no JWK set"),
+        told.contains("other.json: the keys are not a JWK set"),
         "{told}"
     );
     assert!(!told.contains(&CANARY[..8]) && !server.stderr().contains(&CANARY[..8]));

@@ -251,6 +251,6 @@ fn a_socket_that_others_could_reach_is_not_served() {
         .output();
     let run = run.unwrap();
     let told = String::from_utf8_lossy(&run.stderr);
-    let cause = "its folder must be the server's own user's, and mode 0700";
+    let cause = "its folder must be owned by the server's user and have mode 0700";
     assert!(!run.status.success() && told.contains(cause), "{told}");
 }

@@ -343,7 +343,7 @@ fn folders_of_the_other_kind_are_refused() {
     let dev = program().run(["dev", "--listen", "127.0.0.1:0", "--data", &data]);
     assert_eq!(
         dev.failed(),
-        "strongroom: dev refuses a folder made by init; choose another folder, or use serve\n"
+        "strongroom: dev cannot use a production data folder; choose another folder, or use `strongroom serve`\n"
     );
     let dev = made.path("dev");
     drop(Server::dev(&program(), &dev));
@@ -354,12 +354,12 @@ fn folders_of_the_other_kind_are_refused() {
     .unwrap();
     assert_eq!(
         made.run("serve", &[]).failed(),
-        "strongroom: serve refuses a folder made by dev; make one with strongroom init\n"
+        "strongroom: serve cannot use a development data folder; create a production folder with `strongroom init`\n"
     );
     fs::write(made.path("c.toml"), "data = \"none\"").unwrap();
     assert_eq!(
         made.run("serve", &[]).failed(),
-        "strongroom: there is no data folder here; check the path, or make one with strongroom init\n"
+        "strongroom: there is no data folder here; check the path, or create one with `strongroom init`\n"
     );
 }
 
@@ -371,7 +371,7 @@ fn one_folder_has_one_server_and_one_port_too() {
     let second = program().run(["dev", "--listen", "127.0.0.1:0", "--data", &path]);
     assert_eq!(
         second.failed(),
-        "strongroom: another strongroom uses this data folder; stop it, or choose another folder\n"
+        "strongroom: another strongroom process is using this data folder; stop it, or choose another folder\n"
     );
     let address = server.address().to_string();
     let other = folder.path().join("other").display().to_string();
@@ -388,8 +388,9 @@ fn one_folder_has_one_server_and_one_port_too() {
 #[test]
 fn a_folder_that_cannot_be_read_right_is_refused() {
     let made = Made::new(&[]);
-    let newer = "strongroom: this data folder was written by a newer strongroom (format 2, this one knows 1); start that version\n";
-    let unknown = "strongroom: the format file of this data folder is not understood; restore it from a backup\n";
+    let newer = "strongroom: this data folder was written by a newer version of Strongroom (format 2; this version supports 1); start that version\n";
+    let unknown =
+        "strongroom: the format file of this data folder is invalid; restore it from a backup\n";
     let format = made.path("data/format");
     let good = fs::read(&format).unwrap();
     for (content, text) in [
@@ -408,13 +409,13 @@ fn a_folder_that_cannot_be_read_right_is_refused() {
     fs::remove_file(&seal).unwrap();
     check_last_line(
         &made.run("serve", &[]).failed(),
-        "strongroom: hsm.seal is missing; restore it from where it is kept, without it no key can be used",
+        "strongroom: hsm.seal is missing; restore it from a copy, because no key can be used without it",
     );
     for length in [0, 10, good.len() - 1] {
         fs::write(&seal, &good[..length]).unwrap();
         check_last_line(
             &made.run("serve", &[]).failed(),
-            "strongroom: hsm.seal is damaged, or was written by a newer strongroom; restore it from where it is kept",
+            "strongroom: hsm.seal is damaged, or was written by a newer version of Strongroom; restore it from a copy",
         );
     }
     // A byte that only the unseal secret can prove wrong: the server stays sealed.
@@ -486,7 +487,7 @@ fn accounts_and_regions_do_not_see_each_other() {
     assert_eq!(
         made.run("account create", &["--id", "444455556666"])
             .failed(),
-        "strongroom: the account exists already\n"
+        "strongroom: the account already exists\n"
     );
     assert_eq!(
         made.run("account create", &["--id", "44445555666x"])

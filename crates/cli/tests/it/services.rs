@@ -275,5 +275,9 @@ fn a_socket_that_others_could_open_is_not_served() {
     let ending = Server::try_dev_with(&program(), &data, &["--service", &service])
         .err()
         .unwrap();
-    assert!(ending.stderr.contains("and mode 0700"), "{}", ending.stderr);
+    assert!(
+        ending.stderr.contains("and have mode 0700"),
+        "{}",
+        ending.stderr
+    );
 }

@@ -229,17 +229,17 @@ const LATER: &[Later] = &[
     Later {
         what: "layout",
         change: |data| fs::write(data.join("format"), "strongroom-data dev 99 more\n").unwrap(),
-        refusal: "this data folder was written by a newer strongroom (format 99",
+        refusal: "this data folder was written by a newer version of Strongroom (format 99",
     },
     Later {
         what: "schema of the store",
         change: |data| set(&data.join("store.db"), SCHEMA_VERSION_OFFSET + 3),
-        refusal: "store.db was written by a newer strongroom (schema 99",
+        refusal: "store.db was written by a newer version of Strongroom (schema 99",
     },
     Later {
         what: "seal",
         change: |data| set(&data.join("hsm.seal"), SEAL_FORMAT_OFFSET + 1),
-        refusal: "hsm.seal is damaged, or was written by a newer strongroom",
+        refusal: "hsm.seal is damaged, or was written by a newer version of Strongroom",
     },
 ];
 

@@ -127,7 +127,7 @@ fn shares_in_a_file_open_the_server_and_too_few_wait_for_people() {
     let mut server = made.serve_with(config);
     assert_eq!(
         reason(&made),
-        "1 of 2 shares are given; operators must give the others"
+        "1 of 2 shares were submitted; operators must submit the rest"
     );
     assert_eq!(made.status()["shares_given"], 1);
     let opened = made.unseal(shares[2]).succeeded();
@@ -156,7 +156,7 @@ fn what_an_operator_sealed_opens_by_hand_or_with_the_next_start() {
         );
         wait_for(&made, "sealed");
     };
-    let held = "an operator sealed it; it opens with `strongroom unseal`";
+    let held = "an operator sealed it; run `strongroom unseal`";
     seal();
     next_key_process(&server);
     wait_for(&made, "sealed");

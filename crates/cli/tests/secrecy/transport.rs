@@ -297,28 +297,28 @@ fn tls_files_that_cannot_be_used_are_named() {
         (
             "server.pem",
             Some(b"text"),
-            "there is no PEM certificate in it",
+            "the file contains no PEM certificate",
         ),
         (
             "server.pem",
             Some(CERTIFICATE),
-            "a PEM block in it is no base64",
+            "a PEM block contains invalid base64",
         ),
         ("server.key", None, "No such file or directory (os error 2)"),
         (
             "server.key",
             Some(b"text"),
-            "there is no PEM private key in it",
+            "the file contains no PEM private key",
         ),
         (
             "server.key",
             Some(KEY),
-            "the private key is none of RSA, ECDSA or Ed25519",
+            "the private key must be an RSA, ECDSA or Ed25519 key",
         ),
         (
             "server.key",
             Some(another_key.as_bytes()),
-            "this is not the key of the certificate in FOLDER/server.pem",
+            "the key does not match the certificate in FOLDER/server.pem",
         ),
     ];
     for (name, content, reason) in cases {
@@ -331,7 +331,7 @@ fn tls_files_that_cannot_be_used_are_named() {
         });
         // A private key may have been put where the name of its file belongs.
         let told = match (name, content) {
-            ("server.key", None) => "what [tls] key names".to_owned(),
+            ("server.key", None) => "the file named by [tls] key".to_owned(),
             _ => format!("FOLDER/{name}"),
         };
         assert_eq!(said, format!("strongroom: {told}: {reason}\n"));

@@ -84,7 +84,7 @@ pub fn document(kms: &Kms, account: &str) -> Result<Option<String>, Unchanged> {
 pub fn existing(kms: &Kms, account: &str) -> Result<AccountId, Unchanged> {
     let refused = |text: &str| Unchanged::Refused(text.to_owned());
     let id = account.parse();
-    let id = id.map_err(|_| refused("an account id has 12 digits"))?;
+    let id = id.map_err(|_| refused("an account ID must have 12 digits"))?;
     if !kms.account_exists(&id)? {
         return Err(refused("there is no such account"));
     }

@@ -133,7 +133,7 @@ async fn create(kms: &Kms, name: &str, alias: &AliasName) -> Result<(), Failure>
         .put_key_alias(&key.name, &alias.name)
         .put_outbox(&event.event_id, &encoded(&event)?);
     kms.records.commit(changes).await?;
-    tracing::info!(key = %key.arn, alias = alias.name, "AWS managed key made");
+    tracing::info!(key = %key.arn, alias = alias.name, "AWS managed key created");
     Ok(())
 }
 

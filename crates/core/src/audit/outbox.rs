@@ -29,7 +29,7 @@ struct Damaged(HashSet<Vec<u8>>);
 impl Damaged {
     fn note(&mut self, entry: Vec<u8>) {
         if self.0.len() < DAMAGED_MAX && self.0.insert(entry) {
-            tracing::error!("a record in the audit outbox is damaged: it is passed over");
+            tracing::error!("skipping a damaged record in the audit outbox");
         }
     }
 }

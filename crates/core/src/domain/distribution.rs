@@ -107,7 +107,7 @@ pub(super) async fn commit(
     let is_current = nodes.catch_up(nodes.index()).await;
     let installed = kms.key_process.call(&GetStatus {}).await?.seal_version;
     if !is_current || installed >= change.version {
-        let text = "an earlier change of the domain keys was still under way; try again";
+        let text = "an earlier change of the domain keys was still in progress; try again";
         return Err(DomainError::Nodes(text.to_owned()));
     }
     if let Some(name) = nodes.open_invitation() {

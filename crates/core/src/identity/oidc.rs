@@ -95,7 +95,7 @@ impl Providers {
     ) -> Result<(), InvalidProvider> {
         if !is_issuer(issuer) {
             return Err(InvalidProvider(
-                "the issuer is no https URL of a host and a path",
+                "the issuer must be an https URL with only a lowercase host and an optional path",
             ));
         }
         if audiences.is_empty() || audiences.len() > AUDIENCES_MAX {

@@ -60,17 +60,17 @@ pub(crate) fn name(fit: Fit) -> &'static str {
 impl std::fmt::Display for Mismatch {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str(match self.fit {
-            Fit::Fits => "the store fits its anchor",
+            Fit::Fits => "the store matches its anchor",
             Fit::StoreBehind => "the store is older than its anchor",
-            Fit::StoreChanged => "records of the store were put back, taken away or added",
-            Fit::StoreUnstated => "the store has no genuine statement, and should have one",
-            Fit::AnchorMissing => "there is no genuine anchor, and there should be one",
+            Fit::StoreChanged => "records in the store were rolled back, removed or added",
+            Fit::StoreUnstated => "the store's authenticated statement is missing or invalid",
+            Fit::AnchorMissing => "the anchor is missing or invalid",
             Fit::AnchorBehind => "the anchor is older than the store",
             Fit::SealBehind => "hsm.seal is older than the anchor",
         })?;
         let tell = |position: Option<Position>| match position {
             Some(position) => format!("epoch {}, sequence {}", position.epoch, position.sequence),
-            None => "nowhere".to_owned(),
+            None => "an unknown position".to_owned(),
         };
         let (store, anchor) = (tell(self.store), tell(self.anchor));
         write!(out, " (store at {store}; anchor at {anchor})")
@@ -106,15 +106,15 @@ impl std::fmt::Display for AnchorError {
         match self {
             Self::Mismatch(mismatch) => write!(
                 out,
-                "{mismatch}: put back what belongs together, or see `strongroom anchor show`; after a restore, run `strongroom anchor accept`"
+                "{mismatch}: restore the matching files, or see `strongroom anchor show`; after a restore, run `strongroom anchor accept`"
             ),
-            Self::Fits => out.write_str("the store fits its anchor; there is nothing to accept"),
+            Self::Fits => out.write_str("the store matches its anchor; there is nothing to accept"),
             Self::Elsewhere { store } => write!(
                 out,
-                "the store is at sequence {store}; `strongroom anchor show` tells more"
+                "the store is at sequence {store}; run `strongroom anchor show` for details"
             ),
             Self::OfAnother => out.write_str(
-                "the anchor file is that of another store; name another file in the configuration, or remove it",
+                "the anchor file belongs to another store; configure a different file, or remove it",
             ),
             Self::KeyProcess(CallError::Refused(Code::Sealed)) => {
                 out.write_str("the server is sealed; run `strongroom unseal` first")
@@ -125,7 +125,7 @@ impl std::fmt::Display for AnchorError {
             }
             Self::Store(error) => write!(out, "the store could not be anchored: {error}"),
             Self::NotAudited => {
-                out.write_str("it could not be told to the audit log, and was not done")
+                out.write_str("the rollback was not accepted, because its audit record could not be written")
             }
         }
     }

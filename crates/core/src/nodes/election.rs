@@ -20,7 +20,7 @@ const ABSTENTION: Duration = Duration::from_secs(3);
 /// How long an impaired leader stays if no other node has done better.
 const IMPAIRED_TERM: Duration = Duration::from_secs(30);
 
-const UNREACHED: &str = "no other node reaches it; check its link";
+const UNREACHED: &str = "no other node can reach it; check its link";
 
 pub(super) async fn run(nodes: Arc<Nodes>) {
     let mut confirmations = nodes.confirmation.subscribe();
@@ -43,7 +43,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         if let Some(reason) =
             impairment.filter(|_| is_leading && !is_recent(last_offer, IMPAIRED_TERM))
         {
-            tracing::warn!(reason, "this node offers the lead to the others");
+            tracing::warn!(reason, "this node is stepping down as leader");
             (stepped_down, last_offer) = (Some(now), Some(now));
             // Otherwise they notice the missing pulse.
             let _told = timeout(PULSE_TIMEOUT, nodes.replica.hand_over()).await;
@@ -55,7 +55,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
                 let is_done = matches!(repaired, Ok(Ok(())));
                 tracing::warn!(
                     is_done,
-                    "restoring records that something else changed in etcd"
+                    "restoring records that were changed in etcd by something other than a node"
                 );
             }
         } else if is_vacant && nodes.may_lead() && !is_recent(stepped_down, ABSTENTION) {

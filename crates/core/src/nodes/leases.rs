@@ -105,7 +105,7 @@ impl Nodes {
             Ok(confirmed) => confirmed.map_err(|fault| self.note_fault(fault))?,
             Err(_) => {
                 return Err(Problem::passing(
-                    "etcd does not answer; check that a majority of its members run, and that this node reaches them",
+                    "etcd does not respond; check that a majority of its members are running, and that this node can reach them",
                 ));
             }
         };

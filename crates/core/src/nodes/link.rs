@@ -183,7 +183,7 @@ fn explain(error: &io::Error) -> String {
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(TlsError::InvalidCertificate(_)) => "another node answers at this address".to_owned(),
         Some(TlsError::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
-            "its version is too far from this node's; upgrade one version at a time".to_owned()
+            "its version is incompatible with this node's; upgrade one version at a time".to_owned()
         }
         _ => error.to_string(),
     }

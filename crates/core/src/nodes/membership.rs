@@ -379,7 +379,10 @@ impl Nodes {
         let has_no_lease = view.lease_end(member, now) <= now;
         match member.state {
             MemberState::Present if is_silent => {
-                tracing::warn!(node = member.name, "a node is silent; marking it absent");
+                tracing::warn!(
+                    node = member.name,
+                    "a node is not responding; marking it absent"
+                );
                 MemberState::Absent
             }
             MemberState::Present if is_one_way => {

@@ -225,7 +225,7 @@ impl Nodes {
             same if same == old => {}
             Some(Problem { text, is_lasting }) if is_lasting => tracing::error!("{text}"),
             Some(Problem { text, .. }) => tracing::info!("{text}"),
-            None => tracing::info!(was = old.map(|it| it.text), "this node works again"),
+            None => tracing::info!(was = old.map(|it| it.text), "this node has recovered"),
         }
     }
 }

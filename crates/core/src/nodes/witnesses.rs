@@ -39,7 +39,9 @@ impl Nodes {
         }
         *locked(&self.last_confirmed) = Some(now);
         match has_gap {
-            true => Err(Problem::passing("the other nodes are being asked again")),
+            true => Err(Problem::passing(
+                "checking again with the other nodes that etcd has lost no changes",
+            )),
             false => Ok(()),
         }
     }
@@ -69,7 +71,9 @@ impl Nodes {
             others.iter().any(|(_, it)| it.is_established) || answered.len() + 1 > silent.len();
         // Even a node that is not needed may know of lost commits.
         if others.iter().any(|(_, peer)| !peer.was_asked) {
-            return Err(Problem::passing("the other nodes have not been asked yet"));
+            return Err(Problem::passing(
+                "the other nodes have not been contacted yet",
+            ));
         }
         if has_witnesses {
             self.is_established.store(true, Ordering::SeqCst);

@@ -38,7 +38,7 @@ impl Timers {
     /// Fills the index with all timers in the store, as far as they can be read.
     pub(crate) fn load(records: &Repository) {
         if let Err(failure) = load_pages(records) {
-            tracing::error!(%failure, "not all timers can be read: they are held");
+            tracing::error!(%failure, "cannot read all key timers; none of them will run");
             records.timers.index().incomplete = true;
         }
     }

@@ -61,17 +61,18 @@ fn destination(wanted: &Move, now: UnixMillis) -> Result<UnixMillis, String> {
         Move::To(time) => later_time(time, now)?,
     };
     if to.since(now) > MOVE_MAX {
-        return Err("the clock moves ten years at most at once".to_owned());
+        return Err("the clock can advance by at most ten years at a time".to_owned());
     }
     Ok(to)
 }
 
 /// The time that `text` tells, which must not be before `now`.
 pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, String> {
-    let time = typed::time(text).map_err(|reason| format!("{text:?} is no time: {reason}"))?;
+    let time =
+        typed::time(text).map_err(|reason| format!("{text:?} is not a valid time: {reason}"))?;
     if time < now {
         let now = iso8601(now);
-        return Err(format!("the clock never goes back: it is {now} already"));
+        return Err(format!("the clock cannot move back: it is already {now}"));
     }
     Ok(time)
 }
@@ -82,7 +83,7 @@ async fn travel(kms: &Arc<Kms>, to: UnixMillis) -> Result<(), Failure> {
     while let Some(due) = timers::next_due(kms)?.filter(|due| *due <= to) {
         attempts = if at == Some(due) { attempts + 1 } else { 1 };
         if attempts > ATTEMPTS_MAX {
-            let text = "The clock stopped where something that is due could not be done. The log says why.";
+            let text = "The clock stopped because a scheduled event failed. See the server log for the cause.";
             return Err(refuse_with(KmsException::KmsInternal, text));
         }
         at = Some(due);

@@ -138,7 +138,7 @@ fn find(method: &Method, name: &str, caller: &Caller) -> Result<&'static Control
     let is_root = matches!(caller.identity, Identity::Root) && caller.session.is_none();
     if !is_root {
         let text = format!(
-            "User: {} is not authorized to use the controls of this server: only the root of an account is.",
+            "User: {} is not authorized to use the controls of this server: they require the root user of an account.",
             caller.arn
         );
         return Err(Refusal::new(KmsException::AccessDenied, text));
@@ -163,7 +163,7 @@ async fn use_control(
         control = control.name,
         caller = by.0.arn,
         succeeded = answered.is_ok(),
-        "control used"
+        "development control called"
     );
     let Some(event) = control.event else {
         return answered;

@@ -18,7 +18,7 @@ pub(crate) fn reset<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
 }
 
 fn failure(error: StartError) -> Failure {
-    tracing::error!(%error, "the reset did not succeed");
+    tracing::error!(%error, "the reset failed");
     match error {
         StartError::Records(failure) => failure,
         StartError::Seed(error) => invalid(error).into(),

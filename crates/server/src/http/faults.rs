@@ -87,7 +87,7 @@ pub(super) fn refusal(server: &Server, fault: Fault) -> Response<Full<Bytes>> {
     let request_id = uuid(&*server.env.random);
     server.metrics().note_rejection(fault.rejection());
     if let Fault::Bug = fault {
-        tracing::error!(request_id, "the task of a request ended before it answered");
+        tracing::error!(request_id, "a request task ended without a response");
     }
     let mut response = response(Reply {
         status: StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST),

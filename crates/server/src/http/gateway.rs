@@ -121,7 +121,7 @@ pub(super) async fn pass(
                 // The client's own affair.
                 io::ErrorKind::UnexpectedEof => Code::IncompleteBody,
                 _ => {
-                    tracing::warn!(%error, "a request could not be passed on to the gateway of S3");
+                    tracing::warn!(%error, "cannot forward a request to the S3 gateway");
                     Code::ServiceUnavailable
                 }
             };
@@ -232,7 +232,7 @@ pub(super) struct BrokenOff;
 
 impl std::fmt::Display for BrokenOff {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("the body broke off")
+        out.write_str("the body ended unexpectedly")
     }
 }
 

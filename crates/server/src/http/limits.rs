@@ -17,8 +17,8 @@ use crate::services::services;
 const HEAD: &str = "\
 # Limits
 
-How much a client may send, and a caller may have. The lengths and ranges of single members of a request are those of
-AWS. Limits that you can change are on the page [Quotas](quotas.md).
+These limits apply to requests and resources. The lengths and ranges of individual request members are the same as in
+AWS. For limits that you can change, see [Quotas](quotas.md).
 
 This page is generated from the constants of the server. Do not edit it:
 `cargo run -p strongroom-server --example limits_reference > docs/reference/limits.md`
@@ -32,7 +32,7 @@ const REQUESTS: &[Limit] = &[
         "the server closes the connection",
     ),
     Limit(
-        "connections of a service to its own socket",
+        "connections per service socket",
         Most::Count(&SERVICE_CONNECTIONS_MAX),
         "the server closes the connection",
     ),
@@ -42,7 +42,7 @@ const REQUESTS: &[Limit] = &[
         "the server closes the connection",
     ),
     Limit(
-        "requests at the same time on an HTTP/2 connection",
+        "concurrent requests per HTTP/2 connection",
         Most::Count(&STREAMS_PER_CONNECTION_MAX),
         "the client waits",
     ),
@@ -52,7 +52,7 @@ const REQUESTS: &[Limit] = &[
         "the server closes the connection",
     ),
     Limit(
-        "time without a request; at most twice as long",
+        "idle time of a connection (may last up to twice as long)",
         Most::Time(IDLE_TIME_MAX),
         "the server closes the connection",
     ),
@@ -67,42 +67,42 @@ const REQUESTS: &[Limit] = &[
         "RequestTimeoutException",
     ),
     Limit(
-        "headers of a request",
+        "headers per request",
         Most::Count(&HEADERS_MAX),
         "RequestHeaderSectionTooLargeException",
     ),
     Limit(
-        "length of all headers of a request",
+        "total size of the request headers",
         Most::Bytes(HEADER_BYTES_MAX),
         "RequestHeaderSectionTooLargeException",
     ),
     Limit(
-        "length of a body",
+        "size of a request body",
         Most::Bytes(BODY_BYTES_MAX),
         "RequestEntityTooLargeException",
     ),
     Limit(
-        "length of the bodies of all requests under way",
+        "total size of the bodies of all active requests",
         Most::Bytes(BODY_ROOM_BYTES),
-        "long bodies wait; RequestTimeoutException for the slowest",
+        "large bodies wait; RequestTimeoutException for the slowest",
     ),
     Limit(
-        "objects and lists in each other, in JSON and CBOR",
+        "nesting depth of JSON and CBOR",
         Most::Count(&json::DEPTH_MAX),
         "SerializationException",
     ),
     Limit(
-        "values of a body, in JSON and CBOR",
+        "values per JSON or CBOR body",
         Most::Count(&json::VALUES_MAX),
         "SerializationException",
     ),
     Limit(
-        "parameters of a form",
+        "parameters per form",
         Most::Count(&query::PARAMETERS_MAX),
         "MalformedInput",
     ),
     Limit(
-        "numbers left out between two items of a list in a form",
+        "skipped indexes between two list items in a form",
         Most::Count(&query::SKIPPED_MAX),
         "MalformedInput",
     ),
@@ -121,7 +121,7 @@ pub fn page() -> String {
 
 fn write_table(page: &mut String, title: &str, limits: &[Limit]) -> std::fmt::Result {
     writeln!(page, "\n## {title}\n")?;
-    writeln!(page, "| what | at most | beyond it |")?;
+    writeln!(page, "| Limit | Maximum | When exceeded |")?;
     writeln!(page, "|---|---|---|")?;
     for Limit(what, most, answer) in limits {
         writeln!(page, "| {what} | {} | {answer} |", shown(most))?;

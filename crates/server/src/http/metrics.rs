@@ -195,7 +195,7 @@ fn tell_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result 
     )?;
     families.counter(
         "refused_connections",
-        "Connections that were ended at once, as many others were open.",
+        "Connections closed because the connection limit was reached.",
         metrics.refused_connections(),
     )
 }
@@ -216,7 +216,7 @@ fn tell_results(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
 fn tell_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let mut durations = families.durations(
         "request_duration",
-        "Time from the authentication of a call to its answer.",
+        "Time from the authentication of a call to its response.",
     )?;
     for op in operations() {
         let spread = metrics.call_durations(op.number);
@@ -230,10 +230,10 @@ fn tell_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt
 fn tell_rejections(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     families.counter(
         "unauthenticated_requests",
-        "Requests that nobody known signed.",
+        "Requests without a valid signature.",
         metrics.rejections(Rejection::Unauthenticated),
     )?;
-    let help = "Requests that never became a call, but for unauthenticated ones.";
+    let help = "Requests rejected before dispatch, excluding unauthenticated requests.";
     let mut rejected = families.counters("rejected_requests", help)?;
     let others = Rejection::ALL.into_iter();
     for rejection in others.filter(|one| *one != Rejection::Unauthenticated) {
@@ -260,24 +260,24 @@ fn encode_xks_requests(metrics: &Metrics, families: &mut Families<'_>) -> fmt::R
 fn tell_key_process(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let durations = families.durations(
         "key_process_duration",
-        "Time from a call of the key process to its reply.",
+        "Latency of calls to the key process, including queueing.",
     )?;
     let spread = metrics.key_process_durations();
     tell_spread(durations, &spread)?;
     families.counter(
         "key_process_restarts",
-        "Key processes started in place of one that ended.",
+        "Restarts of the key process.",
         metrics.key_process_restarts(),
     )
 }
 
 fn tell_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
-    let mut hits = families.counters("cache_hits", "Look-ups that a cache answered.")?;
+    let mut hits = families.counters("cache_hits", "Cache hits.")?;
     for cache in CacheName::ALL {
         let value = metrics.hits(*cache);
         count(hits.encode_family(&[("cache", cache.label())])?, value)?;
     }
-    let mut misses = families.counters("cache_misses", "Look-ups that no cache answered.")?;
+    let mut misses = families.counters("cache_misses", "Cache misses.")?;
     for cache in CacheName::ALL {
         let value = metrics.misses(*cache);
         count(misses.encode_family(&[("cache", cache.label())])?, value)?;
@@ -288,20 +288,20 @@ fn tell_caches(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
 fn tell_store(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     families.counter(
         "store_commits",
-        "Commits that are durable.",
+        "Durable commits.",
         metrics.commits(CommitResult::Committed),
     )?;
     families.counter(
         "store_conflicts",
-        "Commits of which nothing happened, as others came first.",
+        "Commits rejected because they conflicted with another commit.",
         metrics.commits(CommitResult::Conflict),
     )?;
     families.counter(
         "store_commit_failures",
-        "Commits that the store could not make.",
+        "Failed commits.",
         metrics.commits(CommitResult::Failed),
     )?;
-    let help = "Time from the request of a commit to its outcome.";
+    let help = "Commit latency.";
     let durations = families.durations("store_commit_duration", help)?;
     tell_spread(durations, &metrics.commit_durations())
 }

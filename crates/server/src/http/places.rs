@@ -61,7 +61,7 @@ impl Places {
         let now = Instant::now();
         if told.is_none_or(|told| now.saturating_duration_since(told) >= TOLD_PAUSE) {
             *told = Some(now);
-            tracing::warn!("connections are refused: as many are open as may be");
+            tracing::warn!("refusing connections: the connection limit is reached");
         }
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn with_descriptors(wanted: usize) -> Arc<Semaphore> {
             limit,
             places,
             wanted,
-            "this process may open too few files for all connections that are allowed: raise the limit (ulimit -n, LimitNOFILE)"
+            "the open file limit is too low for the maximum number of connections; raise it (ulimit -n, LimitNOFILE)"
         );
     }
     semaphore(places)

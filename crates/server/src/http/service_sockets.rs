@@ -59,7 +59,9 @@ impl ServiceSocket {
         let (stream, _) = self.listener.accept().await?;
         let peer = stream.peer_cred()?.uid();
         if peer != 0 && peer != own_user() {
-            return Err(refused("it was another user who connected"));
+            return Err(refused(
+                "the client runs as neither the server's user nor root",
+            ));
         }
         Ok(stream)
     }
@@ -91,8 +93,8 @@ pub fn listen(path: &Path, reach: Reach) -> Result<UnixListener> {
     let folder = path.parent().unwrap_or(&path);
     if !keeps_others_out(folder, reach)? {
         return Err(refused(match reach {
-            Reach::Owner => "its folder must be the server's own user's, and mode 0700",
-            Reach::Group => "its folder must be the server's own user's, and mode 2750",
+            Reach::Owner => "its folder must be owned by the server's user and have mode 0700",
+            Reach::Group => "its folder must be owned by the server's user and have mode 2750",
         }));
     }
     clear(&path)?;
@@ -129,7 +131,7 @@ fn give_to_group(path: &Path, group: u32) -> Result<()> {
         return Ok(());
     }
     std::os::unix::fs::chown(path, None, Some(group)).map_err(|_| {
-        refused("it cannot be given to the group of its folder, which must have mode 2750")
+        refused("cannot assign it to the group of its folder, which must have mode 2750")
     })
 }
 
@@ -151,12 +153,12 @@ fn clear(path: &Path) -> Result<()> {
         Err(error) => return Err(error),
     };
     if !found.file_type().is_socket() {
-        return Err(invalid("something that is no socket is there"));
+        return Err(invalid("the path exists and is not a socket"));
     }
     if std::os::unix::net::UnixStream::connect(path).is_ok() {
         return Err(Error::new(
             ErrorKind::AddrInUse,
-            "somebody listens there already",
+            "another process is already listening on it",
         ));
     }
     fs::remove_file(path)

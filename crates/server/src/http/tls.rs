@@ -50,7 +50,7 @@ impl Certificate {
     /// # Errors
     /// A file that cannot be used, by its name; it is told what is missing, never what is in it.
     pub fn read(chain: &Path, key: &Path) -> io::Result<Self> {
-        Self::read_for("what [tls] key names", chain, key)
+        Self::read_for("the file named by [tls] key", chain, key)
     }
 
     /// Reads both files. Errors call a key file that cannot be opened `key_setting`.
@@ -127,11 +127,11 @@ fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<
             let (key, chain) = (key.display(), chain.display());
             Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("{key}: this is not the key of the certificate in {chain}"),
+                format!("{key}: the key does not match the certificate in {chain}"),
             ))
         }
         Err(_) => {
-            let reason = "the first certificate in it cannot be read";
+            let reason = "its first certificate cannot be parsed";
             Err(FileFault::new(chain, reason).into())
         }
     }
@@ -180,7 +180,7 @@ fn signing_key(
 ) -> Result<Arc<dyn SigningKey>, FileFault> {
     let key = private_key(path, setting)?;
     let loaded = provider.key_provider.load_private_key(key);
-    loaded.map_err(|_| FileFault::new(path, "the private key is none of RSA, ECDSA or Ed25519"))
+    loaded.map_err(|_| FileFault::new(path, "the private key must be an RSA, ECDSA or Ed25519 key"))
 }
 
 #[cfg(test)]

@@ -478,7 +478,7 @@ async fn converse(server: &Arc<Server>, mut stream: UnixStream) -> io::Result<()
     let mut lines = BufReader::new(read.take(LINE_BYTES_MAX));
     let answer = if peer != 0 && peer != rustix::process::geteuid().as_raw() {
         Answer::Refused {
-            reason: "only the server's own user may ask".to_owned(),
+            reason: "only the server's user and root can use the admin socket".to_owned(),
         }
     } else {
         match tokio::time::timeout(RECEIVE_TIME_MAX, receive(&mut lines)).await?? {
@@ -505,7 +505,10 @@ async fn receive(lines: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Result<Q
     lines.read_line(&mut line).await?;
     Ok(
         serde_json::from_str(&line).map_err(|error| Answer::Refused {
-            reason: format!("not a question: {}", without_input(&error.to_string())),
+            reason: format!(
+                "invalid admin request: {}",
+                without_input(&error.to_string())
+            ),
         }),
     )
 }
@@ -548,7 +551,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             Err(refused) => refused,
         },
         Question::DraftAccount { .. } | Question::StoreAccount => {
-            refused("there is no account that was drafted on this connection".to_owned())
+            refused("no account creation is in progress on this connection".to_owned())
         }
         Question::ListAccounts { after } => list_accounts(server, after.as_deref()),
         Question::ListKeys { after } => list_keys(server, after.as_deref()),
@@ -609,7 +612,7 @@ async fn accept_rollback(server: &Arc<Server>, store: u64, reason: String) -> An
     let reason = reason.trim();
     if reason.is_empty() || reason.len() > REASON_BYTES_MAX {
         return Answer::Refused {
-            reason: format!("a reason has 1 to {REASON_BYTES_MAX} bytes"),
+            reason: format!("the reason must have 1 to {REASON_BYTES_MAX} bytes"),
         };
     }
     match server.accept_rollback(store, reason.to_owned()).await {
@@ -699,7 +702,7 @@ async fn draft_account(server: &Server, id: Option<String>) -> Result<NewAccount
     let kms = server.kms();
     let kms = kms.ok_or_else(|| refused("the server is sealed; run `strongroom unseal` first"))?;
     let id = id.unwrap_or_else(|| random_account(server)).parse();
-    let id = id.map_err(|_| refused("an account id has 12 digits"))?;
+    let id = id.map_err(|_| refused("an account ID must have 12 digits"))?;
     accounts::draft(&kms, id).await.map_err(not_created)
 }
 
@@ -728,8 +731,8 @@ fn not_created(failure: Failure) -> Answer {
         return Answer::Uncertain { reason };
     }
     let reason = match failure {
-        Failure::Conflict => "the account exists already".to_owned(),
-        Failure::Stale(_) => "the domain key was rotated meanwhile; ask again".to_owned(),
+        Failure::Conflict => "the account already exists".to_owned(),
+        Failure::Stale(_) => "the domain key was rotated during the request; try again".to_owned(),
         failure => format!("the account could not be created: {failure}"),
     };
     Answer::Refused { reason }
@@ -743,7 +746,9 @@ fn sealed() -> Answer {
 
 fn failed(failure: &Failure) -> Answer {
     let reason = match failure {
-        Failure::Conflict => "something changed meanwhile; ask again".to_owned(),
+        Failure::Conflict => {
+            "the request conflicted with a concurrent change; try again".to_owned()
+        }
         failure => format!("the records could not be read or written: {failure}"),
     };
     Answer::Refused { reason }
@@ -903,7 +908,7 @@ async fn status(server: &Server) -> StatusAnswer {
     if let Some(kms) = server.kms()
         && let Err(failure) = kms.records.timers.refresh(&kms.records)
     {
-        tracing::warn!(%failure, "the count of keys pending deletion may be old");
+        tracing::warn!(%failure, "the count of keys pending deletion may be out of date");
     }
     let store = server.kms().map(|kms| {
         let health = kms.records.health();

@@ -70,7 +70,7 @@ pub(super) async fn unseal(
     };
     let reply = reply.ok_or_else(|| match state() {
         Some(RunState::Failing(explanation)) => format!("{id}: {explanation}"),
-        _ => format!("{id} does not wait for an unseal secret; check `strongroom status`"),
+        _ => format!("{id} is not waiting for an unseal secret; check `strongroom status`"),
     })?;
     reply.map_err(|error| std::fmt::from_fn(|out| error.describe(id, out)).to_string())
 }

@@ -145,5 +145,7 @@ async fn audit(kms: &Kms, operation: &str, node: &str) -> Result<(), String> {
     let record = record(kms, operation, node).and_then(|record| encoded(&record));
     let record = record.map_err(|failure| failure.to_string())?;
     let appended = kms.audit.append(record, Durability::Synced).await;
-    appended.map_err(|_| "it is done, but the audit log cannot be written; check its disk".into())
+    appended.map_err(|_| {
+        "the command took effect, but the audit log cannot be written; check its disk".into()
+    })
 }

@@ -166,7 +166,7 @@ impl fmt::Display for TooMany {
         match self {
             Self::CallRows => write!(
                 out,
-                "the calls fall into more than {CALL_ROWS_MAX} rows: ask for a shorter period, one account, or --by account"
+                "the report would have more than {CALL_ROWS_MAX} rows; select a shorter period or one account, or use --by account"
             ),
             Self::Keys => write!(out, "there are more than {KEYS_MAX} keys"),
         }

@@ -193,7 +193,7 @@ pub(super) async fn to_leader(
         Ok(forwarded) => return relay(form, forwarded),
         Err(LinkError::Lost) => Unanswered::Failed(Failure::from(StoreError::Uncertain)),
         Err(LinkError::NotSent(cause)) => {
-            tracing::warn!(request_id, cause, "a change found no leader");
+            tracing::warn!(request_id, cause, "cannot forward a change to the leader");
             unavailable(text::NO_LEADER)
         }
     };

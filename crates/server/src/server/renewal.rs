@@ -75,7 +75,7 @@ impl Renewal {
         let before = self.fault.take();
         match (self.read)() {
             Ok(()) if is_first => {}
-            Ok(()) => tracing::info!(files = ?self.files, "read again"),
+            Ok(()) => tracing::info!(files = ?self.files, "files reloaded"),
             Err(reason) => self.fault = Some(Fault::after(before, reason)),
         }
     }
@@ -98,7 +98,7 @@ impl Fault {
             };
         };
         if !before.lasts {
-            tracing::error!(%reason, "a new file cannot be used; what was read before stays in force");
+            tracing::error!(%reason, "cannot load a changed file; the previous contents remain in use");
         }
         Self {
             reason,

@@ -23,7 +23,7 @@ const FETCH_PAUSE_MAX: Duration = Duration::from_secs(60);
 const WRONG_PAUSE: Duration = Duration::from_secs(600);
 
 /// What `status` says after an operator sealed the service.
-const HELD: &str = "an operator sealed it; it opens with `strongroom unseal`";
+const HELD: &str = "an operator sealed it; run `strongroom unseal`";
 
 /// How the service is unsealed.
 pub enum Unsealing {
@@ -68,7 +68,7 @@ impl Obstacle {
         match self {
             Self::ForNow(text) | Self::ForPeople(text) => text,
             Self::WrongSecret => {
-                "the secret that [seal] names does not unseal this domain; white space around it counts"
+                "the secret configured in [seal] does not unseal this domain; leading and trailing white space is significant"
             }
         }
     }
@@ -101,12 +101,12 @@ impl Server {
         if let Some(kms) = self.open.swap(None) {
             // A full disk must not keep anybody from sealing.
             if let Err(error) = domain::write_audit_record(&kms, "SealDomain").await {
-                tracing::warn!(%error, "the audit log does not have that the server was sealed");
+                tracing::warn!(%error, "cannot record the sealing in the audit log");
             }
             if let Err(failure) = timers::settle(&kms).await {
                 tracing::warn!(
                     %failure,
-                    "not all could be written; the next opening does it"
+                    "cannot flush all pending records before sealing; retrying after the next unseal"
                 );
             }
         }
@@ -144,7 +144,8 @@ impl Server {
             Phase::Sealed => {}
             Phase::Open => return Ok(self.open_if_unsealed().await?),
             Phase::Empty | Phase::Failed => {
-                let text = "the key process takes no secret; its log says why";
+                let text =
+                    "the key process cannot accept an unseal secret; see its log for the cause";
                 return Err(Obstacle::ForPeople(text.to_owned()));
             }
         }
@@ -160,7 +161,7 @@ impl Server {
             let progress = self.offer(&boxed).await?;
             match progress.outcome {
                 UnsealOutcome::Opened => {
-                    tracing::info!("the server was unsealed with the secret that [seal] names");
+                    tracing::info!("the server was unsealed with the secret configured in [seal]");
                     return Ok(());
                 }
                 UnsealOutcome::ShareAccepted | UnsealOutcome::ShareKnown => {
@@ -173,7 +174,8 @@ impl Server {
         if is_wrong {
             return Err(Obstacle::WrongSecret);
         }
-        let text = format!("{given} of {needed} shares are given; operators must give the others");
+        let text =
+            format!("{given} of {needed} shares were submitted; operators must submit the rest");
         Err(Obstacle::ForPeople(text))
     }
 

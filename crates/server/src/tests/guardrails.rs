@@ -49,7 +49,7 @@ async fn what_is_no_guardrail_is_refused() {
     let principal =
         r#"{"Statement":{"Effect":"Allow","Action":"*","Resource":"*","Principal":"*"}}"#;
     for (account, text, expected) in [
-        ("1", ONLY_LISTS, "an account id has 12 digits"),
+        ("1", ONLY_LISTS, "an account ID must have 12 digits"),
         (
             ACCOUNT,
             "{}",

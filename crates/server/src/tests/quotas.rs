@@ -181,12 +181,18 @@ fn quotas_that_cannot_be_are_refused() {
         (json!({"requests": {"ListKeys": -1}}), "invalid value"),
         (
             json!({"resources": {"aliases_per_key": 51}}),
-            "aliases_per_key is 50 at most",
+            "aliases_per_key must be at most 50",
         ),
         (json!({"resources": {"users": 1}}), "unknown field `users`"),
-        (json!({"iam": {"keys": 1}}), "there is no quota keys of IAM"),
-        (json!({"iam": {"roles": 10_001}}), "roles is 10000 at most"),
-        (json!({"cloudhsm": {"hsms": 257}}), "hsms is 256 at most"),
+        (json!({"iam": {"keys": 1}}), "there is no IAM quota keys"),
+        (
+            json!({"iam": {"roles": 10_001}}),
+            "roles must be at most 10000",
+        ),
+        (
+            json!({"cloudhsm": {"hsms": 257}}),
+            "hsms must be at most 256",
+        ),
         (json!({"defaults": "azure"}), "unknown variant `azure`"),
     ] {
         let refused = quotas(written).err().unwrap();

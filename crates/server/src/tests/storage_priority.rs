@@ -1,4 +1,3 @@
-
 use strongroom_core::operation::AuditClass;
 use strongroom_core::storage_priority::{CANCELLATIONS, StoragePriority};
 

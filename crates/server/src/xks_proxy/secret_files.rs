@@ -27,7 +27,7 @@ impl Credential {
     /// Reads one credential from each line that is neither blank nor a `#` comment. A file without
     /// any is valid, and revokes all.
     pub(super) fn read_all(path: &Path) -> Result<Vec<Self>, FileFault> {
-        let (text, _) = read(path, "what credentials_file of the XKS proxy names")?;
+        let (text, _) = read(path, "the file named by credentials_file of the XKS proxy")?;
         let credentials = Self::parse_all(text.expose());
         credentials.map_err(|(line, reason)| FileFault::new(path, reason).at_line(line))
     }
@@ -71,7 +71,7 @@ impl Credential {
 impl Password {
     /// Reads the only line of the file at `path`. Spaces are part of the password.
     pub(super) fn read(path: &Path) -> Result<Self, FileFault> {
-        let (text, modified) = read(path, "what password_file of the XKS proxy names")?;
+        let (text, modified) = read(path, "the file named by password_file of the XKS proxy")?;
         let line = text.expose().trim_end_matches(['\r', '\n']);
         let lengths = PASSWORD_LENGTH_MIN_IN_DEVELOPMENT..=PASSWORD_LENGTH_MAX;
         if !lengths.contains(&line.len()) || line.contains(['\r', '\n']) {

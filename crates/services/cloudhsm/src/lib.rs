@@ -57,7 +57,7 @@ pub static DEFINITION: Definition = Definition {
     prepare: |kms| {
         Box::pin(async {
             if let Err(failure) = sharing::migrate(kms).await {
-                tracing::error!(%failure, "backup policies of earlier versions share nothing until the next start");
+                tracing::error!(%failure, "cannot migrate HSM backup policies; policies created by earlier versions have no effect until the next start");
             }
         })
     },

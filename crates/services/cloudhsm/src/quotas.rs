@@ -43,7 +43,7 @@ impl CloudHsmQuotas {
             ("hsms_per_server", self.hsms_per_server, HSMS_MAX),
         ] {
             if value > Some(max) {
-                return Err(format!("the quota {name} is {max} at most"));
+                return Err(format!("the quota {name} must be at most {max}"));
             }
         }
         Ok(self)

@@ -83,7 +83,7 @@ table! {
 const DIFFERENCES: &[(&str, &str)] = &[
     (
         "CreateTrail",
-        "Does not check whether the bucket exists; GetTrailStatus shows it after the first delivery. SNS topics, CloudWatch Logs and organization trails answer UnsupportedOperationException. Prefixes can have only S3's safe characters. An account has at most 200 trails in all Regions.",
+        "Does not check whether the bucket exists; GetTrailStatus shows it after the first delivery. SNS topics, CloudWatch Logs and organization trails fail with UnsupportedOperationException. Prefixes can have only S3's safe characters. An account has at most 200 trails in all Regions.",
     ),
     (
         "LookupEvents",
@@ -139,12 +139,12 @@ const LIMITS: &[Limit] = &[
         "a larger MaxResults counts as 50",
     ),
     Limit(
-        "calls of LookupEvents in a second and Region",
+        "LookupEvents calls per second in a Region",
         Most::Count(&CALLS_PER_SECOND_MAX),
         "ThrottlingException",
     ),
     Limit(
-        "calls of LookupEvents in a second and all Regions",
+        "LookupEvents calls per second in all Regions",
         Most::Count(&CALLS_OF_ACCOUNT_PER_SECOND_MAX),
         "ThrottlingException",
     ),

@@ -330,7 +330,7 @@ async fn data_that_cannot_be_are_refused() {
         (
             vec![query("A", "k", json!({}))],
             json!({}),
-            "The value A for parameter Id must begin with a lower-case letter and hold letters, digits and underscores only.",
+            "The value A for parameter Id must begin with a lower-case letter and contain only letters, digits and underscores.",
         ),
         (
             vec![json!({"Id": "a", "Expression": "SEARCH('x')"})],

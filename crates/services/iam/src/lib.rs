@@ -162,18 +162,18 @@ table! {
 
 /// What users of AWS would notice, by operation. An empty list is the goal.
 const DIFFERENCES: &[(&str, &str)] = &[
-    ("CreateAccessKey", "For the root, UserName is `root`."),
+    ("CreateAccessKey", "For the root user, UserName is `root`."),
     (
         "CreateServiceLinkedRole",
-        "The role has no policies. Of services that Strongroom does not know, the name of the role is derived from the service's.",
+        "The role has no policies. For a service that Strongroom does not know, the role name is derived from the service name.",
     ),
     (
         "EnableMFADevice",
-        "Takes virtual devices only. The root of an account has none.",
+        "Supports only virtual devices. The root user cannot have one.",
     ),
     (
         "GetAccessKeyLastUsed",
-        "Knows no uses from before the server started.",
+        "Does not report uses from before the server started.",
     ),
     (
         "GetAccountAuthorizationDetails",
@@ -182,16 +182,16 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("GetRole", "RoleLastUsed is always empty."),
     (
         "GetServiceLinkedRoleDeletionStatus",
-        "Knows the last 100 deletions.",
+        "Reports only the last 100 deletions.",
     ),
     (
         "GetUser",
-        "For the root, UserName is `root`. On a development server its CreateDate is 1970.",
+        "For the root user, UserName is `root`. On a development server its CreateDate is 1970.",
     ),
     ("ListGroups", "The order is arbitrary."),
     (
         "ListPolicies",
-        "Has those 177 of AWS's managed policies that people attach most. Their documents are Strongroom's own, and allow no more than AWS's.",
+        "Includes 177 commonly used AWS managed policies. Their documents are Strongroom's own, and allow no more than AWS's.",
     ),
     ("ListRoles", "The order is arbitrary."),
     ("ListUsers", "The order is arbitrary."),
@@ -202,7 +202,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "UpdateRole",
-        "If you leave out MaxSessionDuration, it stays as it is.",
+        "If you omit MaxSessionDuration, it is unchanged.",
     ),
 ];
 
@@ -254,17 +254,17 @@ const LIMITS: &[Limit] = &[
         "LimitExceeded",
     ),
     Limit(
-        "the same of a group",
+        "characters of all inline policies of a group, without white space",
         Most::Count(&GroupRecord::INLINE_CHARACTERS_MAX),
         "LimitExceeded",
     ),
     Limit(
-        "the same of a role",
+        "characters of all inline policies of a role, without white space",
         Most::Count(&RoleRecord::INLINE_CHARACTERS_MAX),
         "LimitExceeded",
     ),
     Limit(
-        "pairs of an action and a resource in a simulation",
+        "action and resource pairs in a simulation",
         Most::Count(&simulation::QUESTIONS_MAX),
         "InvalidInput",
     ),

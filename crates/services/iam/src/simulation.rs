@@ -114,7 +114,7 @@ fn require_affordable(policies: usize, texts: usize, questions: usize) -> Result
     if steps <= STEPS_MAX {
         return Ok(());
     }
-    let what = "steps: bytes of policies times bytes of texts times questions";
+    let what = "steps (policy bytes times input bytes times evaluations)";
     Err(invalid(text::simulation_too_large(what, STEPS_MAX)))
 }
 

@@ -68,11 +68,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "DecodeAuthorizationMessage",
-        "Denied calls of all services have such a message, in the header `x-strongroom-encoded-authorization-message`.",
+        "Denied calls of all services return an encoded message in the header `x-strongroom-encoded-authorization-message`.",
     ),
     (
         "GetAccessKeyInfo",
-        "Knows the long-term, temporary and deleted keys of the accounts on this server. It may not know a temporary key that an older version issued, or a key that an older version deleted.",
+        "Recognizes the long-term, temporary and deleted keys of the accounts on this server. It may not recognize a temporary key that an older version issued, or a key that an older version deleted.",
     ),
 ];
 

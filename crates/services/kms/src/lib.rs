@@ -138,9 +138,12 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "CreateGrant",
-        "A grant works at once. An encryption context with two names that differ only in case fits no constraint.",
+        "A grant takes effect immediately. An encryption context with two keys that differ only in case matches no constraint.",
     ),
-    ("CreateKey", "If a policy is malformed, the text says how."),
+    (
+        "CreateKey",
+        "If the policy is malformed, the error message gives the reason.",
+    ),
     (
         "Decrypt",
         "Cannot decrypt ciphertext of AWS, whose keys never leave AWS.",
@@ -155,11 +158,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "GetKeyLastUsage",
-        "After a crash, uses of the last half minute may be missing. So may uses while more than 65,536 keys await recording.",
+        "After a crash, uses from the last 30 seconds may be missing. Uses may also be missing while more than 65,536 keys await recording.",
     ),
     (
         "ListKeys",
-        "The list of keys that other accounts share is empty, because there is no RAM.",
+        "The list of keys shared by other accounts is empty, because AWS RAM is not supported.",
     ),
     (
         "ListRetirableGrants",
@@ -167,15 +170,15 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "PutKeyPolicy",
-        "If the policy is malformed, the text says how.",
+        "If the policy is malformed, the error message gives the reason.",
     ),
     (
         "ReplicateKey",
-        "You can use the replica as soon as the call returns, although the answer says Creating, as AWS's does. If a policy is malformed, the text says how.",
+        "You can use the replica as soon as the call returns, although the response reports Creating, as in AWS. If the policy is malformed, the error message gives the reason.",
     ),
     (
         "RotateKeyOnDemand",
-        "Rotates before it answers, so OnDemandRotationStartDate never appears, and a second call rotates again.",
+        "Rotates before it returns, so OnDemandRotationStartDate never appears, and a second call rotates again.",
     ),
     (
         "ScheduleKeyDeletion",
@@ -183,7 +186,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "UpdatePrimaryRegion",
-        "Takes effect at once; no key is ever Updating.",
+        "Takes effect immediately; keys never enter the Updating state.",
     ),
 ];
 
@@ -210,12 +213,12 @@ const LIMITS: &[Limit] = &[
         "LimitExceededException",
     ),
     Limit(
-        "pairs in a constraint of a grant",
+        "encryption context pairs in a grant constraint",
         Most::Count(&grants::CONTEXT_PAIRS_MAX),
         "ValidationException",
     ),
     Limit(
-        "characters of a value in a constraint of a grant",
+        "characters of a value in a grant constraint",
         Most::Count(&grants::CONTEXT_VALUE_LENGTH_MAX),
         "ValidationException",
     ),
@@ -225,17 +228,17 @@ const LIMITS: &[Limit] = &[
         "TagException",
     ),
     Limit(
-        "rotations of a key on demand",
+        "on-demand rotations of a key",
         Most::Count(&rotation::ON_DEMAND_ROTATIONS_MAX),
         "LimitExceededException",
     ),
     Limit(
-        "materials of a key that is replicated",
+        "key materials of a replicated key",
         Most::Count(&multi_region::REPLICATED_MATERIALS_MAX),
         "LimitExceededException",
     ),
     Limit(
-        "time until the key process begins to make an RSA key pair",
+        "wait for the key process to start generating an RSA key pair",
         Most::Time(RSA_WAIT_MAX),
         "ThrottlingException",
     ),

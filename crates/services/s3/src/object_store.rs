@@ -107,7 +107,9 @@ pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> 
     let record = record.map_err(|failure| s3_error(&failure))?;
     let reason = match (mismatch(nodes, &record, name), &record.name) {
         (None, Some(_)) => return Ok(()),
-        (None, None) => "no gateway has shown a store that holds the cluster's buckets".to_owned(),
+        (None, None) => {
+            "no gateway has connected with a store that holds the cluster's buckets".to_owned()
+        }
         (Some(reason), _) => reason,
     };
     let last = kms.extensions.get::<LastRefusal>();
@@ -122,7 +124,8 @@ pub(super) async fn require(kms: &Kms, name: Option<&str>) -> Result<(), Error> 
 /// Lets the next gateway record its store, and audits that as `ForgetObjectStore`.
 pub async fn forget(kms: &Kms) -> Result<(), Unchanged> {
     if kms.nodes().is_none() {
-        let reason = "a single machine records no store; start the gateway with the new one";
+        let reason =
+            "a single server does not record its store; start the gateway with the new one";
         return Err(Unchanged::Refused(reason.to_owned()));
     }
     kms.check_room()?;

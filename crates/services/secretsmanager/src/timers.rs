@@ -57,7 +57,7 @@ pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
             // The next round looks again.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => {
-                tracing::warn!(%failure, secret = name.name, "a change of a secret is delayed")
+                tracing::warn!(%failure, secret = name.name, "a secret's timer failed; retrying")
             }
         }
     }

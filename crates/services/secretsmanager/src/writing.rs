@@ -324,7 +324,7 @@ async fn change_key(
                     %failure,
                     secret = secret.arn,
                     version = version.id,
-                    "a version stays under its former key; repeat UpdateSecret when both are usable"
+                    "a version remains under its former key; repeat UpdateSecret when both keys are usable"
                 );
                 continue;
             }

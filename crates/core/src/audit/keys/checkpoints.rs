@@ -31,7 +31,7 @@ impl CheckpointSigner for Checkpoints {
                 Err(unsigned) => {
                     tracing::debug!(
                         %unsigned,
-                        "a checkpoint was not signed; it is asked for again"
+                        "cannot sign an audit checkpoint; retrying"
                     );
                 }
             }

@@ -42,7 +42,7 @@ pub async fn look_after_checkpoint_keys(
     }
     let keys = state.records.list_audit_keys()?;
     if let Err(error) = publish(&keys, log) {
-        tracing::warn!(%error, "the public keys of the audit log could not be written; it is tried again");
+        tracing::warn!(%error, "cannot write the public keys of the audit log; retrying");
     }
     Ok(())
 }
@@ -142,7 +142,7 @@ async fn make(
     tracing::info!(
         signs,
         id = hex::encode(&record.id),
-        "key for the audit log made"
+        "audit signing key created"
     );
     keys.refresh(&state.records)
 }

@@ -90,7 +90,7 @@ impl Segment {
                 Err(LogError::Damaged { offset, .. }) => tracing::error!(
                     path = %path.display(),
                     offset,
-                    "the audit log is damaged; it goes on from what is intact before: run `strongroom audit verify`"
+                    "the audit log is damaged; continuing from the last intact record; run `strongroom audit verify`"
                 ),
             }
         }

@@ -53,7 +53,7 @@ impl Reserve {
             reserve.state = ReserveState::Whole;
         } else {
             tracing::error!(
-                "there is no room on the disk for the audit log's reserve: changes are refused"
+                "the disk has no space for the audit log's reserve; changes are refused until you free space"
             );
         }
         Ok(reserve)
@@ -69,7 +69,7 @@ impl Reserve {
             return false;
         }
         tracing::error!(
-            "the disk is full: the audit log lives on its reserve, changes are refused"
+            "the disk is full: the audit log is using its reserve, and changes are refused until you free space"
         );
         self.state = ReserveState::InUse;
         self.release();
@@ -80,7 +80,7 @@ impl Reserve {
     pub(super) fn use_up(&mut self) {
         if self.state == ReserveState::InUse {
             tracing::error!(
-                "the disk is full and the audit log's reserve is used up: every call fails"
+                "the disk is full and the audit log's reserve is used up; every call fails until you free space"
             );
             self.state = ReserveState::UsedUp;
         }
@@ -99,7 +99,7 @@ impl Reserve {
             return;
         }
         if self.allocate().is_ok() {
-            tracing::info!("the audit log has its reserve again: changes are let in");
+            tracing::info!("the audit log's reserve is restored; changes are accepted again");
             self.state = ReserveState::Whole;
         }
     }

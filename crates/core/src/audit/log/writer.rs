@@ -204,7 +204,7 @@ impl Writer {
                 self.segment = segment;
                 self.interner.begin_segment();
             }
-            Err(error) => tracing::error!(%error, "no new segment of the audit log can be begun"),
+            Err(error) => tracing::error!(%error, "cannot start a new segment of the audit log"),
         }
     }
 

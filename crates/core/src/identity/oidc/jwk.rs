@@ -88,7 +88,7 @@ pub(super) struct Key {
 
 /// Reads a JWK set. RFC 7517 §5: keys that are not understood are passed over.
 pub(super) fn read_set(bytes: &[u8]) -> Result<Vec<Key>, InvalidProvider> {
-    let not_a_set = InvalidProvider("the keys are no JWK set");
+    let not_a_set = InvalidProvider("the keys are not a JWK set");
     let set = json::parse(bytes).map_err(|_| not_a_set)?;
     let Some(Json::Array(items)) = set.get("keys") else {
         return Err(not_a_set);

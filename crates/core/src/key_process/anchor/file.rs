@@ -50,7 +50,8 @@ impl AnchorFile {
         match slots.iter().filter_map(|slot| age(slot)).max() {
             None if length > 0 => Err(no_anchor()),
             Some(newest) if newest > (0, 0) => {
-                let told = "it is the anchor of another store; name another file, or remove it";
+                let told =
+                    "it is the anchor of another store; choose a different file, or remove it";
                 Err(io::Error::new(ErrorKind::AlreadyExists, told))
             }
             _ => Ok(()),
@@ -109,7 +110,7 @@ fn length_for_anchor(path: &Path) -> io::Result<u64> {
 }
 
 fn no_anchor() -> io::Error {
-    let told = "something else is there, which is no anchor; name another file";
+    let told = "it exists and is not an anchor; choose a different file";
     io::Error::new(ErrorKind::AlreadyExists, told)
 }
 

@@ -37,7 +37,7 @@ impl Anchor for Link {
             }
             tracing::warn!(
                 %error,
-                "the key process makes no statement of the store: nothing is changed"
+                "the key process did not authenticate the store's new state; nothing was changed"
             );
             StoreError::Unanchored
         })

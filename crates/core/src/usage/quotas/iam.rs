@@ -76,10 +76,10 @@ impl Given {
     pub(super) fn new(written: &BTreeMap<String, usize>) -> Result<Self, String> {
         let given = written.iter().map(|(name, given)| {
             let known = ALL.iter().find(|quota| quota.written == name);
-            let known = known.ok_or_else(|| format!("there is no quota {name} of IAM"))?;
+            let known = known.ok_or_else(|| format!("there is no IAM quota {name}"))?;
             match *given <= known.max {
                 true => Ok((known.written, *given)),
-                false => Err(format!("the quota {name} is {} at most", known.max)),
+                false => Err(format!("the quota {name} must be at most {}", known.max)),
             }
         });
         Ok(Self(given.collect::<Result<_, _>>()?))

@@ -55,7 +55,7 @@ impl Resources {
     /// What is in force; `defaults` count where nothing is said.
     pub(super) fn with(self, defaults: Defaults) -> Result<Self, String> {
         let too_many = |name, most: &dyn Display| {
-            let text = format!("the quota {name} is {most} at most");
+            let text = format!("the quota {name} must be at most {most}");
             Err(text)
         };
         if self.aliases_per_key > Some(ALIASES_PER_KEY_MAX) {

@@ -60,13 +60,16 @@ async fn what_is_due_on_the_way_happens_at_its_time_before_the_answer() {
 async fn the_clock_goes_where_it_can_or_says_why_not() {
     let bench = Bench::new().await;
     let refusals = [
-        (json!({"advance": "-1d"}), "\"-1d\" is no duration"),
-        (json!({"advance": "4000d"}), "ten years at most"),
+        (json!({"advance": "-1d"}), "\"-1d\" is not a duration"),
+        (json!({"advance": "4000d"}), "at most ten years"),
         (
             json!({"to": "2026-12-31T00:00:00Z"}),
-            "never goes back: it is 2027-01-15T08:00:00Z",
+            "cannot move back: it is already 2027-01-15T08:00:00Z",
         ),
-        (json!({"to": "tomorrow"}), "\"tomorrow\" is no time"),
+        (
+            json!({"to": "tomorrow"}),
+            "\"tomorrow\" is not a valid time",
+        ),
         (json!({"by": "1d"}), "unknown variant `by`"),
         (json!({}), "cannot be read"),
     ];

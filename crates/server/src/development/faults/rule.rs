@@ -117,7 +117,7 @@ impl Rule {
             operations: operations.collect::<Result<_, _>>()?,
             account: account
                 .transpose()
-                .map_err(|_| "account is no account id: it has 12 digits")?,
+                .map_err(|_| "account must be a 12-digit account ID")?,
             caller: written.caller.as_deref().map(caller).transpose()?,
             key: written.key.as_deref().map(key).transpose()?,
             when: when(written)?,
@@ -127,7 +127,7 @@ impl Rule {
             struck: AtomicU64::new(0),
         };
         if rule.end.is_none() && written.latency.is_none() {
-            return Err("nothing happens: it needs latency, error or cut".to_owned());
+            return Err("the rule has no effect: set latency, error or cut".to_owned());
         }
         Ok(rule)
     }
@@ -243,8 +243,8 @@ fn when(written: &Written) -> Result<When, String> {
         (Some(calls), None, None) => Ok(When::First(calls)),
         (None, Some(calls @ 1..), None) => Ok(When::Every(calls)),
         (None, None, Some(chance)) if (0.0..=1.0).contains(&chance) => Ok(When::Chance(chance)),
-        (None, Some(0), None) => Err("every is at least 1".to_owned()),
-        (None, None, Some(_)) => Err("chance is from 0 to 1".to_owned()),
+        (None, Some(0), None) => Err("every must be at least 1".to_owned()),
+        (None, None, Some(_)) => Err("chance must be between 0 and 1".to_owned()),
         _ => Err("only one of next, every and chance can be given".to_owned()),
     }
 }
@@ -256,7 +256,9 @@ fn latency(written: Option<&Latency>) -> Result<(Duration, Duration), String> {
         Some(Latency::Between([least, most])) => (duration(least)?, duration(most)?),
     };
     if least > most || most > LATENCY_MAX {
-        return Err("latency is a range from less to more, and 10m at most".to_owned());
+        return Err(
+            "latency must be at most 10m, and a range must start with its lower bound".to_owned(),
+        );
     }
     Ok((least, most))
 }
@@ -270,7 +272,7 @@ fn end(written: &Written) -> Result<Option<End>, String> {
             let exception = exception.ok_or_else(|| format!("KMS has no exception {name:?}"))?;
             Ok(Some(End::Error(exception, message.clone())))
         }
-        (None, _, Some(_)) => Err("message is the text of an error".to_owned()),
+        (None, _, Some(_)) => Err("message requires error".to_owned()),
         (Some(_), Some(_), _) => Err("only one of error and cut can be given".to_owned()),
     }
 }

@@ -232,7 +232,7 @@ fn rules_that_cannot_be_are_refused() {
         (json!({"faults": []}), "unknown field `faults`"),
         (
             json!({"fault": [{"error": error}, {}]}),
-            "fault 2: nothing happens",
+            "fault 2: the rule has no effect",
         ),
         (
             json!({"fault": [{"error": "Bang"}]}),
@@ -248,11 +248,11 @@ fn rules_that_cannot_be_are_refused() {
         ),
         (
             json!({"fault": [{"error": error, "every": 0}]}),
-            "every is at least 1",
+            "every must be at least 1",
         ),
         (
             json!({"fault": [{"error": error, "chance": 1.5}]}),
-            "chance is from 0 to 1",
+            "chance must be between 0 and 1",
         ),
         (
             json!({"fault": [{"error": error, "operations": ["Fly"]}]}),
@@ -260,23 +260,29 @@ fn rules_that_cannot_be_are_refused() {
         ),
         (
             json!({"fault": [{"error": error, "account": "me"}]}),
-            "account is no account id",
+            "account must be a 12-digit account ID",
         ),
-        (json!({"fault": [{"latency": "1 year"}]}), "is no duration"),
+        (
+            json!({"fault": [{"latency": "1 year"}]}),
+            "is not a duration",
+        ),
         (
             json!({"fault": [{"latency": ["2s", "1s"]}]}),
-            "from less to more",
+            "must start with its lower bound",
         ),
-        (json!({"fault": [{"latency": "11m"}]}), "10m at most"),
+        (json!({"fault": [{"latency": "11m"}]}), "at most 10m"),
         (
             json!({"fault": [{"latency": "1s", "message": "no"}]}),
-            "text of an error",
+            "message requires error",
         ),
         (
             json!({"fault": vec![json!({"error": error}); 101]}),
             "more than 100 rules",
         ),
-        (json!({"consistency": {"grants": "soon"}}), "is no duration"),
+        (
+            json!({"consistency": {"grants": "soon"}}),
+            "is not a duration",
+        ),
         (
             json!({"quotas": {"requests": {"Fly": 1}}}),
             "no request quota Fly",

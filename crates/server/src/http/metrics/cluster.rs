@@ -46,12 +46,12 @@ impl Cluster {
         )?;
         families.gauge(
             "cluster_nodes_present",
-            "Nodes that keep up with the leader.",
+            "Nodes that are up to date with the leader.",
             Some(self.present),
         )?;
         families.gauge(
             "cluster_store_used_ratio",
-            "The share of etcd's quota that is in use. Changes are refused from 0.8.",
+            "Fraction of etcd's quota in use. Changes are refused at 0.8 and above.",
             self.used_ratio,
         )
     }

@@ -55,19 +55,19 @@ impl Standing {
     pub(super) fn tell(&self, families: &mut Families<'_>) -> fmt::Result {
         families.gauge(
             "key_process_calls_in_flight",
-            "Calls that wait for a reply of the key process.",
+            "Calls waiting for a reply from the key process.",
             Some(self.calls_in_flight),
         )?;
         families.gauge(
             "sealed",
-            "1 while the domain is sealed, else 0.",
+            "1 while the server is sealed, else 0.",
             Some(u32::from(self.open.is_none())),
         )?;
         self.tell_audit(families)?;
         self.tell_open(families)?;
         families.info(
             "build",
-            "What runs here.",
+            "The running version.",
             &[("version", env!("CARGO_PKG_VERSION"))],
         )
     }
@@ -80,17 +80,17 @@ impl Standing {
         )?;
         families.gauge(
             "audit_queue_records",
-            "Records that wait to be written to the audit log.",
+            "Records waiting to be written to the audit log.",
             Some(self.audit.queue),
         )?;
         families.seconds(
             "audit_unsynced",
-            "Since when the oldest record is written that the disk may not have; 0 when it has all.",
+            "Age of the oldest audit record not yet synced to disk; 0 if all are synced.",
             Some(self.audit.unsynced.unwrap_or_default().as_secs_f64()),
         )?;
         families.gauge(
             "audit_reserve",
-            "Room on the disk kept for the audit log: 2 whole, 1 in use, 0 used up.",
+            "State of the disk space reserved for the audit log: 2 intact, 1 in use, 0 exhausted.",
             Some(reserve_number(self.audit.reserve)),
         )?;
         families.seconds(
@@ -102,7 +102,7 @@ impl Standing {
         )?;
         families.gauge(
             "audit_passed_over_records",
-            "Damaged records in the outbox, which the audit log will not have.",
+            "Damaged outbox records that will not reach the audit log.",
             Some(self.audit.passed_over),
         )
     }
@@ -114,32 +114,32 @@ impl Standing {
         }
         families.gauge(
             "store_writable",
-            "1 while the store takes changes, else 0.",
+            "1 while the store accepts changes, else 0.",
             open.map(|open| u32::from(open.store_writable)),
         )?;
         families.gauge(
             "audit_outbox_records",
-            "Records of mutations that the audit log does not have yet, counted up to 1000.",
+            "Change records not yet moved to the audit log, counted up to 1000.",
             open.and_then(|open| open.outbox_records),
         )?;
         families.gauge(
             "measurements_dropped",
-            "Uses that CloudWatch's metrics lack for want of room in memory, since the domain was opened.",
+            "Samples dropped from CloudWatch metrics since unsealing because the memory buffer was full.",
             open.map(|open| open.measurements_dropped),
         )?;
         families.seconds(
             "alarm_evaluation_lag",
-            "How far the slowest account's alarms lagged when the present minute began.",
+            "Alarm evaluation lag of the slowest account at the start of the current minute.",
             open.map(|open| open.alarms.0.as_secs_f64()),
         )?;
         families.gauge(
             "alarm_evaluation_failures",
-            "Evaluations of alarms that failed since the domain was opened.",
+            "Failed alarm evaluations since unsealing.",
             open.map(|open| open.alarms.1),
         )?;
         families.seconds(
             "ca_earliest_expiry_timestamp",
-            "When the first certificate authority that is neither disabled nor deleted expires.",
+            "Earliest expiry of a certificate authority that is neither disabled nor deleted.",
             open.and_then(|open| open.certificates.authority.map(|end| end as f64)),
         )?;
         families.seconds(
@@ -159,12 +159,12 @@ impl Standing {
         )?;
         families.gauge(
             "keys_pending_deletion",
-            "Keys whose next event is their deletion.",
+            "Keys whose next scheduled event is deletion.",
             open.map(|open| open.keys_pending_deletion),
         )?;
         families.gauge(
             "seconds_until_key_material_expiration",
-            "Seconds until the first key material that is imported expires.",
+            "Seconds until the earliest expiry of imported key material.",
             open.and_then(|open| open.expiry_seconds),
         )
     }

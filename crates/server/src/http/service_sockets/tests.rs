@@ -27,7 +27,7 @@ async fn a_socket_is_its_users_own() {
     assert!(
         refused
             .to_string()
-            .ends_with("somebody listens there already"),
+            .ends_with("another process is already listening on it"),
         "{refused}"
     );
     drop(socket);
@@ -43,11 +43,11 @@ async fn what_others_could_reach_or_is_no_socket_is_refused() {
     fs::write(folder.path().join("store.db"), "precious").unwrap();
     let long = "x".repeat(108);
     for (principal, name, expected) in [
-        ("s3.amazonaws.com", "open/s3.sock", "and mode 0700"),
+        ("s3.amazonaws.com", "open/s3.sock", "and have mode 0700"),
         (
             "s3.amazonaws.com",
             "store.db",
-            "something that is no socket is there",
+            "the path exists and is not a socket",
         ),
         (
             "s3.amazonaws.com",

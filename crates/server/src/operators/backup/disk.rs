@@ -80,8 +80,7 @@ struct NoRoom;
 impl fmt::Display for NoRoom {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(
-            "the backup was given up, because the disk of the data folder has too little room left for the server; \
-             write it to another disk",
+            "the backup was aborted, because the data folder's disk has too little space left for the server; write it to another disk",
         )
     }
 }

@@ -84,19 +84,19 @@ impl fmt::Display for NotMade {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Folder(FolderError::OtherKind { .. }) => out.write_str(
-                "this data folder was made by dev, which keeps the key beside the data; stop the server and copy the folder",
+                "this data folder was created by dev, which stores the key with the data; stop the server and copy the folder",
             ),
             Self::Folder(error) => error.fmt(out),
             Self::Store(error) => error.fmt(out),
             Self::Records(StoreError::Damaged) => out.write_str(
-                "records of the store are damaged or missing; keep the backups that you have",
+                "records in the store are damaged or missing; keep your existing backups",
             ),
             Self::Records(error) => write!(out, "the store cannot be read: {error}"),
             Self::Unused => out.write_str("this server was never unsealed: there is nothing to back up"),
             Self::NoSeal => DomainError::NoSeal.fmt(out),
             Self::OtherSeal => write!(
                 out,
-                "{SEAL_FILE} is that of another domain than the store; put back the one that belongs to it"
+                "{SEAL_FILE} belongs to a different domain than the store; restore the matching file"
             ),
             Self::Changing => out.write_str("the domain key is being replaced; try again"),
             Self::File(path, error) => write!(out, "{}: {error}", path.display()),

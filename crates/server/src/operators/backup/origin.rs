@@ -110,7 +110,7 @@ async fn try_to_go_back(server: &Arc<Server>, name: &str) -> Result<Option<u64>,
     }
     let store = found.store.filter(|at| origin.is_at(at.epoch, at.sequence));
     let store =
-        store.ok_or("the store is no longer that of the backup; see `strongroom anchor show`")?;
+        store.ok_or("the store no longer matches the backup; see `strongroom anchor show`")?;
     if !found.is_store_as_stated {
         return Err(
             "records were changed in the backup or since it was restored; restore another copy"

@@ -121,11 +121,11 @@ fn what_does_not_belong_together_is_not_backed_up() {
     };
     check(
         &[],
-        "hsm.seal is missing; restore it from where it is kept, without it no key can be used",
+        "hsm.seal is missing; restore it from a copy, because no key can be used without it",
     );
     check(
         &[("hsm.seal", &seal([8; 16]))],
-        "hsm.seal is that of another domain than the store; put back the one that belongs to it",
+        "hsm.seal belongs to a different domain than the store; restore the matching file",
     );
 }
 

@@ -413,8 +413,7 @@ fn action(text: &str) -> Result<String, Unexplained> {
     }
     let known = known_action(text).unwrap_or(text);
     if known == "kms:RetireGrant" {
-        let text =
-            "who may retire a grant is decided by the grant itself; see `aws kms list-grants`";
+        let text = "the grant itself determines who may retire it; see `aws kms list-grants`";
         return Err(Unexplained::Question(text.to_owned()));
     }
     Ok(known.to_owned())

@@ -176,7 +176,7 @@ pub(in crate::services) fn repeat(
         ));
     }
     let Some(caller) = caller(call.kms, call.caller.account, request)? else {
-        return Ok(unknown("the principal does not exist any more"));
+        return Ok(unknown("the principal no longer exists"));
     };
     let posed = pose(&decision.action, resource, caller, request);
     let requester = posed.requester(call.kms)?;

@@ -389,7 +389,7 @@ async fn what_cannot_be_answered_is_refused() {
         (federated, "kms:Encrypt", &key, "are in its token"),
         (ROOT, "Encrypt", &key, "is not an action"),
         (ROOT, "kms:*", &key, "is not an action"),
-        (ROOT, "kms:RetireGrant", &key, "by the grant itself"),
+        (ROOT, "kms:RetireGrant", &key, "the grant itself determines"),
         (
             ROOT,
             "kms:Encrypt",

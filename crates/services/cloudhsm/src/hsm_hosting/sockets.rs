@@ -177,7 +177,7 @@ fn file_id(path: &Path) -> io::Result<(u64, u64)> {
 
 fn too_long(path: &Path) -> io::Error {
     let text = format!(
-        "{} is too long for a socket: name a shorter folder in [hsm]",
+        "{} is too long for a socket; set a shorter folder in [hsm]",
         path.display()
     );
     io::Error::new(ErrorKind::InvalidInput, text)

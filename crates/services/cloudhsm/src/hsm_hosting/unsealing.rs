@@ -16,7 +16,7 @@ use crate::registry::{HsmRegistry, RunState, UnsealEndpoint, UnsealRequest};
 /// The backoff between attempts to fetch the secret.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
-const WRONG_SECRET: &str = "the secret that [seal] names does not unseal it";
+const WRONG_SECRET: &str = "the secret configured in [seal] does not unseal it";
 
 /// An HSM that has loaded the domain's seal.
 pub(super) struct SealedHsm<'h> {

@@ -436,7 +436,7 @@ impl At<'_> {
     }
 
     async fn unread(&self, unread: &Unread) -> Result<Next, Failure> {
-        tracing::error!(%unread, "delivery stands still");
+        tracing::error!(%unread, "audit log delivery is stalled");
         let error = match unread {
             Unread::Damaged(_) => "AuditLogDamaged",
             Unread::Failed(_) => "AuditLogUnreadable",

@@ -141,7 +141,7 @@ fn record(payload: &[u8]) -> Option<Record> {
     }
     Record::decode(payload)
         .inspect_err(
-            |error| tracing::error!(%error, "an audit record cannot be read: not delivered"),
+            |error| tracing::error!(%error, "an audit record cannot be read and is not delivered"),
         )
         .ok()
 }

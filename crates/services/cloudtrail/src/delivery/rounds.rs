@@ -32,7 +32,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
     let mut rounds = Rounds::default();
     while kms.strong_count() > 0 {
         if let Err(failure) = rounds.round(&kms, &delivery, sink, &log).await {
-            tracing::warn!(%failure, "trails could not be looked at; it is tried again");
+            tracing::warn!(%failure, "cannot check the trails for pending deliveries; retrying");
         }
         tokio::time::sleep(TICK).await;
     }
@@ -139,7 +139,7 @@ impl Rounds {
             Err(failure) => {
                 tracing::warn!(
                     %failure,
-                    "a trail could not be delivered; it is tried again"
+                    "a trail could not be delivered; retrying"
                 );
                 turn.pause.after_failure()
             }
@@ -232,7 +232,7 @@ async fn deliver_region(
             progress::finish(&kms, *put, outcome).await?;
         }
         if let Some(error) = failed {
-            tracing::warn!(trail = name.arn(), %region, %error, "delivery failed; it is tried again");
+            tracing::warn!(trail = name.arn(), %region, %error, "audit log delivery failed; retrying");
             return Ok(Delivered::Failed);
         }
         if ends_turn {

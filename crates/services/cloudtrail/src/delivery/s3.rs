@@ -154,7 +154,7 @@ fn unreachable(error: Unreachable) -> SinkError {
         Unreachable::Timeout => SinkError::timeout(),
         Unreachable::Connect(_) | Unreachable::Ended(_) => SinkError::unreachable(),
         Unreachable::Tls(error) => {
-            tracing::warn!(%error, "TLS with the S3 endpoint of delivery failed");
+            tracing::warn!(%error, "TLS connection to the S3 delivery endpoint failed");
             SinkError::new("TlsFailed")
         }
     }

@@ -81,7 +81,7 @@ pub(super) async fn run(kms: Weak<Kms>, delivery: Arc<Delivery>, log: PathBuf) {
                 TICK
             }
             Err(stopped) => {
-                tracing::warn!(%stopped, "the syslog stream stands still; it is tried again");
+                tracing::warn!(%stopped, "the syslog stream is stalled; retrying");
                 pause.after_failure()
             }
         };

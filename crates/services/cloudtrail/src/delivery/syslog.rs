@@ -120,7 +120,7 @@ impl SyslogSink {
         }
         tracing::warn!(
             bytes = message.len(),
-            "an event is longer than a datagram: it is sent to syslog without what was asked for and answered"
+            "an event does not fit in a datagram; sending it to syslog without its request parameters and response elements"
         );
         // Nobody hides what they do by asking for much.
         let short = without_contents(event).map(|event| written(&event));
@@ -131,7 +131,7 @@ impl SyslogSink {
         match sent {
             // It will never fit, and must not keep back what comes after it.
             Err(error) if is_too_long(&error) => {
-                tracing::error!("an event is longer than a datagram: not sent to syslog");
+                tracing::error!("an event does not fit in a datagram and was not sent to syslog");
                 Ok(())
             }
             sent => sent,

@@ -162,10 +162,10 @@ async fn record_attempt(
         Ok(()) => (Next::Proceed, None),
         Err(error) if is_old(kms, sent) || error.is_final() => {
             let (topic, alarm) = (&sent.topic, &sent.alarm.name);
-            tracing::error!(topic, alarm, %error, "an alarm notification was given up");
+            tracing::error!(topic, alarm, %error, "abandoned the delivery of an alarm notification");
             (
                 Next::Proceed,
-                Some(format!("{error} Delivery was given up.")),
+                Some(format!("{error} Delivery was abandoned.")),
             )
         }
         Err(_) if sent.has_failed => return Ok(Next::Retry),

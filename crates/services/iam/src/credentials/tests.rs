@@ -169,7 +169,7 @@ async fn certificates_are_read_kept_and_deleted() {
 
     let status = |status| [DAVE, id, ("Status", status)];
     done(&bench, &[("UpdateSigningCertificate", &status("Inactive"))]).await;
-    let text = "The status can be set to Active or Inactive.";
+    let text = "The status must be Active or Inactive.";
     let unfit = status("Expired");
     check(
         &bench,

@@ -125,7 +125,7 @@ async fn what_cannot_be_is_refused_in_awss_words() {
             "CreateOpenIDConnectProvider",
             vec![("Url", "http://id.example.com")],
             "InvalidInput",
-            "http://id.example.com is no https URL of a host in lower case and a path.",
+            "http://id.example.com is not a valid provider URL. Use https, a lower-case host name and an optional path.",
         ),
         (
             "CreateOpenIDConnectProvider",

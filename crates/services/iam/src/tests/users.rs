@@ -269,7 +269,7 @@ async fn access_keys_belong_to_one_user() {
         ("AccessKeyId", &key),
         ("Status", "Expired"),
     ];
-    let text = "The status can be set to Active or Inactive.";
+    let text = "The status must be Active or Inactive.";
     refused(&bench, "UpdateAccessKey", &expired, "InvalidInput", text).await;
 }
 

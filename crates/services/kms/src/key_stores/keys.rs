@@ -118,7 +118,7 @@ impl NewKey {
                 .await
         {
             let (cluster, label) = (&settings.cluster, KeyName::of(record).arn());
-            tracing::warn!(cluster, label, %error, "an unused key stays in its cluster");
+            tracing::warn!(cluster, label, %error, "cannot destroy an unused HSM key; it stays in its cluster");
         }
     }
 }

@@ -117,7 +117,7 @@ async fn claims_bind_the_session() {
             &[("RoleSessionName", "Given")],
             (
                 validation,
-                "RoleSessionName must be the role_session_name that the ID Token claims",
+                "RoleSessionName must match the role_session_name claim of the ID Token",
             ),
         ),
         (
