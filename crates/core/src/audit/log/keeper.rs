@@ -21,6 +21,8 @@ const ASK_DELAY: Duration = Duration::from_millis(8);
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(20);
 /// After an answer that did not come, the next is asked for.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
+/// How long `settle` waits for a signature: long enough to ask twice.
+const SETTLE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// What the keeper is told.
 pub(super) enum Message {
@@ -40,6 +42,8 @@ pub(super) struct Keeper {
     signing: Arc<Signing>,
     pending: Option<PendingSignature>,
     requests: u64,
+    /// The callers of `settle` that wait for a signature, each with its deadline.
+    settling: Vec<(Instant, Done)>,
 }
 
 /// A request for a signature that is not answered.
@@ -55,6 +59,7 @@ impl Keeper {
             signing,
             pending: None,
             requests: 0,
+            settling: Vec::new(),
         }
     }
 
@@ -82,8 +87,10 @@ impl Keeper {
             Message::Settle(done) => {
                 let now = self.now();
                 let mut writer = self.shared.writer();
-                writer.unsynced_since.get_or_insert(now);
-                writer.waiting.push(done);
+                if self.pending.is_none() && writer.has_unsigned() {
+                    writer.unsigned_since = Some(now);
+                }
+                self.settling.push((later(now, SETTLE_WAIT_MAX), done));
             }
             Message::Signed {
                 request,
@@ -145,13 +152,34 @@ impl Keeper {
         if is_due(ask_due) {
             self.ask();
         }
-        let sync_due = self.sync_due(&self.shared.writer());
-        if is_due(sync_due) {
+        self.finish_settling(now);
+        let is_sync_due = {
+            let writer = self.shared.writer();
+            // A record may have arrived since the check above. Its signature is requested first.
+            is_due(self.sync_due(&writer))
+                && self.ask_due(&writer).is_none_or(|due| due > self.now())
+        };
+        if is_sync_due {
             self.sync();
         }
         let mut writer = self.shared.writer();
         if is_due(writer.retake_at) {
             writer.retake_reserve();
+        }
+    }
+
+    /// Answers the callers of `settle` once no signature is awaited, or at their deadline.
+    fn finish_settling(&mut self, now: Instant) {
+        let is_awaited = self.pending.is_some();
+        let finished = |(deadline, _): &mut (Instant, Done)| !is_awaited || *deadline <= now;
+        let finished: Vec<_> = self.settling.extract_if(.., finished).collect();
+        if finished.is_empty() {
+            return;
+        }
+        self.sync();
+        for (_, done) in finished {
+            // The caller may have stopped waiting.
+            let _ = done.send(Ok(()));
         }
     }
 
@@ -163,6 +191,7 @@ impl Keeper {
                 self.ask_due(&writer),
                 self.sync_due(&writer),
                 writer.retake_at,
+                self.settling.first().map(|(deadline, _)| *deadline),
             ];
             due.into_iter().flatten().min()?
         };
@@ -178,7 +207,7 @@ impl Keeper {
         if let Some(pending) = &self.pending {
             return Some(later(pending.at, ASK_AGAIN));
         }
-        let delay = if writer.waiting.is_empty() {
+        let delay = if writer.waiting.is_empty() && self.settling.is_empty() {
             ASK_DELAY
         } else {
             Duration::ZERO

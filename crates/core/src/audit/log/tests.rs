@@ -1,13 +1,14 @@
 //! A log in a folder of its own, and signers that answer, are slow, or are dead.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use strongroom_audit::log::checkpoint_key_id;
 use strongroom_audit::{
     Begins, Checkpoint, CheckpointKeyId, Fault, LogReader, Record, Report, Stop, Verifier,
 };
-use strongroom_base::Env;
+use strongroom_base::env::SystemClock;
+use strongroom_base::{Clock, Env, Instant, UnixMillis};
 use strongroom_crypto::signature::Ed25519KeyPair;
 
 use super::{
@@ -24,6 +25,28 @@ const RESERVE_BYTES: u64 = 1 << 16;
 struct Bench {
     folder: tempfile::TempDir,
     signer: Arc<Signer>,
+    clock: Arc<StoppableClock>,
+}
+
+/// The system clock until it is stopped. Then no timeout ends, however slow the machine is.
+#[derive(Default)]
+struct StoppableClock(OnceLock<Instant>);
+
+impl StoppableClock {
+    fn stop(&self) {
+        self.0.get_or_init(|| SystemClock.monotonic());
+    }
+}
+
+impl Clock for StoppableClock {
+    fn now(&self) -> UnixMillis {
+        SystemClock.now()
+    }
+
+    fn monotonic(&self) -> Instant {
+        let running = SystemClock.monotonic();
+        self.0.get().copied().unwrap_or(running)
+    }
 }
 
 impl Bench {
@@ -31,6 +54,7 @@ impl Bench {
         Self {
             folder: tempfile::tempdir().unwrap(),
             signer: Arc::new(Signer::new(Habit::Answers)),
+            clock: Arc::default(),
         }
     }
 
@@ -43,7 +67,11 @@ impl Bench {
         let options = AuditOptions {
             reserve_bytes: RESERVE_BYTES,
         };
-        AuditLog::open(&self.path(), &Env::system(), options).unwrap()
+        let env = Env {
+            clock: Arc::clone(&self.clock) as _,
+            ..Env::system()
+        };
+        AuditLog::open(&self.path(), &env, options).unwrap()
     }
 
     fn open_signed(&self) -> AuditLog {

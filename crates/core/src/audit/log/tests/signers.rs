@@ -18,8 +18,25 @@ async fn everything_is_signed_for_once_it_is_settled() {
 }
 
 #[tokio::test]
+async fn settling_waits_for_a_signature_that_comes_after_the_sync() {
+    let bench = Bench::new();
+    bench.signer.be(Habit::Keeps);
+    let log = bench.open_signed();
+    // Returns when the sync has stopped waiting for the signature.
+    log.append(record(0), Durability::Synced).await.unwrap();
+    bench.clock.stop();
+    let mut settling = std::pin::pin!(log.settle());
+    let early = tokio::time::timeout(std::time::Duration::from_millis(100), &mut settling);
+    assert!(early.await.is_err());
+    bench.signer.answer_kept();
+    settling.await.unwrap();
+    assert_eq!(bench.verify().unwrap().unsigned, 0);
+}
+
+#[tokio::test]
 async fn who_waits_for_the_disk_has_a_checkpoint_too() {
     let bench = Bench::new();
+    bench.clock.stop();
     let log = bench.open_signed();
     for number in 0..5 {
         log.append(record(number), Durability::Synced)
@@ -44,6 +61,7 @@ async fn a_dead_or_declining_signer_holds_nobody_up() {
                 .await
                 .unwrap();
         }
+        log.settle().await.unwrap();
         assert_eq!(log.status().last_checkpoint, None);
         assert!(!bench.signer.asked().is_empty());
         drop(log);
@@ -58,11 +76,12 @@ async fn a_late_answer_counts_for_what_it_covers() {
     bench.signer.be(Habit::Keeps);
     let log = bench.open_signed();
     log.append(record(0), Durability::Synced).await.unwrap();
+    bench.clock.stop();
     append(&log, 1..30).await;
     let asked = bench.signer.asked();
     assert_eq!(asked[0].sequence, 1);
-    bench.signer.answer_kept();
     bench.signer.be(Habit::Answers);
+    bench.signer.answer_kept();
     log.settle().await.unwrap();
     assert_eq!(log.status().last_checkpoint.unwrap().sequence, 30);
     drop(log);
