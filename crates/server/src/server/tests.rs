@@ -4,6 +4,7 @@ mod nodes;
 mod without_people;
 
 use std::os::fd::OwnedFd;
+use std::path::Path;
 use std::sync::Mutex as Lock;
 
 use rustix::net::{Shutdown, shutdown};
