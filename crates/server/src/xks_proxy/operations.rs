@@ -6,7 +6,8 @@ use strongroom_core::failure::Cause;
 use strongroom_core::kms::Kms;
 use strongroom_hsm_api::application::{self as api, Object};
 use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
-use strongroom_hsm_api::mechanism::{self as ckm, GCM_IV_BYTES, Parameter};
+use strongroom_hsm_api::mechanism::GCM_IV_BYTES;
+use strongroom_service_cloudhsm::crypto_user::aes;
 use strongroom_xks::{
     AES_256, Action, Ciphertext, Decrypted, Encrypted, ErrorName, ErrorResponse, Health,
     HealthStatus, KeyManager, KeyMetadata, TAG_BYTES, USAGE_DECRYPT, USAGE_ENCRYPT,
@@ -15,8 +16,6 @@ use strongroom_xks::{
 use super::login::Login;
 use super::{Outcome, errors};
 
-const KEY_BYTES: u64 = 32;
-const TAG_BITS: u8 = 128;
 const VENDOR: &str = "Strongroom";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The label of the session key of health checks. No external key ID has a space.
@@ -106,15 +105,7 @@ impl Hsm<'_> {
         plaintext: &[u8],
         aad: &[u8],
     ) -> Result<Ciphertext, ErrorResponse> {
-        let command = api::Encrypt {
-            mechanism: ckm::AES_GCM,
-            parameter: Parameter::GcmPrefixed {
-                associated: aad,
-                tag_bits: TAG_BITS,
-            },
-            key,
-            data: plaintext,
-        };
+        let command = aes::encrypt(key, None, aad, plaintext);
         let output = self.login.call(self.kms, &command).await?.data;
         let parts = output.expose().split_first_chunk::<GCM_IV_BYTES>();
         let (iv, rest) = parts.ok_or_else(wrong_result)?;
@@ -139,16 +130,7 @@ impl Hsm<'_> {
             return Err(errors::invalid_ciphertext());
         }
         let data = [ciphertext.data.as_slice(), ciphertext.tag.as_slice()].concat();
-        let command = api::Decrypt {
-            mechanism: ckm::AES_GCM,
-            parameter: Parameter::Gcm {
-                iv: &ciphertext.iv,
-                associated: aad,
-                tag_bits: TAG_BITS,
-            },
-            key,
-            data: &data,
-        };
+        let command = aes::decrypt(key, &ciphertext.iv, aad, &data);
         Ok(self.login.call(self.kms, &command).await?.data)
     }
 
@@ -211,15 +193,11 @@ impl Hsm<'_> {
         if let Some(key) = found.objects.0.first() {
             return Ok(key.handle);
         }
-        template.set_number(cka::VALUE_LEN, KEY_BYTES);
+        template.set_number(cka::VALUE_LEN, aes::KEY_BYTES);
         template.set_flag(cka::ENCRYPT, true);
         template.set_flag(cka::DECRYPT, true);
         let template = template.encode();
-        let command = api::GenerateKey {
-            mechanism: ckm::AES_KEY_GEN,
-            parameter: Parameter::None,
-            template: Attributes::from_encoded(&template),
-        };
+        let command = aes::generate_key(&template);
         Ok(self.login.call(self.kms, &command).await?.handle)
     }
 }
@@ -244,7 +222,7 @@ fn describe(key: &Object) -> KeyMetadata {
 
 fn key_spec(key: Attributes<'_>) -> &'static str {
     match (key.number(cka::KEY_TYPE), key.number(cka::VALUE_LEN)) {
-        (Some(key_type::AES), Some(KEY_BYTES)) => AES_256,
+        (Some(key_type::AES), Some(aes::KEY_BYTES)) => AES_256,
         (Some(key_type::AES), Some(24)) => "AES_192",
         (Some(key_type::AES), Some(16)) => "AES_128",
         _ => "GENERIC_SECRET",

@@ -1,6 +1,7 @@
 //! The server as a crypto user of one of its clusters. It uses the application protocol like any
 //! other client, so the cluster's admins control its access. It never locks the user out.
 
+pub mod aes;
 mod forwarding;
 mod link;
 mod login;

@@ -27,7 +27,7 @@ use strongroom_hsm_api::scheme::EncryptionScheme;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_workers::BoxFuture;
 
-use super::cluster::{self, Cluster, Gcm};
+use super::cluster::{self, Cluster};
 use super::formats::{ClusterCiphertext, ProxyCiphertext};
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{find, require_available_in, require_state, store_of};
@@ -214,16 +214,7 @@ impl<'k> StoreKey<'k> {
         let iv = &self.call.kms.env.random_bytes();
         let mut blob = ClusterCiphertext::header(maker, &self.material.id, iv);
         let associated = &[blob.as_slice(), context].concat();
-        let data = cluster
-            .encrypt(
-                &Gcm {
-                    key,
-                    iv,
-                    associated,
-                },
-                plaintext,
-            )
-            .await;
+        let data = cluster.encrypt(key, iv, associated, plaintext).await;
         blob.extend_from_slice(data.map_err(|error| self.cluster_failure(error))?.expose());
         Ok(blob)
     }
@@ -237,16 +228,7 @@ impl<'k> StoreKey<'k> {
         let ClusterCiphertext { header, iv, data } =
             ClusterCiphertext::read(blob).ok_or_else(invalid_ciphertext)?;
         let associated = &[header, context].concat();
-        let plaintext = cluster
-            .decrypt(
-                &Gcm {
-                    key,
-                    iv,
-                    associated,
-                },
-                data,
-            )
-            .await;
+        let plaintext = cluster.decrypt(key, iv, associated, data).await;
         plaintext.map_err(|error| self.cluster_failure(error))
     }
 

@@ -16,18 +16,17 @@ use strongroom_core::storage::records::key_stores::{
 use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
 use strongroom_hsm_api::application::{self as api, Role};
-use strongroom_hsm_api::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
+use strongroom_hsm_api::attribute::{self as cka, AttributeSet, class, key_type};
 use strongroom_hsm_api::key::MaterialId;
-use strongroom_hsm_api::mechanism::{self as ckm, Parameter};
-use strongroom_service_cloudhsm::crypto_user::{ATTEMPTS_MAX, Credentials, CryptoUser, UserError};
+use strongroom_service_cloudhsm::crypto_user::{
+    ATTEMPTS_MAX, Credentials, CryptoUser, UserError, aes,
+};
 use strongroom_service_cloudhsm::queries::HsmQueries;
 use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_service_cloudhsm::records::HsmClusterRecord;
 use strongroom_service_cloudhsm::{self as cloudhsm, health};
 
 const USER: &str = "kmsuser";
-const KEY_BYTES: u64 = 32;
-const TAG_BITS: u8 = 128;
 
 /// The cluster of a store, with a login that all users of this version of the store share.
 pub(super) struct Cluster<'c> {
@@ -38,13 +37,6 @@ pub(super) struct Cluster<'c> {
 /// The logins of connected stores. A renamed store keeps its login, because a new one could fail.
 #[derive(Default)]
 struct Logins(Mutex<BTreeMap<KeyStoreName, Arc<CryptoUser>>>);
-
-/// The input of AES-GCM besides the data.
-pub(super) struct Gcm<'g> {
-    pub key: u64,
-    pub iv: &'g [u8],
-    pub associated: &'g [u8],
-}
 
 impl<'c> Cluster<'c> {
     pub(super) fn of(kms: &'c Kms, store: &KeyStore, settings: &ClusterSettings) -> Self {
@@ -106,7 +98,7 @@ impl<'c> Cluster<'c> {
         let mut template = AttributeSet::default();
         template.set_number(cka::CLASS, class::SECRET_KEY);
         template.set_number(cka::KEY_TYPE, key_type::AES);
-        template.set_number(cka::VALUE_LEN, KEY_BYTES);
+        template.set_number(cka::VALUE_LEN, aes::KEY_BYTES);
         template.set(cka::LABEL, arn);
         template.set(cka::ID, id.as_slice());
         for flag in [
@@ -123,11 +115,7 @@ impl<'c> Cluster<'c> {
             template.set_flag(flag, false);
         }
         let template = template.encode();
-        let command = api::GenerateKey {
-            mechanism: ckm::AES_KEY_GEN,
-            parameter: Parameter::None,
-            template: Attributes::from_encoded(&template),
-        };
+        let command = aes::generate_key(&template);
         Ok(self.user.call(self.kms, &command).await?.handle)
     }
 
@@ -147,40 +135,24 @@ impl<'c> Cluster<'c> {
     /// Returns the ciphertext, followed by the tag.
     pub(super) async fn encrypt(
         &self,
-        gcm: &Gcm<'_>,
+        key: u64,
+        iv: &[u8],
+        associated: &[u8],
         data: &[u8],
     ) -> Result<Secret<Vec<u8>>, UserError> {
-        let command = api::Encrypt {
-            mechanism: ckm::AES_GCM,
-            parameter: gcm.parameter(),
-            key: gcm.key,
-            data,
-        };
+        let command = aes::encrypt(key, Some(iv), associated, data);
         Ok(self.user.call(self.kms, &command).await?.data)
     }
 
     pub(super) async fn decrypt(
         &self,
-        gcm: &Gcm<'_>,
+        key: u64,
+        iv: &[u8],
+        associated: &[u8],
         data: &[u8],
     ) -> Result<Secret<Vec<u8>>, UserError> {
-        let command = api::Decrypt {
-            mechanism: ckm::AES_GCM,
-            parameter: gcm.parameter(),
-            key: gcm.key,
-            data,
-        };
+        let command = aes::decrypt(key, iv, associated, data);
         Ok(self.user.call(self.kms, &command).await?.data)
-    }
-}
-
-impl Gcm<'_> {
-    fn parameter(&self) -> Parameter<'_> {
-        Parameter::Gcm {
-            iv: self.iv,
-            associated: self.associated,
-            tag_bits: TAG_BITS,
-        }
     }
 }
 
