@@ -3,6 +3,7 @@
 pub mod aside;
 pub(crate) mod extensions;
 pub mod locks;
+pub mod log_limit;
 pub mod queue;
 pub mod sharded;
 pub mod unbroken;

@@ -5,7 +5,6 @@
 
 mod errors;
 mod key_store;
-mod log_limit;
 mod login;
 mod operations;
 mod record;
@@ -23,13 +22,13 @@ use strongroom_aws::sigv4::{self, AuthFailure};
 use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Operation, RequestMetadata, Target};
 
 use crate::server::Server;
 
 pub use key_store::{KeyStore, KeyStoreOptions};
-pub(crate) use log_limit::LogLimit;
 use login::Login;
 
 /// How long a request may wait for the HSM. KMS gives up after 250 ms, but other clients, and the

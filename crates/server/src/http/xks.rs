@@ -21,6 +21,7 @@ use hyper_util::rt::TokioIo;
 use strongroom_audit::Tls;
 use strongroom_base::id::uuid;
 use strongroom_core::metrics::Rejection;
+use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::unbroken::{Panicked, Unbroken};
 use strongroom_xks::{self as xks, ErrorName, ErrorResponse, Invalid};
 use tokio::net::{TcpListener, TcpStream};
@@ -32,7 +33,7 @@ use super::places::Places;
 use super::tls::{Acceptor, spoken};
 use crate::operators::listening::ACCEPT_PAUSE;
 use crate::server::{Server, readiness};
-use crate::xks_proxy::{LogLimit, Outcome, Proxy, Received, Rejected};
+use crate::xks_proxy::{Outcome, Proxy, Received, Rejected};
 
 pub use client_certificates::acceptor;
 use unauthenticated::{Admission, Unauthenticated};

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use strongroom_base::Secret;
 use strongroom_core::kms::Kms;
+use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::sharded::locked;
 use strongroom_hsm_api::application::Command;
 use strongroom_service_cloudhsm::crypto_user::{CryptoUser, UserError};
@@ -16,7 +17,6 @@ use strongroom_xks::{ErrorName, ErrorResponse};
 
 use super::errors;
 use super::key_store::KeyStore;
-use super::log_limit::LogLimit;
 use super::secret_files::Password;
 
 /// A key store's crypto user, with one version of its password.

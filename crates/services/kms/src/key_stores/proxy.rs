@@ -4,7 +4,7 @@
 mod errors;
 mod stalls;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,13 +18,13 @@ use strongroom_core::call::Call;
 use strongroom_core::kms::{Kms, XksEndpoint};
 use strongroom_core::storage::records::key_stores::ProxySettings;
 use strongroom_core::storage::repository::KeyStore;
-use strongroom_core::threads::sharded::locked;
+use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{
     self as xks, Action, Ciphertext, Decrypted, Encrypted, ErrorName, ErrorResponse, Health,
     HealthStatus, KeyMetadata, Request, RequestMetadata,
 };
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use stalls::Stalls;
 
@@ -33,7 +33,7 @@ pub(super) use errors::ProxyError;
 /// The time that a proxy has for one request, including any wait for a connection.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(250);
 /// A store logs at most one failure in this time.
-const LOG_INTERVAL: Duration = Duration::from_secs(5);
+const LOG_INTERVAL_SECONDS: u64 = 5;
 
 /// An external key, as one KMS call uses it.
 pub(super) struct ExternalKey<'k> {
@@ -48,7 +48,7 @@ pub(super) struct ExternalKey<'k> {
 #[derive(Default)]
 struct ClientState {
     stalls: Stalls,
-    last_logged: Mutex<Option<Instant>>,
+    failures: LogLimit<LOG_INTERVAL_SECONDS>,
 }
 
 impl ExternalKey<'_> {
@@ -158,10 +158,7 @@ impl ExternalKey<'_> {
 
     /// Logs the details of `error`, which callers do not get, and returns it.
     pub(super) fn log(&self, error: ProxyError) -> ProxyError {
-        let state = self.state();
-        let mut last_logged = locked(&state.last_logged);
-        if last_logged.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
-            *last_logged = Some(Instant::now());
+        if self.state().failures.allows() {
             let (store, request_id) = (&self.store.name.id, self.call.request_id);
             tracing::warn!(store, request_id, %error, "a request to an XKS proxy failed");
         }
