@@ -9,12 +9,11 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
-use tokio::task::JoinSet;
 
 use crate::audit::history::{Cursor, Found, NotRead, Page, Query, decode_token, encode_token};
 use crate::failure::Cause;
 use crate::kms::Kms;
-use crate::nodes::{MemberState, Message, NodeId, Nodes};
+use crate::nodes::{Message, NodeId, Nodes};
 use crate::storage::records::{Millis, text};
 
 /// Tells this token from that of a single server.
@@ -57,7 +56,7 @@ impl Message for Read {
 impl Cursors {
     /// Returns the ends of the logs of all present nodes.
     pub fn start(nodes: &Nodes) -> Self {
-        Self(present(nodes).into_iter().map(|id| (id, None)).collect())
+        Self(nodes.present().into_iter().map(|id| (id, None)).collect())
     }
 
     /// Returns the token for the query that `asked` describes, unless every log is exhausted.
@@ -113,25 +112,24 @@ pub async fn events(
         cursor: None,
         limit,
     };
-    let (mut reading, present) = (JoinSet::new(), present(nodes));
+    let present = nodes.present();
     let (asked, absent): (Vec<_>, _) =
         (cursors.0.into_iter()).partition(|(id, _)| present.contains(id));
-    for (id, cursor) in asked {
-        let (nodes, read) = (
-            Arc::clone(nodes),
-            Read {
-                cursor,
-                ..read.clone()
-            },
-        );
-        reading.spawn(async move {
-            let page = nodes.ask(id, &read, READ_TIMEOUT).await;
-            let page = page.map_err(|_| NotRead::Failed(Cause::SilentNode))?;
-            page.map(|page| (id, page)).ok_or(NotRead::TooMany)
-        });
+    let read_from = |cursor| Read {
+        cursor,
+        ..read.clone()
+    };
+    let reads: Vec<_> = asked
+        .into_iter()
+        .map(|(id, at)| (id, read_from(at)))
+        .collect();
+    let reads = reads.iter().map(|(id, read)| (*id, read)).collect();
+    let mut pages = BTreeMap::new();
+    for (id, reply) in nodes.fan_out::<Read>(reads, READ_TIMEOUT).await {
+        let page = reply.map_err(|_| NotRead::Failed(Cause::SilentNode))?;
+        pages.insert(id, page.ok_or(NotRead::TooMany)?);
     }
-    let pages: Result<_, NotRead> = reading.join_all().await.into_iter().collect();
-    let (found, mut next) = merge(pages?, limit);
+    let (found, mut next) = merge(pages, limit);
     if !next.0.is_empty() {
         // A node that is restarting may be back for a later page.
         next.0.extend(absent);
@@ -161,12 +159,6 @@ pub async fn event(kms: &Kms, query: Query) -> Result<Option<Found>, NotRead> {
         }
     }
     Err(NotRead::TooMany)
-}
-
-fn present(nodes: &Nodes) -> Vec<NodeId> {
-    let members = nodes.members().into_iter();
-    let present = members.filter(|it| it.state == MemberState::Present || it.id == nodes.id());
-    present.map(|member| member.id).collect()
 }
 
 /// Takes events from the front of each page, for as long as it is known which log has the newest.

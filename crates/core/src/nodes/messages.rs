@@ -123,12 +123,16 @@ impl Nodes {
         message: &M,
         time_max: Duration,
     ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
+        let mut others = self.present();
+        others.retain(|id| *id != self.id());
+        self.ask_each(others, message, time_max).await
+    }
+
+    /// Returns the present nodes. A node that has joined always counts itself.
+    pub(crate) fn present(&self) -> Vec<NodeId> {
         let roster = self.roster();
-        let present = roster
-            .joined()
-            .filter(|it| it.state == MemberState::Present);
-        let others = present.map(|it| it.id).filter(|id| *id != self.id());
-        self.ask_each(others.collect(), message, time_max).await
+        let is_present = |it: &&Member| it.state == MemberState::Present || it.id == self.id();
+        roster.joined().filter(is_present).map(|it| it.id).collect()
     }
 
     /// Returns what each other present node has for `message`. Fails if one does not answer, since
@@ -149,8 +153,20 @@ impl Nodes {
         message: &M,
         time_max: Duration,
     ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
+        let messages = ids.into_iter().map(|id| (id, message)).collect();
+        let mut replies = self.fan_out::<M>(messages, time_max).await;
+        replies.sort_by_key(|(id, _)| *id);
+        replies
+    }
+
+    /// Sends each node its own message at once, and returns the replies in the order of arrival.
+    pub(crate) async fn fan_out<M: Message>(
+        self: &Arc<Self>,
+        messages: Vec<(NodeId, &M)>,
+        time_max: Duration,
+    ) -> Vec<(NodeId, Result<M::Reply, LinkError>)> {
         let mut asking = JoinSet::new();
-        for id in ids {
+        for (id, message) in messages {
             let (nodes, body) = (Arc::clone(self), encode(message));
             asking.spawn(async move {
                 let reply = timeout(time_max, nodes.send(id, M::KIND, body)).await;
@@ -158,9 +174,7 @@ impl Nodes {
                 (id, reply.and_then(|reply| decode(&reply)))
             });
         }
-        let mut replies = asking.join_all().await;
-        replies.sort_by_key(|(id, _)| *id);
-        replies
+        asking.join_all().await
     }
 
     /// Asks a node that the roster does not yet describe as `peer` does.
