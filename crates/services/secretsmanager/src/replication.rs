@@ -312,10 +312,7 @@ fn may_copy(
     {
         return Ok(new.key_arn == replica.admitted_key_arn);
     }
-    Ok(stored_value(records, draft, version)?
-        .keys
-        .iter()
-        .any(|key| key.key_arn == replica.admitted_key_arn))
+    Ok(stored_value(records, draft, version)?.is_under(&replica.admitted_key_arn))
 }
 
 async fn add_key(

@@ -72,11 +72,7 @@ async fn require_former_key(call: &Call<'_>, secret: &Secret, id: &str) -> Resul
     let arn = &secret.arn;
     let keyring = Keyring { call, arn };
     let present = keyring.key_arn(secret.record.kms_key_id.as_deref())?;
-    if value
-        .keys
-        .iter()
-        .any(|key| Some(&key.key_arn) == present.as_ref())
-    {
+    if present.is_some_and(|key_arn| value.is_under(&key_arn)) {
         return Ok(());
     }
     keyring.require_reader(&value).await

@@ -306,8 +306,7 @@ async fn change_key(
             continue;
         };
         let mut value = (*call.kms.records.secret_value(secret, value)?).clone();
-        let mut keys = value.keys.iter();
-        if !is_changed && keys.any(|key| Some(&key.key_arn) == key_arn.as_ref()) {
+        if !is_changed && key_arn.as_ref().is_some_and(|arn| value.is_under(arn)) {
             continue;
         }
         let wrapped = async {

@@ -244,6 +244,13 @@ pub struct SecretValueRecord {
     pub keys: Vec<DataKeyRecord>,
 }
 
+impl SecretValueRecord {
+    /// Returns whether the KMS key `key_arn` can decrypt the value.
+    pub fn is_under(&self, key_arn: &str) -> bool {
+        self.keys.iter().any(|key| key.key_arn == key_arn)
+    }
+}
+
 /// A data key, encrypted under a KMS key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DataKeyRecord {
