@@ -129,6 +129,12 @@ impl State {
         self.nodes().map_or(Some(Lead::ALONE), |nodes| nodes.lead())
     }
 
+    /// As [`Self::lead`], for a call that another node forwarded. Returns `None` unless this node
+    /// accepts calls.
+    pub fn lead_forwarded_call(&self) -> Option<Lead> {
+        self.accepts_calls().then(|| self.lead())?
+    }
+
     /// Returns whether the records are known to be current: always, except on a node without a lease.
     pub fn is_current(&self) -> bool {
         self.nodes().is_none_or(|nodes| nodes.check_lease())

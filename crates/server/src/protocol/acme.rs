@@ -33,7 +33,8 @@ impl Message for Forwarded {
 pub(crate) fn register(server: &Server) {
     server.handle(
         |server, _, Forwarded(forward, base_url): Forwarded| async move {
-            let kms = server.kms().filter(|kms| kms.accepts_calls())?;
+            let kms = server.kms()?;
+            let _lead = kms.lead_forwarded_call()?;
             let request_id = uuid(&*server.env.random);
             answer_as_leader(&kms, &forward.into_request()?, &base_url, &request_id).await
         },
@@ -73,7 +74,9 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Reply {
 
 async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Response {
     let base_url = kms.settings.acme_url.as_deref().unwrap_or_default();
-    if let Some(response) = answer_as_leader(kms, request, base_url, request_id).await {
+    if let Some(_lead) = kms.lead()
+        && let Some(response) = answer_as_leader(kms, request, base_url, request_id).await
+    {
         return response;
     }
     let Some(nodes) = kms.nodes() else {
@@ -89,14 +92,13 @@ async fn answer_open(kms: &Kms, request: &Request, request_id: &str) -> Response
     }
 }
 
-/// Returns `None` if the request had no effect because this node does not lead.
+/// The caller holds the lead. Returns `None` if the request had no effect because the lead was lost.
 async fn answer_as_leader(
     kms: &Kms,
     request: &Request,
     base_url: &str,
     request_id: &str,
 ) -> Option<Response> {
-    let _lead = kms.lead()?;
     let result = dispatch(kms, request, base_url, request_id).await;
     if let Err(Error::Failure(failure)) = &result {
         if failure.is_not_leader() {

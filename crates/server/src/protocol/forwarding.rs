@@ -124,8 +124,8 @@ impl Forward {
 /// Has `server` answer the requests that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, forward: Forward| async move {
-        let kms = server.kms().filter(|kms| kms.accepts_calls())?;
-        let _lead = kms.lead()?;
+        let kms = server.kms()?;
+        let _lead = kms.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
         let (form, answer) = answer_with(Some(&kms), &forward.into_request()?, &request_id).await;
         if let Err(Unanswered::ForLeader) = answer {

@@ -59,7 +59,7 @@ impl nodes::Message for ChangeBucket {
 pub(crate) fn serve_nodes(kms: &Arc<Kms>) {
     owned_keys::serve(kms);
     kms.handle(|kms, ChangeBucket { path, body }| async move {
-        let _lead = kms.lead().filter(|_| kms.accepts_calls())?;
+        let _lead = kms.lead_forwarded_call()?;
         let reply = answer_bucket_request(&kms, &path, &decode(&body).ok()?).await;
         // As for any change, a retry must not be answered before all nodes have its result.
         kms.nodes()?.settle().await;

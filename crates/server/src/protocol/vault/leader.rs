@@ -27,9 +27,9 @@ impl Message for Write {
 /// Has `server` answer the writes that other nodes forward.
 pub(crate) fn register(server: &Server) {
     server.handle(|server, _, Write(forward): Write| async move {
-        let kms = server.kms().filter(|kms| kms.accepts_calls())?;
+        let kms = server.kms()?;
         let request = forward.into_request()?;
-        let _lead = kms.lead()?;
+        let _lead = kms.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
         let result = answer_open(&kms, &request, &request_id).await;
         if matches!(&result, Err(Error::Call(failure)) if failure.is_not_leader()) {
