@@ -8,6 +8,7 @@ use std::sync::mpsc::{SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::JoinHandle;
 
+use rustix::fs::{StatVfs, statvfs};
 use strongroom_base::Secret;
 use tokio::sync::{Notify, oneshot};
 
@@ -349,8 +350,7 @@ impl Engine for Sqlite {
     }
 
     fn is_full(&self) -> bool {
-        let disk = rustix::fs::statvfs(&self.shared.folder);
-        disk.is_ok_and(|it| it.f_bavail.saturating_mul(it.f_frsize) < self.free_bytes_reserve)
+        statvfs(&self.shared.folder).is_ok_and(|disk| free_bytes(&disk) < self.free_bytes_reserve)
     }
 
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
@@ -396,6 +396,10 @@ impl Drop for Sqlite {
             let _ = writer.join();
         }
     }
+}
+
+fn free_bytes(disk: &StatVfs) -> u64 {
+    disk.f_bavail.saturating_mul(disk.f_frsize)
 }
 
 fn store_path(folder: &Path) -> std::path::PathBuf {

@@ -24,7 +24,7 @@ use super::manifest;
 use super::mark::Mark;
 use super::open::{Totals, write_statement, write_totals};
 use super::survey::Survey;
-use super::{Anchorage, Fastened, Shared, SqliteOptions, Stated, Unread, store_path};
+use super::{Anchorage, Fastened, Shared, SqliteOptions, Stated, Unread, free_bytes, store_path};
 
 /// The most commits that share one transaction, and so one flush.
 const BATCH_COMMITS_MAX: usize = 256;
@@ -271,8 +271,7 @@ impl Writer {
 
     /// Whether so many bytes leave the reserve free.
     fn has_room_for(&self, bytes: u64) -> bool {
-        let free = rustix::fs::fstatvfs(&self.folder)
-            .map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let free = rustix::fs::fstatvfs(&self.folder).map_or(0, |disk| free_bytes(&disk));
         free >= self.options.free_bytes_reserve.saturating_add(bytes)
     }
 
