@@ -42,14 +42,8 @@ pub(crate) async fn forward(
     if !is_success(&authorized) {
         return relay(authorized);
     }
-    // Run as a separate task, so that a client disconnect cannot leave the change half done.
-    let task = tokio::spawn(change(
-        Arc::clone(gateway),
-        operation,
-        request.bucket.clone(),
-        message,
-    ));
-    match task.await.map_err(|_| Code::InternalError)? {
+    // `respond_to_completion` keeps a client disconnect from leaving the change half done.
+    match Box::pin(change(gateway, operation, &request.bucket, message)).await {
         Ok(response) => relay(response),
         Err(StoreError::ForeignBucket) if operation == Operation::CreateBucket => {
             let message = "The object store already holds a bucket of this name. Choose another \
@@ -62,12 +56,12 @@ pub(crate) async fn forward(
 
 /// Applies a change to the store and the service, only if both accept it.
 async fn change(
-    gateway: Arc<Gateway>,
+    gateway: &Arc<Gateway>,
     operation: Operation,
-    name: String,
+    name: &str,
     message: BucketRequest,
 ) -> Result<BucketResponse, StoreError> {
-    let _guard = gateway.bucket_changes.exclusive(&name).await;
+    let _guard = gateway.bucket_changes.exclusive(name).await;
     let (service, store) = (&gateway.service, &gateway.store);
     let dry_run = service
         .call(&DryRun(message.clone()))
@@ -84,7 +78,7 @@ async fn change(
         reply.insert(committed).bucket.take().ok_or_else(no_bucket)
     };
     let changed = match (operation, &dry_run.bucket) {
-        (Operation::CreateBucket, None) => store.create_bucket(&name, Box::pin(commit)).await,
+        (Operation::CreateBucket, None) => store.create_bucket(name, Box::pin(commit)).await,
         (Operation::CreateBucket, Some(bucket)) => {
             store.ensure_bucket(bucket).await?;
             commit.await.map(drop)
