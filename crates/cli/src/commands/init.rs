@@ -9,6 +9,7 @@ use strongroom_base::{Env, Secret, input};
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
+use strongroom_hsm::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
 use strongroom_hsm::share::UnsealShare;
 use strongroom_server::operators::bootstrap::{self, Draft, NotStored};
 use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
@@ -19,8 +20,6 @@ use crate::config::Config;
 use crate::unseal_secret::is_fragile;
 use crate::{Failed, config, operator, output, server, terminal};
 
-const PASSPHRASE_BYTES_MIN: usize = 12;
-const PASSPHRASE_BYTES_MAX: usize = 1024;
 /// More than the most shares and an access key take as text.
 const SECRETS_BYTES_MAX: usize = 64 * 1024;
 
@@ -189,11 +188,11 @@ fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
                 .into(),
         );
     }
-    if first.expose().len() < PASSPHRASE_BYTES_MIN {
-        return Err(format!("a passphrase needs at least {PASSPHRASE_BYTES_MIN} bytes").into());
+    if first.expose().len() < PASSPHRASE_LENGTH_MIN {
+        return Err(format!("a passphrase needs at least {PASSPHRASE_LENGTH_MIN} bytes").into());
     }
-    if first.expose().len() > PASSPHRASE_BYTES_MAX {
-        return Err(format!("a passphrase can have at most {PASSPHRASE_BYTES_MAX} bytes").into());
+    if first.expose().len() > PASSPHRASE_LENGTH_MAX {
+        return Err(format!("a passphrase can have at most {PASSPHRASE_LENGTH_MAX} bytes").into());
     }
     if file.is_none() && !first.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
         return Err("the two passphrases differ; nothing was created".into());

@@ -20,8 +20,9 @@ use crate::share::UnsealShare;
 /// The longest `hsm.seal`, in bytes.
 const SEAL_LENGTH_MAX: usize = 48 * 1024;
 /// The shortest passphrase, in bytes.
-const PASSPHRASE_LENGTH_MIN: usize = 12;
-const PASSPHRASE_LENGTH_MAX: usize = 1024;
+pub const PASSPHRASE_LENGTH_MIN: usize = 12;
+/// The longest passphrase, in bytes.
+pub const PASSPHRASE_LENGTH_MAX: usize = 1024;
 const KEY_FILE_LENGTH: usize = 32;
 const MAGIC: &[u8; 6] = b"SRSEAL";
 /// The root key is bound to the first format's number in every format: it must open again when its box was made by an
