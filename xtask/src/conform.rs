@@ -4,11 +4,12 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::Outcome;
 use crate::console;
 use crate::count::Count;
+use crate::parts;
 use crate::python::{environment, install};
 use crate::queue::{self, Job};
 use crate::run::{cargo, exists, root, run, run_and_keep, run_beside, run_buffered, target};
@@ -190,20 +191,15 @@ fn build_debug() -> Outcome<PathBuf> {
 
 fn run_suite(name: &str, client: Client, way: Way, programs: &Path) -> Count {
     println!("--- {name}");
-    let begun = Instant::now();
-    let count = match silence::at_most(SILENCE_MAX, || run_client(name, client, way, programs)) {
-        Ok((output, succeeded)) => Count::of_suite(&output, succeeded),
-        Err(reason) => {
-            eprintln!("{reason}");
-            Count {
-                failures: vec![reason],
-                ..Count::new(0, 1)
-            }
-        }
-    };
-    let seconds = begun.elapsed().as_secs();
-    println!("{name}: {count}, {seconds} s");
-    count
+    let (proof, line) = parts::timed(name, || {
+        let result = silence::at_most(SILENCE_MAX, || run_client(name, client, way, programs));
+        Ok(match result {
+            Ok((output, succeeded)) => Count::of_suite(&output, succeeded).into(),
+            Err(reason) => parts::failure("", &reason),
+        })
+    });
+    println!("{line}");
+    proof.tests
 }
 
 /// What the client printed, and whether it succeeded.

@@ -39,7 +39,7 @@ pub(crate) fn run_all(parts: &[Part], minutes: Option<u64>) -> Outcome<()> {
 /// counts as one failed test.
 pub(crate) fn timed(name: &str, work: impl FnOnce() -> Outcome<Proof>) -> (Proof, String) {
     let begun = Instant::now();
-    let proof = work().unwrap_or_else(|reason| failure(name, &reason));
+    let proof = work().unwrap_or_else(|reason| failure(&format!("{name}: "), &reason));
     let seconds = begun.elapsed().as_secs();
     let line = format!("{name}: {}, {seconds} s", proof.tests);
     (proof, line)
@@ -58,10 +58,11 @@ fn run(part: &Part, stop: Option<Instant>) -> (Proof, String) {
     })
 }
 
-fn failure(name: &str, reason: &str) -> Proof {
+/// Prints `reason`, and returns one failed test that the summary lists after `prefix`.
+pub(crate) fn failure(prefix: &str, reason: &str) -> Proof {
     eprintln!("{reason}");
     Count {
-        failures: vec![format!("{name}: {reason}")],
+        failures: vec![format!("{prefix}{reason}")],
         ..Count::new(0, 1)
     }
     .into()
