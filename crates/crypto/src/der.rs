@@ -8,8 +8,6 @@ pub use ber::{first_to_der, to_der};
 #[cfg(test)]
 mod tests;
 
-/// The identifier octet of a BOOLEAN.
-pub const BOOLEAN: u8 = 0x01;
 /// The identifier octet of an INTEGER.
 pub const INTEGER: u8 = 0x02;
 /// The identifier octet of a BIT STRING.

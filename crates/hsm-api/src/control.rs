@@ -11,8 +11,6 @@ pub use crate::table::Command;
 
 /// The maximum size of the records in one message, in either direction.
 pub const RECORDS_LENGTH_MAX: usize = 60 * 1024;
-/// The maximum length of a record.
-pub const RECORD_LENGTH_MAX: usize = 40 * 1024;
 
 commands! {
     /// Returns the phase: Empty, Sealed, Open once unsealed, or Failed. Available in every phase.

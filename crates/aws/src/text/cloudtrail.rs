@@ -186,9 +186,6 @@ pub const READ_ONLY_VALUE: &str =
 /// OWN, InvalidTimeRangeException
 pub const START_AFTER_END: &str = "The start time must not be after the end time.";
 
-/// OWN, InvalidEventCategoryException
-pub const NO_INSIGHTS: &str = "There are no Insights events.";
-
 /// OWN, InvalidNextTokenException, InvalidTokenException
 pub const INVALID_TOKEN: &str =
     "The token is not valid, or was returned for a request with different parameters.";
