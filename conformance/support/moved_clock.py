@@ -1,4 +1,4 @@
-"""Moves the system clock of a server. Only test builds have the feature `moved-clock`."""
+"""Moves the system clock of a server. Only debug builds allow that."""
 
 import os
 import pathlib

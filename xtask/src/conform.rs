@@ -180,7 +180,7 @@ fn jobs(
 fn build_release() -> Outcome<PathBuf> {
     build()?;
     build_tools(&[DECIDE, SHAPES, SIGN])?;
-    Ok(target()?.join("release"))
+    Ok(target()?.join("dist"))
 }
 
 /// The same programs as they lie beside the Rust tests: nothing is compiled after those have run.

@@ -33,7 +33,7 @@ pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
 
 fn build_library() -> Outcome<PathBuf> {
     build_tools(&[])?;
-    Ok(target()?.join("release").join(LIBRARY))
+    Ok(target()?.join("dist").join(LIBRARY))
 }
 
 /// The search path, beginning with the pinned AWS CLI of the client suites.

@@ -24,7 +24,7 @@ const FOLDERS: [&str; 2] = ["data", "tmp"];
 /// afterwards.
 pub(crate) fn release() -> Outcome<()> {
     build()?;
-    try_and_lay_out(&target()?.join("release").join("strongroom"))
+    try_and_lay_out(&target()?.join("dist").join("strongroom"))
 }
 
 /// The same with a binary that was compiled for what servers do.

@@ -148,7 +148,7 @@ pub(crate) fn build_with(more: &[&str]) -> Outcome<()> {
 
 /// The command that does so.
 pub(crate) fn building(more: &[&str]) -> Command {
-    let shipped = ["--release", "--locked", "--package", SERVER];
+    let shipped = ["--profile=dist", "--locked", "--package", SERVER];
     let mut command = cargo();
     command.arg("rustc").args(shipped).args(more);
     command.arg("--").args(SHIPPED);
@@ -159,7 +159,7 @@ pub(crate) fn building(more: &[&str]) -> Command {
 /// nothing is built twice.
 pub(crate) fn build_tools(names: &[&str]) -> Outcome<()> {
     let mut command = cargo();
-    command.args(["build", "--release", "--locked"]);
+    command.args(["build", "--profile=dist", "--locked"]);
     command.args(["--package", SERVER, "--package", "strongroom-bench"]);
     // Crates that the library uses are compiled differently without it, which would rebuild them.
     command.args(["--package", "strongroom-pkcs11", "--lib"]);

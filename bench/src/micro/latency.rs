@@ -4,7 +4,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use strongroom_base::{Clock, Instant, UnixMillis};
 use strongroom_core::usage::latency_cost;
-use strongroom_server::services::operations;
 
 use crate::Outcome;
 
@@ -29,8 +28,12 @@ impl Clock for OneMinute {
 
 /// Records durations from 30 µs to 2 ms, which occupy about 80 buckets.
 pub(super) fn record(times: u64) -> Outcome<()> {
-    let op = operations().find(|op| op.name == "Encrypt");
-    let op = op.ok_or("there is no Encrypt")?;
+    let tables = strongroom_service_kms::DEFINITION.tables.iter();
+    let row = tables
+        .copied()
+        .flatten()
+        .find(|row| row.op.name == "Encrypt");
+    let op = &row.ok_or("there is no Encrypt")?.op;
     let account = "111122223333".parse().map_err(|_| "invalid account")?;
     let region = "us-east-1".parse().map_err(|_| "invalid Region")?;
     let mut durations = (0..times).map(|turn| Duration::from_micros(30 + turn * 37 % 2000));

@@ -182,7 +182,7 @@ impl Lab {
         Ok(Self {
             plan: *plan,
             folder,
-            programs: target.join("release"),
+            programs: target.join("dist"),
             hello: None,
             server: None,
             runs: Vec::new(),

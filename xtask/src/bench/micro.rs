@@ -145,7 +145,7 @@ fn compare(budget: &[(String, f64)], counted: &[(String, f64)]) -> Vec<Verdict> 
 fn count_all() -> Outcome<Vec<(String, f64)>> {
     install_valgrind()?;
     build_tools(&["strongroom-micro"])?;
-    let program = target()?.join("release").join("strongroom-micro");
+    let program = target()?.join("dist").join("strongroom-micro");
     let names = crate::run::output(&mut Command::new(&program))?;
     let counted = names.lines().map(|name| {
         let (once, twice) = (

@@ -70,7 +70,7 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     let counting = [counting.as_str(), relocated, WITHOUT_VALUES, WITH_ORDER];
     // Instrumentation keeps unused functions of `nix`, whose versioned symbols the static C library lacks.
     let mut dynamic = cargo();
-    dynamic.args(["build", "--release", "--locked", "--package", SERVER]);
+    dynamic.args(["build", "--profile=dist", "--locked", "--package", SERVER]);
     dynamic.args(["--bin", "strongroom"]);
     let counter = build_in(&folder.join("counting"), &counting, &mut dynamic)?;
     work(&counter, &folder)?;
@@ -96,12 +96,12 @@ fn in_order(profile: &Path) -> String {
 /// Has `building` build everything with `flags`, and returns the server.
 fn build_in(folder: &Path, flags: &[&str], building: &mut Command) -> Outcome<PathBuf> {
     let built = build_with_flags(building, flags, folder)?;
-    Ok(built.join("release").join("strongroom"))
+    Ok(built.join("dist").join("strongroom"))
 }
 
 fn work(server: &Path, folder: &Path) -> Outcome<()> {
     let subject = start_program(server, &folder.join("work"))?;
-    let program = target()?.join("release").join("strongroom-load");
+    let program = target()?.join("dist").join("strongroom-load");
     for (operation, connections, seconds) in WORK {
         Load::new(operation, *connections).run(&program, &subject, *seconds)?;
     }

@@ -1,4 +1,4 @@
-//! Checks imports between modules: the server's folders are layered, and no import cycle in a
+//! Checks imports between modules: the core and the server are layered, and no import cycle in a
 //! listed crate has more than two modules. Resolves `use` declarations and paths, but ignores
 //! macros and tests.
 
@@ -10,27 +10,29 @@ use super::files;
 use crate::Outcome;
 use crate::run::root;
 
-const SERVER: &str = "server";
-
-/// The folders of `crates/` that are checked for import cycles.
-#[rustfmt::skip]
-const ACYCLIC: &[&str] = &[
-    "cli",
-    "pkcs11",
-    "s3",
-    "cloudhsm",
-    "hsm-api",
-    "hsm-client",
-    SERVER,
+/// The folders of `crates/` that are checked for import cycles, besides every service, each with
+/// the order of its layers if it has one.
+const CRATES: &[(&str, Option<&[&str]>)] = &[
+    ("cli", None),
+    ("cloudhsm", None),
+    ("cloudhsm-cli", None),
+    ("core", Some(CORE)),
+    ("hsm-api", None),
+    ("hsm-client", None),
+    ("pkcs11", None),
+    ("s3", None),
+    ("server", Some(SERVER)),
 ];
 
-/// The folders of the server, from the lowest: each may use those before it (ARCHITECTURE.md, "Inside the server").
-const ORDER: &[&str] = &[
+/// The modules of the core, from the lowest: each may use those before it (ARCHITECTURE.md).
+const CORE: &[&str] = &[
     "threads",
     "metrics",
     "key_process",
     "nodes",
     "failure",
+    "page_tokens",
+    "tags",
     "operation",
     "storage_priority",
     "storage",
@@ -43,9 +45,13 @@ const ORDER: &[&str] = &[
     "call",
     "access",
     "request",
+    "gathering",
+    "domain",
+    "timers",
+];
+/// The same for the server.
+const SERVER: &[&str] = &[
     "services",
-    "delivery",
-    "hsm_hosting",
     "server",
     "protocol",
     "xks_proxy",
@@ -53,8 +59,9 @@ const ORDER: &[&str] = &[
     "development",
     "http",
 ];
-/// What stands beside the order: it shows the whole server to tests and fuzz targets.
-const OUTSIDE: &[&str] = &["fuzzing", "workbench"];
+/// What stands beside the order: entry points for tests, and the catalog, which `Kms` holds and
+/// whose handlers take a `Kms`.
+const OUTSIDE: &[&str] = &["catalog", "fuzzing", "workbench"];
 
 /// The most modules that may use each other in a circle.
 const CIRCLE_MAX: usize = 2;
@@ -73,9 +80,13 @@ struct Use {
 /// Returns the layering violations and import cycles.
 pub(super) fn check() -> Outcome<Vec<String>> {
     let mut found = Vec::new();
-    for name in ACYCLIC {
-        let order = (*name == SERVER).then_some(ORDER);
-        found.extend(problems(name, &sources(name)?, order));
+    for (name, order) in CRATES {
+        found.extend(problems(name, &sources(name)?, *order));
+    }
+    let read = |error| format!("crates/services: {error}");
+    for entry in fs::read_dir(root().join("crates/services")).map_err(read)? {
+        let name = format!("services/{}", entry.map_err(read)?.file_name().display());
+        found.extend(problems(&name, &sources(&name)?, None));
     }
     Ok(found)
 }
@@ -108,7 +119,7 @@ fn module(path: &Path) -> Name {
 /// Whether what a module uses is nobody's concern.
 fn is_apart(module: &[String]) -> bool {
     let is_outside = |first: &String| OUTSIDE.contains(&first.as_str());
-    module.first().is_none_or(is_outside) || module.iter().any(|part| part == "tests")
+    module.first().is_none_or(is_outside) || module.iter().any(|part| part.ends_with("tests"))
 }
 
 fn problems(name: &str, sources: &[(Name, String)], order: Option<&[&str]>) -> Vec<String> {

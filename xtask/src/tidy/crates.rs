@@ -1,0 +1,302 @@
+//! Checks the crates: their dependencies, their features and their size.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+
+use super::{files, is_test};
+use crate::Outcome;
+use crate::run::{cargo, output, root};
+
+/// Which of our crates each crate may depend on (ARCHITECTURE.md, "Crates"). `xtask`, the tests'
+/// `testkit`, the fuzz targets and the programs of the benchmark stand outside.
+const ALLOWED: &[(&str, &[&str])] = &[
+    ("strongroom-base", &[]),
+    ("strongroom-crypto", &["base"]),
+    ("strongroom-policy", &["base"]),
+    ("strongroom-aws", &["base", "crypto", "policy"]),
+    ("strongroom-attestation", &["base", "crypto"]),
+    ("strongroom-pki", &["base", "crypto", "aws"]),
+    ("strongroom-audit", &["base", "crypto"]),
+    ("strongroom-client", &["base", "crypto", "aws"]),
+    ("strongroom-cloudwatch", &[]),
+    ("strongroom-envelope", &["base", "crypto"]),
+    ("strongroom-xks", &["base", "crypto", "aws"]),
+    ("strongroom-workers", &[]),
+    ("strongroom-console", &[]),
+    ("strongroom-kubernetes", &["base", "crypto", "client"]),
+    (
+        "strongroom-s3",
+        &["base", "crypto", "aws", "client", "workers"],
+    ),
+    ("strongroom-store", &["base", "crypto"]),
+    ("strongroom-store-etcd", &["base", "client", "store"]),
+    ("strongroom-hsm-api", &["base"]),
+    ("strongroom-hsm", &["base", "crypto", "hsm-api"]),
+    ("strongroom-cloudhsm", &["base", "crypto", "hsm-api", "hsm"]),
+    ("strongroom-hsm-client", &["base", "crypto", "hsm-api"]),
+    (
+        "strongroom-pkcs11",
+        &["base", "crypto", "hsm-api", "hsm-client"],
+    ),
+    (
+        "strongroom-cli-common",
+        &["base", "client", "hsm", "hsm-api"],
+    ),
+    (
+        "strongroom-cloudhsm-cli",
+        &["base", "crypto", "hsm-api", "hsm-client", "cli-common"],
+    ),
+    ("strongroom-common-features", &[]),
+    (
+        "strongroom-workbench",
+        &[
+            "base", "crypto", "aws", "audit", "store", "hsm-api", "hsm", "core",
+        ],
+    ),
+];
+
+/// The libraries of the core, the services and the server. None of them holds plaintext keys.
+const SERVER_LIBRARIES: &[&str] = &[
+    "attestation",
+    "audit",
+    "aws",
+    "base",
+    "client",
+    "cloudwatch",
+    "crypto",
+    "envelope",
+    "hsm-api",
+    "hsm-client",
+    "pki",
+    "policy",
+    "store",
+    "workers",
+    "xks",
+];
+
+/// The services that use other services.
+const SERVICE_USES: &[(&str, &[&str])] = &[
+    ("kms", &["cloudhsm"]),
+    ("cloudtrail", &["kms"]),
+    ("secretsmanager", &["kms"]),
+    ("s3", &["cloudtrail", "kms"]),
+];
+
+/// The crates that nothing shipped may depend on.
+const FOR_DEVELOPMENT: &[&str] = &[
+    "bench",
+    "common-features",
+    "fuzz-targets",
+    "testkit",
+    "workbench",
+];
+
+const SERVICE: &str = "strongroom-service-";
+
+/// The most lines of Rust in one crate, without tests.
+const LINES_MAX: usize = 35_000;
+
+/// What the key process must not be built from.
+const NOT_IN_THE_KEY_PROCESS: &[&str] = &["tokio", "hyper", "rustls", "serde_json", "regex"];
+
+/// The same for an HSM, which ends the channels of applications itself.
+const NOT_IN_AN_HSM: &[&str] = &["tokio", "hyper", "serde_json", "regex"];
+
+pub(super) fn check() -> Outcome<Vec<String>> {
+    let packages = workspace_packages()?;
+    let mut problems = check_dependencies(&packages)?;
+    problems.extend(check_key_process()?);
+    problems.extend(check_features(&packages)?);
+    problems.extend(check_sizes()?);
+    Ok(problems)
+}
+
+fn check_dependencies(packages: &[String]) -> Outcome<Vec<String>> {
+    let mut problems = Vec::new();
+    for package in packages {
+        if matches!(
+            package.as_str(),
+            "xtask" | "strongroom-testkit" | "strongroom-fuzz-targets" | "strongroom-bench"
+        ) {
+            continue;
+        }
+        for used in tree(package, &["--depth", "1"])? {
+            if used != *package && !may_use(package, &used) {
+                problems.push(format!(
+                    "{package} must not depend on {used}; see xtask/src/tidy/crates.rs"
+                ));
+            }
+        }
+    }
+    Ok(problems)
+}
+
+fn may_use(package: &str, used: &str) -> bool {
+    let Some(ours) = used.strip_prefix("strongroom-") else {
+        return true;
+    };
+    let is_listed = |table: &[(&str, &[&str])], name: &str, used: &str| {
+        table
+            .iter()
+            .any(|(user, uses)| *user == name && uses.contains(&used))
+    };
+    let is_below_services = ours == "core" || SERVER_LIBRARIES.contains(&ours);
+    match (
+        package,
+        package.strip_prefix(SERVICE),
+        used.strip_prefix(SERVICE),
+    ) {
+        ("strongroom", ..) => !FOR_DEVELOPMENT.contains(&ours),
+        ("strongroom-server", _, Some(_)) => true,
+        (_, Some(service), Some(other)) => is_listed(SERVICE_USES, service, other),
+        _ if is_in_server(package) => is_below_services,
+        _ => is_listed(ALLOWED, package, ours),
+    }
+}
+
+fn is_in_server(package: &str) -> bool {
+    matches!(package, "strongroom-core" | "strongroom-server") || package.starts_with(SERVICE)
+}
+
+fn check_sizes() -> Outcome<Vec<String>> {
+    let mut sizes = BTreeMap::<String, usize>::new();
+    for path in files(&root().join("crates"))? {
+        let name = path
+            .strip_prefix(root())
+            .unwrap_or(&path)
+            .display()
+            .to_string();
+        let Some((folder, _)) = name.split_once("/src/") else {
+            continue;
+        };
+        if name.ends_with(".rs") && !is_test(&name) {
+            let text = fs::read_to_string(&path).map_err(|error| format!("{name}: {error}"))?;
+            let lines = text.lines().take_while(|line| *line != "mod tests {");
+            *sizes.entry(folder.to_owned()).or_default() += lines.count();
+        }
+    }
+    let large = sizes.into_iter().filter(|(_, lines)| *lines > LINES_MAX);
+    let problem = |(folder, lines)| {
+        format!("{folder} has {lines} lines without tests; the limit is {LINES_MAX}")
+    };
+    Ok(large.map(problem).collect())
+}
+
+fn check_key_process() -> Outcome<Vec<String>> {
+    let mut problems = Vec::new();
+    for (package, forbidden) in [
+        ("strongroom-hsm", NOT_IN_THE_KEY_PROCESS),
+        ("strongroom-cloudhsm", NOT_IN_AN_HSM),
+    ] {
+        let used = tree(package, &[])?;
+        let found = used
+            .iter()
+            .filter(|name| forbidden.contains(&name.as_str()));
+        problems.extend(found.map(|name| format!("{package} must not be built from {name}")));
+    }
+    Ok(problems)
+}
+
+/// `cargo run`, and the tests of the core or of one service, must use the features that all tests
+/// use. If one feature of a dependency differs, every crate above it is built a second time.
+fn check_features(packages: &[String]) -> Outcome<Vec<String>> {
+    const WITH_TESTS: &str = "--edges=normal,build,dev";
+    let all = built_from(&["--workspace", WITH_TESTS])?;
+    let mut builds = vec![("cargo run", built_from(&["--edges=normal,build"])?)];
+    for package in packages.iter().filter(|package| is_in_server(package)) {
+        builds.push((package, built_from(&["--package", package, WITH_TESTS])?));
+    }
+    let mut problems = Vec::new();
+    for (name, crates) in &builds {
+        problems.extend(crates.difference(&all).map(|built| {
+            format!("{name} builds {built}, but all tests use more features; add them to crates/common-features")
+        }));
+    }
+    Ok(problems)
+}
+
+/// The crates that `selection` is built from, each with its features.
+fn built_from(selection: &[&str]) -> Outcome<BTreeSet<String>> {
+    let mut tree = cargo();
+    tree.arg("tree");
+    tree.args(["--prefix", "none", "--no-dedupe", "--format", "{p} {f}"]);
+    let text = output(tree.args(selection))?;
+    Ok(text.lines().map(str::to_owned).collect())
+}
+
+fn workspace_packages() -> Outcome<Vec<String>> {
+    let arguments = [
+        "tree",
+        "--workspace",
+        "--depth",
+        "0",
+        "--prefix",
+        "none",
+        "--format",
+        "{p}",
+    ];
+    let text = output(cargo().args(arguments))?;
+    Ok(names(&text))
+}
+
+/// The packages that `package` is built from, without those of its tests.
+fn tree(package: &str, more: &[&str]) -> Outcome<Vec<String>> {
+    let arguments = [
+        "tree",
+        "--package",
+        package,
+        "--edges",
+        "normal,build",
+        "--prefix",
+        "none",
+        "--format",
+        "{p}",
+    ];
+    let text = output(cargo().args(arguments).args(more))?;
+    Ok(names(&text))
+}
+
+fn names(tree: &str) -> Vec<String> {
+    let names = tree
+        .lines()
+        .filter_map(|line| line.split_whitespace().next());
+    names.map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{may_use, names};
+
+    #[test]
+    fn dependencies_point_downwards() {
+        for (package, used, is_allowed) in [
+            ("service-new", "core", true),
+            ("service-new", "aws", true),
+            ("server", "service-new", true),
+            ("service-s3", "service-kms", true),
+            ("service-kms", "service-s3", false),
+            ("service-new", "server", false),
+            ("service-new", "workbench", false),
+            ("service-kms", "hsm", false),
+            ("core", "service-kms", false),
+            ("workbench", "service-kms", false),
+            ("policy", "core", false),
+            ("unlisted", "base", false),
+        ] {
+            let (package, used) = (
+                format!("strongroom-{package}"),
+                format!("strongroom-{used}"),
+            );
+            assert_eq!(may_use(&package, &used), is_allowed, "{package}: {used}");
+        }
+        assert!(!may_use("strongroom", "strongroom-common-features"));
+    }
+
+    #[test]
+    fn trees_are_read() {
+        assert_eq!(
+            names("tokio v1.0.0\nstrongroom v0.1.0 (path)\n\n"),
+            ["tokio", "strongroom"]
+        );
+    }
+}
