@@ -4,8 +4,8 @@ use strongroom_aws::cloudhsm::{Filters, NextToken};
 use strongroom_aws::error::Refusal;
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_base::hex;
+use strongroom_core::page_tokens;
 use strongroom_core::storage::records::Millis;
-use strongroom_crypto::digest::sha256;
 
 use super::invalid;
 
@@ -57,9 +57,7 @@ impl Paging<'_> {
         if self.order == Order::Descending {
             items.reverse();
         }
-        let has_more = items.len() > self.limit;
-        items.truncate(self.limit);
-        let last = items.last().filter(|_| has_more);
+        let last = page_tokens::truncate(&mut items, self.limit);
         let next = last.map(|last| self.token_at(&position(last)).into());
         Ok(Page { items, next })
     }
@@ -67,8 +65,9 @@ impl Paging<'_> {
     /// The checksum detects mistakes. It needs no key, because a token grants no access.
     fn token_at(&self, position: &str) -> String {
         let order = [u8::from(self.order == Order::Ascending)];
-        let [a, b, c, d, ..] = sha256(&[self.list.as_bytes(), &order, position.as_bytes()]);
-        format!("{}:{position}", hex::encode(&[a, b, c, d]))
+        let sum: [u8; 4] =
+            page_tokens::digest(&[self.list.as_bytes(), &order, position.as_bytes()]);
+        format!("{}:{position}", hex::encode(&sum))
     }
 }
 

@@ -2,38 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
 use strongroom_aws::cloudwatch::NextToken;
 use strongroom_core::call::Call;
-use strongroom_crypto::digest::sha256;
+use strongroom_core::page_tokens;
 
 const DIGEST_BYTES: usize = 8;
 
 /// The token that stands for a place in the answer to `asked`, which is everything of the request but the token.
 pub(super) fn token(call: &Call<'_>, asked: &[u8], place: &[u8]) -> NextToken {
-    let bytes = [&digest(call, asked)[..], place].concat();
-    URL_SAFE_NO_PAD.encode(bytes).into()
+    page_tokens::encode(&digest(call, asked), place).into()
 }
 
 /// The place that `token` stands for, unless it is none of `asked`.
 pub(super) fn place(call: &Call<'_>, asked: &[u8], token: &NextToken) -> Option<Vec<u8>> {
-    let bytes = URL_SAFE_NO_PAD.decode(token.as_str()).ok()?;
-    let place = bytes.strip_prefix(&digest(call, asked)[..])?;
-    Some(place.to_vec())
+    page_tokens::decode(&digest(call, asked), token.as_str())
 }
 
 /// Ties a token to what is asked; no secret, so a few bytes are enough.
 fn digest(call: &Call<'_>, asked: &[u8]) -> [u8; DIGEST_BYTES] {
-    let [a, b, c, d, e, f, g, h, ..] = sha256(&[
+    page_tokens::digest(&[
         call.op.name.as_bytes(),
         call.caller.account.as_str().as_bytes(),
         call.region.as_str().as_bytes(),
         b"\0",
         asked,
-    ]);
-    [a, b, c, d, e, f, g, h]
+    ])
 }
 
 /// A page of a list that is sorted by `K`, collected from items in any order.

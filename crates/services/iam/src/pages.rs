@@ -3,21 +3,19 @@
 
 use std::ops::ControlFlow;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::error::QueryException;
 use strongroom_aws::iam::{MarkerType, MaxItemsType, ResponseMarkerType};
 use strongroom_aws::text::iam as text;
 use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::page_tokens;
 use strongroom_core::storage::records::{
     GroupRecord, InstanceProfileRecord, ManagedPolicyRecord, RoleRecord, UserRecord,
 };
 use strongroom_core::storage::records::{MfaDeviceRecord, Millis};
 use strongroom_core::storage::repository::{EntityRecord, Repository};
 use strongroom_core::storage::scan::{self, Listed};
-use strongroom_crypto::digest::sha256;
 use strongroom_store::Cursor;
 
 use super::inputs::Lists;
@@ -61,10 +59,7 @@ pub(super) fn of_list<I: Lists, T>(
         let last = LastKey::read(&place).ok_or_else(invalid_marker)?;
         keyed.drain(..last.following(keyed.iter().map(|(key, _)| key)));
     }
-    let limit = limit(asked.max_items());
-    let is_truncated = keyed.len() > limit;
-    keyed.truncate(limit);
-    let last = keyed.last().filter(|_| is_truncated);
+    let last = page_tokens::truncate(&mut keyed, limit(asked.max_items()));
     Ok(Page {
         marker: last.map(|(key, _)| marker(SHORT_LIST, &LastKey::of(key).written())),
         items: keyed.into_iter().map(|(_, item)| item).collect(),
@@ -84,12 +79,7 @@ struct LastKey {
 
 impl LastKey {
     fn of(key: &str) -> Self {
-        let mut digest = [0; DIGEST_LENGTH];
-        let whole = sha256(&[key.as_bytes()]);
-        digest
-            .iter_mut()
-            .zip(whole)
-            .for_each(|(to, from)| *to = from);
+        let digest = page_tokens::digest(&[key.as_bytes()]);
         let start = key.bytes().take(KEY_START_MAX).collect();
         Self { digest, start }
     }
@@ -214,9 +204,7 @@ pub(super) async fn of_records<I: Lists, R: InStore>(
         }
     };
     each(call, after.transpose()?, take).await?;
-    let is_truncated = items.len() > limit;
-    items.truncate(limit);
-    let last = items.last().filter(|_| is_truncated);
+    let last = page_tokens::truncate(&mut items, limit);
     let place = last.map(|record| record.place(records));
     let place = place.transpose()?;
     Ok(Page {
@@ -251,13 +239,12 @@ pub(super) fn limit(asked: Option<MaxItemsType>) -> usize {
 
 /// The marker of a place in a kind of list.
 pub(super) fn marker(kind: u8, place: &[u8]) -> ResponseMarkerType {
-    URL_SAFE_NO_PAD.encode([&[kind], place].concat()).into()
+    page_tokens::encode(&[kind], place).into()
 }
 
 /// The place that a marker of this kind of list stands for; `None` of any other marker.
 pub(super) fn place(kind: u8, marker: &MarkerType) -> Option<Vec<u8>> {
-    let bytes = URL_SAFE_NO_PAD.decode(marker.as_str()).ok()?;
-    bytes.strip_prefix(&[kind]).map(<[u8]>::to_vec)
+    page_tokens::decode(&[kind], marker.as_str())
 }
 
 fn cursor<R: InStore>(call: &Call<'_>, marker: &MarkerType) -> Result<Cursor, Failure> {

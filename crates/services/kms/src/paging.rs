@@ -1,11 +1,9 @@
 //! Limit, Marker, Truncated and NextMarker, the same in every list.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::{LimitType, MarkerType};
 use strongroom_core::failure::{Failure, refuse};
-use strongroom_crypto::digest::sha256;
+use strongroom_core::page_tokens;
 use strongroom_store::Cursor;
 
 /// The page size: what was asked for, at most `max`; `default` when nothing was. KMS may return
@@ -19,19 +17,12 @@ pub(super) fn limit(asked: Option<LimitType>, default: usize, max: usize) -> usi
 
 /// The marker that stands for a place in a list, tied to the list's kind.
 pub(super) fn marker(list: u8, place: &[u8]) -> MarkerType {
-    let mut bytes = vec![list];
-    bytes.extend_from_slice(place);
-    URL_SAFE_NO_PAD.encode(bytes).into()
+    page_tokens::encode(&[list], place).into()
 }
 
 /// The place that `marker` stands for. Errors: InvalidMarkerException.
 pub(super) fn place(list: u8, marker: &MarkerType) -> Result<Vec<u8>, Failure> {
-    let bytes = URL_SAFE_NO_PAD.decode(marker.as_str()).ok();
-    bytes
-        .as_deref()
-        .and_then(|bytes| bytes.strip_prefix(&[list]))
-        .map(<[u8]>::to_vec)
-        .ok_or_else(|| refuse(KmsException::InvalidMarker))
+    page_tokens::decode(&[list], marker.as_str()).ok_or_else(|| refuse(KmsException::InvalidMarker))
 }
 
 /// A short list that is held whole: its kind, and what it is a list of.
@@ -52,35 +43,27 @@ impl List<'_> {
     ) -> Result<(Vec<T>, Option<MarkerType>), Failure> {
         let after = after.map(|marker| self.last_name(marker)).transpose()?;
         let follows = |item: &&T| after.as_deref().is_none_or(|after| name(item) > after);
-        let rest: Vec<&T> = items.iter().filter(follows).collect();
-        let page: Vec<T> = rest
-            .iter()
-            .take(limit)
-            .map(|item| (*item).clone())
-            .collect();
-        let last = page.last().filter(|_| rest.len() > page.len());
+        let rest = items.iter().filter(follows);
+        let mut page: Vec<T> = rest.take(limit + 1).cloned().collect();
+        let last = page_tokens::truncate(&mut page, limit);
         let next = last.map(|item| self.marker_after(name(item)));
         Ok((page, next))
     }
 
     fn marker_after(&self, name: &str) -> MarkerType {
-        marker(
-            self.kind,
-            &[&self.owner_digest()[..], name.as_bytes()].concat(),
-        )
+        page_tokens::encode(&self.prefix(), name.as_bytes()).into()
     }
 
     fn last_name(&self, marker: &MarkerType) -> Result<String, Failure> {
-        place(self.kind, marker)?
-            .strip_prefix(&self.owner_digest()[..])
-            .and_then(|name| String::from_utf8(name.to_vec()).ok())
+        page_tokens::decode(&self.prefix(), marker.as_str())
+            .and_then(|name| String::from_utf8(name).ok())
             .ok_or_else(|| refuse(KmsException::InvalidMarker))
     }
 
     /// Ties a marker to its list; no secret, so a few bytes are enough.
-    fn owner_digest(&self) -> [u8; 8] {
-        let [a, b, c, d, e, f, g, h, ..] = sha256(&[self.owner.as_bytes()]);
-        [a, b, c, d, e, f, g, h]
+    fn prefix(&self) -> Vec<u8> {
+        let owner: [u8; 8] = page_tokens::digest(&[self.owner.as_bytes()]);
+        [&[self.kind][..], &owner].concat()
     }
 }
 

@@ -94,9 +94,7 @@ impl Query<'_> {
         let mut found = self
             .find(records, &place, &filters, after, limit + 1)
             .await?;
-        let has_more = found.len() > limit;
-        found.truncate(limit);
-        let last = found.last().filter(|_| has_more);
+        let last = page_tokens::truncate(&mut found, limit);
         let next = last.map(|(time, name)| page_tokens::issue(&list, &format!("{time} {name}")));
         let mut secrets = Vec::new();
         for (_, name) in &found {

@@ -1,11 +1,9 @@
 //! The position at which a lookup continues, and its encoding in NextToken. A token is bound to its
 //! query. It is not secret and grants nothing: a forged one returns only the caller's own events.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use minicbor::{Decode, Encode};
-use strongroom_crypto::digest::sha256;
 
+use crate::page_tokens;
 use crate::storage::records::Millis;
 
 /// The format of tokens. Format 2 is that of a cluster.
@@ -79,7 +77,7 @@ impl Cursor {
     /// Decodes a token, unless it is malformed or belongs to another query than `asked`.
     pub fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
         decode_token(FORMAT, asked, token).or_else(|| {
-            let payload = token_payload(PLACE_FORMAT, asked, token)?;
+            let payload = page_tokens::decode(&prefix(PLACE_FORMAT, asked), token)?;
             let (segment, offset) = payload.split_first_chunk()?;
             Some(Self::at(Place {
                 segment: u64::from_be_bytes(*segment),
@@ -92,7 +90,7 @@ impl Cursor {
 /// Returns the token that carries `value` for the query that `asked` describes.
 pub(crate) fn encode_token(format: u8, asked: &[u8], value: &impl Encode<()>) -> Option<String> {
     let payload = minicbor::to_vec(value).ok()?;
-    Some(URL_SAFE_NO_PAD.encode([&[format][..], &digest(asked), &payload].concat()))
+    Some(page_tokens::encode(&prefix(format, asked), &payload))
 }
 
 /// Reverses [`encode_token`]. Returns `None` for another format or query, and for trailing bytes.
@@ -100,25 +98,17 @@ pub(crate) fn decode_token<T>(format: u8, asked: &[u8], token: &str) -> Option<T
 where
     T: for<'b> Decode<'b, ()>,
 {
-    let payload = token_payload(format, asked, token)?;
+    let payload = page_tokens::decode(&prefix(format, asked), token)?;
     let mut decoder = minicbor::Decoder::new(&payload);
     let value = decoder.decode().ok()?;
     (decoder.position() == payload.len()).then_some(value)
 }
 
-fn token_payload(format: u8, asked: &[u8], token: &str) -> Option<Vec<u8>> {
-    let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-    let rest = bytes.strip_prefix(&[format])?;
-    Some(rest.strip_prefix(&digest(asked))?.to_vec())
+fn prefix(format: u8, asked: &[u8]) -> Vec<u8> {
+    [&[format][..], &digest(asked)].concat()
 }
 
 /// Ties a token to the query that `asked` describes.
 pub(super) fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
-    let whole = sha256(&[b"strongroom lookup v1\0", asked]);
-    let mut digest = [0; DIGEST_BYTES];
-    digest
-        .iter_mut()
-        .zip(whole)
-        .for_each(|(to, from)| *to = from);
-    digest
+    page_tokens::digest(&[b"strongroom lookup v1\0", asked])
 }

@@ -170,8 +170,7 @@ impl Operation for ListTags {
             tags.retain(|tag| tag.key > last);
         }
         let limit = input.max_results.and_then(|it| usize::try_from(it.0).ok());
-        let rest = tags.split_off(limit.unwrap_or(TAGS_MAX).min(tags.len()));
-        let last = tags.last().filter(|_| !rest.is_empty());
+        let last = page_tokens::truncate(&mut tags, limit.unwrap_or(TAGS_MAX));
         let tag = |tag: &TagRecord| Tag {
             key: tag.key.as_str().into(),
             value: Some(tag.value.as_str().into()),
