@@ -22,6 +22,7 @@ pub mod request;
 pub mod state;
 pub mod storage;
 pub mod storage_priority;
+pub mod tags;
 pub mod threads;
 pub mod timers;
 pub mod usage;

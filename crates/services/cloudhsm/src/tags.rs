@@ -13,6 +13,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::{Stored, TagRecord};
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::tags::{self, KeyCase, is_reserved};
 use strongroom_store::Expect;
 
 use super::pagination::{Order, Paging};
@@ -37,11 +38,6 @@ pub(super) fn check(tags: Option<&TagList>) -> Result<(), Refusal> {
         true => Ok(()),
         false => Err(Refusal::new(CloudHsmException::Tag, text::TAGS)),
     }
-}
-
-fn is_reserved(key: &str) -> bool {
-    let prefix = key.get(..4);
-    prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:"))
 }
 
 /// Converts tags to their stored form.
@@ -117,17 +113,11 @@ impl Operation for TagResource {
         let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
         let mut resource = TaggedResource::find(request.call(), &input.resource_id)?;
-        let tags = resource.tags();
-        for new in records(Some(&input.tag_list)) {
-            match tags.iter_mut().find(|existing| existing.key == new.key) {
-                Some(existing) => existing.value = new.value,
-                None => tags.push(new),
-            }
-        }
-        if tags.len() > TAGS_MAX {
+        let added = records(Some(&input.tag_list));
+        tags::merge(resource.tags(), added, KeyCase::Sensitive, TAGS_MAX).map_err(|_| {
             let text = text::too_many_tags(TAGS_MAX);
-            return Err(refuse_with(CloudHsmException::ResourceLimitExceeded, text));
-        }
+            refuse_with(CloudHsmException::ResourceLimitExceeded, text)
+        })?;
         request.commit(resource.changes()).await?;
         Ok(TagResourceResponse {})
     }
@@ -153,15 +143,8 @@ impl Operation for UntagResource {
         let (_guard, request) = lock_clusters(request).await?;
         let input = request.input();
         let mut resource = TaggedResource::find(request.call(), &input.resource_id)?;
-        let removed: BTreeSet<&str> = input
-            .tag_key_list
-            .0
-            .iter()
-            .map(|key| key.as_str())
-            .collect();
-        resource
-            .tags()
-            .retain(|tag| !removed.contains(tag.key.as_str()));
+        let removed = input.tag_key_list.0.iter().map(|key| key.as_str());
+        tags::remove(resource.tags(), removed, KeyCase::Sensitive);
         request.commit(resource.changes()).await?;
         Ok(UntagResourceResponse {})
     }

@@ -10,8 +10,9 @@ use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::{TagRecord, TrailRecord};
+use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use strongroom_store::Expect;
 
 use super::{changeable, found, in_turn};
@@ -70,15 +71,6 @@ fn value(tag: &Tag) -> &str {
         .unwrap_or_default()
 }
 
-fn is_reserved(key: &str) -> bool {
-    key.get(..4)
-        .is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:"))
-}
-
-fn is_tag_character(character: char) -> bool {
-    character.is_alphanumeric() || character == ' ' || "_.:/=+-@".contains(character)
-}
-
 fn too_many() -> Refusal {
     Refusal::new(
         CloudTrailException::TagsLimitExceeded,
@@ -111,22 +103,12 @@ impl Operation for AddTags {
         let input = request.input();
         let old = changeable(request.call(), &input.resource_id)?;
         let mut record = old.record;
-        add(&mut record, records(Some(&input.tags_list)));
-        if record.tags.len() > TAGS_MAX {
-            return Err(too_many().into());
-        }
+        let added = records(Some(&input.tags_list));
+        tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
+            .map_err(|_| too_many())?;
         let changes = Changes::default().put_trail(Expect::At(old.version), &record);
         request.commit(changes).await?;
         Ok(AddTagsResponse {})
-    }
-}
-
-fn add(trail: &mut TrailRecord, tags: Vec<TagRecord>) {
-    for tag in tags {
-        match trail.tags.iter_mut().find(|known| known.key == tag.key) {
-            Some(known) => known.value = tag.value,
-            None => trail.tags.push(tag),
-        }
     }
 }
 
@@ -157,14 +139,9 @@ impl Operation for RemoveTags {
         let (_turn, request) = in_turn(request).await?;
         let input = request.input();
         let old = changeable(request.call(), &input.resource_id)?;
-        let gone: BTreeSet<&str> = input
-            .tags_list
-            .0
-            .iter()
-            .map(|tag| tag.key.as_str())
-            .collect();
+        let removed = input.tags_list.0.iter().map(|tag| tag.key.as_str());
         let mut record = old.record;
-        record.tags.retain(|tag| !gone.contains(tag.key.as_str()));
+        tags::remove(&mut record.tags, removed, KeyCase::Sensitive);
         let changes = Changes::default().put_trail(Expect::At(old.version), &record);
         request.commit(changes).await?;
         Ok(RemoveTagsResponse {})

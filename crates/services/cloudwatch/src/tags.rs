@@ -12,6 +12,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::tags::{self, KeyCase, is_reserved};
 use strongroom_store::{Expect, Table};
 
 use super::records::DashboardRecord;
@@ -71,7 +72,8 @@ impl Operation for UntagResource {
         let (_guard, request) = resources::lock(request).await?;
         let input = request.input();
         let changes = change(request.call(), &input.resource_arn, |tags| {
-            tags.retain(|tag| input.tag_keys.0.iter().all(|key| key.as_str() != tag.key));
+            let removed = input.tag_keys.0.iter().map(|key| key.as_str());
+            tags::remove(tags, removed, KeyCase::Sensitive);
             Ok(())
         })?;
         request.commit(changes).await?;
@@ -111,19 +113,17 @@ pub(super) fn listed(tags: Option<&TagList>) -> &[Tag] {
 
 /// Fills in aws:RequestTag and aws:TagKeys.
 pub(super) fn condition_keys<'i>(tags: &'i [Tag], keys: &mut Keys<'i>) {
-    keys.request_tag_texts(
-        tags.iter()
-            .map(|tag| (tag.key.as_str(), tag.value.as_str())),
-    );
+    keys.request_tag_texts(tags.iter().map(pair));
 }
 
 /// Refuses too many tags, and repeated or reserved keys.
 pub(super) fn check(tags: &[Tag]) -> Result<(), Refusal> {
-    require_room(tags.len())?;
+    if tags.len() > TAGS_MAX {
+        return Err(too_many());
+    }
     let mut seen = BTreeSet::new();
     for key in tags.iter().map(|tag| tag.key.as_str()) {
-        let prefix = key.get(..4);
-        if prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:")) {
+        if is_reserved(key) {
             return Err(invalid_value(format!(
                 "The tag key {key} has the reserved prefix aws:."
             )));
@@ -139,22 +139,18 @@ pub(super) fn check(tags: &[Tag]) -> Result<(), Refusal> {
 
 /// Adds tags, and replaces the values of existing keys.
 pub(super) fn merge(tags: &mut Vec<TagRecord>, added: &[Tag]) -> Result<(), Refusal> {
-    tags.retain(|tag| added.iter().all(|new| new.key.as_str() != tag.key));
-    tags.extend(added.iter().map(|tag| TagRecord {
-        key: tag.key.as_str().to_owned(),
-        value: tag.value.as_str().to_owned(),
-    }));
+    let added = added.iter().map(pair).map(TagRecord::from);
+    tags::merge(tags, added, KeyCase::Sensitive, TAGS_MAX).map_err(|_| too_many())?;
     tags.sort_by(|one, other| one.key.cmp(&other.key));
-    require_room(tags.len())
+    Ok(())
 }
 
-fn require_room(count: usize) -> Result<(), Refusal> {
-    match count {
-        ..=TAGS_MAX => Ok(()),
-        _ => Err(invalid_value(format!(
-            "A resource can have at most {TAGS_MAX} tags."
-        ))),
-    }
+fn pair(tag: &Tag) -> (&str, &str) {
+    (tag.key.as_str(), tag.value.as_str())
+}
+
+fn too_many() -> Refusal {
+    invalid_value(format!("A resource can have at most {TAGS_MAX} tags."))
 }
 
 fn change(

@@ -13,6 +13,7 @@ use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Ta
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::{EntityKind, TagRecord, UserRecord};
 use strongroom_core::storage::repository::EntityRecord;
+use strongroom_core::tags::{self, KeyCase};
 use strongroom_policy::folded;
 
 use super::inputs::{BringsTagKeys, BringsTags, Lists, Names};
@@ -35,7 +36,7 @@ pub(super) fn check_of<R: EntityRecord>(tags: Option<&TagListType>) -> Result<()
         if folded(key).starts_with("aws:") {
             return Err(invalid(text::RESERVED_TAG));
         }
-        if !known.insert(compared::<R>(key)) {
+        if !known.insert(key_case::<R>().normalize(key)) {
             return Err(invalid(text::iam::DUPLICATE_TAG_KEYS));
         }
     }
@@ -113,29 +114,26 @@ impl<I: BringsTags<Record: Tagged>> Operation for AddTags<I> {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let mut stored = I::Record::get(request.call(), request.input().name())?;
-        let tags = stored.record.tags_mut();
-        for tag in records(Some(request.input().tags())) {
-            let is_same = |known: &&mut TagRecord| {
-                compared::<I::Record>(&known.key) == compared::<I::Record>(&tag.key)
-            };
-            match tags.iter_mut().find(is_same) {
-                Some(known) => *known = tag,
-                None => tags.push(tag),
-            }
-        }
-        if tags.len() > TAGS_MAX {
-            let text = text::iam::TOO_MANY_TAGS;
-            return Err(refuse_with(QueryException::LimitExceeded, text));
-        }
+        let case = key_case::<I::Record>();
+        merge(stored.record.tags_mut(), request.input().tags(), case)?;
         replace(&request, &stored).await
     }
 }
 
-/// What of a key makes it the same as another of this kind.
-fn compared<R: EntityRecord>(key: &str) -> String {
+/// Adds tags, and replaces those with the same keys. Errors: LimitExceeded.
+pub(super) fn merge(
+    tags: &mut Vec<TagRecord>,
+    added: &TagListType,
+    case: KeyCase,
+) -> Result<(), Failure> {
+    tags::merge(tags, records(Some(added)), case, TAGS_MAX)
+        .map_err(|_| refuse_with(QueryException::LimitExceeded, text::iam::TOO_MANY_TAGS))
+}
+
+fn key_case<R: EntityRecord>() -> KeyCase {
     match R::KIND {
-        EntityKind::User | EntityKind::Role => folded(key),
-        _ => key.to_owned(),
+        EntityKind::User | EntityKind::Role => KeyCase::Insensitive,
+        _ => KeyCase::Sensitive,
     }
 }
 
@@ -158,13 +156,10 @@ impl<I: BringsTagKeys<Record: Tagged>> Operation for RemoveTags<I> {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (_turn, request) = in_turn(request).await?;
         let mut stored = I::Record::get(request.call(), request.input().name())?;
-        let gone = request.input().tag_keys().into_iter();
-        let gone: BTreeSet<String> = gone.map(compared::<I::Record>).collect();
-        let is_gone = |tag: &TagRecord| gone.contains(&compared::<I::Record>(&tag.key));
-        if !stored.record.tags().iter().any(is_gone) {
+        let keys = request.input().tag_keys();
+        if !tags::remove(stored.record.tags_mut(), keys, key_case::<I::Record>()) {
             return Ok(NoOutput);
         }
-        stored.record.tags_mut().retain(|tag| !is_gone(tag));
         replace(&request, &stored).await
     }
 }

@@ -14,6 +14,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::CHANGEABLE;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use strongroom_store::Expect;
 
 use crate::paging;
@@ -63,15 +64,6 @@ pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
         .collect()
 }
 
-fn is_reserved(key: &str) -> bool {
-    key.get(..4)
-        .is_some_and(|prefix| prefix.eq_ignore_ascii_case("aws:"))
-}
-
-fn is_tag_character(character: char) -> bool {
-    character.is_alphanumeric() || character == ' ' || "_.:/=+-@".contains(character)
-}
-
 /// KMS API, TagResource.
 pub(super) struct TagResource;
 
@@ -92,15 +84,9 @@ impl Operation for TagResource {
         key.require_state(CHANGEABLE)?;
         check(Some(&request.input().tags))?;
         let mut record = key.record.clone();
-        for tag in records(Some(&request.input().tags)) {
-            match record.tags.iter_mut().find(|known| known.key == tag.key) {
-                Some(known) => known.value = tag.value,
-                None => record.tags.push(tag),
-            }
-        }
-        if record.tags.len() > TAGS_MAX {
-            return Err(refuse_with(KmsException::Tag, text::TOO_MANY_TAGS));
-        }
+        let added = records(Some(&request.input().tags));
+        tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
+            .map_err(|_| refuse_with(KmsException::Tag, text::TOO_MANY_TAGS))?;
         request
             .commit(Changes::default().put_key(Expect::At(key.version), &record))
             .await?;
@@ -127,16 +113,9 @@ impl Operation for UntagResource {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let key = request.key()?;
         key.require_state(CHANGEABLE)?;
-        let gone: BTreeSet<&str> = request
-            .input()
-            .tag_keys
-            .0
-            .iter()
-            .map(|key| key.as_str())
-            .collect();
+        let removed = request.input().tag_keys.0.iter().map(|key| key.as_str());
         let mut record = key.record.clone();
-        record.tags.retain(|tag| !gone.contains(tag.key.as_str()));
-        if record.tags.len() != key.record.tags.len() {
+        if tags::remove(&mut record.tags, removed, KeyCase::Sensitive) {
             request
                 .commit(Changes::default().put_key(Expect::At(key.version), &record))
                 .await?;

@@ -10,6 +10,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 
 use super::change::{lock, save};
 use super::draft::Draft;
@@ -59,9 +60,8 @@ impl Operation for UntagResource {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let removed = &request.input().tag_keys.0;
         change(request, |record| {
-            record
-                .tags
-                .retain(|tag| removed.iter().all(|key| key.as_str() != tag.key));
+            let keys = removed.iter().map(|key| key.as_str());
+            tags::remove(&mut record.tags, keys, KeyCase::Sensitive);
             Ok(())
         })
         .await
@@ -80,14 +80,10 @@ pub(super) fn add(record: &mut SecretRecord, tags: &TagListType) -> Result<(), F
         if !is_valid(key, value) || !seen.insert(key) {
             return Err(invalid_parameter(text::INVALID_TAGS));
         }
-        let (key, value) = (key.to_owned(), value.to_owned());
-        match record.tags.iter_mut().find(|tag| tag.key == key) {
-            Some(tag) => tag.value = value,
-            None => record.tags.push(TagRecord { key, value }),
-        }
-        if record.tags.len() > TAGS_MAX {
-            return Err(invalid_parameter(text::too_many("tags", TAGS_MAX)));
-        }
+        // One at a time, so that the first faulty tag determines the error.
+        let added = [TagRecord::from((key, value))];
+        tags::merge(&mut record.tags, added, KeyCase::Sensitive, TAGS_MAX)
+            .map_err(|_| invalid_parameter(text::too_many("tags", TAGS_MAX)))?;
     }
     Ok(())
 }
@@ -122,10 +118,5 @@ fn pair(tag: &Tag) -> (&str, &str) {
 }
 
 fn is_valid(key: &str, value: &str) -> bool {
-    let is_reserved = key
-        .get(..4)
-        .is_some_and(|start| start.eq_ignore_ascii_case("aws:"));
-    let is_allowed =
-        |character: char| character.is_alphanumeric() || " _.:/=+-@".contains(character);
-    !key.is_empty() && !is_reserved && key.chars().chain(value.chars()).all(is_allowed)
+    !key.is_empty() && !is_reserved(key) && key.chars().chain(value.chars()).all(is_tag_character)
 }

@@ -9,6 +9,7 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::TagRecord;
+use strongroom_core::tags::{self, KeyCase};
 
 use super::invalid;
 use super::resources::{self, Resource};
@@ -25,11 +26,7 @@ pub(super) fn pairs(tags: Option<&TagList>) -> impl Iterator<Item = (&str, &str)
 }
 
 pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
-    let record = |(key, value): (&str, &str)| TagRecord {
-        key: key.to_owned(),
-        value: value.to_owned(),
-    };
-    pairs(tags).map(record).collect()
+    pairs(tags).map(TagRecord::from).collect()
 }
 
 /// Checks the tags of a request. The only reserved key that it may have is `allowed`.
@@ -99,9 +96,8 @@ impl Operation for UntagResource {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let input = request.input();
         let mut resource = Resource::find(request.call(), input.resource_arn.as_str())?;
-        let is_removed =
-            |tag: &TagRecord| input.tag_keys.0.iter().any(|key| key.as_str() == tag.key);
-        resource.tags().retain(|tag| !is_removed(tag));
+        let removed = input.tag_keys.0.iter().map(|key| key.as_str());
+        tags::remove(resource.tags(), removed, KeyCase::Sensitive);
         request.commit(resource.update()).await?;
         Ok(NoOutput)
     }

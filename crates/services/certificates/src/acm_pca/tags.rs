@@ -15,6 +15,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::page_tokens;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::tags::{self, KeyCase};
 
 use super::authorities::invalid_token;
 use super::authority::{self, Authority};
@@ -56,24 +57,12 @@ pub(crate) fn check_key(key: &str) -> Result<(), String> {
 
 /// Adds `new` to `tags`. An existing key gets the new value.
 pub(crate) fn merge(tags: &mut Vec<TagRecord>, new: Vec<TagRecord>) -> Result<(), String> {
-    for tag in new {
-        match tags.iter_mut().find(|existing| existing.key == tag.key) {
-            Some(existing) => existing.value = tag.value,
-            None => tags.push(tag),
-        }
-    }
-    match tags.len() > TAGS_MAX {
-        true => Err(format!("A resource can have at most {TAGS_MAX} tags.")),
-        false => Ok(()),
-    }
+    tags::merge(tags, new, KeyCase::Sensitive, TAGS_MAX)
+        .map_err(|_| format!("A resource can have at most {TAGS_MAX} tags."))
 }
 
 pub(super) fn records(tags: Option<&TagList>) -> Vec<TagRecord> {
-    let record = |(key, value): (&str, &str)| TagRecord {
-        key: key.to_owned(),
-        value: value.to_owned(),
-    };
-    pairs(tags).map(record).collect()
+    pairs(tags).map(TagRecord::from).collect()
 }
 
 /// Fills in aws:RequestTag and aws:TagKeys.

@@ -2,26 +2,21 @@
 
 use std::borrow::Cow;
 
-use strongroom_aws::error::{QueryException, Refusal};
+use strongroom_aws::error::Refusal;
 use strongroom_aws::iam::{
     self as wire, BooleanType, ListMFADeviceTagsRequest, ListMFADeviceTagsResponse, MarkerType,
     MaxItemsType, ResponseMarkerType, Tag, TagListType, TagMFADeviceRequest, UntagMFADeviceRequest,
 };
 use strongroom_aws::shape::NoOutput;
-use strongroom_aws::text::iam as text;
 use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Target};
-use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::TagRecord;
+use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Changes;
-use strongroom_policy::folded;
+use strongroom_core::tags::{KeyCase, remove};
 use strongroom_store::Expect;
 
 use super::super::inputs::{Lists, lists};
 use super::super::{in_turn, pages, tags};
 use super::get;
-
-/// IAM User Guide, "IAM and AWS STS quotas": tags of one device.
-const TAGS_MAX: usize = 50;
 
 fn target(serial_number: &str) -> Vec<Target<'_>> {
     vec![Target::Entity(Entity::MfaDevice(serial_number))]
@@ -50,22 +45,14 @@ impl Operation for TagMFADevice {
         let (_turn, request) = in_turn(request).await?;
         let input = request.input();
         let mut device = get(request.call(), input.serial_number.as_str())?;
-        let known = &mut device.record.tags;
-        let new = tags::records(Some(&input.tags));
-        known.retain(|known| !new.iter().any(|tag| is_same(&tag.key, &known.key)));
-        known.extend(new);
-        if known.len() > TAGS_MAX {
-            let text = text::TOO_MANY_TAGS;
-            return Err(refuse_with(QueryException::LimitExceeded, text));
-        }
+        // A replaced tag moves to the end.
+        let keys = input.tags.0.iter().map(|tag| tag.key.as_str());
+        remove(&mut device.record.tags, keys, KeyCase::Insensitive);
+        tags::merge(&mut device.record.tags, &input.tags, KeyCase::Insensitive)?;
         let changes = Changes::default().put_mfa_device(Expect::At(device.version), &device.record);
         request.commit(changes).await?;
         Ok(NoOutput)
     }
-}
-
-fn is_same(one: &str, other: &str) -> bool {
-    folded(one) == folded(other)
 }
 
 /// IAM API, UntagMFADevice. Tags that are not there are ignored. Errors: NoSuchEntity.
@@ -89,9 +76,8 @@ impl Operation for UntagMFADevice {
         let (_turn, request) = in_turn(request).await?;
         let input = request.input();
         let mut device = get(request.call(), input.serial_number.as_str())?;
-        let gone = &input.tag_keys.0;
-        let is_gone = |tag: &TagRecord| gone.iter().any(|key| is_same(key.as_str(), &tag.key));
-        device.record.tags.retain(|tag| !is_gone(tag));
+        let keys = input.tag_keys.0.iter().map(|key| key.as_str());
+        remove(&mut device.record.tags, keys, KeyCase::Insensitive);
         let changes = Changes::default().put_mfa_device(Expect::At(device.version), &device.record);
         request.commit(changes).await?;
         Ok(NoOutput)

@@ -12,19 +12,16 @@ use strongroom_aws::iam::{
 use strongroom_aws::shape::{NoOutput, Shape};
 use strongroom_aws::text;
 use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Target};
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::Failure;
 use strongroom_core::identity::oidc::AUDIENCES_MAX;
-use strongroom_core::storage::records::{OidcProviderRecord, TagRecord};
+use strongroom_core::storage::records::OidcProviderRecord;
 use strongroom_core::storage::repository::Changes;
-use strongroom_policy::folded;
+use strongroom_core::tags::{KeyCase, remove};
 use strongroom_store::Expect;
 
 use super::super::inputs::{Lists, lists};
 use super::super::{in_turn, over_quota, pages, tags};
 use super::{THUMBPRINTS_MAX, get};
-
-/// IAM User Guide, "IAM and AWS STS quotas": tags of one provider.
-const TAGS_MAX: usize = 50;
 
 /// An input that changes one provider.
 pub(crate) trait ChangesProvider: Shape + Send + Sync + 'static {
@@ -142,21 +139,7 @@ impl ChangesProvider for wire::TagOpenIDConnectProviderRequest {
     }
 
     fn apply(&self, record: &mut OidcProviderRecord) -> Result<(), Failure> {
-        for tag in tags::records(Some(&self.tags)) {
-            let key = folded(&tag.key);
-            let mut known = record.tags.iter_mut();
-            match known.find(|known| folded(&known.key) == key) {
-                Some(known) => *known = tag,
-                None => record.tags.push(tag),
-            }
-        }
-        match record.tags.len() > TAGS_MAX {
-            true => {
-                let text = text::iam::TOO_MANY_TAGS;
-                Err(refuse_with(QueryException::LimitExceeded, text))
-            }
-            false => Ok(()),
-        }
+        tags::merge(&mut record.tags, &self.tags, KeyCase::Insensitive)
     }
 }
 
@@ -172,11 +155,8 @@ impl ChangesProvider for wire::UntagOpenIDConnectProviderRequest {
     }
 
     fn apply(&self, record: &mut OidcProviderRecord) -> Result<(), Failure> {
-        let gone = |tag: &TagRecord| {
-            let mut keys = self.tag_keys.0.iter();
-            keys.any(|key| folded(key.as_str()) == folded(&tag.key))
-        };
-        record.tags.retain(|tag| !gone(tag));
+        let keys = self.tag_keys.0.iter().map(|key| key.as_str());
+        remove(&mut record.tags, keys, KeyCase::Insensitive);
         Ok(())
     }
 }
