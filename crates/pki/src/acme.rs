@@ -16,6 +16,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::json::{self, Json};
 
+use crate::jwk::{bytes, text};
+
 /// Encodes in base64url without padding (RFC 7515 §2).
 pub fn base64url(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
@@ -27,19 +29,4 @@ fn object<'j>(bytes: &'j [u8], what: &str) -> Result<Json<'j>, Problem> {
         Ok(object @ Json::Object(_)) => Ok(object),
         _ => Err(Problem::malformed(format!("{what} is not a JSON object."))),
     }
-}
-
-/// Returns the string member `name`.
-fn text<'j>(object: &'j Json<'_>, name: &str) -> Result<&'j str, Problem> {
-    match object.get(name) {
-        Some(Json::String(text)) => Ok(text),
-        _ => Err(Problem::malformed(format!("\"{name}\" must be a string."))),
-    }
-}
-
-/// Decodes the base64url member `name`.
-fn bytes(object: &Json<'_>, name: &str) -> Result<Vec<u8>, Problem> {
-    URL_SAFE_NO_PAD
-        .decode(text(object, name)?)
-        .map_err(|_| Problem::malformed(format!("\"{name}\" must be base64url without padding.")))
 }

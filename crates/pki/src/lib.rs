@@ -12,6 +12,7 @@ mod csr;
 mod error;
 mod extensions;
 mod issuer;
+pub mod jwk;
 mod names;
 mod path;
 mod pem;

@@ -6,7 +6,8 @@ use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme,
 use strongroom_crypto::{Unauthentic, ec, rsa};
 
 use super::problem::{Problem, ProblemType};
-use super::{base64url, bytes, object, text};
+use super::{base64url, object, text};
+use crate::jwk::{self, JwkError, PublicKey};
 use crate::public_key::{ACCEPTED_KEYS, KeyType};
 use crate::signature::digest;
 
@@ -35,11 +36,14 @@ impl Jwk {
     }
 
     pub(super) fn of(json: &Json<'_>) -> Result<Self, Problem> {
-        let (canonical, spki, point) = match text(json, "kty")? {
-            "RSA" => rsa_parts(json)?,
-            "EC" => ec_parts(json)?,
-            "OKP" if text(json, "crv")? == "Ed25519" => ed25519_parts(json)?,
-            _ => return Err(unacceptable()),
+        let (canonical, spki, point) = match jwk::parse(json)? {
+            PublicKey::Rsa(modulus, exponent) => rsa_parts(&modulus, &exponent)?,
+            PublicKey::Ec(curve, x, y) => ec_parts(text(json, "crv")?, curve, &x, &y)?,
+            PublicKey::Ed25519(public) => {
+                let x = base64url(&public);
+                let canonical = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#);
+                (canonical, ed25519_spki(&public), Vec::new())
+            }
         };
         Ok(Self {
             key_type: KeyType::of_der(&spki).ok_or_else(unacceptable)?,
@@ -86,8 +90,18 @@ impl Jwk {
     }
 }
 
-fn rsa_parts(json: &Json<'_>) -> Result<Parts, Problem> {
-    let key = rsa::PublicKey::from_numbers(&bytes(json, "n")?, &bytes(json, "e")?);
+impl From<JwkError<'_>> for Problem {
+    fn from(error: JwkError<'_>) -> Self {
+        Self::malformed(match error {
+            JwkError::NotString(name) => format!("\"{name}\" must be a string."),
+            JwkError::NotBase64(name) => format!("\"{name}\" must be base64url without padding."),
+            JwkError::Unsupported => return unacceptable(),
+        })
+    }
+}
+
+fn rsa_parts(modulus: &[u8], exponent: &[u8]) -> Result<Parts, Problem> {
+    let key = rsa::PublicKey::from_numbers(modulus, exponent);
     let spki = key.map_err(|_| unacceptable())?.to_spki();
     // Without leading zeros, which would give one key several thumbprints.
     let (modulus, exponent) = rsa::public_numbers(&spki).map_err(|_| unacceptable())?;
@@ -96,29 +110,12 @@ fn rsa_parts(json: &Json<'_>) -> Result<Parts, Problem> {
     Ok((canonical, spki, Vec::new()))
 }
 
-fn ec_parts(json: &Json<'_>) -> Result<Parts, Problem> {
-    let name = text(json, "crv")?;
-    let curve = match name {
-        "P-256" => Curve::P256,
-        "P-384" => Curve::P384,
-        "P-521" => Curve::P521,
-        _ => return Err(unacceptable()),
-    };
-    let (x, y) = (bytes(json, "x")?, bytes(json, "y")?);
-    let point = [&[4][..], &x, &y].concat();
-    if x.len() != curve.bytes() || ec::check_point(curve, &point).is_err() {
-        return Err(unacceptable());
-    }
-    let (x, y) = (base64url(&x), base64url(&y));
+fn ec_parts(name: &str, curve: Curve, x: &[u8], y: &[u8]) -> Result<Parts, Problem> {
+    let point = [&[4][..], x, y].concat();
+    ec::check_point(curve, &point).map_err(|_| unacceptable())?;
+    let (x, y) = (base64url(x), base64url(y));
     let canonical = format!(r#"{{"crv":"{name}","kty":"EC","x":"{x}","y":"{y}"}}"#);
     Ok((canonical, ec::spki_of_point(curve, &point), point))
-}
-
-fn ed25519_parts(json: &Json<'_>) -> Result<Parts, Problem> {
-    let public: [u8; 32] = bytes(json, "x")?.try_into().map_err(|_| unacceptable())?;
-    let x = base64url(&public);
-    let canonical = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#);
-    Ok((canonical, ed25519_spki(&public), Vec::new()))
 }
 
 fn unacceptable() -> Problem {

@@ -1,20 +1,15 @@
 //! Public keys as JWK (RFC 7517, RFC 7518 §6, RFC 8037 §2). A file with a private key in it is refused.
 
 use strongroom_aws::json::{self, Json};
-use strongroom_crypto::der;
-use strongroom_crypto::signature::{Curve, Hash, RsaPadding, Scheme};
+use strongroom_crypto::rsa_public_key::spki_of_pkcs1;
+use strongroom_crypto::signature::{Curve, Hash, RsaPadding, Scheme, ed25519_spki};
+use strongroom_crypto::{der, ec};
+use strongroom_pki::jwk::{self, PublicKey, text};
 
-use super::{InvalidProvider, decode};
+use super::InvalidProvider;
 
 /// The most keys of a provider.
 const KEYS_MAX: usize = 64;
-
-const RSA_ENCRYPTION: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
-const EC_PUBLIC_KEY: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
-const P256: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7];
-const P384: &[u8] = &[0x2b, 0x81, 0x04, 0, 0x22];
-const P521: &[u8] = &[0x2b, 0x81, 0x04, 0, 0x23];
-const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 
 /// A way to sign tokens (RFC 7518 §3.1, RFC 8037 §3.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,12 +109,23 @@ fn is_private(key: &Json<'_>) -> bool {
 }
 
 fn read(key: &Json<'_>) -> Option<Key> {
-    let is_meant_otherwise = text(key, "use").is_some_and(|usage| usage != "sig");
-    let (mut algorithms, spki) = match text(key, "kty")? {
-        "RSA" => rsa(key)?,
-        "EC" => ec(key)?,
-        "OKP" => okp(key)?,
-        _ => return None,
+    let is_meant_otherwise = text(key, "use").is_ok_and(|usage| usage != "sig");
+    let (mut algorithms, spki) = match jwk::parse(key).ok()? {
+        PublicKey::Rsa(modulus, exponent) => {
+            let numbers = der::sequence(&[&integer(&modulus), &integer(&exponent)]);
+            (OF_RSA.to_vec(), spki_of_pkcs1(&numbers))
+        }
+        PublicKey::Ec(curve, x, y) => {
+            let algorithm = match curve {
+                Curve::P256 => Algorithm::Es256,
+                Curve::P384 => Algorithm::Es384,
+                Curve::P521 => Algorithm::Es512,
+                Curve::P224 | Curve::Secp256k1 => return None,
+            };
+            let point = [&[0x04][..], &x, &y].concat();
+            (vec![algorithm], ec::spki_of_point(curve, &point))
+        }
+        PublicKey::Ed25519(public) => (vec![Algorithm::EdDsa], ed25519_spki(&public)),
     };
     if let Some(only) = key.get("alg") {
         let only = match only {
@@ -132,53 +138,10 @@ fn read(key: &Json<'_>) -> Option<Key> {
         return None;
     }
     Some(Key {
-        id: text(key, "kid").map(str::to_owned),
+        id: text(key, "kid").ok().map(str::to_owned),
         algorithms,
         spki,
     })
-}
-
-fn rsa(key: &Json<'_>) -> Option<(Vec<Algorithm>, Vec<u8>)> {
-    let (modulus, exponent) = (bytes(key, "n")?, bytes(key, "e")?);
-    let algorithm = [
-        &der::element(der::OBJECT_IDENTIFIER, &[RSA_ENCRYPTION])[..],
-        &der::element(der::NULL, &[]),
-    ];
-    let numbers = [&integer(&modulus)[..], &integer(&exponent)];
-    let spki = spki(&algorithm, &der::sequence(&numbers));
-    Some((OF_RSA.to_vec(), spki))
-}
-
-fn ec(key: &Json<'_>) -> Option<(Vec<Algorithm>, Vec<u8>)> {
-    let (algorithm, curve, length) = match text(key, "crv")? {
-        "P-256" => (Algorithm::Es256, P256, 32),
-        "P-384" => (Algorithm::Es384, P384, 48),
-        "P-521" => (Algorithm::Es512, P521, 66),
-        _ => return None,
-    };
-    let (x, y) = (bytes(key, "x")?, bytes(key, "y")?);
-    if x.len() != length || y.len() != length {
-        return None;
-    }
-    let identifier = [
-        &der::element(der::OBJECT_IDENTIFIER, &[EC_PUBLIC_KEY])[..],
-        &der::element(der::OBJECT_IDENTIFIER, &[curve]),
-    ];
-    let point = [&[0x04][..], &x, &y].concat();
-    Some((vec![algorithm], spki(&identifier, &point)))
-}
-
-fn okp(key: &Json<'_>) -> Option<(Vec<Algorithm>, Vec<u8>)> {
-    let x = bytes(key, "x").filter(|x| x.len() == 32)?;
-    if text(key, "crv")? != "Ed25519" {
-        return None;
-    }
-    let identifier = der::element(der::OBJECT_IDENTIFIER, &[ED25519]);
-    Some((vec![Algorithm::EdDsa], spki(&[&identifier], &x)))
-}
-
-fn spki(algorithm: &[&[u8]], key: &[u8]) -> Vec<u8> {
-    der::sequence(&[&der::sequence(algorithm), &der::bit_string(key)])
 }
 
 /// A positive INTEGER (X.690 §8.3) of a number in big-endian form.
@@ -190,15 +153,4 @@ pub(super) fn integer(number: &[u8]) -> Vec<u8> {
         Some(_) | None => &[0],
     };
     der::element(der::INTEGER, &[sign, digits])
-}
-
-fn text<'k>(key: &'k Json<'_>, name: &str) -> Option<&'k str> {
-    match key.get(name)? {
-        Json::String(text) => Some(text),
-        _ => None,
-    }
-}
-
-fn bytes(key: &Json<'_>, name: &str) -> Option<Vec<u8>> {
-    decode(text(key, name)?)
 }
