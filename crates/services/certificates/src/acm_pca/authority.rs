@@ -1,6 +1,8 @@
 //! A stored CA: its lookup by ARN, its status, and the values derived from its record.
 
-use strongroom_aws::acm_pca::{Arn, CertificateAuthorityConfiguration, CertificateAuthorityStatus};
+use strongroom_aws::acm_pca::{
+    Arn, CertificateAuthorityConfiguration, CertificateAuthorityStatus, KeyAlgorithm,
+};
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::{pem, shape};
 use strongroom_base::UnixMillis;
@@ -19,6 +21,16 @@ use crate::acm_pca::queries::CertificateQueries;
 
 const SERVICE: &str = "acm-pca";
 const RESOURCE_TYPE: &str = "certificate-authority";
+/// The usual types of key, the most common first. A CA can have those that are a [`KeyAlgorithm`].
+pub(crate) const KEY_TYPES: [KeyType; 7] = [
+    KeyType::Ec(Curve::P256),
+    KeyType::Rsa(2048),
+    KeyType::Ec(Curve::P384),
+    KeyType::Rsa(3072),
+    KeyType::Rsa(4096),
+    KeyType::Ec(Curve::P521),
+    KeyType::Ed25519,
+];
 
 /// A CA with the version of its record.
 pub(crate) type Authority = Stored<AuthorityRecord>;
@@ -71,24 +83,30 @@ pub(crate) fn read(kms: &Kms, name: &ResourceName) -> Result<Option<Authority>, 
     Ok(stored.filter(|stored| !stored.record.is_purgeable(kms)))
 }
 
+/// Returns ACM's name for a type of key.
+pub(crate) fn key_algorithm(key: KeyType) -> String {
+    let algorithm = match key {
+        KeyType::Rsa(bits) => return format!("RSA_{bits}"),
+        KeyType::Ed25519 => return "ED25519".to_owned(),
+        KeyType::Ec(Curve::P256) => KeyAlgorithm::EcPrime256v1,
+        KeyType::Ec(Curve::P384) => KeyAlgorithm::EcSecp384r1,
+        KeyType::Ec(_) => KeyAlgorithm::EcSecp521r1,
+    };
+    algorithm.as_str().to_owned()
+}
+
 /// Returns the type of the key of a CA. Errors: InvalidArgsException.
 pub(super) fn key_type(
     configuration: &CertificateAuthorityConfiguration,
 ) -> Result<KeyType, Failure> {
-    use strongroom_aws::acm_pca::KeyAlgorithm as Name;
-    match configuration.key_algorithm {
-        Name::Rsa2048 => Ok(KeyType::Rsa(2048)),
-        Name::Rsa3072 => Ok(KeyType::Rsa(3072)),
-        Name::Rsa4096 => Ok(KeyType::Rsa(4096)),
-        Name::EcPrime256v1 => Ok(KeyType::Ec(Curve::P256)),
-        Name::EcSecp384r1 => Ok(KeyType::Ec(Curve::P384)),
-        Name::EcSecp521r1 => Ok(KeyType::Ec(Curve::P521)),
-        other @ (Name::MlDsa44 | Name::MlDsa65 | Name::MlDsa87 | Name::Sm2) => {
-            let name = other.as_str();
-            let message = format!("The key algorithm {name} is not supported. Use RSA or EC.");
-            Err(invalid_args(message).into())
-        }
-    }
+    let name = configuration.key_algorithm.as_str();
+    let found = KEY_TYPES
+        .into_iter()
+        .find(|key| key_algorithm(*key) == name);
+    found.ok_or_else(|| {
+        let message = format!("The key algorithm {name} is not supported. Use RSA or EC.");
+        invalid_args(message).into()
+    })
 }
 
 fn parse_arn(arn: &str) -> Option<ResourceName> {

@@ -189,7 +189,7 @@ pub(super) fn require_key_algorithm(
     let Some(allowed) = &endpoint.key_algorithms else {
         return Ok(());
     };
-    if allowed.contains(&roles::key_algorithm(key)) {
+    if allowed.contains(&authority::key_algorithm(key)) {
         return Ok(());
     }
     let detail = format!(

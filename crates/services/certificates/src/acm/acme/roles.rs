@@ -4,38 +4,27 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use strongroom_aws::acm_pca::KeyAlgorithm;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::text::Where;
 use strongroom_core::access::authorize::{Keys, Requester, Thing, Verdict};
 use strongroom_core::call::{Call, Source, Via};
-use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::{Caller, Identity, Role, Session, role_arn};
 use strongroom_core::kms::Kms;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::records::{SessionOf, SessionRecord};
-use strongroom_crypto::signature::Curve;
 use strongroom_pki::{KeyType, Serial};
 
 use super::{Account, REQUEST_CERTIFICATE, Request};
 use crate::acm::PRINCIPAL;
 use crate::acm::resources::endpoint_arn;
+use crate::acm_pca::authority::{KEY_TYPES, key_algorithm};
 use crate::acm_pca::records::ResourceName;
 
 const REQUEST_ACTION: &str = "acm:RequestCertificate";
 const REVOKE_ACTION: &str = "acm:RevokeCertificate";
 const ORIGIN_KEY: &str = "acm:certificatekeypairorigin";
-/// The types of key with which an order is evaluated.
-const USUAL_KEYS: &[KeyType] = &[
-    KeyType::Ec(Curve::P256),
-    KeyType::Rsa(2048),
-    KeyType::Ec(Curve::P384),
-    KeyType::Rsa(3072),
-    KeyType::Rsa(4096),
-    KeyType::Ec(Curve::P521),
-    KeyType::Ed25519,
-];
 
 /// Returns whether the trust policy of `role` lets the service assume it for `endpoint`.
 pub(in crate::acm) fn is_trusted(
@@ -120,30 +109,34 @@ pub(super) fn require_issuing<'n>(
     key: Option<KeyType>,
 ) -> Result<(), Failure> {
     let (requester, arn) = (requester(request, call)?, certificate_arn(request, "*"));
-    let mut refusal = None;
-    for key in key.as_ref().map_or(USUAL_KEYS, std::slice::from_ref) {
-        // ACM User Guide, "Condition keys for ACME certificate requests".
-        let fill = |keys: &mut Keys<'n>| {
-            let names = names.iter().map(|name| name.as_str().into());
-            keys.many("acm:domainnames", names.collect());
-            keys.one("acm:keyalgorithm", key_algorithm(*key));
-            keys.one(ORIGIN_KEY, "ACME");
-            keys.one("acm:validationmethod", "DNS");
-            keys.one("acm:export", "ENABLED");
-            keys.one("acm:certificatetransparencylogging", "DISABLED");
-        };
-        match requester.decide(REQUEST_ACTION, &Thing::Own(&arn, &[]), &fill)? {
-            Verdict::Allowed => return Ok(()),
-            Verdict::Denied(denied) if refusal.is_none() => {
-                let thing = Thing::Own(&arn, &[]);
-                call.note_denial(requester.describe(REQUEST_ACTION, &thing, &denied.0, &fill));
-                refusal = Some(denied);
+    // ACM User Guide, "Condition keys for ACME certificate requests".
+    let fill = |key: KeyType, keys: &mut Keys<'n>| {
+        let names = names.iter().map(|name| name.as_str().into());
+        keys.many("acm:domainnames", names.collect());
+        keys.one("acm:keyalgorithm", key_algorithm(key));
+        keys.one(ORIGIN_KEY, "ACME");
+        keys.one("acm:validationmethod", "DNS");
+        keys.one("acm:export", "ENABLED");
+        keys.one("acm:certificatetransparencylogging", "DISABLED");
+    };
+    let [usual, others @ ..] = KEY_TYPES;
+    let thing = Thing::Own(&arn, &[]);
+    let first = |keys: &mut Keys<'n>| fill(key.unwrap_or(usual), keys);
+    let outcome = requester.require(
+        call,
+        REQUEST_ACTION,
+        (&thing, Where::Resource(&arn)),
+        &first,
+    );
+    if key.is_none() && matches!(outcome, Err(Failure::Refused(_))) {
+        for other in others {
+            let next = |keys: &mut Keys<'n>| fill(other, keys);
+            if let Verdict::Allowed = requester.decide(REQUEST_ACTION, &thing, &next)? {
+                return Ok(());
             }
-            Verdict::Denied(_) => {}
         }
     }
-    let denied = refusal.ok_or(Cause::Invariant("an order was evaluated with no key"))?;
-    Err(requester.refusal(REQUEST_ACTION, Where::Resource(&arn), &denied))
+    outcome
 }
 
 /// Checks that the role of `call` may revoke a certificate. Errors: AccessDeniedException.
@@ -157,18 +150,6 @@ pub(super) fn require_revoking(
     let fill = |keys: &mut Keys<'_>| keys.one(ORIGIN_KEY, "ACME");
     let target = (&Thing::Own(&arn, &[]), Where::Resource(&arn));
     requester.require(call, REVOKE_ACTION, target, &fill)
-}
-
-/// Returns ACM's name for a type of key.
-pub(super) fn key_algorithm(key: KeyType) -> String {
-    let algorithm = match key {
-        KeyType::Rsa(bits) => return format!("RSA_{bits}"),
-        KeyType::Ed25519 => return "ED25519".to_owned(),
-        KeyType::Ec(Curve::P256) => KeyAlgorithm::EcPrime256v1,
-        KeyType::Ec(Curve::P384) => KeyAlgorithm::EcSecp384r1,
-        KeyType::Ec(_) => KeyAlgorithm::EcSecp521r1,
-    };
-    algorithm.as_str().to_owned()
 }
 
 /// Errors: AccessDeniedException unless the caller of `call` is a role that trusts the service.
