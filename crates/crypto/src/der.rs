@@ -62,7 +62,7 @@ pub fn bit_string(bytes: &[u8]) -> Vec<u8> {
 }
 
 /// An INTEGER (X.690 §8.3) of a number that is not negative, big endian with or without leading zeros.
-pub(crate) fn unsigned(number: &[u8]) -> Vec<u8> {
+pub fn unsigned(number: &[u8]) -> Vec<u8> {
     let zeros = number.iter().take_while(|byte| **byte == 0).count();
     let digits = number.get(zeros..).unwrap_or_default();
     // The first bit is the sign, and zero has a digit too.

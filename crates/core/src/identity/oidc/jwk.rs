@@ -112,7 +112,7 @@ fn read(key: &Json<'_>) -> Option<Key> {
     let is_meant_otherwise = text(key, "use").is_ok_and(|usage| usage != "sig");
     let (mut algorithms, spki) = match jwk::parse(key).ok()? {
         PublicKey::Rsa(modulus, exponent) => {
-            let numbers = der::sequence(&[&integer(&modulus), &integer(&exponent)]);
+            let numbers = der::sequence(&[&der::unsigned(&modulus), &der::unsigned(&exponent)]);
             (OF_RSA.to_vec(), spki_of_pkcs1(&numbers))
         }
         PublicKey::Ec(curve, x, y) => {
@@ -142,15 +142,4 @@ fn read(key: &Json<'_>) -> Option<Key> {
         algorithms,
         spki,
     })
-}
-
-/// A positive INTEGER (X.690 §8.3) of a number in big-endian form.
-pub(super) fn integer(number: &[u8]) -> Vec<u8> {
-    let zeros = number.iter().take_while(|byte| **byte == 0).count();
-    let digits = number.get(zeros..).unwrap_or_default();
-    let sign: &[u8] = match digits.first() {
-        Some(first) if *first < 0x80 => &[],
-        Some(_) | None => &[0],
-    };
-    der::element(der::INTEGER, &[sign, digits])
 }

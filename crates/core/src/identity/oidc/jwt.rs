@@ -8,7 +8,7 @@ use strongroom_crypto::der;
 use strongroom_crypto::signature::{self, Input};
 
 use super::decode;
-use super::jwk::{Algorithm, Key, integer};
+use super::jwk::{Algorithm, Key};
 
 /// A token, read but not verified.
 pub(super) struct Token<'t> {
@@ -117,5 +117,5 @@ fn object(part: &str) -> Option<Json<'static>> {
 /// RFC 7518 §3.4 writes r and s side by side; verified is the ECDSA-Sig-Value of RFC 3279 §2.2.3.
 fn ecdsa_der(fixed: &[u8], half: usize) -> Option<Vec<u8>> {
     let (r, s) = fixed.split_at_checked(half)?;
-    (s.len() == half).then(|| der::sequence(&[&integer(r), &integer(s)]))
+    (s.len() == half).then(|| der::sequence(&[&der::unsigned(r), &der::unsigned(s)]))
 }
