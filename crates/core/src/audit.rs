@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 pub mod data_event;
-pub mod history;
 pub mod keys;
 pub mod log;
 pub mod outbox;

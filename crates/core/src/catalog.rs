@@ -21,7 +21,9 @@ pub struct Definition {
     pub tables: &'static [&'static [Row]],
     /// Migrates or creates records after unsealing, before any call is served.
     pub prepare: fn(&Arc<Kms>) -> Task<'_, ()>,
-    /// Spawns long-running tasks, and registers handlers for messages from other nodes.
+    /// Registers handlers for messages from other nodes. Called only in a cluster.
+    pub serve_nodes: fn(&Arc<Kms>),
+    /// Spawns long-running tasks.
     pub start: fn(&Arc<Kms>),
     /// Periodic work, which [`crate::timers`] runs on every node.
     pub jobs: &'static [Job],
@@ -34,6 +36,7 @@ impl Definition {
             service,
             tables,
             prepare: |_| Box::pin(async {}),
+            serve_nodes: |_| {},
             start: |_| {},
             jobs: &[],
         }

@@ -1,7 +1,6 @@
-//! Reads of what each node keeps for itself: events, metrics and recent uses. In a cluster they ask
+//! Reads of what each node keeps for itself: metrics and recent uses. In a cluster they ask
 //! every present node; what an absent node has appears when it returns.
 
-pub mod events;
 mod metrics;
 mod uses;
 
@@ -10,7 +9,6 @@ use std::sync::Arc;
 use strongroom_aws::error::Exception;
 use strongroom_aws::text;
 
-pub use events::{Cursors, event, events};
 pub use metrics::{samples, series};
 pub use uses::{access_key_use, key_use};
 
@@ -19,7 +17,6 @@ use crate::kms::Kms;
 
 /// Has `kms` answer these reads for other nodes.
 pub fn register(kms: &Arc<Kms>) {
-    events::register(kms);
     metrics::register(kms);
     uses::register(kms);
 }

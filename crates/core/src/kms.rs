@@ -10,7 +10,6 @@ use strongroom_base::{Env, UnixMillis};
 use strongroom_store::{SealedStore, StoreError};
 
 use crate::audit::data_event::DataEvent;
-use crate::audit::history::Lookups;
 use crate::audit::keys::AuditKeys;
 use crate::audit::log::AuditLog;
 use crate::audit::outbox::Outbox;
@@ -111,7 +110,6 @@ pub struct Kms {
     pub locks: LockTable,
     /// The in-memory state of services, by type.
     pub extensions: Extensions,
-    pub lookups: Lookups,
     pub last_uses: LastUses,
     pub measurements: Measurements,
     deletion_grace: DeletionGrace,
@@ -174,7 +172,6 @@ impl Kms {
             audit_keys: Arc::new(AuditKeys::new(state.key_process.clone())),
             locks: LockTable::default(),
             extensions: Extensions::default(),
-            lookups: Lookups::default(),
             last_uses: LastUses::default(),
             measurements: Measurements::default(),
             deletion_grace: DeletionGrace::open(grace_file),

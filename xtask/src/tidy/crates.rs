@@ -44,7 +44,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "strongroom-cloudhsm-cli",
-        &["base", "crypto", "hsm-api", "hsm-client", "cli-common"],
+        &[
+            "base",
+            "crypto",
+            "aws",
+            "client",
+            "hsm-api",
+            "hsm-client",
+            "cli-common",
+        ],
     ),
     ("strongroom-common-features", &[]),
     (

@@ -129,7 +129,7 @@ impl Nodes {
     }
 
     /// Returns the present nodes. A node that has joined always counts itself.
-    pub(crate) fn present(&self) -> Vec<NodeId> {
+    pub fn present(&self) -> Vec<NodeId> {
         let roster = self.roster();
         let is_present = |it: &&Member| it.state == MemberState::Present || it.id == self.id();
         roster.joined().filter(is_present).map(|it| it.id).collect()
@@ -160,7 +160,7 @@ impl Nodes {
     }
 
     /// Sends each node its own message at once, and returns the replies in the order of arrival.
-    pub(crate) async fn fan_out<M: Message>(
+    pub async fn fan_out<M: Message>(
         self: &Arc<Self>,
         messages: Vec<(NodeId, &M)>,
         time_max: Duration,

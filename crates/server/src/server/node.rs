@@ -24,6 +24,7 @@ use strongroom_store::{
 use tokio::sync::watch;
 
 use super::{Parts, Server, StartError, key_process_failed};
+use crate::services::CATALOG;
 
 /// How long the removal of a node waits for it to deliver its audit log.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -157,6 +158,9 @@ impl Server {
         kms.records.join(nodes);
         managed_keys::register(kms);
         gathering::register(kms);
+        for definition in CATALOG.definitions() {
+            (definition.serve_nodes)(kms);
+        }
         self.handle(|server, _, stage: distribution::Stage| async move {
             Some(stage.store(&*server.nodes()?, &server.folder).await)
         });

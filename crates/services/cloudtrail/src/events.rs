@@ -13,15 +13,16 @@ use strongroom_aws::shape::{self, Shape as _};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-use strongroom_core::audit::history::{Cursor, Found, NotRead, Page, Query};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::gathering::{self, Cursors};
 use strongroom_core::nodes::Nodes;
 use strongroom_core::operation::Input;
 use strongroom_core::request::{self, Running, json};
 use strongroom_core::threads::aside::aside;
+
+use crate::gathering::{self, Cursors};
+use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query};
 
 /// How far back events are shown (CloudTrail User Guide, "Working with CloudTrail event history").
 const HISTORY: Duration = Duration::from_secs(90 * 24 * 60 * 60);
@@ -86,7 +87,7 @@ impl Operation for LookupEvents {
 
     async fn run(request: Authorized<'_, Self>) -> Result<LookupEventsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let lookups = &call.kms.lookups;
+        let lookups = call.kms.extensions.get::<Lookups>();
         let (account, region) = (&call.caller.account, &call.region);
         let now = request.env().clock.monotonic();
         lookups.admit(account, region, now).map_err(not_read)?;

@@ -10,7 +10,6 @@ use strongroom_aws::shape::NotShape;
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::access::trails::is_arn;
-use strongroom_core::audit::history::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Definition;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -21,6 +20,8 @@ use strongroom_core::storage::repository::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 
+use crate::history::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
+
 pub use events::{not_read, oldest_event_time};
 
 mod advanced_selectors;
@@ -28,6 +29,8 @@ pub mod data_events;
 pub mod delivery;
 pub(crate) mod encryption;
 pub mod events;
+pub mod gathering;
+pub mod history;
 mod inputs;
 pub(crate) mod lists;
 pub(crate) mod logging;
@@ -37,7 +40,10 @@ pub(crate) mod tags;
 pub(crate) mod trails;
 
 /// The operations of CloudTrail.
-pub static DEFINITION: Definition = Definition::new(&SERVICE, &[OPERATIONS]);
+pub static DEFINITION: Definition = Definition {
+    serve_nodes: gathering::register,
+    ..Definition::new(&SERVICE, &[OPERATIONS])
+};
 
 /// CloudTrail.
 pub static SERVICE: Service = Service {

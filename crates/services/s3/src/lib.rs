@@ -42,7 +42,7 @@ pub static DEFINITION: Definition = Definition {
             }
         })
     },
-    start: messages::serve_nodes,
+    serve_nodes: messages::serve_nodes,
     jobs: &[
         Job {
             name: "overdue data events",

@@ -9,14 +9,14 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, Thing};
-use strongroom_core::audit::history::{Found, Query};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::gathering;
 use strongroom_core::storage::records::decisions::{DecisionRecord, StatementRecord};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::PolicyType;
 use strongroom_service_cloudtrail as cloudtrail;
+use strongroom_service_cloudtrail::gathering;
+use strongroom_service_cloudtrail::history::{Found, Query};
 
 use super::permissions;
 use super::question::text_list;

@@ -3,8 +3,8 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::page_tokens;
-use crate::storage::records::Millis;
+use strongroom_core::page_tokens;
+use strongroom_core::storage::records::Millis;
 
 /// The format of tokens. Format 2 is that of a cluster.
 const FORMAT: u8 = 3;

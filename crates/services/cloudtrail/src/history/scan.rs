@@ -9,12 +9,12 @@ use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, events};
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::segments;
 
 use super::Query;
 use super::cursor::{Cursor, Place, Rank};
 use super::known::{Known, Segment, StoredRecord};
 use super::selection::Selection;
-use crate::audit::log::segments;
 
 /// The most records that one look-up reads; the part in which it is reached is read to its end.
 const RECORDS_MAX: usize = 262_144;

@@ -9,12 +9,12 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::failure::Cause;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Message, NodeId, Nodes};
+use strongroom_core::storage::records::{Millis, text};
 
-use crate::audit::history::{Cursor, Found, NotRead, Page, Query, decode_token, encode_token};
-use crate::failure::Cause;
-use crate::kms::Kms;
-use crate::nodes::{Message, NodeId, Nodes};
-use crate::storage::records::{Millis, text};
+use crate::history::{Cursor, Found, Lookups, NotRead, Page, Query, decode_token, encode_token};
 
 /// Tells this token from that of a single server.
 const FORMAT: u8 = 2;
@@ -27,7 +27,7 @@ const PAGES_MAX: usize = 64;
 /// Where a look-up continues in each log that has more; `None` for its end.
 #[derive(Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
-pub struct Cursors(#[n(0)] BTreeMap<NodeId, Option<Cursor>>);
+pub(crate) struct Cursors(#[n(0)] BTreeMap<NodeId, Option<Cursor>>);
 
 /// Asks a node for a page of its own log.
 #[derive(Clone, Encode, Decode)]
@@ -55,22 +55,22 @@ impl Message for Read {
 
 impl Cursors {
     /// Returns the ends of the logs of all present nodes.
-    pub fn start(nodes: &Nodes) -> Self {
+    pub(crate) fn start(nodes: &Nodes) -> Self {
         Self(nodes.present().into_iter().map(|id| (id, None)).collect())
     }
 
     /// Returns the token for the query that `asked` describes, unless every log is exhausted.
-    pub fn token(&self, asked: &[u8]) -> Option<String> {
+    pub(crate) fn token(&self, asked: &[u8]) -> Option<String> {
         encode_token(FORMAT, asked, self).filter(|_| !self.0.is_empty())
     }
 
     /// Returns the cursors of a token that was given for the query that `asked` describes.
-    pub fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
+    pub(crate) fn of_token(token: &str, asked: &[u8]) -> Option<Self> {
         decode_token(FORMAT, asked, token)
     }
 }
 
-pub(super) fn register(kms: &Arc<Kms>) {
+pub(crate) fn register(kms: &Arc<Kms>) {
     kms.handle(|kms, read: Read| async move {
         let attribute = match read.attribute {
             Some((key, value)) => Some((LookupAttributeKey::named(&key)?, value)),
@@ -85,7 +85,8 @@ pub(super) fn register(kms: &Arc<Kms>) {
         };
         let folder = kms.audit.folder().to_owned();
         let page = kms
-            .lookups
+            .extensions
+            .get::<Lookups>()
             .read(folder, query, read.cursor, read.limit)
             .await;
         if let Err(NotRead::Failed(cause)) = &page {
@@ -97,7 +98,7 @@ pub(super) fn register(kms: &Arc<Kms>) {
 
 /// Returns at most `limit` events from `cursors` on, newest first, and where the rest is. Fails if a
 /// present node does not answer; the log of an absent one is passed over.
-pub async fn events(
+pub(crate) async fn events(
     nodes: &Arc<Nodes>,
     query: Query,
     cursors: Cursors,
@@ -149,7 +150,11 @@ pub async fn event(kms: &Kms, query: Query) -> Result<Option<Found>, NotRead> {
             }
             None => {
                 let folder = kms.audit.folder().to_owned();
-                let mut page = kms.lookups.read(folder, query.clone(), cursor, 1).await?;
+                let mut page = kms
+                    .extensions
+                    .get::<Lookups>()
+                    .read(folder, query.clone(), cursor, 1)
+                    .await?;
                 cursor = page.next;
                 (page.found.pop().map(|(found, _)| found), cursor.is_some())
             }
@@ -189,7 +194,7 @@ mod tests {
     use strongroom_base::UnixMillis;
 
     use super::*;
-    use crate::audit::history::Place;
+    use crate::history::Place;
 
     /// Reads at most `limit` of the events at the times `log`, which is sorted.
     fn read(log: &[i64], cursor: Option<Cursor>, limit: usize) -> Page {

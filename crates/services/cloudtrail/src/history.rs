@@ -7,9 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use strongroom_aws::cloudtrail::LookupAttributeKey;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Instant, UnixMillis};
+use strongroom_core::failure::Cause;
 use tokio::sync::Semaphore;
-
-use crate::failure::Cause;
 
 mod cursor;
 mod known;
