@@ -59,6 +59,7 @@ const FOR_TESTS: &[Tool] = &[
     JQ,
     CHROMIUM,
     STRACE,
+    tool(&["sh", "-c", "command -v gcore"], "gdb", "gcore of GDB"),
     ETCD,
     ETCDCTL,
     HAPROXY,
