@@ -92,7 +92,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
 fn note_omitted_samples(data: &Path) {
     if data.join(NODE_FILE).exists() {
         output::note(
-            "a node's backup omits the CloudWatch samples, also custom ones, that the cluster recorded",
+            "a node's backup omits the CloudWatch samples of the cluster, including custom metrics",
         );
     }
 }

@@ -147,7 +147,7 @@ async fn fill(
 ) -> Result<(), Failed> {
     let data = folder.path().display();
     if domain::exists(folder)? {
-        return Err(format!("{data} is already initialised; choose another folder").into());
+        return Err(format!("{data} is already initialized; choose another folder").into());
     }
     let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
     output::show_once(secrets(&draft)?.expose()).inspect_err(|_| {

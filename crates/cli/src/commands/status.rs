@@ -99,7 +99,7 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
         )?;
         writeln!(
             Standard,
-            "deletion     {} keys wait{}",
+            "deletion     {} keys pending{}",
             store.keys_pending_deletion,
             if store.deletion_held {
                 ", HELD: the clock jumped, or timers cannot be read"
@@ -219,13 +219,13 @@ fn show_process(label: &str, process: &ProcessStatus) -> io::Result<()> {
 
 fn show_audit(audit: &AuditAnswer) -> io::Result<()> {
     let reserve = match audit.reserve.as_str() {
-        "whole" => "whole",
+        "whole" => "intact",
         "in-use" => "IN USE: the disk is full, changes are refused",
         _ => "USED UP: the disk is full, every call fails",
     };
     writeln!(
         Standard,
-        "audit log    {} records, {} not signed for, reserve {reserve}",
+        "audit log    {} records, {} unsigned, reserve {reserve}",
         audit.records, audit.unsigned
     )?;
     if let Some(time) = &audit.last_checkpoint {
@@ -234,7 +234,7 @@ fn show_audit(audit: &AuditAnswer) -> io::Result<()> {
     if audit.passed_over > 0 {
         writeln!(
             Standard,
-            "outbox       {} DAMAGED records passed over",
+            "outbox       {} DAMAGED records skipped",
             audit.passed_over
         )?;
     }

@@ -318,7 +318,7 @@ fn init_refuses_what_would_be_weak_or_overwrite() {
     assert_eq!(
         again.failed(),
         format!(
-            "strongroom: {} is already initialised; choose another folder\n",
+            "strongroom: {} is already initialized; choose another folder\n",
             made.path("data").display()
         )
     );

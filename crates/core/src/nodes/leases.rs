@@ -105,7 +105,7 @@ impl Nodes {
             Ok(confirmed) => confirmed.map_err(|fault| self.note_fault(fault))?,
             Err(_) => {
                 return Err(Problem::passing(
-                    "etcd does not respond; check that a majority of its members are running, and that this node can reach them",
+                    "etcd is not responding; check that a majority of its members are running, and that this node can reach them",
                 ));
             }
         };
@@ -148,7 +148,7 @@ impl Nodes {
         match (self.replica.lag(), self.missing_seal()) {
             (Some(fault), _) => self.note_fault(fault),
             (None, Some(_)) => Problem::passing(
-                "this node lacks the current hsm.seal; if this lasts, copy it from another node",
+                "this node lacks the current hsm.seal; if this persists, copy it from another node",
             ),
             (None, None) => Problem::passing("this node is catching up with etcd"),
         }

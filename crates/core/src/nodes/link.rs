@@ -98,7 +98,7 @@ impl Link {
         let mut sender = match self.runtime.spawn(opening).await {
             Ok(Ok(Ok(sender))) => sender,
             Ok(Ok(Err(error))) => return Err(not_sent(&explain(&error))),
-            Ok(Err(_)) | Err(_) => return Err(not_sent(&"no answer; it may be sealed or cut off")),
+            Ok(Err(_)) | Err(_) => return Err(not_sent(&"no reply; it may be sealed or isolated")),
         };
         let request = Request::post(format!("https://node/{kind}")).body(body.into());
         let request = request.map_err(|error| not_sent(&error))?;

@@ -81,7 +81,7 @@ impl Nodes {
         }
         let names: Vec<_> = silent.iter().map(|(it, _)| it.name.as_str()).collect();
         Err(Problem::passing(format!(
-            "only other nodes can confirm that etcd has lost no changes, and these do not answer: \
+            "only other nodes can confirm that etcd has lost no changes, and these do not respond: \
              {}; start and unseal them, or if they are gone and etcd was not restored from a \
              snapshot, run `strongroom node resume`",
             names.join(", ")

@@ -35,7 +35,7 @@ const SECURITY_HEADERS: [(&str, &str); 4] = [
 ];
 
 const UNKNOWN_HOST: &str =
-    "The console of a development server answers only to localhost and IP addresses.\n";
+    "The console of a development server accepts only localhost and IP addresses as the host.\n";
 const CROSS_ORIGIN: &str = "Only the console's own pages may call the API at this address.\n";
 const NOT_SERVED: &str = "This address serves the console and its API calls. Point other \
                           clients at the server's endpoint.\n";

@@ -643,7 +643,7 @@ async fn unseal(server: &Server, boxed: &[u8]) -> Answer {
             Some(nodes) => nodes.wait_until_serving().await.map_or_else(
                 |cause| Answer::Refused {
                     reason: format!(
-                        "this node is unsealed and keeps trying, but does not serve: {cause}"
+                        "this node is unsealed but not serving, and will keep trying: {cause}"
                     ),
                 },
                 |()| unseal_answer(&progress),

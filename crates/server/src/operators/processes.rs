@@ -111,7 +111,7 @@ fn key_process(server: &Server, error: Option<&CallError>) -> ProcessStatus {
         Some(CallError::Ended(Exit::Unresponsive) | CallError::Overloaded) => UNRESPONSIVE,
         Some(_) => (
             "starting",
-            Some("wait; if this lasts, fix the cause of the last failure"),
+            Some("wait; if this persists, fix the cause of the last failure"),
         ),
     };
     ProcessStatus::new(state, server.notices().noted().key_process_failures)

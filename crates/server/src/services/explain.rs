@@ -168,7 +168,7 @@ impl Explanation {
         let mut statements = self.statements.iter();
         if statements.any(|one| one.text.contains("\"NotPrincipal\"")) {
             let text = "a Deny with NotPrincipal denies every principal that has a permissions boundary, \
-                        whatever it lists";
+                        even those that it lists";
             self.notes.push(text.to_owned());
         }
     }

@@ -156,7 +156,7 @@ fn show(report: &Report) -> io::Result<()> {
     match &report.last {
         Some(last) => writeln!(
             Standard,
-            "checkpoints  {}, the last of {} records, signed {}",
+            "checkpoints  {}, the last covers {} records, signed {}",
             report.checkpoints,
             last.sequence,
             time(last.time)

@@ -124,7 +124,7 @@ impl Standing {
         )?;
         families.gauge(
             "measurements_dropped",
-            "Samples dropped from CloudWatch metrics since unsealing because the memory buffer was full.",
+            "Samples dropped from CloudWatch metrics since unsealing because a limit was reached.",
             open.map(|open| open.measurements_dropped),
         )?;
         families.seconds(

@@ -64,7 +64,7 @@ pub(super) async fn answer(server: &Arc<Server>, question: Question) -> Answer {
         Place::Copy | Place::Leader if !nodes.check_lease() => {
             let problem = nodes.status().problem;
             let problem = problem.as_deref().unwrap_or("try again in a moment");
-            refused(format!("this node does not serve: {problem}"))
+            refused(format!("this node is not serving: {problem}"))
         }
         Place::Here | Place::Copy => super::answer(server, question, nodes.id()).await,
         Place::Leader => match serde_json::to_string(&question) {
@@ -119,7 +119,7 @@ fn relay(reply: Result<String, LinkError>) -> Answer {
     match reply.map(|answer| serde_json::from_str(&answer)) {
         Ok(Ok(answer)) => answer,
         Ok(Err(_)) | Err(LinkError::Lost) => Answer::Uncertain {
-            reason: "the leader's answer was lost; check whether the change took effect".to_owned(),
+            reason: "the leader's reply was lost; check whether the change took effect".to_owned(),
         },
         Err(LinkError::NotSent(cause)) => refused(format!(
             "nothing was changed, because there is no leader: {cause}; see `strongroom status --all`"

@@ -146,7 +146,7 @@ async fn a_starting_node_does_not_trust_etcd_alone() {
         nodes
             .status()
             .problem
-            .is_some_and(|it| it.contains("do not answer: n1"))
+            .is_some_and(|it| it.contains("do not respond: n1"))
     })
     .await;
     assert!(!nodes.check_lease() && nodes.leader() == Some(1));
