@@ -104,8 +104,14 @@ impl Keeper {
     /// Asks for a checkpoint of everything written so far.
     fn ask(&mut self) {
         let now = self.now();
-        let Some((writer, sequence, link)) = self.shared.writer().covered() else {
-            return;
+        let (writer, sequence, link) = {
+            let mut writer = self.shared.writer();
+            let Some(covered) = writer.covered() else {
+                // A resumed chain can be signed only after its next record, which asks again.
+                writer.unsigned_since = None;
+                return;
+            };
+            covered
         };
         let what = ToSign {
             writer,

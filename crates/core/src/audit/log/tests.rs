@@ -1,6 +1,7 @@
 //! A log in a folder of its own, and signers that answer, are slow, or are dead.
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use strongroom_audit::log::checkpoint_key_id;
@@ -30,11 +31,14 @@ struct Bench {
 
 /// The system clock until it is stopped. Then no timeout ends, however slow the machine is.
 #[derive(Default)]
-struct StoppableClock(OnceLock<Instant>);
+struct StoppableClock {
+    stopped: OnceLock<Instant>,
+    readings: AtomicUsize,
+}
 
 impl StoppableClock {
     fn stop(&self) {
-        self.0.get_or_init(|| SystemClock.monotonic());
+        self.stopped.get_or_init(|| SystemClock.monotonic());
     }
 }
 
@@ -44,8 +48,9 @@ impl Clock for StoppableClock {
     }
 
     fn monotonic(&self) -> Instant {
+        self.readings.fetch_add(1, Ordering::Relaxed);
         let running = SystemClock.monotonic();
-        self.0.get().copied().unwrap_or(running)
+        self.stopped.get().copied().unwrap_or(running)
     }
 }
 

@@ -1,5 +1,8 @@
 //! Checkpoints: of every synced batch while somebody signs, and never at the price of waiting.
 
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
 use super::{Bench, Durability, Habit, append, record};
 
 #[tokio::test]
@@ -26,7 +29,7 @@ async fn settling_waits_for_a_signature_that_comes_after_the_sync() {
     log.append(record(0), Durability::Synced).await.unwrap();
     bench.clock.stop();
     let mut settling = std::pin::pin!(log.settle());
-    let early = tokio::time::timeout(std::time::Duration::from_millis(100), &mut settling);
+    let early = tokio::time::timeout(Duration::from_millis(100), &mut settling);
     assert!(early.await.is_err());
     bench.signer.answer_kept();
     settling.await.unwrap();
@@ -120,4 +123,16 @@ async fn what_was_written_while_sealed_is_signed_for_later() {
     log.set_signer(std::sync::Arc::clone(&bench.signer) as _);
     log.settle().await.unwrap();
     assert_eq!(bench.verify().unwrap().unsigned, 0);
+}
+
+#[tokio::test]
+async fn the_keeper_rests_when_a_resumed_log_cannot_be_signed_yet() {
+    let bench = Bench::new();
+    append(&bench.open(), 0..10).await;
+    let log = bench.open_signed();
+    log.settle().await.unwrap();
+    let readings = || bench.clock.readings.load(Ordering::Relaxed);
+    let before = readings();
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert!(readings() - before < 100);
 }
