@@ -9,6 +9,7 @@ use std::process::Command;
 use crate::Outcome;
 use crate::bench::build_profiled;
 use crate::conform::python_programs;
+use crate::release::refuse_test_hooks;
 use crate::run::{output, root, run, target};
 use crate::server::{LIBRARY, build_tools, empty, library_of};
 use crate::tools;
@@ -20,6 +21,7 @@ pub(crate) fn package() -> Outcome<()> {
 
 /// Makes a package of a binary that was built, such as a profiled one, and holds it to what users do with it.
 pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
+    refuse_test_hooks(built)?;
     tools::install_for_package()?;
     let library = library_of(built).map_or_else(build_library, Ok)?;
     let folder = target()?.join("package");

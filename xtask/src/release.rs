@@ -33,6 +33,7 @@ pub(crate) fn release_profiled() -> Outcome<()> {
 }
 
 fn try_and_lay_out(built: &Path) -> Outcome<()> {
+    refuse_test_hooks(built)?;
     let target = target()?;
     let figures = try_alone(built, &target.join("alone"))?;
     let binary = lay_out(built, &target.join("container"))?;
@@ -41,6 +42,19 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     copied.map_err(|error| format!("{}: {error}", library.display()))?;
     let size = fs::metadata(&binary).map_err(|error| format!("{}: {error}", binary.display()))?;
     println!("{}: {} KiB; {figures}", binary.display(), size.len() / 1024);
+    Ok(())
+}
+
+/// Refuses a binary that was built with debug assertions, which has the symbols of the movable clock.
+pub(crate) fn refuse_test_hooks(built: &Path) -> Outcome<()> {
+    const SYMBOL: &[u8] = b"moved_clock";
+    let path = built.display();
+    let bytes = fs::read(built).map_err(|error| format!("{path}: {error}"))?;
+    if bytes.windows(SYMBOL.len()).any(|window| window == SYMBOL) {
+        return Err(format!(
+            "{path} has the hooks for tests; build it with --profile dist and without debug assertions"
+        ));
+    }
     Ok(())
 }
 
