@@ -131,7 +131,7 @@ pub struct Repository {
 /// Changes that are committed together.
 #[derive(Default)]
 pub struct Changes {
-    pub transaction: Transaction,
+    transaction: Transaction,
     touched: Vec<Touched>,
     recounted: Vec<(Counted, Change)>,
     relied_on: Vec<KeyName>,
@@ -141,7 +141,7 @@ pub struct Changes {
 
 /// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
 #[derive(Encode, Decode)]
-pub enum Touched {
+enum Touched {
     #[n(0)]
     Key(#[n(0)] KeyName),
     #[n(1)]
@@ -536,7 +536,13 @@ impl Repository {
         self.changes() != seen
     }
 
-    pub fn begin_commit(&self, transaction: Transaction, touched: &[Touched]) -> Pending {
+    /// Commits `changes` to the store alone, so that a test can see the caches before they learn of it.
+    #[cfg(debug_assertions)]
+    pub fn commit_behind_the_caches(&self, changes: Changes) -> Pending {
+        self.begin_commit(changes.transaction, &[])
+    }
+
+    fn begin_commit(&self, transaction: Transaction, touched: &[Touched]) -> Pending {
         // Held until the store has the commit: who closes the records knows of all that were begun.
         let closed = self.closed.read().unwrap_or_else(PoisonError::into_inner);
         if *closed {

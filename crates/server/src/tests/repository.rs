@@ -103,10 +103,7 @@ async fn whoever_reads_a_key_while_it_is_forgotten_finds_no_older_policy() {
     assert_eq!(read(), ["old", "old"]);
     // A commit that the store has and the caches do not know of yet.
     let changes = write(Expect::At(1), "new");
-    records
-        .begin_commit(changes.transaction, &[])
-        .await
-        .unwrap();
+    records.commit_behind_the_caches(changes).await.unwrap();
     assert_eq!(read(), ["old", "old"]);
     for forget in FORGOTTEN_OF_KEY {
         forget(records, &name);
