@@ -139,7 +139,7 @@ impl Entities {
 
 /// What a commit replaced.
 #[derive(Encode, Decode)]
-pub enum TouchedEntity {
+pub(super) enum TouchedEntity {
     #[n(0)]
     Entity(#[n(0)] EntityKind, #[n(1)] EntityName),
     #[n(1)]
