@@ -205,13 +205,14 @@ fn check_key_process() -> Outcome<Vec<String>> {
     Ok(problems)
 }
 
-/// `cargo run`, and the tests of the core or of one service, must use the features that all tests
-/// use. If one feature of a dependency differs, every crate above it is built a second time.
+/// `cargo run`, and the tests of the program, the core or one service, must use the features that
+/// all tests use. If one feature of a dependency differs, every crate above it is built again.
 fn check_features(packages: &[String]) -> Outcome<Vec<String>> {
     const WITH_TESTS: &str = "--edges=normal,build,dev";
     let all = built_from(&["--workspace", WITH_TESTS])?;
     let mut builds = vec![("cargo run", built_from(&["--edges=normal,build"])?)];
-    for package in packages.iter().filter(|package| is_in_server(package)) {
+    let is_tested_alone = |package: &&String| *package == "strongroom" || is_in_server(package);
+    for package in packages.iter().filter(is_tested_alone) {
         builds.push((package, built_from(&["--package", package, WITH_TESTS])?));
     }
     let mut problems = Vec::new();
