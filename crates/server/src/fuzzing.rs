@@ -23,6 +23,7 @@ use strongroom_service_certificates::{acm, acm_pca};
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_s3 as s3;
+use strongroom_service_secretsmanager as secretsmanager;
 use strongroom_store::{Engine, Folder, Kind};
 
 use crate::protocol::{self, Reply, Request};
@@ -112,6 +113,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::ALL,
     records::key_stores::ALL,
     records::secrets::ALL,
+    secretsmanager::records::ALL,
     acm::records::ALL,
     acm_pca::records::ALL,
     cloudhsm::records::ALL,

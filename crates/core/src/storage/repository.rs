@@ -47,7 +47,7 @@ use crate::storage::records::{
     TimerKind, TimerRecord, TrailRecord, text,
 };
 use crate::storage::scan::Listed;
-use crate::storage::secrets::{Place, SecretName};
+use crate::storage::secrets::{Secret, SecretName};
 use crate::storage::timers::Timers;
 
 pub use audit_keys::AUDIT_KEYS_MAX;
@@ -61,11 +61,9 @@ pub use key_stores::{KeyStore, KeyStoreName};
 pub use mfa_devices::DeviceName;
 pub use policy_uses::PolicyUse;
 use revisions::Revisions;
-use secrets::Secrets;
 pub use series::{OWN_NAMESPACE, Series, Span};
 pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
-use views::tags::KeyTags;
-use views::{Current, Views};
+use views::{AllViews, Changed};
 
 /// The most key records kept in memory.
 const CACHED_KEYS_MAX: usize = 65_536;
@@ -80,6 +78,8 @@ const CACHED_GRANTEES_MAX: usize = 4_096;
 const CACHED_BUCKETS_MAX: usize = 4_096;
 /// The most custom key stores kept in memory, each with its connections.
 const CACHED_KEY_STORES_MAX: usize = 4_096;
+/// The maximum number of secrets in the cache.
+const CACHED_SECRETS_MAX: usize = 131_072;
 /// Maximum number of accounts whose trails for data events are cached.
 const CACHED_TRAIL_ACCOUNTS_MAX: usize = 4_096;
 
@@ -120,8 +120,8 @@ pub struct Repository {
     grantees: Cache<GranteeName, Granted>,
     buckets: Cache<String, Bucket>,
     key_stores: Cache<KeyStoreName, KeyStore>,
-    secrets: Secrets,
-    key_tags: Views<KeyTags>,
+    secrets: Cache<SecretName, Secret>,
+    views: AllViews,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
     revisions: Revisions,
     /// When which key must be looked at.
@@ -193,8 +193,8 @@ impl Repository {
             grantees: Cache::new(CacheName::Grantees, CACHED_GRANTEES_MAX, metrics),
             buckets: Cache::new(CacheName::Buckets, CACHED_BUCKETS_MAX, metrics),
             key_stores: Cache::new(CacheName::KeyStores, CACHED_KEY_STORES_MAX, metrics),
-            secrets: Secrets::new(metrics),
-            key_tags: Views::default(),
+            secrets: Cache::new(CacheName::Secrets, CACHED_SECRETS_MAX, metrics),
+            views: AllViews::default(),
             data_trails: Cache::new(CacheName::DataTrails, CACHED_TRAIL_ACCOUNTS_MAX, metrics),
             revisions: Revisions::default(),
             timers: Timers::default(),
@@ -324,11 +324,6 @@ impl Repository {
             after,
             limit,
         )
-    }
-
-    /// Returns the tags of the keys in `place`.
-    pub async fn key_tags(&self, place: &Place) -> Result<Current<KeyTags>, Failure> {
-        self.key_tags.current(self, place).await
     }
 
     /// Keys of all accounts and Regions, with their versions.
@@ -574,7 +569,10 @@ impl Repository {
             Touched::Grantee(name) => self.grantees.invalidate(name),
             Touched::Bucket(name) => self.buckets.invalidate(name),
             Touched::KeyStore(name) => self.key_stores.invalidate(name),
-            Touched::Secret(name) => self.secrets.forget(name),
+            Touched::Secret(name) => {
+                self.secrets.invalidate(name);
+                self.views.note_change(Changed::Secret(name));
+            }
             Touched::Revision(group, member) => self.revisions.increment(group, member.as_deref()),
             Touched::Trails(account) => self.data_trails.invalidate(account),
         }
@@ -584,8 +582,7 @@ impl Repository {
         for forget in FORGOTTEN_OF_KEY {
             forget(self, name);
         }
-        let place = (name.account, name.region.clone());
-        self.key_tags.note_change(&place, &name.id);
+        self.views.note_change(Changed::Key(name));
     }
 
     /// Returns a number that grows with every commit that is [`Changes::revising`] `group`.

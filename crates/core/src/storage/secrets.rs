@@ -8,7 +8,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_policy::{CompiledPolicy, Grammar};
 
 use super::entities::compile;
-use super::records::secrets::{SecretRecord, SecretTimerRecord, SecretValueRecord, VersionRecord};
+use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
 use super::records::{Millis, Stored, text};
 use crate::failure::Unreadable;
 
@@ -94,7 +94,7 @@ pub struct Secret {
     pub arn: String,
     pub policy: Option<Box<CompiledPolicy>>,
     /// The encrypted value of the current version, once it was read and if it is small.
-    pub(super) current: OnceLock<Arc<SecretValueRecord>>,
+    pub current: OnceLock<Arc<SecretValueRecord>>,
 }
 
 impl Secret {
@@ -188,33 +188,6 @@ impl SecretRecord {
             .iter()
             .filter_map(|one| SecretName::of_arn(&one.arn));
         (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
-    }
-
-    /// Returns when the secret next needs attention, in domain time.
-    pub fn timer(&self) -> Option<SecretTimerRecord> {
-        let rotation = self.rotation.as_ref().filter(|_| self.primary.is_none());
-        let overdue = rotation.and_then(|one| one.overdue_since);
-        let is_overdue = (overdue.is_some() && self.deletion.is_none()).then_some(true);
-        let (due, function) = if self.replicas.iter().any(|replica| replica.is_behind) {
-            (Millis(0), None)
-        } else if let Some(deletion) = self.deletion {
-            (deletion.due, None)
-        } else if let Some(run) = &rotation?.run {
-            (run.due, rotation?.function.clone())
-        } else if let Some(window) = rotation?.window {
-            (window.start, None)
-        } else {
-            // Without a schedule nothing is due, but an overdue rotation must be counted.
-            (is_overdue.map(|_| Millis(i64::MAX))?, None)
-        };
-        Some(SecretTimerRecord {
-            account: self.account,
-            region: self.region.clone(),
-            name: self.name.clone(),
-            due,
-            function,
-            is_overdue,
-        })
     }
 }
 

@@ -11,6 +11,8 @@ use strongroom_core::storage::records::{Millis, Record};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::{SHARDS, Sharded};
 
+use super::queries::SecretQueries;
+
 /// The maximum number of secrets with notes. A later read notes what did not fit.
 const SECRETS_MAX: usize = 65_536;
 /// The maximum number of secrets in one commit.

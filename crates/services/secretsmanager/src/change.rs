@@ -14,6 +14,7 @@ use strongroom_core::storage::secrets::{Secret, SecretName};
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 
 use super::draft::Draft;
+use super::queries::SecretQueries;
 use super::rules::{existing, limit_exceeded};
 use super::{replication, versions};
 

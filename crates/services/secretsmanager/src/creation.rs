@@ -12,7 +12,9 @@ use strongroom_core::storage::secrets::{CURRENT, SUFFIX_LENGTH, Secret, SecretNa
 use super::change::{lock_name, save};
 use super::draft::Draft;
 use super::encryption::{Keyring, Plaintext};
+use super::queries::SecretQueries;
 use super::rules::{invalid_parameter, invalid_request, is_valid_name, limit_exceeded};
+use super::views::catalog::Catalog;
 use super::{
     cross_account, description, passwords, replicas, replication, tags, versions, writing,
 };
@@ -66,7 +68,7 @@ impl Operation for CreateSecret {
         if call
             .kms
             .records
-            .secret_catalog(&name.place())
+            .view::<Catalog>(&name.place())
             .await?
             .count()
             >= SECRETS_MAX

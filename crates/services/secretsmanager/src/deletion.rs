@@ -18,6 +18,7 @@ use strongroom_core::storage::secrets::{Secret, SecretName};
 
 use super::change::{lock, save};
 use super::draft::Draft;
+use super::queries::SecretQueries;
 use super::rules::{invalid_parameter, is_regional_replica, targets};
 use super::runs;
 

@@ -10,6 +10,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::Secret;
 
 use super::encryption::{DataKey, Keyring, Plaintext};
+use super::queries::{SecretQueries, SecretWrites};
 use super::versions;
 
 /// The new record of a secret, and what is committed with it.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use strongroom_aws::secretsmanager::{self as wire, FilterNameStringType as Key};
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::views::catalog::{Catalog, Entry, Field, words};
 
 use super::rules::invalid_parameter;
+use super::views::catalog::{Catalog, Entry, Field, words};
 
 /// A secret passes if it matches one of `wanted`, or there are none, and none of `excluded`.
 pub(super) struct Filter {

@@ -26,7 +26,9 @@ mod listing;
 pub mod overdue;
 mod passwords;
 mod policies;
+mod queries;
 mod reading;
+pub mod records;
 mod replicas;
 mod replication;
 mod rotation;
@@ -37,6 +39,7 @@ mod stages;
 mod tags;
 pub mod timers;
 mod versions;
+mod views;
 mod writing;
 
 pub use rules::is_valid_name;

@@ -14,13 +14,13 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::page_tokens;
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::repository::views::catalog::{Catalog, Entry, Position};
 use strongroom_core::storage::secrets::{Place, Secret, SecretName};
 use strongroom_core::threads::aside::aside;
 
 use super::description;
 use super::filters::Filter;
 use super::rules::invalid_next_token;
+use super::views::catalog::{Catalog, Entry, Position};
 
 const PAGE_SIZE: i32 = 100;
 /// A filter with more matches than this is applied while walking the order.
@@ -116,7 +116,7 @@ impl Query<'_> {
         let (mut found, mut work) = (Vec::new(), 0);
         aside().await;
         let mut narrowed = self.narrow(
-            &*records.secret_catalog(place).await?,
+            &*records.view::<Catalog>(place).await?,
             filters,
             after.as_ref(),
         );
@@ -125,7 +125,7 @@ impl Query<'_> {
             let batch = match narrowed.take() {
                 Some(candidates) => candidates,
                 None => {
-                    let catalog = records.secret_catalog(place).await?;
+                    let catalog = records.view::<Catalog>(place).await?;
                     catalog
                         .walk(self.order, after.as_ref())
                         .take(ENTRIES_AT_ONCE)

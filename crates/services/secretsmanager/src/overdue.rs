@@ -9,6 +9,8 @@ use strongroom_core::storage::repository::Series;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::usage::series::{Minute, note_sample};
 
+use super::views::timers::SecretTimers;
+
 /// The last total, and the minute in which it was counted.
 #[derive(Default)]
 struct LastCount(Mutex<Option<(usize, Minute)>>);
@@ -21,7 +23,7 @@ pub fn total(kms: &Kms) -> Option<usize> {
 
 /// Updates the total. The leader also samples CloudWatch's metric, once in a minute.
 pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
-    let timers = kms.records.secret_timers().await?;
+    let timers = kms.records.view::<SecretTimers>(&()).await?;
     let total = timers.overdue().map(|(_, count)| count).sum();
     drop(timers);
     let minute = Minute::of(kms.env.clock.now());
@@ -35,7 +37,7 @@ pub(super) async fn count(kms: &Kms) -> Result<(), Failure> {
 
 /// Records the number of overdue rotations of each account and Region that has any.
 pub async fn sample(kms: &Kms) -> Result<(), Failure> {
-    let timers = kms.records.secret_timers().await?;
+    let timers = kms.records.view::<SecretTimers>(&()).await?;
     for ((account, region), count) in timers.overdue() {
         let metric = MetricKind::OverdueSecretRotations;
         let series = Series::in_region(*account, region, metric, Vec::new());

@@ -20,6 +20,7 @@ use strongroom_core::storage::secrets::CURRENT;
 
 use super::encryption::Keyring;
 use super::listing::Query;
+use super::queries::SecretQueries;
 use super::rules::{
     existing, invalid_parameter, invalid_request, not_found, require_active, targets,
 };

@@ -23,6 +23,7 @@ use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, Secr
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, is_default};
+use super::queries::{SecretQueries, SecretWrites};
 use super::rules::invalid_request;
 use super::versions::{NO_VALUE, ROTATED, keeps_versions};
 

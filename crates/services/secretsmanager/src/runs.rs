@@ -17,6 +17,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::{CURRENT, PENDING, Secret};
 
 use super::draft::Draft;
+use super::queries::SecretQueries;
 use super::{schedule, versions};
 
 /// The pauses before the attempts after the first.

@@ -18,6 +18,7 @@ use strongroom_core::threads::aside::aside;
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::encryption::Keyring;
+use super::queries::SecretQueries;
 use super::rules::{
     existing, invalid_next_token, invalid_parameter, not_found, require_writable, targets,
 };

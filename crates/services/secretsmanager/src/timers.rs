@@ -5,10 +5,14 @@ use std::sync::Arc;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
+use super::queries::SecretQueries;
+use super::records::SecretTimerRecord;
+use super::views::timers::SecretTimers;
 use super::{accesses, invocations, overdue, replication, runs};
 use strongroom_aws::time::iso8601;
 use strongroom_core::failure::Failure;
 use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
 
@@ -31,7 +35,7 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
     let limit = invocations::INVOCATIONS_PER_FUNCTION_MAX;
     let due = kms
         .records
-        .secret_timers()
+        .view::<SecretTimers>(&())
         .await?
         .due_steps(kms.domain_time(), limit);
     for name in due {
@@ -49,7 +53,7 @@ async fn lead_round(kms: &Arc<Kms>) -> Result<(), Failure> {
 
 /// Does what is due to secrets, except invoking functions.
 pub async fn run_due(kms: &Kms) -> Result<(), Failure> {
-    let timers = kms.records.secret_timers().await?;
+    let timers = kms.records.view::<SecretTimers>(&()).await?;
     let due = timers.due(kms.domain_time(), DUE_SECRETS_MAX);
     drop(timers);
     for name in due {
@@ -74,8 +78,9 @@ async fn look_at(kms: &Kms, name: &SecretName) -> Result<(), Failure> {
     replication::synchronize(kms, name).await?;
     let now = kms.domain_time().into();
     let secret = kms.records.secret(name)?;
-    let Some(secret) = secret.filter(|it| it.record.timer().is_some_and(|timer| timer.due <= now))
-    else {
+    let is_due =
+        |record: &SecretRecord| SecretTimerRecord::of(record).is_some_and(|timer| timer.due <= now);
+    let Some(secret) = secret.filter(|secret| is_due(&secret.record)) else {
         return Ok(());
     };
     if let Some(mut deletion) = secret.record.deletion

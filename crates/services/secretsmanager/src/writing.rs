@@ -18,6 +18,7 @@ use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret};
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, Plaintext};
+use super::queries::SecretQueries;
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
 use super::versions::ROTATED;
 use super::{description, schedule, versions};

@@ -263,39 +263,7 @@ pub struct DataKeyRecord {
     pub ciphertext: Vec<u8>,
 }
 
-/// When a secret needs attention.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct SecretTimerRecord {
-    #[cbor(n(0), with = "text")]
-    pub account: AccountId,
-    #[cbor(n(1), with = "text")]
-    pub region: Region,
-    #[n(2)]
-    pub name: String,
-    #[n(3)]
-    pub due: Millis,
-    /// The ARN of the function to invoke, if a step of a rotation is what is due.
-    #[n(4)]
-    pub function: Option<String>,
-    /// Present and true if the secret's rotation is overdue.
-    #[n(5)]
-    pub is_overdue: Option<bool>,
-}
-
-/// Values to delete, which were too many for the commit that removed their versions.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct DiscardedValuesRecord {
-    /// The first one names this record.
-    #[n(0)]
-    pub values: Vec<ValueId>,
-}
-
-records!(
-    SecretRecord,
-    SecretValueRecord,
-    SecretTimerRecord,
-    DiscardedValuesRecord,
-);
+records!(SecretRecord, SecretValueRecord);
 
 #[cfg(test)]
 mod tests;

@@ -208,7 +208,7 @@ impl Repository {
             buckets,
             key_stores,
             secrets,
-            key_tags,
+            views,
             data_trails,
             revisions,
             timers,
@@ -224,7 +224,7 @@ impl Repository {
         buckets.clear();
         key_stores.clear();
         secrets.clear();
-        key_tags.clear();
+        views.clear();
         data_trails.clear();
         revisions.increment_all();
         timers.note_all_changed();

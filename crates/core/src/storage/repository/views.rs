@@ -1,12 +1,12 @@
 //! In-memory indexes of stored records, for lists that need an order or a filter.
 //!
 //! A view is built from the store on first use. After that, commits only note which records
-//! changed, and the next reader reads those again. Nothing of a view is stored.
+//! changed, and the next reader reads those again. Nothing of a view is stored. The crate that
+//! needs a view defines it, by implementing [`View`].
 
-pub mod catalog;
-pub(crate) mod secret_timers;
 pub mod tags;
 
+use std::any::Any;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::ops::ControlFlow;
@@ -17,7 +17,9 @@ use tokio::sync::{OwnedMappedMutexGuard, OwnedMutexGuard};
 
 use super::Repository;
 use crate::failure::{Cause, Failure};
+use crate::storage::key::KeyName;
 use crate::storage::scan::{self, Listed, RECORDS_AT_ONCE};
+use crate::storage::secrets::SecretName;
 use crate::threads::aside::aside;
 use crate::threads::sharded::locked;
 
@@ -27,16 +29,26 @@ const VIEWS_MAX: usize = 4_096;
 const CHANGES_MAX: usize = 65_536;
 
 /// A view that is up to date. Other readers wait until it is dropped.
-pub(crate) type Current<V> = OwnedMappedMutexGuard<Option<V>, V>;
+pub type Current<V> = OwnedMappedMutexGuard<Option<V>, V>;
+
+/// A record that a commit may have changed. Views can index only these types of record.
+#[derive(Clone, Copy)]
+pub enum Changed<'n> {
+    Key(&'n KeyName),
+    Secret(&'n SecretName),
+}
 
 /// An index of the records in one scope.
-pub(crate) trait View: Default + Send + 'static {
+pub trait View: Default + Send + 'static {
     /// Selects the records of one view.
     type Scope: Clone + Eq + Hash + Send + Sync;
     /// Identifies a record in its scope.
     type Id: Clone + Eq + Hash + Send + Sync;
     /// The stored record.
     type Record: Send;
+
+    /// Returns the scope and id of `changed`, or `None` if the view indexes another type of record.
+    fn locate(changed: Changed<'_>) -> Option<(Self::Scope, Self::Id)>;
 
     /// Reads one page of the records in `scope`.
     fn list(
@@ -60,8 +72,52 @@ pub(crate) trait View: Default + Send + 'static {
     fn remove(&mut self, id: &Self::Id);
 }
 
+impl Repository {
+    /// Returns the view of `scope`, with every commit that has returned.
+    pub async fn view<V: View>(&self, scope: &V::Scope) -> Result<Current<V>, Failure> {
+        let views = self.views.of_type::<V>();
+        views.current(self, scope).await
+    }
+}
+
+/// The views of every type that has been read.
+#[derive(Default)]
+pub(super) struct AllViews(Mutex<Vec<Arc<dyn AnyViews + Send + Sync>>>);
+
+impl AllViews {
+    /// Notes that a change of this record may have been committed.
+    pub(super) fn note_change(&self, changed: Changed<'_>) {
+        for views in locked(&self.0).iter() {
+            views.note_change(changed);
+        }
+    }
+
+    /// Drops all views.
+    pub(super) fn clear(&self) {
+        locked(&self.0).clear();
+    }
+
+    fn of_type<V: View>(&self) -> Arc<Views<V>> {
+        let mut all = locked(&self.0);
+        let existing = all.iter().find_map(|views| {
+            let views: Arc<dyn Any + Send + Sync> = views.clone();
+            views.downcast().ok()
+        });
+        existing.unwrap_or_else(|| {
+            let views = Arc::new(Views(Mutex::default()));
+            all.push(Arc::<Views<V>>::clone(&views));
+            views
+        })
+    }
+}
+
+/// [`Views`] of any type.
+trait AnyViews: Any {
+    fn note_change(&self, changed: Changed<'_>);
+}
+
 /// The views of one type, by scope.
-pub(crate) struct Views<V: View>(Mutex<HashMap<V::Scope, Arc<Slot<V>>>>);
+struct Views<V: View>(Mutex<HashMap<V::Scope, Arc<Slot<V>>>>);
 
 struct Slot<V: View> {
     /// `None` if too many records changed.
@@ -70,36 +126,24 @@ struct Slot<V: View> {
     view: Arc<tokio::sync::Mutex<Option<V>>>,
 }
 
-impl<V: View> Default for Views<V> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
-
-impl<V: View> Views<V> {
-    /// Notes that a change of this record may have been committed.
-    pub(crate) fn note_change(&self, scope: &V::Scope, id: &V::Id) {
-        let Some(slot) = locked(&self.0).get(scope).cloned() else {
+impl<V: View> AnyViews for Views<V> {
+    fn note_change(&self, changed: Changed<'_>) {
+        let Some((scope, id)) = V::locate(changed) else {
+            return;
+        };
+        let Some(slot) = locked(&self.0).get(&scope).cloned() else {
             return;
         };
         let mut changed = locked(&slot.changed);
         match &mut *changed {
-            Some(ids) if ids.len() < CHANGES_MAX => drop(ids.insert(id.clone())),
+            Some(ids) if ids.len() < CHANGES_MAX => drop(ids.insert(id)),
             _ => *changed = None,
         }
     }
+}
 
-    /// Drops all views.
-    pub(crate) fn clear(&self) {
-        locked(&self.0).clear();
-    }
-
-    /// Returns the view of `scope`, with every commit that has returned.
-    pub(crate) async fn current(
-        &self,
-        records: &Repository,
-        scope: &V::Scope,
-    ) -> Result<Current<V>, Failure> {
+impl<V: View> Views<V> {
+    async fn current(&self, records: &Repository, scope: &V::Scope) -> Result<Current<V>, Failure> {
         let slot = self.slot(scope);
         let mut guard = Arc::clone(&slot.view).lock_owned().await;
         let changed = locked(&slot.changed).replace(HashSet::new());
@@ -112,10 +156,10 @@ impl<V: View> Views<V> {
     }
 
     fn slot(&self, scope: &V::Scope) -> Arc<Slot<V>> {
-        if locked(&self.0).len() > VIEWS_MAX {
-            self.clear();
-        }
         let mut slots = locked(&self.0);
+        if slots.len() > VIEWS_MAX {
+            slots.clear();
+        }
         let slot = slots.entry(scope.clone()).or_insert_with(|| {
             Arc::new(Slot {
                 changed: Mutex::default(),

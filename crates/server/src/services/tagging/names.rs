@@ -9,7 +9,7 @@ use strongroom_aws::tagging::{
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::views::tags::TagIndex;
+use strongroom_core::storage::repository::views::tags::{KeyTags, SecretTags, TagIndex};
 
 use super::List;
 
@@ -76,8 +76,8 @@ async fn page(
         &call.kms.records,
         (call.caller.account, call.region.clone()),
     );
-    let mut all = BTreeSet::from_iter(read(&records.key_tags(&place).await?.0));
-    all.extend(read(&records.secret_tags(&place).await?.0));
+    let mut all = BTreeSet::from_iter(read(&records.view::<KeyTags>(&place).await?.0));
+    all.extend(read(&records.view::<SecretTags>(&place).await?.0));
     let has_more = all.len() > PAGE_SIZE;
     let names: Vec<String> = all.into_iter().take(PAGE_SIZE).collect();
     let token = list.token(names.last().filter(|_| has_more).map(String::as_str));

@@ -8,7 +8,7 @@ use strongroom_aws::text::tagging as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::views::tags::{TagFilter, Tagged};
+use strongroom_core::storage::repository::views::tags::{KeyTags, SecretTags, TagFilter, Tagged};
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::aside::aside;
 
@@ -85,12 +85,12 @@ async fn by_arn(
     for arn in arns.0.iter().map(|arn| arn.as_str()) {
         let resource = match (SecretName::of_arn(arn), arn.rsplit_once(":key/")) {
             (Some(secret), _) => records
-                .secret_tags(&place)
+                .view::<SecretTags>(&place)
                 .await?
                 .0
                 .get(&secret.name)
                 .cloned(),
-            (None, Some((_, id))) => records.key_tags(&place).await?.0.get(id).cloned(),
+            (None, Some((_, id))) => records.view::<KeyTags>(&place).await?.0.get(id).cloned(),
             (None, None) => None,
         };
         let is_new = found.iter().all(|known| known.arn != arn);
@@ -135,11 +135,11 @@ async fn by_filters(
     );
     let mut found = Vec::new();
     if let Some(after) = after_key.filter(|_| includes(KEYS)) {
-        let index = records.key_tags(&place).await?;
+        let index = records.view::<KeyTags>(&place).await?;
         found = index.0.find(&filters, after, resources_max + 1).await;
     }
     if includes(SECRETS) && found.len() <= resources_max {
-        let index = records.secret_tags(&place).await?;
+        let index = records.view::<SecretTags>(&place).await?;
         found.extend(
             index
                 .0

@@ -7,6 +7,7 @@ use strongroom_workbench::DAY;
 use strongroom_store::Table;
 
 use super::{describe, put, read, stored_values};
+use crate::queries::SecretQueries;
 use crate::timers;
 use crate::workbench::Bench;
 

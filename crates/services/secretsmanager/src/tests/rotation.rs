@@ -10,6 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{HOME, allow, describe, read, stored_values, token};
+use crate::views::timers::SecretTimers;
 use crate::workbench::Bench;
 use crate::{invocations, timers};
 
@@ -370,7 +371,7 @@ async fn the_backlog_of_a_function_is_apart_from_other_timers() {
         .await
         .unwrap();
     bench.clock.run(30 * DAY);
-    let timers = bench.kms.records.secret_timers().await.unwrap();
+    let timers = bench.kms.records.view::<SecretTimers>(&()).await.unwrap();
     assert_eq!(timers.due(bench.kms.domain_time(), 1)[0].name, "s");
     assert_eq!(timers.due_steps(bench.kms.domain_time(), 8).len(), 8);
 }

@@ -107,7 +107,7 @@ fn a_secret_has_fixed_bytes() {
 }
 
 #[test]
-fn values_and_timers_have_fixed_bytes() {
+fn a_value_has_fixed_bytes() {
     let value = SecretValueRecord {
         version_id: "v".into(),
         is_binary: false,
@@ -115,29 +115,4 @@ fn values_and_timers_have_fixed_bytes() {
         keys: vec![key()],
     };
     check(&value, "01846176f441028183616bf54101");
-    let timer = SecretTimerRecord {
-        account: "111122223333".parse().unwrap(),
-        region: "us-east-1".parse().unwrap(),
-        name: "n".into(),
-        due: Millis(1),
-        function: Some("f".into()),
-        is_overdue: None,
-    };
-    check(
-        &timer,
-        "01856c3131313132323232333333336975732d656173742d31616e016166",
-    );
-    let is_overdue = Some(true);
-    check(
-        &SecretTimerRecord {
-            is_overdue,
-            ..timer
-        },
-        "01866c3131313132323232333333336975732d656173742d31616e016166f5",
-    );
-    let values = vec![ValueId([1; 16])];
-    check(
-        &DiscardedValuesRecord { values },
-        "0181815001010101010101010101010101010101",
-    );
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_base::id::KeyId;
 use strongroom_store::Cursor;
 
-use super::View;
+use super::{Changed, View};
 use crate::failure::Failure;
 use crate::storage::key::KeyName;
 use crate::storage::records::secrets::SecretRecord;
@@ -172,6 +172,13 @@ impl View for KeyTags {
     type Id = KeyId;
     type Record = KeyRecord;
 
+    fn locate(changed: Changed<'_>) -> Option<(Place, KeyId)> {
+        match changed {
+            Changed::Key(name) => Some(((name.account, name.region.clone()), name.id.clone())),
+            Changed::Secret(_) => None,
+        }
+    }
+
     fn list(
         records: &Repository,
         (account, region): &Place,
@@ -212,6 +219,13 @@ impl View for SecretTags {
     type Scope = Place;
     type Id = String;
     type Record = SecretRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<(Place, String)> {
+        match changed {
+            Changed::Secret(name) => Some((name.place(), name.name.clone())),
+            Changed::Key(_) => None,
+        }
+    }
 
     fn list(
         records: &Repository,

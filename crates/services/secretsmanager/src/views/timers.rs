@@ -4,21 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use strongroom_base::UnixMillis;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_store::Cursor;
 
-use super::View;
-use crate::failure::Failure;
-use crate::storage::records::secrets::SecretTimerRecord;
-use crate::storage::repository::Repository;
-use crate::storage::scan::Listed;
-use crate::storage::secrets::{Place, SecretName};
+use crate::queries::SecretQueries;
+use crate::records::SecretTimerRecord;
 
 type Queue = BTreeSet<(UnixMillis, SecretName)>;
 
 /// The timers of secrets. Each rotation function has a queue of its own, so that one that hangs
 /// delays nothing else.
 #[derive(Default)]
-pub struct SecretTimers {
+pub(crate) struct SecretTimers {
     queues: BTreeMap<Option<String>, Queue>,
     by_name: HashMap<SecretName, (Option<String>, UnixMillis)>,
     overdue: BTreeMap<Place, BTreeSet<String>>,
@@ -26,14 +27,14 @@ pub struct SecretTimers {
 
 impl SecretTimers {
     /// Returns the number of overdue rotations of each account and Region that has any.
-    pub fn overdue(&self) -> impl Iterator<Item = (&Place, usize)> {
+    pub(crate) fn overdue(&self) -> impl Iterator<Item = (&Place, usize)> {
         self.overdue
             .iter()
             .map(|(place, names)| (place, names.len()))
     }
 
     /// Returns the first `limit` secrets that are due at `now` and wait for no function.
-    pub fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+    pub(crate) fn due(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
         let queue = self.queues.get(&None).into_iter();
         queue
             .flat_map(|queue| first_due(queue, now, limit))
@@ -41,7 +42,7 @@ impl SecretTimers {
     }
 
     /// Returns the first `limit` secrets of each function with a step that is due at `now`.
-    pub fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
+    pub(crate) fn due_steps(&self, now: UnixMillis, limit: usize) -> Vec<SecretName> {
         let queues = self
             .queues
             .iter()
@@ -61,6 +62,13 @@ impl View for SecretTimers {
     type Scope = ();
     type Id = SecretName;
     type Record = SecretTimerRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<((), SecretName)> {
+        match changed {
+            Changed::Secret(name) => Some(((), name.clone())),
+            Changed::Key(_) => None,
+        }
+    }
 
     fn list(
         records: &Repository,

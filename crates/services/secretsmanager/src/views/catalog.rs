@@ -7,24 +7,23 @@ use std::sync::Arc;
 
 use strongroom_aws::secretsmanager::{SortByType, SortOrderType};
 use strongroom_base::id::Region;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::TagRecord;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_store::Cursor;
-
-use super::View;
-use crate::failure::Failure;
-use crate::storage::records::TagRecord;
-use crate::storage::records::secrets::SecretRecord;
-use crate::storage::repository::Repository;
-use crate::storage::scan::Listed;
-use crate::storage::secrets::{Place, SecretName};
 
 /// The maximum number of words of a description that are indexed.
 const INDEXED_WORDS_MAX: usize = 16;
 
 /// A place in one order: a time, or 0 in the order of names, and the name.
-pub type Position = (i64, Arc<str>);
+pub(crate) type Position = (i64, Arc<str>);
 
 /// What filters and orders need to know of a secret.
-pub struct Entry {
+pub(crate) struct Entry {
     pub name: Arc<str>,
     /// In lowercase.
     pub description: String,
@@ -38,7 +37,7 @@ pub struct Entry {
 
 /// The attribute that a term comes from.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Field {
+pub(crate) enum Field {
     Name,
     /// A word of the description, in lowercase.
     Description,
@@ -51,7 +50,7 @@ pub enum Field {
 
 /// The secrets of an account in a Region.
 #[derive(Default)]
-pub struct Catalog {
+pub(crate) struct Catalog {
     entries: HashMap<Arc<str>, Arc<Entry>>,
     orders: HashMap<SortByType, BTreeSet<Position>>,
     /// Fields, terms and the names of their secrets.
@@ -60,7 +59,7 @@ pub struct Catalog {
 
 impl Entry {
     /// Returns the position of the secret in `order`.
-    pub fn position(&self, order: SortByType) -> Position {
+    pub(crate) fn position(&self, order: SortByType) -> Position {
         let time = match order {
             SortByType::CreatedDate => self.created,
             SortByType::LastAccessedDate => self.accessed,
@@ -71,7 +70,7 @@ impl Entry {
     }
 
     /// Returns the terms of the secret.
-    pub fn terms(&self) -> impl Iterator<Item = (Field, &str)> {
+    pub(crate) fn terms(&self) -> impl Iterator<Item = (Field, &str)> {
         let tags = self.tags.iter();
         let tags =
             tags.flat_map(|tag| [(Field::TagKey, &*tag.key), (Field::TagValue, &*tag.value)]);
@@ -83,7 +82,7 @@ impl Entry {
     }
 
     /// Returns the number of bytes that a filter may examine.
-    pub fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let tags = self.tags.iter().map(|tag| tag.key.len() + tag.value.len());
         self.name.len() + self.description.len() + tags.sum::<usize>()
     }
@@ -102,19 +101,19 @@ impl Entry {
 }
 
 /// Splits `text` at everything but letters and digits.
-pub fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     let parts = text.split(|character: char| !character.is_alphanumeric());
     parts.filter(|word| !word.is_empty())
 }
 
 impl Catalog {
     /// Returns the number of secrets.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.entries.len()
     }
 
     /// Returns the secrets after `after`, in order.
-    pub fn walk(
+    pub(crate) fn walk(
         &self,
         (order, direction): (SortByType, SortOrderType),
         after: Option<&Position>,
@@ -133,7 +132,7 @@ impl Catalog {
     }
 
     /// Returns a secret for each term of `field` that begins with `prefix`.
-    pub fn with_prefix<'c>(
+    pub(crate) fn with_prefix<'c>(
         &'c self,
         field: Field,
         prefix: &'c str,
@@ -148,6 +147,13 @@ impl View for Catalog {
     type Scope = Place;
     type Id = String;
     type Record = SecretRecord;
+
+    fn locate(changed: Changed<'_>) -> Option<(Place, String)> {
+        match changed {
+            Changed::Secret(name) => Some((name.place(), name.name.clone())),
+            Changed::Key(_) => None,
+        }
+    }
 
     fn list(
         records: &Repository,

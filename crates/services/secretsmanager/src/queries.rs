@@ -1,0 +1,179 @@
+//! Reads and writes the values and timers of secrets. A commit that changes a secret keeps both
+//! consistent with its record, which the core caches.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strongroom_core::failure::{Cause, Failure, Unreadable};
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
+use strongroom_core::storage::repository::{Changes, Repository};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::storage::secrets::{CURRENT, Secret, SecretName};
+use strongroom_store::{Cursor, Expect, Name, Table};
+
+use super::records::{DiscardedValuesRecord, SecretTimerRecord};
+
+/// Larger values are read from the store each time.
+const CACHED_VALUE_BYTES_MAX: usize = 4 * 1024;
+/// The maximum number of values that a commit deletes for one secret.
+const DELETED_VALUES_MAX: usize = 8;
+/// The number of discarded values that one commit deletes.
+const SWEPT_VALUES_MAX: usize = 200;
+
+/// Reads the values and timers of secrets, and prepares the changes that depend on them.
+pub(crate) trait SecretQueries {
+    /// Returns a value that `secret` refers to. Fails if a concurrent commit has deleted it.
+    fn secret_value(&self, secret: &Secret, id: ValueId)
+    -> Result<Arc<SecretValueRecord>, Failure>;
+
+    /// Reads the timer of a secret.
+    fn secret_timer(&self, name: &SecretName)
+    -> Result<Option<Stored<SecretTimerRecord>>, Failure>;
+
+    /// Reads one page of the timers of all secrets.
+    fn list_secret_timers(
+        &self,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<SecretTimerRecord>, Failure>;
+
+    /// Adds the replacement of `old` by `new` to `changes`. Either may be absent. Values that only
+    /// `old` refers to are deleted.
+    fn change_secret(
+        &self,
+        changes: Changes,
+        old: Option<&Secret>,
+        new: Option<&SecretRecord>,
+    ) -> Result<Changes, Failure>;
+
+    /// Returns the changes that delete some discarded values, if there are any.
+    fn sweep_secret_values(&self) -> Result<Option<Changes>, Failure>;
+}
+
+impl SecretQueries for Repository {
+    fn secret_value(
+        &self,
+        secret: &Secret,
+        id: ValueId,
+    ) -> Result<Arc<SecretValueRecord>, Failure> {
+        let current = secret.record.labelled(CURRENT);
+        let current = current.and_then(|id| secret.record.version(id)?.value);
+        if let Some(value) = secret.current.get().filter(|_| current == Some(id)) {
+            return Ok(Arc::clone(value));
+        }
+        let stored = self.read::<SecretValueRecord>(&value_store_name(id))?;
+        let value = Arc::new(
+            stored
+                .ok_or(Cause::Inconsistent("a secret's value is missing"))?
+                .record,
+        );
+        if current == Some(id) && value.ciphertext.len() <= CACHED_VALUE_BYTES_MAX {
+            secret.current.get_or_init(|| Arc::clone(&value));
+        }
+        Ok(value)
+    }
+
+    fn secret_timer(
+        &self,
+        name: &SecretName,
+    ) -> Result<Option<Stored<SecretTimerRecord>>, Failure> {
+        self.read(&timer_store_name(name))
+    }
+
+    fn list_secret_timers(
+        &self,
+        after: Option<&Cursor>,
+        limit: usize,
+    ) -> Result<Listed<SecretTimerRecord>, Failure> {
+        self.list(Table::SecretTimers, &[], after, limit)
+    }
+
+    fn change_secret(
+        &self,
+        changes: Changes,
+        old: Option<&Secret>,
+        new: Option<&SecretRecord>,
+    ) -> Result<Changes, Failure> {
+        let old_record = old.map(|old| &old.record);
+        let name = new
+            .or(old_record)
+            .ok_or(Cause::Invariant("a change names no secret"))?
+            .full_name();
+        let changes = match (old, new) {
+            (Some(old), Some(new)) => changes.put_secret(Expect::At(old.version), new),
+            (None, Some(new)) => changes.put_secret(Expect::Absent, new),
+            (Some(old), None) => changes.delete_secret(old),
+            (None, None) => changes,
+        };
+        let unused = &value_ids(old_record) - &value_ids(new);
+        let mut changes = discard_values(changes, unused.into_iter().collect(), DELETED_VALUES_MAX);
+        let timer = new.and_then(SecretTimerRecord::of);
+        if timer != old_record.and_then(SecretTimerRecord::of) {
+            let row = timer_store_name(&name);
+            let version = self.secret_timer(&name)?.map(|stored| stored.version);
+            changes = match (timer, version) {
+                (Some(timer), _) => {
+                    changes.put(row, version.map_or(Expect::Absent, Expect::At), &timer)
+                }
+                (None, Some(version)) => changes.delete(row, version),
+                (None, None) => changes,
+            };
+        }
+        Ok(changes)
+    }
+
+    fn sweep_secret_values(&self) -> Result<Option<Changes>, Failure> {
+        let table = Table::DiscardedSecretValues;
+        let page = self.list::<DiscardedValuesRecord>(table, &[], None, 1)?;
+        let Some(DiscardedValuesRecord { values }) = page.records.into_iter().next() else {
+            return Ok(None);
+        };
+        let row = Name::new(table, &[&values.first().ok_or(Unreadable)?.0]);
+        let changes = Changes::default().delete(row, 1);
+        Ok(Some(discard_values(changes, values, SWEPT_VALUES_MAX)))
+    }
+}
+
+/// Writes the values of secrets.
+pub(crate) trait SecretWrites {
+    /// Writes a new value.
+    fn put_secret_value(self, id: ValueId, value: &SecretValueRecord) -> Self;
+}
+
+impl SecretWrites for Changes {
+    fn put_secret_value(self, id: ValueId, value: &SecretValueRecord) -> Self {
+        self.put(value_store_name(id), Expect::Absent, value)
+    }
+}
+
+/// Deletes the first `limit` of `values`, and leaves the rest to
+/// [`SecretQueries::sweep_secret_values`].
+fn discard_values(changes: Changes, mut values: Vec<ValueId>, limit: usize) -> Changes {
+    let now = values.drain(..limit.min(values.len()));
+    let changes = now.fold(changes, |changes, id| {
+        changes.delete(value_store_name(id), 1)
+    });
+    let Some(first) = values.first() else {
+        return changes;
+    };
+    let row = Name::new(Table::DiscardedSecretValues, &[&first.0]);
+    changes.put(row, Expect::Absent, &DiscardedValuesRecord { values })
+}
+
+fn value_ids(record: Option<&SecretRecord>) -> BTreeSet<ValueId> {
+    let versions = record.iter().flat_map(|record| &record.versions);
+    versions.filter_map(|version| version.value).collect()
+}
+
+fn timer_store_name(secret: &SecretName) -> Name {
+    let (account, region) = (secret.account.as_str(), secret.region.as_str());
+    Name::new(
+        Table::SecretTimers,
+        &[account, region, &secret.name].map(str::as_bytes),
+    )
+}
+
+fn value_store_name(id: ValueId) -> Name {
+    Name::new(Table::SecretValues, &[&id.0])
+}

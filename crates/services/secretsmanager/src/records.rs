@@ -1,0 +1,70 @@
+//! The stored form of timers and discarded values. The core defines the other records of secrets.
+
+use minicbor::{Decode, Encode};
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::storage::records::secrets::{SecretRecord, ValueId};
+use strongroom_core::storage::records::{Millis, records, text};
+
+/// When a secret needs attention.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct SecretTimerRecord {
+    #[cbor(n(0), with = "text")]
+    pub account: AccountId,
+    #[cbor(n(1), with = "text")]
+    pub region: Region,
+    #[n(2)]
+    pub name: String,
+    #[n(3)]
+    pub due: Millis,
+    /// The ARN of the function to invoke, if a step of a rotation is what is due.
+    #[n(4)]
+    pub function: Option<String>,
+    /// Present and true if the secret's rotation is overdue.
+    #[n(5)]
+    pub is_overdue: Option<bool>,
+}
+
+impl SecretTimerRecord {
+    /// Returns when `secret` next needs attention, in domain time.
+    pub(crate) fn of(secret: &SecretRecord) -> Option<Self> {
+        let rotation = secret
+            .rotation
+            .as_ref()
+            .filter(|_| secret.primary.is_none());
+        let overdue = rotation.and_then(|one| one.overdue_since);
+        let is_overdue = (overdue.is_some() && secret.deletion.is_none()).then_some(true);
+        let (due, function) = if secret.replicas.iter().any(|replica| replica.is_behind) {
+            (Millis(0), None)
+        } else if let Some(deletion) = secret.deletion {
+            (deletion.due, None)
+        } else if let Some(run) = &rotation?.run {
+            (run.due, rotation?.function.clone())
+        } else if let Some(window) = rotation?.window {
+            (window.start, None)
+        } else {
+            // Without a schedule nothing is due, but an overdue rotation must be counted.
+            (is_overdue.map(|_| Millis(i64::MAX))?, None)
+        };
+        Some(Self {
+            account: secret.account,
+            region: secret.region.clone(),
+            name: secret.name.clone(),
+            due,
+            function,
+            is_overdue,
+        })
+    }
+}
+
+/// Values to delete, which were too many for the commit that removed their versions.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct DiscardedValuesRecord {
+    /// The first one names this record.
+    #[n(0)]
+    pub values: Vec<ValueId>,
+}
+
+records!(SecretTimerRecord, DiscardedValuesRecord);
+
+#[cfg(test)]
+mod tests;
