@@ -12,6 +12,7 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Place, Service};
 use strongroom_core::request::each_protocol;
 use strongroom_core::{page_tokens, table};
 
+mod index;
 mod names;
 mod resources;
 

@@ -4,8 +4,6 @@
 //! changed, and the next reader reads those again. Nothing of a view is stored. The crate that
 //! needs a view defines it, by implementing [`View`].
 
-pub mod tags;
-
 use std::any::Any;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;

@@ -9,9 +9,9 @@ use strongroom_aws::tagging::{
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::views::tags::{KeyTags, SecretTags, TagIndex};
 
 use super::List;
+use super::index::{KeyTags, SecretTags, TagIndex};
 
 const PAGE_SIZE: usize = 1_000;
 

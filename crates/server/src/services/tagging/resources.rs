@@ -8,10 +8,10 @@ use strongroom_aws::text::tagging as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::views::tags::{KeyTags, SecretTags, TagFilter, Tagged};
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::aside::aside;
 
+use super::index::{KeyTags, SecretTags, TagFilter, Tagged};
 use super::{List, invalid};
 
 const KEYS: [&str; 2] = ["kms", "kms:key"];

@@ -5,31 +5,30 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use strongroom_base::id::KeyId;
+use strongroom_core::failure::Failure;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::secrets::SecretRecord;
+use strongroom_core::storage::records::{KeyRecord, TagRecord};
+use strongroom_core::storage::repository::Repository;
+use strongroom_core::storage::repository::views::{Changed, View};
+use strongroom_core::storage::scan::Listed;
+use strongroom_core::storage::secrets::{Place, SecretName};
+use strongroom_core::threads::aside::aside;
 use strongroom_store::Cursor;
-
-use super::{Changed, View};
-use crate::failure::Failure;
-use crate::storage::key::KeyName;
-use crate::storage::records::secrets::SecretRecord;
-use crate::storage::records::{KeyRecord, TagRecord};
-use crate::storage::repository::Repository;
-use crate::storage::scan::Listed;
-use crate::storage::secrets::{Place, SecretName};
-use crate::threads::aside::aside;
 
 /// The number of resources that are examined before other work gets its turn.
 const RESOURCES_AT_ONCE: usize = 64;
 
 /// A resource with at least one tag.
 #[derive(Clone)]
-pub struct Tagged {
+pub(super) struct Tagged {
     pub arn: String,
     pub tags: Vec<TagRecord>,
 }
 
 /// Selects the resources that have the tag `key` with one of `values`, or with any value if there
 /// are none.
-pub struct TagFilter<'f> {
+pub(super) struct TagFilter<'f> {
     pub key: &'f str,
     pub values: BTreeSet<&'f str>,
 }
@@ -45,19 +44,24 @@ struct Holders {
 
 /// Resources by id and by tag. An id is a key id, or the name of a secret.
 #[derive(Default)]
-pub struct TagIndex {
+pub(super) struct TagIndex {
     resources: BTreeMap<Arc<str>, Tagged>,
     by_key: BTreeMap<String, Holders>,
 }
 
 impl TagIndex {
     /// Returns the resource with this id.
-    pub fn get(&self, id: &str) -> Option<&Tagged> {
+    pub(super) fn get(&self, id: &str) -> Option<&Tagged> {
         self.resources.get(id)
     }
 
     /// Returns the first `limit` resources after the id `after` that match all `filters`.
-    pub async fn find(&self, filters: &[TagFilter<'_>], after: &str, limit: usize) -> Vec<Tagged> {
+    pub(super) async fn find(
+        &self,
+        filters: &[TagFilter<'_>],
+        after: &str,
+        limit: usize,
+    ) -> Vec<Tagged> {
         let range = (Excluded(after), Unbounded);
         let fewest = filters
             .iter()
@@ -90,12 +94,12 @@ impl TagIndex {
     }
 
     /// Returns the first `limit` tag keys after `after`.
-    pub fn keys(&self, after: Option<&str>, limit: usize) -> Vec<String> {
+    pub(super) fn keys(&self, after: Option<&str>, limit: usize) -> Vec<String> {
         names(&self.by_key, after, limit)
     }
 
     /// Returns the first `limit` values of the tag `key` after `after`.
-    pub fn values(&self, key: &str, after: Option<&str>, limit: usize) -> Vec<String> {
+    pub(super) fn values(&self, key: &str, after: Option<&str>, limit: usize) -> Vec<String> {
         let holders = self.by_key.get(key);
         holders.map_or_else(Vec::new, |holders| names(&holders.by_value, after, limit))
     }
@@ -165,7 +169,7 @@ fn names<V>(map: &BTreeMap<String, V>, after: Option<&str>, limit: usize) -> Vec
 
 /// The tags of KMS keys.
 #[derive(Default)]
-pub struct KeyTags(pub TagIndex);
+pub(super) struct KeyTags(pub TagIndex);
 
 impl View for KeyTags {
     type Scope = Place;
@@ -213,7 +217,7 @@ impl View for KeyTags {
 
 /// The tags of secrets.
 #[derive(Default)]
-pub struct SecretTags(pub TagIndex);
+pub(super) struct SecretTags(pub TagIndex);
 
 impl View for SecretTags {
     type Scope = Place;
