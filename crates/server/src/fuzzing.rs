@@ -21,6 +21,7 @@ use strongroom_core::storage::records::{self, Reencode};
 use strongroom_hsm_api::command::GetStoreKeys;
 use strongroom_service_certificates::{acm, acm_pca};
 use strongroom_service_cloudhsm as cloudhsm;
+use strongroom_service_cloudtrail as cloudtrail;
 use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_s3 as s3;
 use strongroom_service_secretsmanager as secretsmanager;
@@ -117,6 +118,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     acm::records::ALL,
     acm_pca::records::ALL,
     cloudhsm::records::ALL,
+    cloudtrail::records::ALL,
     cloudwatch::records::ALL,
     s3::object_store::ALL,
     strongroom_core::identity::access_key_ids::ALL,

@@ -68,10 +68,7 @@ pub use selectors::{
     AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, ReadWrite,
     SelectorRecord,
 };
-pub use trails::{
-    DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord, LogProgressRecord,
-    LogsRecord, PreviousDigestRecord, StreamRecord, TrailDeliveryRecord, TrailRecord,
-};
+pub use trails::TrailRecord;
 
 /// A record with the version that a change of it must rely on.
 #[derive(Clone, Debug)]
@@ -677,8 +674,6 @@ records!(
     MfaDeviceRecord,
     HeldDeviceRecord,
     TrailRecord,
-    TrailDeliveryRecord,
-    StreamRecord,
     OidcProviderRecord,
     DenialRecord,
     InstanceProfileRecord,

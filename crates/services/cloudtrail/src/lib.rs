@@ -35,6 +35,8 @@ mod inputs;
 pub(crate) mod lists;
 pub(crate) mod logging;
 pub(crate) mod public_keys;
+mod queries;
+pub mod records;
 pub(crate) mod selectors;
 pub(crate) mod tags;
 pub(crate) mod trails;

@@ -10,10 +10,12 @@ use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::{Millis, TrailDeliveryRecord, TrailRecord};
+use strongroom_core::storage::records::{Millis, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
+use super::queries::DeliveryQueries;
+use super::records::TrailDeliveryRecord;
 use super::{changeable, found, in_turn};
 
 /// How many Regions' deliveries are read at a time.

@@ -3,13 +3,15 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
 use strongroom_core::identity::Caller;
-use strongroom_core::storage::records::{LogPositionRecord, Millis, TrailDeliveryRecord};
+use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_core::timers;
 use strongroom_service_iam as iam;
 use strongroom_store::Expect;
 
 use crate as cloudtrail;
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::{LogPositionRecord, TrailDeliveryRecord};
 use crate::workbench::Bench;
 
 const ACCOUNT: &str = "000000000000";

@@ -15,6 +15,7 @@ use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
 use super::inputs::{self, Unsupported};
+use super::queries::{DeliveryQueries, DeliveryWrites};
 use super::{TRAILS_PER_ACCOUNT_MAX, TRAILS_PER_REGION_MAX, changeable, encryption, in_turn, tags};
 
 /// The most Regions whose delivery is forgotten in the commit that deletes or creates the trail.

@@ -1,5 +1,5 @@
-//! Trails and their delivery in the store. Only the trails that log data events are cached,
-//! because every S3 object request needs them.
+//! Trails in the store. Only the trails that log data events are cached, because every S3 object
+//! request needs them.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::{Changes, Listed, Repository, Touched, cached};
 use crate::failure::Failure;
-use crate::storage::records::{Stored, StreamRecord, TrailDeliveryRecord, TrailRecord};
+use crate::storage::records::{Stored, TrailRecord};
 
 /// The most trails of an account: a list of them is one reply.
 pub const TRAILS_PER_ACCOUNT_MAX: usize = 200;
@@ -45,7 +45,8 @@ impl TrailName {
         format!("arn:{partition}:cloudtrail:{home}:{account}:trail/{name}")
     }
 
-    fn components(&self) -> [&[u8]; 3] {
+    /// Returns the parts of its stored name, which also begin the names of its deliveries.
+    pub fn components(&self) -> [&[u8]; 3] {
         [
             self.account.as_str().as_bytes(),
             self.home.as_str().as_bytes(),
@@ -55,12 +56,6 @@ impl TrailName {
 
     fn store_name(&self) -> Name {
         Name::new(Table::Trails, &self.components())
-    }
-
-    fn delivery_store_name(&self, region: &Region) -> Name {
-        let [account, home, name] = self.components();
-        let region = region.as_str().as_bytes();
-        Name::new(Table::TrailDeliveries, &[account, home, name, region])
     }
 }
 
@@ -109,43 +104,9 @@ impl Repository {
         let leading = [account.as_str().as_bytes(), home.as_str().as_bytes()];
         self.list(Table::Trails, &leading, None, limit)
     }
-
-    /// How far the delivery of a trail is with the events of `region`; nothing when it has not begun.
-    pub fn trail_delivery(
-        &self,
-        trail: &TrailName,
-        region: &Region,
-    ) -> Result<Option<Stored<TrailDeliveryRecord>>, Failure> {
-        self.read(&trail.delivery_store_name(region))
-    }
-
-    /// How far the delivery of a trail is with the events of each Region.
-    pub fn list_trail_deliveries(
-        &self,
-        trail: &TrailName,
-        after: Option<&Cursor>,
-        limit: usize,
-    ) -> Result<Listed<Stored<TrailDeliveryRecord>>, Failure> {
-        self.list_stored(Table::TrailDeliveries, &trail.components(), after, limit)
-    }
-
-    /// How far the stream of events to the syslog receiver is; nothing when it has not begun.
-    pub fn stream(&self) -> Result<Option<Stored<StreamRecord>>, Failure> {
-        self.read(&stream_store_name())
-    }
 }
 
 impl Changes {
-    /// Writes how far the stream of events is.
-    pub fn put_stream(self, expect: Expect, record: &StreamRecord) -> Self {
-        self.put(stream_store_name(), expect, record)
-    }
-
-    /// Forgets how far the stream of events is.
-    pub fn delete_stream(self, version: u64) -> Self {
-        self.delete(stream_store_name(), version)
-    }
-
     /// Writes a trail.
     pub fn put_trail(self, expect: Expect, record: &TrailRecord) -> Self {
         self.put(TrailName::of(record).store_name(), expect, record)
@@ -164,28 +125,4 @@ impl Changes {
         self.transaction = self.transaction.read(name, Expect::At(trail.version));
         self
     }
-
-    /// Writes how far a delivery is.
-    pub fn put_trail_delivery(self, expect: Expect, record: &TrailDeliveryRecord) -> Self {
-        let trail = TrailName {
-            account: record.account,
-            home: record.home.clone(),
-            name: record.trail.clone(),
-        };
-        self.put(trail.delivery_store_name(&record.region), expect, record)
-    }
-
-    /// Forgets how far a delivery is.
-    pub fn delete_trail_delivery(
-        self,
-        trail: &TrailName,
-        delivery: &Stored<TrailDeliveryRecord>,
-    ) -> Self {
-        let name = trail.delivery_store_name(&delivery.record.region);
-        self.delete(name, delivery.version)
-    }
-}
-
-fn stream_store_name() -> Name {
-    Name::new(Table::Stream, &[])
 }

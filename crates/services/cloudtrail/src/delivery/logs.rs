@@ -6,11 +6,10 @@ use std::path::Path;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::{
-    LogProgressRecord, LogsRecord, TrailDeliveryRecord, TrailRecord,
-};
+use strongroom_core::storage::records::TrailRecord;
 
 use super::reader;
+use crate::records::{LogProgressRecord, LogsRecord, TrailDeliveryRecord};
 
 /// The most other logs that a record remembers: twice the nodes that a cluster can have.
 const OTHERS_MAX: usize = 64;

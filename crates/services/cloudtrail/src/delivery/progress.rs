@@ -11,10 +11,7 @@ use strongroom_base::id::Region;
 use strongroom_core::audit::outbox;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::{
-    DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord as Position,
-    PreviousDigestRecord, Stored, TrailDeliveryRecord, TrailRecord,
-};
+use strongroom_core::storage::records::{Stored, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
@@ -23,6 +20,11 @@ use super::logs;
 use super::reader::{self, Unread};
 use super::sink::{Object, SinkError};
 use super::steps::{self, Batch, REGIONS_MAX, Wanted};
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::{
+    DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord as Position,
+    PreviousDigestRecord, TrailDeliveryRecord,
+};
 
 /// How long after a trail was stopped records of before may still reach the log.
 pub(super) const SETTLING: Duration = Duration::from_secs(5);

@@ -11,7 +11,8 @@ use std::time::Duration;
 use strongroom_audit::{LogError, LogReader, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
-use strongroom_core::storage::records::LogPositionRecord as Position;
+
+use crate::records::LogPositionRecord as Position;
 
 /// Payloads whose first byte has this bit say something of the log, not of a call (docs/reference/formats.md,
 /// "Audit log segment").

@@ -17,6 +17,7 @@ use super::progress::{self, Course, Next};
 use super::sink::Sink;
 use super::steps::REGIONS_MAX;
 use super::{Delivery, Pause, encryption};
+use crate::queries::DeliveryQueries;
 
 /// How often it is looked whose turn it is.
 const TICK: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use strongroom_audit::{Record, cloudtrail};
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::kms::Kms;
-use strongroom_core::storage::records::{LogPositionRecord as Position, Stored, StreamRecord};
+use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
@@ -20,6 +20,8 @@ use super::reader::{self, Unread};
 use super::sink::SinkError;
 use super::syslog::{Connection, SyslogSink};
 use super::{Delivery, Pause};
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::{LogPositionRecord as Position, StreamRecord};
 
 /// How often it is looked for new events.
 const TICK: Duration = Duration::from_secs(1);

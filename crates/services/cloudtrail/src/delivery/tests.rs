@@ -14,9 +14,7 @@ use strongroom_audit::gzip;
 use strongroom_base::UnixMillis;
 use strongroom_core::audit;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::{
-    Millis, ReadWrite, SelectorRecord, TrailDeliveryRecord, TrailRecord,
-};
+use strongroom_core::storage::records::{Millis, ReadWrite, SelectorRecord, TrailRecord};
 use strongroom_core::storage::repository::{Changes, TrailName};
 use strongroom_store::Expect;
 
@@ -26,6 +24,8 @@ use super::rounds::{Delivered, Rounds, deliver};
 use super::sink::{Object, Putting, Sink, SinkError};
 use super::{Delivery, Pause};
 use crate as cloudtrail;
+use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::records::TrailDeliveryRecord;
 use crate::workbench::Bench;
 
 const HOUR: Duration = Duration::from_secs(3600);
