@@ -23,6 +23,7 @@ use strongroom_service_certificates::{acm, acm_pca};
 use strongroom_service_cloudhsm as cloudhsm;
 use strongroom_service_cloudtrail as cloudtrail;
 use strongroom_service_cloudwatch as cloudwatch;
+use strongroom_service_iam as iam;
 use strongroom_service_s3 as s3;
 use strongroom_service_secretsmanager as secretsmanager;
 use strongroom_store::{Engine, Folder, Kind};
@@ -120,6 +121,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     cloudhsm::records::ALL,
     cloudtrail::records::ALL,
     cloudwatch::records::ALL,
+    iam::records::ALL,
     s3::object_store::ALL,
     strongroom_core::identity::access_key_ids::ALL,
 ];

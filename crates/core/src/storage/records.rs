@@ -1,10 +1,8 @@
 //! Stored records: the bytes inside sealed values. Each begins with a version; a field number is
 //! never reused. These are neither wire types nor domain logic.
 
-mod account_settings;
 mod audit_keys;
 mod buckets;
-mod credentials;
 pub mod decisions;
 mod denials;
 mod grants;
@@ -29,16 +27,11 @@ use strongroom_hsm_api::key::MaterialId;
 
 use crate::failure::Unreadable;
 
-pub(crate) use account_settings::AccountAliasRecord;
-pub use account_settings::{AccountSettingsRecord, PasswordPolicyRecord};
 pub use audit_keys::{AuditKeyRecord, AuditKeyUse};
 pub(crate) use buckets::OwnedBucketRecord;
 pub use buckets::{
     BucketRecord, CorsRuleRecord, EncryptionKeys, EncryptionRuleRecord, OwnershipRecord,
     PublicAccessRecord, VersioningRecord,
-};
-pub use credentials::{
-    LoginProfileRecord, PasswordHashRecord, SigningCertificateRecord, SshPublicKeyRecord,
 };
 pub use denials::{ConditionRecord, DenialRecord};
 pub use grants::{
@@ -677,11 +670,6 @@ records!(
     OidcProviderRecord,
     DenialRecord,
     InstanceProfileRecord,
-    LoginProfileRecord,
-    SigningCertificateRecord,
-    SshPublicKeyRecord,
-    AccountSettingsRecord,
-    AccountAliasRecord,
     BucketRecord,
     OwnedBucketRecord,
     ServiceKeyRecord,

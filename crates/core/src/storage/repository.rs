@@ -1,11 +1,9 @@
 //! Typed records over the sealed store, with caches that a commit invalidates before it answers.
 
-mod account_settings;
 mod audit_keys;
 mod buckets;
 mod changing;
 mod counts;
-mod credentials;
 mod denials;
 pub mod grants;
 mod identities;

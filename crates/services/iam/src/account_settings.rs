@@ -13,11 +13,12 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
 use strongroom_core::request::query;
-use strongroom_core::storage::records::{AccountSettingsRecord, PasswordPolicyRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::table;
 use strongroom_store::Expect;
 
+use super::queries::{SettingsQueries, SettingsWrites};
+use super::records::{AccountSettingsRecord, PasswordPolicyRecord};
 use super::{SERVICE, in_turn};
 
 /// IAM API, UpdateAccountPasswordPolicy, MinimumPasswordLength: the default.

@@ -7,6 +7,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::UserRecord;
 
 use super::delete_conflict;
+use super::queries::CredentialQueries;
 
 /// Refuses to delete a user who still has a device for a second factor, a password, signing certificate or SSH public key. Errors: DeleteConflict.
 pub(super) fn require_none(call: &Call<'_>, user: &UserRecord) -> Result<(), Failure> {

@@ -41,6 +41,8 @@ mod oidc_providers;
 mod owners;
 mod pages;
 mod policy_use;
+mod queries;
+pub mod records;
 pub(crate) mod roles;
 mod service_linked_roles;
 pub(crate) mod simulation;

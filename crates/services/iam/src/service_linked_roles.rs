@@ -25,6 +25,7 @@ use strongroom_policy::is_aws_service;
 use strongroom_store::Expect;
 
 use super::attachments::{Use, bounds, counted};
+use super::queries::{SettingsQueries, SettingsWrites};
 use super::subjects::Subject;
 use super::{SERVICE, deleted, in_turn, new_entity, require_within_quota, roles};
 

@@ -14,15 +14,15 @@ use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::second_factors;
-use strongroom_core::storage::records::{
-    LoginProfileRecord, PasswordHashRecord, Stored, UserRecord,
-};
+use strongroom_core::storage::records::{Stored, UserRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::{passwords, target, user};
 use crate::account_settings::password_policy;
 use crate::in_turn;
+use crate::queries::{CredentialQueries, CredentialWrites};
+use crate::records::{LoginProfileRecord, PasswordHashRecord};
 use crate::roles::{shown_signin, signin};
 use crate::users::named;
 

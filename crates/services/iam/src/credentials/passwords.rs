@@ -4,9 +4,10 @@ use strongroom_aws::error::{QueryException, Refusal};
 use strongroom_aws::text::iam::credentials as text;
 use strongroom_base::{Env, Secret};
 use strongroom_core::failure::{Cause, Failure, Unreadable};
-use strongroom_core::storage::records::{PasswordHashRecord, PasswordPolicyRecord};
 use strongroom_crypto::kdf::{Argon2Block, Argon2Costs, Argon2Error, argon2id};
 use tokio::sync::Semaphore;
+
+use crate::records::{PasswordHashRecord, PasswordPolicyRecord};
 
 /// What a new password's hash costs: 19 MiB and two passes, what OWASP asks for at least.
 const COSTS: Argon2Costs = Argon2Costs {

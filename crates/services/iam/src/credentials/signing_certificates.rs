@@ -18,7 +18,7 @@ use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::accounts::new_unique_id;
-use strongroom_core::storage::records::{SigningCertificateRecord, Stored};
+use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 use x509_cert::Certificate;
@@ -27,6 +27,8 @@ use x509_cert::der::Decode;
 use super::{check_status, status};
 use crate::inputs::{Lists, lists};
 use crate::owners::Owner;
+use crate::queries::{CredentialQueries, CredentialWrites};
+use crate::records::SigningCertificateRecord;
 use crate::{in_turn, over_quota, pages};
 
 /// IAM User Guide, "IAM and AWS STS quotas": signing certificates of a user.

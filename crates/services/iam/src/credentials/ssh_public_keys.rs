@@ -15,12 +15,14 @@ use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
 use strongroom_core::identity::accounts::new_unique_id;
-use strongroom_core::storage::records::{SshPublicKeyRecord, Stored, UserRecord};
+use strongroom_core::storage::records::{Stored, UserRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::{check_status, ssh_format, status, target, user};
 use crate::inputs::{Lists, lists};
+use crate::queries::{CredentialQueries, CredentialWrites};
+use crate::records::SshPublicKeyRecord;
 use crate::{in_turn, over_quota, pages};
 
 /// IAM User Guide, "IAM and AWS STS quotas": SSH public keys of a user.

@@ -2,12 +2,11 @@
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
-
-use super::text;
+use strongroom_core::storage::records::text;
 
 /// What an account has set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct AccountSettingsRecord {
+pub(crate) struct AccountSettingsRecord {
     /// What the account is also called.
     #[n(0)]
     pub alias: Option<String>,
@@ -21,7 +20,7 @@ pub struct AccountSettingsRecord {
 
 /// A password policy.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct PasswordPolicyRecord {
+pub(crate) struct PasswordPolicyRecord {
     /// The least number of characters.
     #[n(0)]
     pub length_min: u32,
@@ -53,7 +52,7 @@ pub struct PasswordPolicyRecord {
 
 /// Whose an alias of an account is.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct AccountAliasRecord {
+pub(crate) struct AccountAliasRecord {
     /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,

@@ -2,12 +2,11 @@
 //! password only its hash is kept.
 
 use minicbor::{Decode, Encode};
-
-use super::Millis;
+use strongroom_core::storage::records::Millis;
 
 /// What a password is compared with: its Argon2id hash (RFC 9106, version 0x13).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct PasswordHashRecord {
+pub(crate) struct PasswordHashRecord {
     /// The salt, of this password alone.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub salt: [u8; 16],
@@ -27,7 +26,7 @@ pub struct PasswordHashRecord {
 
 /// The password of a user.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct LoginProfileRecord {
+pub(crate) struct LoginProfileRecord {
     /// The unique id of the user.
     #[n(0)]
     pub user: String,
@@ -59,7 +58,7 @@ pub struct LoginProfileRecord {
 
 /// A signing certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct SigningCertificateRecord {
+pub(crate) struct SigningCertificateRecord {
     /// The unique id of its user; of a root's, the id of the account.
     #[n(0)]
     pub owner: String,
@@ -79,7 +78,7 @@ pub struct SigningCertificateRecord {
 
 /// An SSH public key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct SshPublicKeyRecord {
+pub(crate) struct SshPublicKeyRecord {
     /// The unique id of its user.
     #[n(0)]
     pub user: String,

@@ -1,6 +1,6 @@
 use strongroom_base::hex;
+use strongroom_core::storage::records::Record;
 
-use super::super::Record;
 use super::*;
 
 fn check_golden<R: Record + PartialEq + std::fmt::Debug>(record: &R, golden: &str) {

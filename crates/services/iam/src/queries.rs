@@ -1,0 +1,7 @@
+//! Reads and writes the records that only IAM uses.
+
+mod account_settings;
+mod credentials;
+
+pub(crate) use account_settings::{SettingsQueries, SettingsWrites};
+pub(crate) use credentials::{CredentialQueries, CredentialWrites};
