@@ -47,11 +47,16 @@ pub fn merge(
     case: KeyCase,
     max: usize,
 ) -> Result<(), TooManyTags> {
+    let normalize = |tag: &TagRecord| case.normalize(&tag.key).into_owned();
+    let mut keys: Vec<_> = tags.iter().map(normalize).collect();
     for tag in added {
-        let is_same = |old: &&mut TagRecord| case.normalize(&old.key) == case.normalize(&tag.key);
-        match tags.iter_mut().find(is_same) {
-            Some(old) => *old = tag,
-            None => tags.push(tag),
+        let key = normalize(&tag);
+        match tags.iter_mut().zip(&keys).find(|(_, known)| **known == key) {
+            Some((old, _)) => *old = tag,
+            None => {
+                tags.push(tag);
+                keys.push(key);
+            }
         }
     }
     (tags.len() <= max).then_some(()).ok_or(TooManyTags)
