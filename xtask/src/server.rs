@@ -138,19 +138,14 @@ impl Drop for Server {
 
 /// Builds the binary as it is shipped, which the suites run against, too.
 pub(crate) fn build() -> Outcome<()> {
-    build_with(&[])
-}
-
-/// The same with more arguments for cargo, such as features.
-pub(crate) fn build_with(more: &[&str]) -> Outcome<()> {
-    run(&mut building(more))
+    run(&mut building())
 }
 
 /// The command that does so.
-pub(crate) fn building(more: &[&str]) -> Command {
+pub(crate) fn building() -> Command {
     let shipped = ["--profile=dist", "--locked", "--package", SERVER];
     let mut command = cargo();
-    command.arg("rustc").args(shipped).args(more);
+    command.arg("rustc").args(shipped);
     command.arg("--").args(SHIPPED);
     command
 }

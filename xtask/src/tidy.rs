@@ -14,7 +14,7 @@ use crate::specification;
 
 /// The feature that shows the server's parsers in an optimized build, and the manifest that may name it.
 const FOR_FUZZING: &str = "fuzzing";
-const FOR_FUZZING_IN: &[&str] = &["crates/server/Cargo.toml"];
+const FOR_FUZZING_IN: &str = "crates/server/Cargo.toml";
 
 /// Where `unsafe` may stand; a folder covers its files.
 const UNSAFE_ALLOWED: &[&str] = &[
@@ -151,7 +151,7 @@ fn enables_debug_assertions(line: &str) -> bool {
 fn shows_parsers(name: &str, line: &str) -> bool {
     let is_named =
         line.contains(&format!("\"{FOR_FUZZING}\"")) || line.contains(&format!("/{FOR_FUZZING}"));
-    is_named && !FOR_FUZZING_IN.contains(&name) && !line.starts_with('#')
+    is_named && name != FOR_FUZZING_IN && !line.starts_with('#')
 }
 
 /// Whether the line has `unsafe` as code: not in a comment, a text or a lint's name.

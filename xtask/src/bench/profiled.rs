@@ -76,7 +76,7 @@ pub(crate) fn build() -> Outcome<PathBuf> {
     work(&counter, &folder)?;
     merge(&counts, &profile)?;
     let using = format!("-Cprofile-use={}", profile.display());
-    let mut ordered = building(&[]);
+    let mut ordered = building();
     if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
         ordered.arg(in_order(&profile));
     }
