@@ -21,6 +21,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-cloudwatch", &[]),
     ("strongroom-envelope", &["base", "crypto"]),
     ("strongroom-xks", &["base", "crypto", "aws"]),
+    ("strongroom-tpm", &["base", "crypto"]),
+    ("strongroom-token-api", &["base", "hsm-api"]),
+    (
+        "strongroom-token",
+        &["base", "crypto", "hsm-api", "token-api"],
+    ),
     ("strongroom-workers", &[]),
     ("strongroom-console", &[]),
     ("strongroom-kubernetes", &["base", "crypto", "client"]),
@@ -78,6 +84,7 @@ const SERVER_LIBRARIES: &[&str] = &[
     "pki",
     "policy",
     "store",
+    "token-api",
     "workers",
     "xks",
 ];

@@ -1,0 +1,113 @@
+//! Decodes a request, runs it on the token, and encodes the reply.
+
+use strongroom_hsm_api::wire::decode;
+use strongroom_token_api::protocol::{
+    Check, Command, DataKey, Decrypt, DestroyKey, Encrypt, GenerateDataKey, GenerateKey,
+    GenerateRandom, KeyName, Sealed, Sign, Unwrap, Wrap, append_reply,
+};
+use strongroom_token_api::refusal::{Code, Refusal};
+use strongroom_token_api::uri::Uri;
+
+use crate::kms_keys::{self, with_key};
+use crate::sealing::Attendance::{Attended, Unattended};
+use crate::token::Token;
+use crate::{gcm, sealing, signing};
+
+/// Appends the reply to `request`. Returns the name of the KMS key that it generated, if any.
+pub(crate) fn execute(token: &Token, request: &[u8], out: &mut Vec<u8>) -> Option<KeyName> {
+    let (number, body) = request.split_first().unwrap_or((&0, &[]));
+    let mut generated = None;
+    match *number {
+        Wrap::NUMBER => answer(body, out, |command| wrap(token, &command)),
+        Unwrap::NUMBER => answer(body, out, |command: Unwrap<'_>| {
+            let (uri, sealed) = (parse_uri(command.uri)?, &command.sealed);
+            if !command.pin.is_empty() {
+                return token.run_with_pin(command.pin, |context| {
+                    sealing::unwrap(context, &uri, Attended, sealed)
+                });
+            }
+            token.check()?;
+            token.run(|context| sealing::unwrap(context, &uri, Unattended, sealed))
+        }),
+        Check::NUMBER => answer(body, out, |Check {}| token.check()),
+        GenerateKey::NUMBER => answer(body, out, |command: GenerateKey<'_>| {
+            let public_key = token.run_once(|context| kms_keys::generate(context, &command))?;
+            generated = Some(command.key);
+            Ok(public_key)
+        }),
+        DestroyKey::NUMBER => answer(body, out, |DestroyKey { key }| {
+            token.run(|context| kms_keys::destroy(context, &key))
+        }),
+        Encrypt::NUMBER => answer(body, out, |command: Encrypt<'_>| {
+            token.run(|context| {
+                kms_keys::require_length(command.plaintext.len())?;
+                with_key(context, &command.key, |key| {
+                    gcm::encrypt(context, key, command.aad, command.plaintext)
+                })
+            })
+        }),
+        Decrypt::NUMBER => answer(body, out, |command: Decrypt<'_>| {
+            token.run(|context| {
+                with_key(context, &command.key, |key| {
+                    gcm::decrypt(context, key, command.aad, (command.iv, command.data))
+                })
+            })
+        }),
+        GenerateDataKey::NUMBER => answer(body, out, |command: GenerateDataKey<'_>| {
+            token.run(|context| {
+                let plaintext = kms_keys::generate_random(context, command.length)?;
+                let ciphertext = with_key(context, &command.key, |key| {
+                    gcm::encrypt(context, key, command.aad, plaintext.expose())
+                })?;
+                Ok(DataKey {
+                    plaintext,
+                    ciphertext,
+                })
+            })
+        }),
+        GenerateRandom::NUMBER => answer(body, out, |GenerateRandom { length }| {
+            token.run(|context| kms_keys::generate_random(context, length))
+        }),
+        Sign::NUMBER => answer(body, out, |command: Sign<'_>| {
+            token.run(|context| {
+                with_key(context, &command.key, |key| {
+                    signing::sign(context, key, command.scheme, command.digest)
+                })
+            })
+        }),
+        _ => append_reply(out, &Err::<(), _>(Code::BadRequest.into())),
+    }
+    generated
+}
+
+/// Destroys a new key whose client has gone, and so will never record it.
+pub(crate) fn discard(token: &Token, key: &KeyName) {
+    if let Err(refusal) = token.run(|context| kms_keys::destroy(context, key)) {
+        tracing::warn!("an unused KMS key stays in the token: {refusal}");
+    }
+}
+
+fn answer<'a, C: Command<'a>>(
+    body: &'a [u8],
+    out: &mut Vec<u8>,
+    run: impl FnOnce(C) -> Result<C::Reply, Refusal>,
+) {
+    let command = decode(body).map_err(|_| Code::BadRequest.into());
+    append_reply(out, &command.and_then(run));
+}
+
+fn wrap(token: &Token, command: &Wrap<'_>) -> Result<Sealed, Refusal> {
+    let uri = parse_uri(command.uri)?;
+    let secret = command.secret.try_into().map_err(|_| Code::BadRequest)?;
+    match command.pin {
+        [] => token.run_once(|context| sealing::wrap(context, &uri, Unattended, secret)),
+        pin => token.run_with_pin(pin, |context| {
+            sealing::wrap(context, &uri, Attended, secret)
+        }),
+    }
+}
+
+fn parse_uri(bytes: &[u8]) -> Result<Uri, Refusal> {
+    let text = str::from_utf8(bytes).map_err(|_| Code::BadRequest)?;
+    Uri::of_key(text).map_err(|error| Code::BadRequest.because(error))
+}

@@ -1,0 +1,162 @@
+//! `strongroom-token` loads a vendor's PKCS#11 module and serves one token to the Strongroom
+//! server, which is statically linked and must survive the module's crashes. It holds the PIN.
+//!
+//! If the module hangs or crashes, the program ends, and its service manager starts it again.
+
+mod commands;
+mod fault;
+mod gcm;
+mod kms_keys;
+mod listener;
+mod login;
+mod objects;
+mod pin_file;
+mod sealing;
+mod signing;
+mod token;
+mod watchdog;
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{env, io, process, thread};
+
+use clap::{Parser, value_parser};
+use cryptoki::context::Pkcs11;
+use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::User;
+use rustix::mm::{MlockAllFlags, mlockall};
+use rustix::process::{DumpableBehavior, Resource, Rlimit, set_dumpable_behavior, setrlimit};
+use strongroom_token_api::seal::DEFAULT_SOCKET;
+use strongroom_token_api::uri::Uri;
+
+use crate::login::Module;
+use crate::pin_file::PinFile;
+use crate::token::Token;
+use crate::watchdog::Watchdog;
+
+type Failed = Box<dyn Error>;
+
+/// Serve one PKCS#11 token to the Strongroom server
+///
+/// Without --pin-file or --pin-credential, only slots with --ask-pin can use the token.
+#[derive(Parser)]
+#[command(version)]
+struct Arguments {
+    /// The vendor's PKCS#11 module
+    #[arg(long, value_name = "FILE")]
+    module: PathBuf,
+    /// The token, such as pkcs11:token=LABEL
+    #[arg(long, value_name = "URI")]
+    token: String,
+    /// A file that contains the user PIN, and that other users cannot read
+    #[arg(long, value_name = "FILE")]
+    pin_file: Option<PathBuf>,
+    /// A systemd credential that contains the user PIN
+    #[arg(long, value_name = "NAME", conflicts_with = "pin_file")]
+    pin_credential: Option<String>,
+    /// The socket to listen on
+    #[arg(long, value_name = "PATH", default_value = DEFAULT_SOCKET)]
+    socket: PathBuf,
+    /// The name or ID of the server's user. Only this user and root are admitted
+    #[arg(long, value_name = "USER", default_value = "strongroom")]
+    allow_user: String,
+    /// The folder that remembers a rejected PIN across restarts
+    #[arg(
+        long,
+        value_name = "FOLDER",
+        default_value = "/var/lib/strongroom-token"
+    )]
+    state: PathBuf,
+    /// The maximum number of sessions, and thus of concurrent operations
+    #[arg(long, value_name = "N", default_value_t = 8, value_parser = value_parser!(u16).range(1..=256))]
+    sessions: u16,
+    /// Exit if the module hangs for this long. Key generation may take 30 times as long
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..=600))]
+    timeout: u32,
+}
+
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    let log = tracing_subscriber::fmt().with_target(false);
+    log.with_writer(io::stderr).init();
+    let Err(error) = run(&arguments);
+    tracing::error!("{error}");
+    ExitCode::FAILURE
+}
+
+fn run(arguments: &Arguments) -> Result<std::convert::Infallible, Failed> {
+    protect_memory()?;
+    // Blocked before any thread exists, so that the module's threads inherit the mask.
+    let signals = SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]);
+    signals.thread_block()?;
+
+    let selector = Uri::of_token(&arguments.token).map_err(|error| format!("--token: {error}"))?;
+    let user = user_id(&arguments.allow_user)?;
+    let pin_file = pin_file(arguments)?;
+    let watchdog = Watchdog::start(arguments.timeout)?;
+    let library = watchdog.watch(|| Pkcs11::new(&arguments.module));
+    let library = library.map_err(|error| {
+        format!("cannot load the module: {error}; pass the path of a PKCS#11 library to --module")
+    })?;
+    let module = Module::new(library, selector, usize::from(arguments.sessions));
+    let token = Arc::new(Token::new(module, pin_file, watchdog));
+
+    listener::start(&arguments.socket, user, Arc::clone(&token))?;
+    tracing::info!(socket = ?arguments.socket, user, "listening");
+    // Logging in at once shows a wrong PIN or URI in the log. The pool logs the outcome.
+    let checked = Arc::clone(&token);
+    thread::Builder::new().spawn(move || checked.check())?;
+
+    signals.wait()?;
+    token.close(|| process::exit(0))
+}
+
+/// Keeps the PIN and plaintexts from core dumps, debuggers and swap.
+fn protect_memory() -> io::Result<()> {
+    let limit = |value| Rlimit {
+        current: value,
+        maximum: value,
+    };
+    setrlimit(Resource::Core, limit(Some(0)))?;
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    // Under a finite limit, allocations would fail once it is reached.
+    let flags = MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT;
+    if let Err(error) = setrlimit(Resource::Memlock, limit(None)).and_then(|()| mlockall(flags)) {
+        tracing::warn!(%error, "cannot lock memory, so the PIN may reach swap; set RLIMIT_MEMLOCK to unlimited");
+    }
+    Ok(())
+}
+
+fn user_id(user: &str) -> Result<u32, Failed> {
+    if let Ok(id) = user.parse() {
+        return Ok(id);
+    }
+    let found = User::from_name(user)?.ok_or_else(|| {
+        format!(
+            "there is no user {user:?}; pass the name or ID of the server's user to --allow-user"
+        )
+    })?;
+    Ok(found.uid.as_raw())
+}
+
+fn pin_file(arguments: &Arguments) -> Result<Option<PinFile>, Failed> {
+    let path = match (&arguments.pin_file, &arguments.pin_credential) {
+        (Some(path), _) => path.clone(),
+        (None, Some(name)) => {
+            let folder = env::var_os("CREDENTIALS_DIRECTORY").ok_or(
+                "systemd provided no credentials; add LoadCredentialEncrypted= or LoadCredential= \
+                 to the service unit",
+            )?;
+            PathBuf::from(folder).join(name)
+        }
+        (None, None) => return Ok(None),
+    };
+    Ok(Some(PinFile::open(path, &arguments.state)?))
+}
+
+/// Locks a mutex whose data is consistent even after a panic.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
