@@ -7,6 +7,7 @@ use std::path::Path;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use strongroom_base::{FileFault, Secret, saved};
+use strongroom_hsm::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
 
 use crate::unseal_secret::{self, Kind, SECRET_BYTES_MAX, shares, without_last_break};
 use crate::{Failed, output};
@@ -27,8 +28,32 @@ const STANDARD_INPUT: &str = "standard input";
 pub fn unseal_secret(kind: Kind, file: Option<&Path>) -> Result<Secret<String>, Failed> {
     match (kind, unless_terminal(file)) {
         (Kind::Shares, None) => ask(kind.prompt(), read_shares),
+        (Kind::Either, None) => ask(kind.prompt(), read_line_or_shares),
         _ => secret(kind.prompt(), file),
     }
+}
+
+/// Reads a new passphrase from `file`, or asks for it twice.
+pub fn new_passphrase(prompt: &str, file: Option<&Path>) -> Result<Secret<String>, Failed> {
+    let file = unless_terminal(file);
+    let first = secret(prompt, file)?;
+    if unseal_secret::is_fragile(first.expose()) {
+        return Err(
+            "a passphrase must be one line with no white space except plain spaces between words, \
+             because other white space is easily lost when it is typed or saved"
+                .into(),
+        );
+    }
+    if first.expose().len() < PASSPHRASE_LENGTH_MIN {
+        return Err(format!("a passphrase needs at least {PASSPHRASE_LENGTH_MIN} bytes").into());
+    }
+    if first.expose().len() > PASSPHRASE_LENGTH_MAX {
+        return Err(format!("a passphrase can have at most {PASSPHRASE_LENGTH_MAX} bytes").into());
+    }
+    if file.is_none() && !first.matches(secret("Again", None)?.expose().as_bytes()) {
+        return Err("the two passphrases differ; nothing was created".into());
+    }
+    Ok(first)
 }
 
 /// The secret in `file`, or one that is typed after `prompt`. Final line breaks are not part of it.
@@ -51,7 +76,8 @@ pub fn unless_terminal(file: Option<&Path>) -> Option<&Path> {
     file.filter(|path| !(is_standard_input(path) && std::io::stdin().is_terminal()))
 }
 
-fn is_standard_input(path: &Path) -> bool {
+/// Returns whether `path` is `-`, and no file has that name.
+pub fn is_standard_input(path: &Path) -> bool {
     path == Path::new("-") && !path.exists()
 }
 
@@ -86,6 +112,14 @@ fn read_line() -> Result<Secret<String>, Failed> {
         input.take(1).read_to_end(line.expose_mut())?;
     }
     decode(line.expose())
+}
+
+fn read_line_or_shares() -> Result<Secret<String>, Failed> {
+    let has_share = shares::has_prefix(std::io::stdin().lock().fill_buf()?);
+    match has_share {
+        true => read_shares(),
+        false => read_line(),
+    }
 }
 
 /// Reads until the shares are complete and no further input is waiting.

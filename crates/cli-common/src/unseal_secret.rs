@@ -8,7 +8,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use strongroom_base::{FileFault, Secret, input, saved};
 use strongroom_hsm::share::UnsealShare;
-use strongroom_hsm_api::status::{SealKind, Status};
+use strongroom_hsm_api::slot::SlotStatus;
+use strongroom_hsm_api::status::SealKind;
 
 use crate::Failed;
 
@@ -23,14 +24,30 @@ const NOT_A_SHARE: &str = "invalid share: it is mistyped or truncated";
 pub enum Kind {
     Passphrase,
     Shares,
+    /// The seal has slots of both kinds.
+    Either,
 }
 
 impl Kind {
-    /// What unseals the domain that a key process tells of.
-    pub fn of(status: &Status) -> Self {
-        match status.seal_kind.0.first() {
-            Some(SealKind::Shares) => Self::Shares,
-            _ => Self::Passphrase,
+    /// What people bring to open one of `slots`; `None` if only hardware opens them.
+    pub fn of(slots: &[SlotStatus]) -> Option<Self> {
+        let mut kinds = slots.iter().map(|slot| slot.info.kind);
+        let has_shares = kinds.clone().any(|kind| kind == SealKind::Shares);
+        let has_other = kinds.any(|kind| kind != SealKind::Shares && !kind.is_hardware());
+        match (has_other, has_shares) {
+            (true, true) => Some(Self::Either),
+            (true, false) => Some(Self::Passphrase),
+            (false, true) => Some(Self::Shares),
+            (false, false) => None,
+        }
+    }
+
+    /// Decides which of the two `text` is.
+    pub fn of_text(self, text: &str) -> Self {
+        match self {
+            Self::Either if shares::resembles_share(text) => Self::Shares,
+            Self::Either => Self::Passphrase,
+            known => known,
         }
     }
 
@@ -39,14 +56,15 @@ impl Kind {
         match self {
             Self::Passphrase => "Passphrase",
             Self::Shares => "Share",
+            Self::Either => "Passphrase or share",
         }
     }
 
     /// What the key process is to be offered of `text`, one after the other, until it opens. Errors name `file`, if `text` is from
     /// one.
     pub fn parts(self, text: &str, file: Option<&Path>) -> Result<Vec<Secret<Vec<u8>>>, Failed> {
-        match self {
-            Self::Passphrase => Ok(passphrase_candidates(text)),
+        match self.of_text(text) {
+            Self::Passphrase | Self::Either => Ok(passphrase_candidates(text)),
             Self::Shares => match (shares::parse(text), file) {
                 (Ok(shares), _) => Ok(shares.iter().map(UnsealShare::to_bytes).collect()),
                 (Err(error), Some(file)) => Err(FileFault::new(file, NOT_A_SHARE)

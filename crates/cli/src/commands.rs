@@ -26,6 +26,7 @@ pub(crate) mod restore;
 pub(crate) mod s3;
 pub(crate) mod seal;
 pub(crate) mod serve;
+pub(crate) mod slot;
 pub(crate) mod status;
 pub(crate) mod unseal;
 pub(crate) mod usage;

@@ -94,6 +94,12 @@ pub(crate) struct Config {
 }
 
 impl Config {
+    /// Returns what `[seal]` names; nothing without that table.
+    pub(crate) fn unseal_sources(&self) -> Result<secret_source::Sources, Failed> {
+        let sources = self.seal.as_ref().map(secret_source::Configured::sources);
+        Ok(sources.transpose()?.unwrap_or_default())
+    }
+
     /// Returns the program that runs as key process and as HSM.
     pub(crate) fn key_program(&self) -> Program {
         Program::itself().with_secret_memory(self.require_secret_memory.into())

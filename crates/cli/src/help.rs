@@ -22,6 +22,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "serve",
             "unseal",
             "seal",
+            "slot",
             "encrypt-secret",
             "status",
             "account",

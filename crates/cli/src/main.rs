@@ -21,6 +21,7 @@ mod ownership;
 mod pkcs11;
 mod pki_listeners;
 mod progress;
+mod proof;
 mod rotation_functions;
 mod s3_process;
 mod secret_source;
@@ -143,6 +144,14 @@ enum Command {
     /// Erase a server's keys from memory until it is unsealed again
     #[command(after_help = help::examples(&["strongroom seal --config strongroom.toml"]))]
     Seal(commands::seal::Arguments),
+    /// Manage the passphrases, shares and hardware that unseal a server
+    #[command(after_help = help::examples(&[
+        "strongroom slot add second --passphrase --config strongroom.toml",
+        "strongroom slot test second --config strongroom.toml",
+        "strongroom slot remove initial --config strongroom.toml",
+        "strongroom slot add tpm --tpm --pcrs 7 --config strongroom.toml",
+    ]))]
+    Slot(commands::slot::Arguments),
     /// Encrypt the unseal secret under another KMS, for auto-unseal
     EncryptSecret(commands::encrypt_secret::Arguments),
     /// Show the status of a server
@@ -249,6 +258,7 @@ fn main() -> ExitCode {
         Command::Kubernetes(arguments) => commands::kubernetes::run(&arguments),
         Command::Unseal(arguments) => commands::unseal::run(&arguments),
         Command::Seal(arguments) => commands::seal::run(&arguments),
+        Command::Slot(arguments) => commands::slot::run(&arguments),
         Command::EncryptSecret(arguments) => commands::encrypt_secret::run(&arguments),
         Command::Key(arguments) => commands::key::run(&arguments),
         Command::Alias(arguments) => commands::alias::run(&arguments),

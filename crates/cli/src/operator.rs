@@ -5,8 +5,12 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use strongroom_hsm_api::slot::SlotStatus;
+use strongroom_hsm_api::wire::List;
 use strongroom_server::operators::admin::{Answer, Question, socket_path};
+use strongroom_server::operators::proof::from_hex;
 
+use crate::secret_source::Sources;
 use crate::{Failed, config, output};
 
 /// How often, and how long each time, a server is waited for that is starting: ten seconds in all.
@@ -48,6 +52,23 @@ impl Server {
             .as_ref()
             .and_then(|path| config::read(path).ok());
         config.is_some_and(|config| config.service.iter().any(|it| it.principal == principal))
+    }
+
+    /// What `[seal]` of the configuration file names; nothing if no file was named.
+    pub(crate) fn unseal_sources(&self) -> Result<Sources, Failed> {
+        match &self.config {
+            Some(path) => config::read(path)?.unseal_sources(),
+            None => Ok(Sources::default()),
+        }
+    }
+
+    /// The slots of the server's seal.
+    pub(crate) fn slots(&self) -> Result<Vec<SlotStatus>, Failed> {
+        let Answer::Slots { slots } = self.ask(&Question::ListSlots)? else {
+            return Err(unexpected());
+        };
+        let List(slots) = from_hex(&slots).ok_or_else(unexpected)?;
+        Ok(slots)
     }
 
     /// The option that means this server.

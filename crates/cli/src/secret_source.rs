@@ -3,6 +3,7 @@
 
 pub(crate) mod credentials;
 pub(crate) mod errand;
+pub(crate) mod hardware;
 pub(crate) mod kms;
 
 use std::fs::File;
@@ -14,12 +15,15 @@ use strongroom_base::{FileFault, Secret};
 
 use crate::input::fields;
 use crate::{Failed, config_paths, unseal_secret};
+use hardware::{Hardware, Token, Tpm};
 use kms::Kms;
 
 /// The mode of a file that its owner can read, and nobody can do anything else with.
 const OWNER_READS: u32 = 0o400;
+const ONE_SOURCE: &str = "[seal] must set exactly one of credential, file and kms; with \
+    [seal.tpm] or [seal.pkcs11], it may set none";
 
-/// The table `[seal]`: one of the three.
+/// The table `[seal]`: at most one of the first three, and any hardware.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Configured {
@@ -30,6 +34,24 @@ pub(crate) struct Configured {
     file: Option<PathBuf>,
     /// Another KMS, under a key of which the secret is encrypted.
     kms: Option<Kms>,
+    tpm: Option<Tpm>,
+    pkcs11: Option<Token>,
+}
+
+/// Everything that `[seal]` names. Hardware is tried first.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Sources {
+    pub(crate) hardware: Hardware,
+    /// Where a passphrase or shares come from.
+    pub(crate) secret: Option<Source>,
+}
+
+impl Sources {
+    /// Describes the source that is tried first, if there is any.
+    pub(crate) fn first(&self) -> Option<&'static str> {
+        let secret = || self.secret.as_ref().map(Source::told);
+        self.hardware.first().or_else(secret)
+    }
 }
 
 /// Where the secret comes from.
@@ -46,17 +68,29 @@ impl Configured {
         if let Some(file) = &mut self.file {
             config_paths::place_file(folder, "[seal] file", file)?;
         }
+        if let Some(tpm) = &mut self.tpm {
+            config_paths::place_file(folder, "[seal.tpm] device", &mut tpm.device)?;
+        }
+        if let Some(token) = &mut self.pkcs11 {
+            config_paths::place_file(folder, "[seal.pkcs11] socket", &mut token.socket)?;
+        }
         self.kms.as_mut().map_or(Ok(()), |kms| kms.place(folder))
     }
 
-    /// The one that is configured.
-    pub(crate) fn source(&self) -> Result<Source, Failed> {
-        match (&self.credential, &self.file, &self.kms) {
-            (Some(name), None, None) => Ok(Source::Credential(name.clone())),
-            (None, Some(path), None) => Ok(Source::File(path.clone())),
-            (None, None, Some(kms)) => Ok(Source::Kms(kms.clone())),
-            _ => Err("[seal] must set exactly one of credential, file and kms".into()),
-        }
+    /// Those that are configured.
+    pub(crate) fn sources(&self) -> Result<Sources, Failed> {
+        let hardware = Hardware {
+            tpm: self.tpm.clone(),
+            token: self.pkcs11.clone(),
+        };
+        let secret = match (&self.credential, &self.file, &self.kms) {
+            (Some(name), None, None) => Some(Source::Credential(name.clone())),
+            (None, Some(path), None) => Some(Source::File(path.clone())),
+            (None, None, Some(kms)) => Some(Source::Kms(kms.clone())),
+            (None, None, None) if hardware.first().is_some() => None,
+            _ => return Err(ONE_SOURCE.into()),
+        };
+        Ok(Sources { hardware, secret })
     }
 }
 

@@ -179,25 +179,34 @@ impl Hsm {
         self.startup.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn is_unsealed(&self, startup: &Startup) -> bool {
+        startup.domain.is_some() || startup.loading.is_some() || self.state.get().is_some()
+    }
+
     fn status(&self) -> Status {
         let startup = self.startup();
-        let is_unsealed =
-            startup.domain.is_some() || startup.loading.is_some() || self.state.get().is_some();
-        let phase = match (self.self_tests_passed, is_unsealed, &startup.seal) {
+        let phase = match (
+            self.self_tests_passed,
+            self.is_unsealed(&startup),
+            &startup.seal,
+        ) {
             (None, _, _) => Phase::Failed,
             (_, true, _) => Phase::Open,
             (_, false, Some(_)) => Phase::Sealed,
             (_, false, None) => Phase::Empty,
         };
         let seal = startup.seal.as_ref();
+        let (shares_given, shares_needed) =
+            seal.map_or((0, 0), |seal| seal.share_progress(&startup.shares));
         Status {
             phase,
             exchange_key: self.recipient.public(),
             domain: seal.map_or([0; 16], Seal::domain_id),
-            seal_kind: List(seal.map(Seal::kind).into_iter().collect()),
+            slots: List(seal.map_or_else(Vec::new, |seal| seal.slots(|_| false))),
+            unsealed_by: String::new(),
             seal_version: seal.map_or(0, Seal::version),
-            shares_needed: seal.map_or(0, Seal::shares_needed),
-            shares_given: startup.shares.given(),
+            shares_needed,
+            shares_given,
             epoch: 0,
             epochs: List(Vec::new()),
             self_tests_passed: self.self_tests_passed.unwrap_or(0),
@@ -207,10 +216,14 @@ impl Hsm {
 
     fn load_seal(&self, command: &api::LoadSeal<'_>) -> Outcome<()> {
         let mut startup = self.startup();
-        if startup.seal.is_some() {
+        let seal = Seal::parse(command.seal)?;
+        let is_later = |loaded: &Seal| {
+            loaded.domain_id() == seal.domain_id() && loaded.version() < seal.version()
+        };
+        if self.is_unsealed(&startup) || !startup.seal.as_ref().is_none_or(is_later) {
             return Err(Code::NotEmpty);
         }
-        startup.seal = Some(Seal::parse(command.seal)?);
+        startup.seal = Some(seal);
         Ok(())
     }
 
@@ -218,17 +231,15 @@ impl Hsm {
         let secret = self.recipient.open(PURPOSE_UNSEAL, command.secret);
         let secret = secret.map_err(|Unauthentic| Code::Malformed)?;
         let mut startup = self.startup();
-        let is_unsealed =
-            startup.domain.is_some() || startup.loading.is_some() || self.state.get().is_some();
-        if is_unsealed {
+        if self.is_unsealed(&startup) {
             return Err(Code::NotEmpty);
         }
         let Startup { seal, shares, .. } = &mut *startup;
         let seal = seal.as_ref().ok_or(Code::Sealed)?;
-        let (progress, domain) = seal.unseal(&secret, shares, &mut **self.memory())?;
-        if domain.is_some() {
+        let (progress, unsealed) = seal.unseal(&secret, shares, &mut **self.memory())?;
+        if let Some(unsealed) = unsealed {
             shares.clear();
-            startup.domain = domain;
+            startup.domain = Some(unsealed.contents.domain);
         }
         Ok(progress)
     }

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_audit::Record;
 use strongroom_base::{Env, Secret};
 use strongroom_crypto::exchange::{Recipient, seal_to};
 use strongroom_hsm_api::Code;
@@ -20,6 +21,7 @@ use strongroom_hsm_api::command::{
 };
 use strongroom_hsm_api::key::TokenHeader;
 use strongroom_hsm_api::status::{SealKind, Status};
+use strongroom_hsm_api::wire::Field;
 use strongroom_store::{Engine, Expect, Folder, SealedStore, StoreKeys};
 use tokio::task::JoinSet;
 
@@ -291,8 +293,9 @@ pub async fn rotate(kms: &Arc<Kms>, folder: &Folder) -> Result<Rotation, DomainE
     if let Err(error) = rewrap_all(kms, &mut rotation).await {
         tracing::warn!(%error, "cannot rewrap all keys left over from an earlier rotation");
     }
+    let record = record_of(kms, "RotateDomain")?;
     let change = propose(kms, || kms.key_process.call(&RotateDomain {})).await?;
-    commit_change(kms, folder, &change, "RotateDomain").await?;
+    commit_change(kms, folder, &change, &record).await?;
     // Tokens made under the old epoch must be committed before they are looked for.
     kms.wait_for_tokens().await;
     rotation.epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
@@ -314,18 +317,19 @@ pub async fn retire(kms: &Kms, folder: &Folder, epoch: u32) -> Result<(), Domain
     if left > 0 {
         return Err(DomainError::EpochInUse(left));
     }
+    let record = record_of(kms, "RetireEpoch")?;
     let change = propose(kms, || kms.key_process.call(&RetireEpoch { epoch })).await?;
-    let retired = commit_change(kms, folder, &change, "RetireEpoch").await;
+    let retired = commit_change(kms, folder, &change, &record).await;
     // Secrets of sessions that were wrapped under it are gone, and what was derived from them goes too.
     kms.signers.forget_keys();
     retired
 }
 
 /// Asks for a change; one that an earlier attempt left pending is abandoned first.
-async fn propose(
+pub async fn propose<R: for<'b> Field<'b>>(
     kms: &Kms,
-    ask: impl Fn() -> Answer<PendingChange>,
-) -> Result<PendingChange, DomainError> {
+    ask: impl Fn() -> Answer<R>,
+) -> Result<R, DomainError> {
     match ask().await {
         Err(CallError::Refused(Code::ChangePending)) => {
             let version = kms
@@ -343,14 +347,14 @@ async fn propose(
 
 /// Makes a pending change durable, then lets it take effect. The lock of the folder keeps every other
 /// writer away from the file.
-async fn commit_change(
+pub async fn commit_change(
     kms: &Kms,
     folder: &Folder,
     change: &PendingChange,
-    operation: &str,
+    record: &Record,
 ) -> Result<(), DomainError> {
     if let Some(nodes) = kms.nodes() {
-        return distribution::commit(kms, nodes, change, operation).await;
+        return distribution::commit(kms, nodes, change, record).await;
     }
     let version = change.version;
     if let Err(error) = folder.replace_file(SEAL_FILE, &change.seal) {
@@ -359,7 +363,7 @@ async fn commit_change(
     }
     // What is durable is told, whatever comes of it; and confirmed, whether it could be told or not: the
     // file and the key process must not be left to disagree.
-    let recorded = write_audit_record(kms, operation).await;
+    let recorded = append_audit_record(kms, record).await;
     for _ in 0..CONFIRM_ATTEMPTS_MAX {
         match kms.key_process.call(&Confirm { version }).await {
             Ok(_) => {
@@ -377,11 +381,16 @@ async fn commit_change(
 
 /// Tells the audit log of an operator's `operation` on the domain; the record is durable when this returns.
 pub async fn write_audit_record(kms: &Kms, operation: &str) -> Result<(), DomainError> {
-    let record = server_events::of_server(&kms.env, operation).map_err(Failure::from)?;
-    let appended = kms
-        .audit
-        .append(encoded(&record)?, Durability::Synced)
-        .await;
+    append_audit_record(kms, &record_of(kms, operation)?).await
+}
+
+fn record_of(kms: &Kms, operation: &str) -> Result<Record, Failure> {
+    Ok(server_events::of_server(&kms.env, operation)?)
+}
+
+/// Appends `record` to the audit log, and waits until it is durable.
+pub async fn append_audit_record(kms: &Kms, record: &Record) -> Result<(), DomainError> {
+    let appended = kms.audit.append(encoded(record)?, Durability::Synced).await;
     Ok(appended.map_err(|_| Failure::Internal(Cause::Audit))?)
 }
 

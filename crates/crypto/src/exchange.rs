@@ -32,8 +32,8 @@ impl Recipient {
         Self::of(or_abort(PrivateKey::generate(&X25519)))
     }
 
-    /// A key pair with a fixed private key, for known answers.
-    pub(crate) fn from_private(private: &[u8; 32]) -> Self {
+    /// The key pair with this private key.
+    pub fn from_private(private: &[u8; 32]) -> Self {
         Self::of(or_abort(PrivateKey::from_private_key(&X25519, private)))
     }
 

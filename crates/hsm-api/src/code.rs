@@ -61,6 +61,26 @@ crate::numbers! {
         OneTimeCodeRefused = 34,
         /// There is no memory for more records.
         NoRoom = 35,
+        /// The secret opens none of the slots that the command accepts.
+        SecretWrong = 36,
+        /// The shares are valid, but fewer than their slot's threshold.
+        TooFewShares = 37,
+        /// The proof is for another request or key process, or its challenge is spent.
+        ProofRefused = 38,
+        /// A slot of this name exists.
+        SlotExists = 39,
+        /// No slot has this name.
+        NoSuchSlot = 40,
+        /// The seal has as many slots as it can hold.
+        SlotsFull = 41,
+        /// No other tested slot with a passphrase or shares would remain.
+        LastRecoverySlot = 42,
+        /// The new passphrase opens an existing slot.
+        SecretInUse = 43,
+        /// The process has opened none of the seal's slots.
+        NoOpenedSlot = 44,
+        /// The seal is a development server's, which has no slots.
+        DevelopmentSeal = 45,
     }
 }
 
@@ -96,6 +116,24 @@ impl std::fmt::Display for Code {
             Self::AnchorRefused => "the stored records are not in the expected state",
             Self::OneTimeCodeRefused => "the one-time code is wrong or already used",
             Self::NoRoom => "there is no memory for more records; raise RLIMIT_MEMLOCK",
+            Self::SecretWrong => "the secret is wrong, or its slot was removed",
+            Self::TooFewShares => {
+                "there are too few shares; `strongroom slot list` shows the threshold"
+            }
+            Self::ProofRefused => "the authorization is no longer valid; run the command again",
+            Self::SlotExists => "a slot of this name exists; choose another name",
+            Self::NoSuchSlot => "there is no such slot; `strongroom slot list` shows the names",
+            Self::SlotsFull => "the seal already has 16 slots; remove one first",
+            Self::LastRecoverySlot => {
+                "a tested passphrase or set of shares must remain; add another slot, and open it \
+                 with `strongroom slot test` first"
+            }
+            Self::SecretInUse => "this passphrase already opens a slot; choose a new one",
+            Self::NoOpenedSlot => {
+                "the key process has opened no slot of the new hsm.seal; restart the server, and \
+                 unseal it with a current slot"
+            }
+            Self::DevelopmentSeal => "a development server has no slots; use `strongroom init`",
         })
     }
 }

@@ -6,6 +6,7 @@ use strongroom_base::Secret;
 
 use crate::key::{Attributes, MaterialId, Spec, State};
 use crate::scheme::{EncryptionScheme, SignatureInput, SignatureScheme};
+use crate::slot::{Challenge, Proof, Proven, SlotChange, SlotsChanged};
 use crate::status::{SealKind, Status};
 use crate::table::commands;
 use crate::wire::{Field, List, Malformed, Reader};
@@ -361,6 +362,36 @@ commands! {
         message: &'a [u8],
         /// Its signature, 20 bytes.
         signature: &'a [u8],
+    } -> ();
+
+    /// Issues a challenge for one proof.
+    64 NewChallenge {} -> Challenge;
+    /// Changes the slots of the seal. The change takes effect with Confirm. Slow.
+    65 ChangeSlots {
+        /// The change.
+        change: SlotChange,
+        /// A current passphrase or enough shares, bound to `change`.
+        proof: Proof,
+    } -> SlotsChanged;
+    /// Checks that the operator who requests a recovery has a current passphrase or enough shares.
+    /// Slow.
+    66 VerifyProof<'a> {
+        /// The SHA-256 digest of the request.
+        request: &'a [u8],
+        /// The secrets, bound to `request`.
+        proof: Proof,
+    } -> Proven;
+    /// Opens one slot of the seal in use, and keeps its key for AdoptSeal. Slow.
+    67 OpenSlot {
+        /// The slot.
+        name: String,
+        /// Secrets to try, each encrypted as for Unseal.
+        secrets: List<Vec<u8>>,
+    } -> ();
+    /// Checks that AdoptSeal would accept a seal, and changes nothing.
+    68 CheckSeal<'a> {
+        /// The proposed content of `hsm.seal`.
+        seal: &'a [u8],
     } -> ();
 }
 

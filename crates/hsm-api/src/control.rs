@@ -15,7 +15,8 @@ pub const RECORDS_LENGTH_MAX: usize = 60 * 1024;
 commands! {
     /// Returns the phase: Empty, Sealed, Open once unsealed, or Failed. Available in every phase.
     1 GetStatus {} -> Status;
-    /// Loads the contents of `hsm.seal`. This is the first step.
+    /// Loads the contents of `hsm.seal`. This is the first step. Until the HSM is unsealed, a later
+    /// version replaces it.
     3 LoadSeal<'a> {
         /// The contents of the file.
         seal: &'a [u8],

@@ -15,6 +15,7 @@ pub mod key;
 pub mod launch;
 pub mod mechanism;
 pub mod scheme;
+pub mod slot;
 pub mod status;
 pub mod table;
 pub mod wire;

@@ -1,5 +1,6 @@
 //! What the key process tells about itself.
 
+use crate::slot::SlotStatus;
 use crate::wire::List;
 
 crate::numbers! {
@@ -22,6 +23,28 @@ crate::numbers! {
         Passphrase = 2,
         /// By M of N Shamir shares.
         Shares = 3,
+        /// By a random secret that a TPM 2.0 holds.
+        Tpm = 4,
+        /// By a random secret that a PKCS#11 token holds.
+        Pkcs11 = 5,
+    }
+}
+
+impl SealKind {
+    /// Returns whether a device holds the secret. Such a slot unseals, but authorizes nothing.
+    pub fn is_hardware(self) -> bool {
+        matches!(self, Self::Tpm | Self::Pkcs11)
+    }
+
+    /// Returns the name that operators see.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::KeyFile => "key-file",
+            Self::Passphrase => "passphrase",
+            Self::Shares => "shares",
+            Self::Tpm => "tpm",
+            Self::Pkcs11 => "pkcs11",
+        }
     }
 }
 
@@ -41,11 +64,13 @@ crate::message! {
         exchange_key: [u8; 32],
         /// The domain's id; zero while Empty.
         domain: [u8; 16],
-        /// How the root key is sealed; absent (empty list) while Empty.
-        seal_kind: List<SealKind>,
+        /// The slots of the seal; none while Empty.
+        slots: List<SlotStatus>,
+        /// The slot that unsealed the key process; empty before that, and for an HSM.
+        unsealed_by: String,
         /// The version of the loaded or confirmed `hsm.seal`.
         seal_version: u64,
-        /// Shares needed to unseal; 0 unless the seal is of shares.
+        /// Shares needed to unseal, by the slot that has received the most; 0 without a slot of shares.
         shares_needed: u8,
         /// Shares given so far.
         shares_given: u8,

@@ -32,7 +32,8 @@ use crate::arena::with_root_keys;
 use crate::keys::cache::KeyCache;
 use crate::keys::domain::Domain;
 use crate::keys::rsa_pool::{RsaPairs, RsaPool};
-use crate::keys::seal::{Seal, ShareCollector};
+use crate::keys::seal::{Contents, Seal, ShareCollector, SlotKey, SlotPublicKey};
+use crate::proof::Challenges;
 use crate::serve::Answers;
 use anchor::{Anchor, Scribe};
 use checkpoints::Checkpoints;
@@ -77,6 +78,8 @@ pub struct Core {
     checkpoints: Checkpoints,
     anchor: Anchor,
     opened: RwLock<Option<Arc<Opened>>>,
+    /// Locked before `life`.
+    working_memory: Mutex<Box<dyn WorkingMemory>>,
     life: Mutex<Life>,
 }
 
@@ -89,17 +92,23 @@ struct Opened {
 }
 
 /// What changes only by control commands, one at a time.
+#[derive(Default)]
 struct Life {
-    working_memory: Box<dyn WorkingMemory>,
-    seal: Option<Seal>,
+    seal: Option<Arc<Seal>>,
     shares: ShareCollector,
     pending: Option<Pending>,
+    /// The public keys of the seal's slots, in order; empty while sealed.
+    public_keys: Vec<SlotPublicKey>,
+    /// The keys of the slots that this process has opened. They open seals from other nodes.
+    slot_keys: Vec<SlotKey>,
+    unsealed_by: String,
+    challenges: Challenges,
 }
 
 /// A change that takes effect once its seal is durable.
 struct Pending {
     seal: Seal,
-    domain: Domain,
+    contents: Contents,
     shares: Vec<Vec<u8>>,
     /// Where the store of a new domain starts.
     first: Option<Position>,
@@ -121,12 +130,8 @@ impl Core {
             rsa: RsaPool::default(),
             anchor: Anchor::default(),
             opened: RwLock::new(None),
-            life: Mutex::new(Life {
-                working_memory: setup.working_memory,
-                seal: None,
-                shares: ShareCollector::default(),
-                pending: None,
-            }),
+            working_memory: Mutex::new(setup.working_memory),
+            life: Mutex::default(),
         }
     }
 
@@ -200,6 +205,11 @@ impl Core {
             api::RotateDomain::NUMBER => with_root_keys(|| call.run(Self::rotate_domain)),
             api::RetireEpoch::NUMBER => with_root_keys(|| call.run(Self::retire_epoch)),
             api::AdoptSeal::NUMBER => with_root_keys(|| call.run(Self::adopt_seal)),
+            api::CheckSeal::NUMBER => with_root_keys(|| call.run(Self::check_seal)),
+            api::NewChallenge::NUMBER => call.run(Self::new_challenge),
+            api::ChangeSlots::NUMBER => with_root_keys(|| call.run(Self::change_slots)),
+            api::VerifyProof::NUMBER => with_root_keys(|| call.run(Self::verify_proof)),
+            api::OpenSlot::NUMBER => with_root_keys(|| call.run(Self::open_slot)),
             api::GetStoreKeys::NUMBER => call.run(Self::get_store_keys),
             api::AdvanceAnchor::NUMBER => call.run(Self::advance_anchor),
             api::CheckAnchor::NUMBER => call.run(Self::check_anchor),
@@ -277,7 +287,11 @@ impl Need {
     /// A body that cannot be decoded is refused at once.
     fn of(request: &RequestFrame<'_>) -> Self {
         let spec = match request.command {
-            api::Initialize::NUMBER | api::Unseal::NUMBER => return Self::Time,
+            api::Initialize::NUMBER
+            | api::Unseal::NUMBER
+            | api::ChangeSlots::NUMBER
+            | api::VerifyProof::NUMBER
+            | api::OpenSlot::NUMBER => return Self::Time,
             api::ImportKey::NUMBER => return Self::of_import(request.body),
             api::Sign::NUMBER => return Self::of_signature(request.body),
             api::SignDigest::NUMBER => return Self::Milliseconds,
@@ -396,6 +410,15 @@ impl Core {
         self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Runs `work` with the memory for Argon2id, and frees that afterwards.
+    fn with_memory<T>(&self, work: impl FnOnce(&mut dyn WorkingMemory) -> T) -> T {
+        let memory = self.working_memory.lock();
+        let mut memory = memory.unwrap_or_else(PoisonError::into_inner);
+        let result = work(&mut **memory);
+        memory.give_back();
+        result
+    }
+
     fn opened(&self) -> Option<Arc<Opened>> {
         self.opened
             .read()
@@ -418,7 +441,15 @@ impl Core {
         }
     }
 
-    fn publish(&self, domain: Domain) {
+    /// Lets the contents of the seal in `life` take effect.
+    fn publish(&self, life: &mut Life, contents: Contents) {
+        let Contents {
+            domain,
+            public_keys,
+        } = contents;
+        life.slot_keys
+            .retain(|key| public_keys.contains(&key.public()));
+        life.public_keys = public_keys;
         let opened = Opened {
             scribe: Scribe::new(&domain),
             domain,
@@ -469,6 +500,18 @@ impl Core {
 }
 
 impl Life {
+    /// Keeps `key`, unless its slot was removed while it was being opened.
+    fn remember(&mut self, key: SlotKey) {
+        let public = key.public();
+        if self.public_keys.contains(&public) && !self.has_key(&public) {
+            self.slot_keys.push(key);
+        }
+    }
+
+    fn has_key(&self, public: &SlotPublicKey) -> bool {
+        self.slot_keys.iter().any(|key| key.public() == *public)
+    }
+
     fn propose(&mut self, pending: Pending, statement: Vec<u8>) -> api::PendingChange {
         let change = api::PendingChange {
             version: pending.seal.version(),

@@ -8,6 +8,7 @@ pub mod core;
 pub mod jail;
 pub mod keys;
 pub mod process;
+pub mod proof;
 mod random;
 pub mod serve;
 pub mod share;

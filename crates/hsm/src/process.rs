@@ -175,7 +175,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         let setup = Setup {
             random: Arc::new(DrawnTogether),
             clock: Arc::new(SystemClock),
-            working_memory: Box::new(OneScratch(Some(scratch))),
+            working_memory: Box::new(scratch),
             key_cache_bytes,
             protections: Box::new(move || described(granted.protections(heap).into(), protections)),
             self_tests_passed: passed_self_tests(),
@@ -342,18 +342,12 @@ fn end(Ended: Ended) {
     threads::end_process()
 }
 
-/// Argon2id's memory, once: a process unseals at most once, and then gives the memory back.
-struct OneScratch(Option<Scratch>);
-
-impl WorkingMemory for OneScratch {
+impl WorkingMemory for Scratch {
     fn lend(&mut self, kib: u32, work: &mut dyn FnMut(&mut [Argon2Block])) -> bool {
-        let wanted = usize::try_from(kib).unwrap_or(usize::MAX);
-        self.0
-            .as_mut()
-            .is_some_and(|scratch| scratch.lend(wanted, work))
+        Self::lend(self, usize::try_from(kib).unwrap_or(usize::MAX), work)
     }
 
     fn give_back(&mut self) {
-        self.0 = None;
+        self.release();
     }
 }

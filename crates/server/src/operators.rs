@@ -9,5 +9,7 @@ pub mod hsms;
 pub(crate) mod listening;
 mod nodes;
 pub mod processes;
+pub mod proof;
+mod slots;
 pub mod trial;
 pub mod usage_report;

@@ -532,8 +532,8 @@ impl Server {
                 opened => opened?,
             }
         }
-        if let (Unsealing::ByOperators, Some(hosting), None) =
-            (&self.unsealing, &self.hosting, self.kms())
+        if let (Some(hosting), None) = (&self.hosting, self.kms())
+            && self.unsealing.needs_operators()
         {
             hsm_hosting::remove_stale_sockets(&hosting.folder);
         }

@@ -5,8 +5,8 @@
 use strongroom_hsm::core::{Core, InLane};
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{
-    Command, GenerateDataKeyPair, GenerateDataKeyPairWithoutPlaintext, GenerateKey,
-    GenerateWrappingKey, ImportKey, Initialize, Unseal,
+    ChangeSlots, Command, GenerateDataKeyPair, GenerateDataKeyPairWithoutPlaintext, GenerateKey,
+    GenerateWrappingKey, ImportKey, Initialize, OpenSlot, Unseal, VerifyProof,
 };
 use strongroom_hsm_api::frame::{FRAME_LENGTH_MAX, ReplyFrame, RequestFrame};
 use strongroom_hsm_api::wire::{Field, decode};
@@ -82,6 +82,7 @@ fn check(core: &Core, id: u64, command: u8, body: &[u8]) {
 fn is_known_slow(command: u8) -> bool {
     SLOW.contains(&command)
         || [Initialize::NUMBER, Unseal::NUMBER, ImportKey::NUMBER].contains(&command)
+        || [ChangeSlots::NUMBER, VerifyProof::NUMBER, OpenSlot::NUMBER].contains(&command)
 }
 
 /// The body with tokens and the ciphertext in their places.

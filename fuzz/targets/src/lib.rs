@@ -45,6 +45,7 @@ mod seal;
 mod sealed_value;
 mod secrets;
 mod sigv4;
+mod slots;
 mod token;
 mod xks;
 mod xml;
@@ -104,6 +105,7 @@ targets!(
     sealed_value,
     secrets,
     sigv4,
+    slots,
     token,
     xks,
     xml,

@@ -53,6 +53,7 @@ pub fn made() -> Vec<Seed> {
     let mut seeds = vec![
         seed("seal", "key-file", KNOWN.seal.clone()),
         seed("seal", "share", share()),
+        seed("slots", "genuine", crate::slots::GENUINE.to_vec()),
         seed("sealed_value", "genuine", KNOWN.ciphertext.clone()),
         seed(
             "sealed_value",

@@ -34,6 +34,20 @@ impl Error {
     }
 }
 
+/// Returns whether `text` is a share, or a damaged one with its prefix. A passphrase may be
+/// hexadecimal too, so digits alone do not count.
+pub fn resembles_share(text: &str) -> bool {
+    has_prefix(text.as_bytes()) || parse(text).is_ok()
+}
+
+/// Returns whether `bytes` contain the prefix of a share, in any case and in any common encoding.
+pub(crate) fn has_prefix(bytes: &[u8]) -> bool {
+    let characters = bytes.iter().copied().filter(u8::is_ascii_alphanumeric);
+    let characters = Secret::new(characters.collect::<Vec<_>>());
+    let mut windows = characters.expose().windows(PREFIX.len());
+    windows.any(|window| window.eq_ignore_ascii_case(PREFIX.as_bytes()))
+}
+
 /// Returns all shares in `text`; there is at least one.
 pub fn parse(text: &str) -> Result<Vec<UnsealShare>, Error> {
     scan(text, DAMAGED_DIGITS_BESIDE_SHARE_MIN).or_else(|error| match error {

@@ -35,7 +35,7 @@ use crate::{
     xks_endpoints,
 };
 
-const KEY_FILE: &str = "dev.key";
+pub(crate) const KEY_FILE: &str = "dev.key";
 const ENV_FILE: &str = "aws.env";
 
 #[derive(clap::Args)]

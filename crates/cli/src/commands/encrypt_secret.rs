@@ -30,8 +30,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     server::forbid_dumps()?;
     let config = config::read(&arguments.config)?;
-    let source = config.seal.as_ref().map(|seal| seal.source()).transpose()?;
-    let Some(Source::Kms(kms)) = source else {
+    let Some(Source::Kms(kms)) = config.unseal_sources()?.secret else {
         return Err(
             "the configuration has no [seal.kms] table; add one that names the key to encrypt \
              under"
@@ -93,13 +92,14 @@ async fn encrypt(
 
 /// The passphrase, or as many shares as unseal, one a line. They were tried.
 async fn ask(trial: &Trial, file: Option<&Path>) -> Result<Secret<String>, Failed> {
-    let kind = Kind::of(trial.status());
+    let mut kind = Kind::of(&trial.status().slots.0).unwrap_or(Kind::Either);
     // There is room for all of it: growing would leave copies.
     let mut whole = Secret::new(String::with_capacity(SECRET_BYTES_MAX));
     loop {
         let text = terminal::unseal_secret(kind, file)?;
+        kind = kind.of_text(text.expose());
         match kind {
-            Kind::Passphrase => whole.expose_mut().push_str(text.expose()),
+            Kind::Passphrase | Kind::Either => whole.expose_mut().push_str(text.expose()),
             Kind::Shares => append_shares(whole.expose_mut(), text.expose()),
         }
         let mut is_wrong = false;

@@ -9,7 +9,6 @@ use strongroom_base::{Env, Secret, input};
 use strongroom_core::domain::{self, NewSeal};
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
-use strongroom_hsm::keys::seal::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN};
 use strongroom_hsm::share::UnsealShare;
 use strongroom_server::operators::bootstrap::{self, Draft, NotStored};
 use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
@@ -17,7 +16,6 @@ use strongroom_store_etcd::Location;
 
 use crate::cluster::Destination;
 use crate::config::Config;
-use crate::unseal_secret::is_fragile;
 use crate::{Failed, config, operator, output, server, terminal};
 
 /// More than the most shares and an access key take as text.
@@ -66,7 +64,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         server::block_on(Destination::check(config.cluster.as_ref(), store))?;
     }
     let passphrase = match arguments.shares {
-        None => Some(passphrase(arguments)?),
+        None => Some(terminal::new_passphrase(
+            "Passphrase that will unseal the server",
+            arguments.passphrase_file.as_deref(),
+        )?),
         Some(_) => None,
     };
     let seal = match (&passphrase, arguments.shares, arguments.threshold) {
@@ -176,28 +177,6 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
         ),
     };
     Ok(input::account_id(&text)?)
-}
-
-fn passphrase(arguments: &Arguments) -> Result<Secret<String>, Failed> {
-    let file = terminal::unless_terminal(arguments.passphrase_file.as_deref());
-    let first = terminal::secret("Passphrase that will unseal the server", file)?;
-    if is_fragile(first.expose()) {
-        return Err(
-            "a passphrase must be one line with no white space except plain spaces between words, \
-             because other white space is easily lost when it is typed or saved"
-                .into(),
-        );
-    }
-    if first.expose().len() < PASSPHRASE_LENGTH_MIN {
-        return Err(format!("a passphrase needs at least {PASSPHRASE_LENGTH_MIN} bytes").into());
-    }
-    if first.expose().len() > PASSPHRASE_LENGTH_MAX {
-        return Err(format!("a passphrase can have at most {PASSPHRASE_LENGTH_MAX} bytes").into());
-    }
-    if file.is_none() && !first.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
-        return Err("the two passphrases differ; nothing was created".into());
-    }
-    Ok(first)
 }
 
 /// What is shown this once.

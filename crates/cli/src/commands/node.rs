@@ -77,6 +77,8 @@ fn invite(server: &Server, output: &Path) -> Result<(), Failed> {
 
 fn remove(server: &Server, name: &str) -> Result<(), Failed> {
     let name = name.trim().to_owned();
+    // Only for the advice below. A server of an earlier version has no slots to list.
+    let slots = server.slots().unwrap_or_default();
     let answer = server.ask(&Question::RemoveNode { name: name.clone() })?;
     let Answer::RemovedNode { is_drained } = answer else {
         return Err(unexpected());
@@ -85,10 +87,14 @@ fn remove(server: &Server, name: &str) -> Result<(), Failed> {
         Standard,
         "Removed {name}; it no longer serves. Keep its audit/ folder: LookupEvents no longer \
          shows those events.\n\
-         If you do not trust its machine, revoke its access to etcd, run `{}` and retire the old \
-         epoch.",
+         If you do not trust its machine, revoke its access to etcd, replace every slot that it \
+         has opened, run `{}` and retire the old epoch.",
         server.command("domain rotate")
     )?;
+    for slot in slots.iter().filter(|slot| slot.info.node == name) {
+        let remove = server.command(&format!("slot remove {}", slot.info.name));
+        writeln!(Standard, "Its TPM still unseals the cluster. Run: {remove}")?;
+    }
     if !is_drained {
         writeln!(
             Standard,

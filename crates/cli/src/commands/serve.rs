@@ -26,8 +26,8 @@ use tracing::Level;
 
 use crate::config::Config;
 use crate::key_sets::KeySets;
+use crate::secret_source::Sources;
 use crate::secret_source::errand::ByErrand;
-use crate::secret_source::{Configured, Source};
 use crate::server::Addresses;
 use crate::{
     Failed, config, console, operator, output, ownership, rotation_functions, server, webhooks,
@@ -60,9 +60,9 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let certificate = tls.map(|files| Certificate::read(&files.certificate, &files.key));
     let certificate = certificate.transpose()?.map(Arc::new);
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
-    let source = config.seal.as_ref().map(Configured::source);
-    let source = source.transpose()?;
-    let next = next(path, source.as_ref());
+    let sources = config.unseal_sources()?;
+    let next = next(path, &sources);
+    let secrets = ByErrand::new(path.to_owned(), sources, config.data.clone());
     let xks_proxy = config.xks_proxy.take().map(xks_proxy::Configured::open);
     let (xks_proxy, xks_renewals) = xks_proxy.transpose()?.unzip();
     let listen = server::Listen {
@@ -81,7 +81,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
         origins: AllowedOrigins::Listed(config.cors.allowed_origins.clone()),
     };
     let threads = Threads::for_processors()?;
-    let options = options(config, source, &key_sets, threads.workers(), node)?;
+    let options = options(config, secrets, &key_sets, threads.workers(), node)?;
     let mut renewals = renewals(certificate.clone(), key_sets, &options.settings);
     renewals.extend(xks_renewals.into_iter().flatten());
     server::run(listen, options, |addresses, service| {
@@ -107,7 +107,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
 
 fn options(
     config: Config,
-    source: Option<Source>,
+    secrets: ByErrand,
     key_sets: &KeySets,
     workers: Workers,
     node: Option<NodeOptions>,
@@ -142,10 +142,7 @@ fn options(
         },
         folder: Folder::open(&config.data, Kind::Server)?,
         program,
-        unsealing: match source {
-            Some(source) => Unsealing::Fetched(Arc::new(ByErrand { source, data })),
-            None => Unsealing::ByOperators,
-        },
+        unsealing: Unsealing::Fetched(Arc::new(secrets)),
         audit: AuditOptions::SERVER,
         delivery: delivery.transpose()?,
         anchor: config.anchor.file,
@@ -190,9 +187,9 @@ fn renewals(
 }
 
 /// What opens the server.
-fn next(config: &Path, source: Option<&Source>) -> String {
-    match source {
-        Some(source) => format!("it unseals with the secret from {}", source.told()),
+fn next(config: &Path, sources: &Sources) -> String {
+    match sources.first() {
+        Some(source) => format!("it unseals with the secret from {source}"),
         None => format!("run `{}`", operator::command("unseal", config)),
     }
 }

@@ -72,6 +72,9 @@ fn show(status: &StatusAnswer) -> io::Result<()> {
             status.seal_version
         )?;
     }
+    if let Some(slot) = &status.unsealed_by {
+        writeln!(Standard, "unsealed by  slot {slot}")?;
+    }
     if status.shares_needed > 0 {
         writeln!(
             Standard,

@@ -12,6 +12,7 @@ use strongroom_hsm_api::command::PURPOSE_UNSEAL;
 use strongroom_server::operators::admin::{Answer, Question, StatusAnswer};
 use strongroom_server::server::notices::ForClients;
 
+use super::slot;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::unseal_secret::{Kind, is_fragile};
@@ -32,6 +33,9 @@ pub(crate) struct Arguments {
     /// Read the passphrase or shares from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE", alias = "passphrase-file")]
     secret_file: Option<PathBuf>,
+    /// Unseal with this TPM or token slot; --secret-file then gives its PIN, if it has one
+    #[arg(long, value_name = "NAME", value_parser = slot::parse_name)]
+    slot: Option<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
@@ -54,9 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
         other => return Err(format!("the key process is {other}; try again").into()),
     }
     let secret = Secrets::ask(arguments, &status)?;
-    let key = hex::decode(&status.exchange_key)
-        .and_then(|key| key.try_into().ok())
-        .ok_or("the server has no exchange key")?;
+    let key = exchange_key(&status)?;
     let offer = |sealed| arguments.server.ask(&Question::Unseal { sealed });
     match secret.offer(&key, offer) {
         Ok(Progress::Opened) => {
@@ -95,12 +97,23 @@ struct Secrets {
 
 impl Secrets {
     fn ask(arguments: &Arguments, status: &StatusAnswer) -> Result<Self, Failed> {
+        let (server, file) = (&arguments.server, arguments.secret_file.as_deref());
+        if let Some(name) = &arguments.slot {
+            let slots = server.slots()?;
+            let secret = slot::ask_device(server, &slot::find(&slots, name)?.info, file)?;
+            return Ok(Self {
+                kind: Kind::Passphrase,
+                is_fragile: false,
+                parts: vec![secret],
+            });
+        }
         let kind = match status.seal.as_deref() {
             Some("shares") => Kind::Shares,
+            Some("slots") => Kind::of(&server.slots()?).ok_or_else(unexpected)?,
             _ => Kind::Passphrase,
         };
-        let file = arguments.secret_file.as_deref();
         let text = terminal::unseal_secret(kind, file)?;
+        let kind = kind.of_text(text.expose());
         Ok(Self {
             kind,
             is_fragile: kind == Kind::Passphrase && is_fragile(text.expose()),
@@ -131,8 +144,14 @@ impl Secrets {
     }
 }
 
+/// The key of the server's key process, to which secrets are encrypted.
+pub(super) fn exchange_key(status: &StatusAnswer) -> Result<[u8; 32], Failed> {
+    let key = hex::decode(&status.exchange_key).and_then(|key| key.try_into().ok());
+    Ok(key.ok_or("the server has no exchange key")?)
+}
+
 /// A secret in a box to `key`, in hexadecimal.
-fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, Failed> {
+pub(super) fn boxed(key: &[u8; 32], secret: &Secret<Vec<u8>>) -> Result<String, Failed> {
     let sealed = seal_to(key, PURPOSE_UNSEAL, secret.expose());
     let sealed = sealed.map_err(|_| "the server's exchange key is invalid")?;
     Ok(hex::encode(&sealed))

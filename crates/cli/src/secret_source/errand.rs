@@ -4,21 +4,26 @@
 use std::io::{self, Read};
 use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use strongroom_base::hex;
+use strongroom_base::{Secret, hex};
 use strongroom_core::key_process::{Exit, Program};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::command::PURPOSE_UNSEAL;
+use strongroom_hsm_api::slot::{SlotInfo, SlotStatus};
 use strongroom_hsm_api::status::Status;
+use strongroom_hsm_api::wire::List;
+use strongroom_server::operators::proof::{from_hex, to_hex};
 use strongroom_server::server::{Fetching, Secrets};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::Source;
+use super::Sources;
+use super::hardware::{SlotSecret, Stored};
 use crate::unseal_secret::Kind;
-use crate::{Failed, output, server};
+use crate::{Failed, config, output, server};
 
 /// What the process is started with. Nobody does that by hand, so it is no command.
 pub(crate) const COMMAND: &str = "fetch-unseal-secret";
@@ -30,52 +35,94 @@ const MESSAGE_BYTES_MAX: u64 = 256 * 1024;
 /// What the service asks for.
 #[derive(Serialize, Deserialize)]
 struct Errand {
-    source: Source,
+    sources: Sources,
     /// The data folder.
     data: PathBuf,
     /// The id of the domain, in hexadecimal.
     domain: String,
-    kind: Kind,
+    /// The slots to open, in hexadecimal.
+    slots: String,
     /// The key of the key process to which the secret is boxed.
     exchange_key: [u8; 32],
 }
 
 /// What it is answered.
-#[derive(Serialize, Deserialize)]
-enum Answer {
+#[derive(Default, Serialize, Deserialize)]
+struct Answer {
     /// In hexadecimal.
-    Boxes(Vec<String>),
-    /// Why there are none.
-    Nothing(String),
+    boxes: Vec<String>,
+    /// Why the sources that were tried first gave nothing.
+    failures: Vec<String>,
 }
 
 /// Has a process of its own fetch the secret of a domain.
 pub(crate) struct ByErrand {
-    pub(crate) source: Source,
-    pub(crate) data: PathBuf,
+    /// The configuration file.
+    config: PathBuf,
+    /// What its `[seal]` named when it was last valid.
+    sources: Mutex<Sources>,
+    data: PathBuf,
+}
+
+impl ByErrand {
+    pub(crate) fn new(config: PathBuf, sources: Sources, data: PathBuf) -> Self {
+        Self {
+            config,
+            sources: Mutex::new(sources),
+            data,
+        }
+    }
+
+    /// Reads `[seal]` again, so that moving to another slot needs no restart.
+    fn sources(&self) -> Sources {
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        // A pipe can be read only once.
+        if self.config.is_file() {
+            match config::read(&self.config).and_then(|config| config.unseal_sources()) {
+                Ok(current) => *sources = current,
+                Err(error) => tracing::warn!(%error, "the previous [seal] table remains in use"),
+            }
+        }
+        sources.clone()
+    }
 }
 
 impl Secrets for ByErrand {
     fn fetch(&self, status: &Status) -> Fetching<'_> {
         let errand = Errand {
-            source: self.source.clone(),
+            sources: self.sources(),
             data: self.data.clone(),
             domain: hex::encode(&status.domain),
-            kind: Kind::of(status),
+            slots: to_hex(&status.slots),
             exchange_key: status.exchange_key,
         };
         Box::pin(async move {
+            if errand.sources.first().is_none() {
+                return Ok(Vec::new());
+            }
             match timeout(TIME_MAX, send(&errand)).await {
-                Ok(Ok(Answer::Boxes(boxes))) => {
-                    let boxes = boxes.iter().map(|text| hex::decode(text));
-                    let boxes = boxes.collect::<Option<_>>();
-                    boxes.ok_or_else(|| "the fetched unseal secret is malformed".to_owned())
-                }
-                Ok(Ok(Answer::Nothing(reason))) => Err(reason),
+                Ok(Ok(answer)) => answer.into_boxes(),
                 Ok(Err(error)) => Err(format!("the unseal secret could not be fetched: {error}")),
                 Err(_) => Err("fetching the unseal secret timed out".to_owned()),
             }
         })
+    }
+
+    fn is_configured(&self) -> bool {
+        self.sources().first().is_some()
+    }
+}
+
+impl Answer {
+    fn into_boxes(self) -> Result<Vec<Vec<u8>>, String> {
+        let reason = self.failures.join("; ");
+        match (self.boxes.is_empty(), reason.is_empty()) {
+            (true, false) => return Err(reason),
+            (false, false) => tracing::warn!(reason, "a source in [seal] failed; using the next"),
+            (_, true) => {}
+        }
+        let boxes: Option<_> = self.boxes.iter().map(|text| hex::decode(text)).collect();
+        boxes.ok_or_else(|| "the fetched unseal secret is malformed".to_owned())
     }
 }
 
@@ -116,17 +163,25 @@ fn answer() -> Result<(), Failed> {
     input.take(MESSAGE_BYTES_MAX).read_to_end(&mut errand)?;
     let errand: Errand = serde_json::from_slice(&errand)
         .map_err(|_| "invalid request on standard input; only the server runs this command")?;
-    let answer = match server::block_on(errand.boxes()) {
-        Ok(boxes) => Answer::Boxes(boxes),
-        Err(reason) => Answer::Nothing(reason.to_string()),
-    };
+    let mut answer = Answer::default();
+    match server::block_on(errand.boxes(&mut answer.failures)) {
+        Ok(boxes) => answer.boxes = boxes,
+        Err(reason) => answer.failures.push(reason.to_string()),
+    }
     Ok(output::print(&serde_json::to_string(&answer)?)?)
 }
 
 impl Errand {
-    async fn boxes(&self) -> Result<Vec<String>, Failed> {
-        let secret = self.source.read(&self.data, &self.domain).await?;
-        let parts = self.kind.parts(secret.expose(), None)?;
+    async fn boxes(&self, failures: &mut Vec<String>) -> Result<Vec<String>, Failed> {
+        let List::<SlotStatus>(slots) = from_hex(&self.slots).ok_or("the slots are malformed")?;
+        let parts = match (self.ask_hardware(&slots, failures), &self.sources.secret) {
+            (Some(secret), _) => vec![Secret::new(secret.expose().to_vec())],
+            (None, Some(source)) if let Some(kind) = Kind::of(&slots) => {
+                let secret = source.read(&self.data, &self.domain).await?;
+                kind.parts(secret.expose(), None)?
+            }
+            (None, _) => Vec::new(),
+        };
         let boxes = parts.iter().map(|part| {
             let boxed = seal_to(&self.exchange_key, PURPOSE_UNSEAL, part.expose());
             Ok(hex::encode(
@@ -134,5 +189,40 @@ impl Errand {
             ))
         });
         boxes.collect()
+    }
+
+    /// Returns the secret of the first slot that a configured device opens.
+    fn ask_hardware(&self, slots: &[SlotStatus], failures: &mut Vec<String>) -> Option<SlotSecret> {
+        let slots = slots.iter().map(|slot| &slot.info);
+        let mut foreign = Vec::new();
+        for slot in slots.filter(|slot| self.sources.hardware.is_configured(slot.kind)) {
+            match self.ask_device(slot) {
+                Ok(Some(secret)) => return Some(secret),
+                Ok(None) => {}
+                Err(error) => {
+                    let cause = error.downcast_ref::<strongroom_tpm::Error>();
+                    let text = format!("slot {}: {error}", slot.name);
+                    match cause.is_some_and(strongroom_tpm::Error::is_other_tpm) {
+                        true => foreign.push(text),
+                        false => failures.push(text),
+                    }
+                }
+            }
+        }
+        // In a cluster, the slots of other TPMs are expected. One of them explains a failure only
+        // if nothing else does.
+        if failures.is_empty() {
+            failures.extend(foreign.pop());
+        }
+        None
+    }
+
+    /// Returns `None` for a slot that needs a person.
+    fn ask_device(&self, slot: &SlotInfo) -> Result<Option<SlotSecret>, Failed> {
+        let stored = Stored::of(slot)?;
+        match stored.needs_pin() {
+            true => Ok(None),
+            false => self.sources.hardware.recover(&stored, None).map(Some),
+        }
     }
 }

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
+use strongroom_audit::Record;
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
 use strongroom_store::Folder;
 
-use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, write_audit_record};
+use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, append_audit_record};
 use crate::key_process::KeyProcess;
 use crate::kms::Kms;
 use crate::nodes::{MemberState, Message, Nodes, SealVersion};
@@ -90,7 +91,7 @@ pub(super) async fn commit(
     kms: &Kms,
     nodes: &Arc<Nodes>,
     change: &PendingChange,
-    operation: &str,
+    record: &Record,
 ) -> Result<(), DomainError> {
     // The leader installs it as the other nodes do.
     let abandon = Abandon {
@@ -99,7 +100,7 @@ pub(super) async fn commit(
     kms.key_process.call(&abandon).await?;
     let refuse = |cause: String| {
         DomainError::Nodes(format!(
-            "domain keys change only while all nodes are unsealed and no invitation is open, but \
+            "domain keys and slots change only while all nodes are unsealed and no invitation is open, but \
              {cause}; start it, or use `strongroom node remove`"
         ))
     };
@@ -107,7 +108,7 @@ pub(super) async fn commit(
     let is_current = nodes.catch_up(nodes.index()).await;
     let installed = kms.key_process.call(&GetStatus {}).await?.seal_version;
     if !is_current || installed >= change.version {
-        let text = "an earlier change of the domain keys was still in progress; try again";
+        let text = "an earlier change of the domain keys or slots was still in progress; try again";
         return Err(DomainError::Nodes(text.to_owned()));
     }
     if let Some(name) = nodes.open_invitation() {
@@ -139,7 +140,7 @@ pub(super) async fn commit(
     }
     let required = nodes.require_seal(version(&change.seal)).await;
     required.map_err(|error| DomainError::Nodes(error.to_string()))?;
-    let recorded = write_audit_record(kms, operation).await;
+    let recorded = append_audit_record(kms, record).await;
     if !nodes.catch_up(nodes.index()).await {
         return Err(DomainError::NotConfirmed);
     }

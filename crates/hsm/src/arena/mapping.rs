@@ -141,6 +141,28 @@ impl Mapping {
         Some(self)
     }
 
+    /// Frees the pages, if the kernel can do so without giving up the reservation. The contents
+    /// must already be wiped.
+    pub(super) fn release_pages(&mut self) {
+        let advice = match self.shelter.memory {
+            Memory::Locked => Advice::LinuxDontneedLocked,
+            Memory::Unlocked => Advice::LinuxDontNeed,
+            // Secret pages are freed only with their mapping.
+            Memory::Secretmem => {
+                if *self.obtained.get_mut() > 0
+                    && let Ok(unused) = Self::secret(self.kernel, self.shelter.bytes)
+                {
+                    *self = unused;
+                }
+                return;
+            }
+        };
+        // SAFETY: the range is exactly this private mapping, which is borrowed exclusively. It
+        // reads as zeros afterwards. Before Linux 5.18, locked pages stay.
+        let _freed =
+            unsafe { rustix::mm::madvise(self.base.as_ptr().cast(), self.shelter.bytes, advice) };
+    }
+
     pub(super) fn shelter(&self) -> Shelter {
         self.shelter
     }

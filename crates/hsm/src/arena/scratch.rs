@@ -75,6 +75,13 @@ impl Scratch {
         true
     }
 
+    /// Returns the pages to the kernel. The reservation stays, because the sandboxed process may
+    /// lack the privilege to make another.
+    pub fn release(&mut self) {
+        self.retained = None;
+        self.reserved.release_pages();
+    }
+
     /// Obtains secret memory from a kernel that cannot reserve it in advance.
     fn obtain_secret(&mut self, bytes: usize) -> Option<Mapping> {
         // An attempt that cannot succeed would briefly take all pages from the user's arenas.

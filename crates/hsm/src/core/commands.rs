@@ -14,3 +14,4 @@ mod mac;
 mod one_time_codes;
 mod signing;
 mod signing_secret;
+mod slots;

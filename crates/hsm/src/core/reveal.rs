@@ -56,7 +56,7 @@ impl Core {
     ) -> Result<Secret<[u8; 32]>, Code> {
         let life = self.life();
         let seal = life.seal.as_ref().ok_or(Code::Sealed)?;
-        Ok(seal.danger_key_encryption_key(key_file))
+        seal.danger_key_encryption_key(key_file)
     }
 
     /// The keys around `token`.

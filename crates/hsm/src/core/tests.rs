@@ -22,6 +22,7 @@ mod one_time_codes;
 mod pool;
 mod recipients;
 mod refusals;
+mod slots;
 
 /// Counts up: every run is the same, and no two draws are.
 struct Counting(Mutex<u64>);

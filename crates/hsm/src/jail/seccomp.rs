@@ -94,6 +94,7 @@ fn not_executable() -> Result<SeccompRule, BackendError> {
 fn advices() -> Result<Vec<SeccompRule>, BackendError> {
     [
         libc::MADV_DONTNEED,
+        libc::MADV_DONTNEED_LOCKED,
         libc::MADV_FREE,
         libc::MADV_DONTDUMP,
         libc::MADV_DONTFORK,

@@ -23,7 +23,8 @@ use strongroom_core::nodes::{ClusterStatus, NodeId, NodeStatus};
 use strongroom_core::storage::records::{AccountRecord, Strictness, TimerKind};
 use strongroom_hsm_api::anchor::Position;
 use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
-use strongroom_hsm_api::status::{Phase, SealKind};
+use strongroom_hsm_api::slot::SlotStatus;
+use strongroom_hsm_api::status::Phase;
 use strongroom_service_cloudhsm::registry::HsmRegistry;
 use strongroom_service_s3::{adoption, object_store};
 use strongroom_store::Cursor;
@@ -41,6 +42,7 @@ use crate::operators::listening::serve_each;
 use crate::operators::nodes;
 use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
+use crate::operators::{proof, slots};
 use crate::server::Server;
 use crate::server::notices::ForClients;
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
@@ -187,6 +189,24 @@ pub enum Question {
     ResumeNode,
     /// Seal every node that answers.
     SealAll,
+    /// Issue the challenge for one proof of a passphrase or shares.
+    NewChallenge,
+    /// List the slots of `hsm.seal`.
+    ListSlots,
+    /// Open a slot in this node's key process.
+    OpenSlot {
+        /// The slot.
+        name: String,
+        /// Boxes as for [`Question::Unseal`]; none to have the server ask its hardware.
+        secrets: Vec<String>,
+    },
+    /// Add or remove a slot, or mark one as tested.
+    ChangeSlots {
+        /// The change, encoded by [`proof::to_hex`].
+        change: String,
+        /// The proof for it, encoded likewise.
+        proof: String,
+    },
 }
 
 /// What they are answered.
@@ -289,6 +309,23 @@ pub enum Answer {
         /// False if the node did not confirm the delivery of its audit log.
         is_drained: bool,
     },
+    /// The challenge for one proof.
+    Challenge {
+        /// Encoded by [`proof::to_hex`].
+        challenge: String,
+    },
+    /// The slots of `hsm.seal`.
+    Slots {
+        /// Their list, encoded by [`proof::to_hex`].
+        slots: String,
+    },
+    /// The change of the slots is in effect.
+    SlotsChanged {
+        /// The shares of a new slot, each in a box to the operator's command, in hexadecimal.
+        shares: Vec<String>,
+    },
+    /// Not done: the shares are valid, but more are needed.
+    TooFewShares,
     /// Done.
     Done,
     /// Not done, and why.
@@ -322,8 +359,11 @@ pub struct StatusAnswer {
     /// `open`, `opening` (unsealed, but the store cannot be read), `unanchored` (unsealed, but the store does not fit
     /// its anchor), `sealed`, `empty`, `failed` or `restarting`.
     pub state: String,
-    /// `key-file`, `passphrase`, `shares`; absent while restarting.
+    /// `key-file`, `passphrase`, `shares`, or `slots` if those are of several kinds; absent while restarting.
     pub seal: Option<String>,
+    /// The slot that unsealed the server; absent while sealed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsealed_by: Option<String>,
     /// Shares given so far.
     pub shares_given: u8,
     /// Shares needed to unseal.
@@ -457,6 +497,7 @@ pub fn socket_path(data: &std::path::Path) -> io::Result<PathBuf> {
 pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, ()> {
     forwarding::register(&server);
     nodes::register(&server);
+    slots::register(&server);
     Box::pin(accept_all(server, listener))
 }
 
@@ -605,6 +646,10 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             let sealed = nodes::seal_all(server).await;
             sealed.map_or_else(refused, |unreached| Answer::SealedAll { unreached })
         }
+        Question::NewChallenge => proof::challenge(server).await,
+        Question::ListSlots => slots::list(server).await,
+        Question::OpenSlot { name, secrets } => slots::open(server, name, &secrets).await,
+        Question::ChangeSlots { change, proof } => slots::change(server, &change, &proof).await,
     }
 }
 
@@ -938,6 +983,7 @@ async fn status(server: &Server) -> StatusAnswer {
         return StatusAnswer {
             state: "restarting".to_owned(),
             seal: None,
+            unsealed_by: None,
             shares_given: 0,
             shares_needed: 0,
             seal_version: 0,
@@ -964,11 +1010,8 @@ async fn status(server: &Server) -> StatusAnswer {
             phase => phase_name(phase),
         }
         .to_owned(),
-        seal: status
-            .seal_kind
-            .0
-            .first()
-            .map(|kind| seal_name(*kind).to_owned()),
+        seal: seal_name(&status.slots.0).map(str::to_owned),
+        unsealed_by: Some(status.unsealed_by).filter(|slot| !slot.is_empty()),
         shares_given: status.shares_given,
         shares_needed: status.shares_needed,
         seal_version: status.seal_version,
@@ -1022,10 +1065,10 @@ fn phase_name(phase: Phase) -> &'static str {
     }
 }
 
-fn seal_name(kind: SealKind) -> &'static str {
-    match kind {
-        SealKind::KeyFile => "key-file",
-        SealKind::Passphrase => "passphrase",
-        SealKind::Shares => "shares",
+fn seal_name(slots: &[SlotStatus]) -> Option<&'static str> {
+    let kind = slots.first()?.info.kind;
+    match slots.iter().all(|slot| slot.info.kind == kind) {
+        true => Some(kind.name()),
+        false => Some("slots"),
     }
 }

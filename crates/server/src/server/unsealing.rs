@@ -39,6 +39,21 @@ pub enum Unsealing {
 pub trait Secrets: Send + Sync {
     /// Fetches the secrets that unseal, each in a box to the key process that `status` tells of.
     fn fetch(&self, status: &Status) -> Fetching<'_>;
+
+    /// Returns whether any source is configured now. Without one, operators unseal.
+    fn is_configured(&self) -> bool {
+        true
+    }
+}
+
+impl Unsealing {
+    pub(super) fn needs_operators(&self) -> bool {
+        match self {
+            Self::Automatic(_) => false,
+            Self::ByOperators => true,
+            Self::Fetched(secrets) => !secrets.is_configured(),
+        }
+    }
 }
 
 /// The boxes that were asked for, or in words for operators why there are none.
@@ -68,7 +83,7 @@ impl Obstacle {
         match self {
             Self::ForNow(text) | Self::ForPeople(text) => text,
             Self::WrongSecret => {
-                "the secret configured in [seal] does not unseal this domain; leading and trailing white space is significant"
+                "the secret configured in [seal] does not unseal this domain; leading and trailing white space is significant, and its slot may have been removed"
             }
         }
     }
@@ -135,7 +150,7 @@ impl Server {
 
     /// Unseals the service with `secrets`, if it is sealed and no operator wants it to be.
     async fn unseal_with(&self, secrets: &dyn Secrets) -> Result<(), Obstacle> {
-        if self.is_held() {
+        if self.is_held() || !secrets.is_configured() {
             return Ok(());
         }
         let status = self.key_process_status().await;
@@ -150,6 +165,10 @@ impl Server {
             }
         }
         let boxes = secrets.fetch(&status).await.map_err(Obstacle::ForNow)?;
+        if boxes.is_empty() {
+            let text = "no slot opens with the hardware in [seal] alone; run `strongroom unseal`, then `strongroom slot add`";
+            return Err(Obstacle::ForPeople(text.to_owned()));
+        }
         let (mut given, mut needed) = (status.shares_given, status.shares_needed);
         let mut is_wrong = false;
         for boxed in boxes {

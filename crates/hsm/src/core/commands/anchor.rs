@@ -15,7 +15,7 @@ impl Core {
         command: api::AdvanceAnchor,
     ) -> Outcome<api::Anchored> {
         let opened = self.open()?;
-        let seal = self.life().seal.as_ref().map_or(0, Seal::version);
+        let seal = self.life().seal.as_deref().map_or(0, Seal::version);
         let position = self.anchor.advance(command.base, command.root, seal)?;
         Ok(api::Anchored {
             statement: opened.scribe.state(position),
@@ -46,7 +46,7 @@ impl Core {
         if fits || genuine.store_sequence() != command.sequence {
             return Err(Code::AnchorRefused);
         }
-        let seal = self.life().seal.as_ref().map_or(0, Seal::version);
+        let seal = self.life().seal.as_deref().map_or(0, Seal::version);
         let position = self.anchor.accept(&genuine, seal)?;
         Ok(api::Anchored {
             statement: opened.scribe.state(position),

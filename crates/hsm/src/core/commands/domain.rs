@@ -1,6 +1,8 @@
 //! The life of the domain: made, sealed, unsealed, its ring of keys changed. Nothing takes effect here
 //! before its seal is durable.
 
+use std::sync::Arc;
+
 use strongroom_base::Secret;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::Code;
@@ -9,9 +11,9 @@ use strongroom_hsm_api::status::{Phase, SealKind, Status};
 use strongroom_hsm_api::wire::List;
 
 use crate::core::anchor::{self, Scribe};
-use crate::core::{Core, Life, Outcome, Pending};
+use crate::core::{Core, Life, Outcome, Pending, WorkingMemory};
 use crate::keys::domain::Domain;
-use crate::keys::seal::{self, Seal};
+use crate::keys::seal::{self, Contents, Seal};
 
 impl Core {
     pub(in crate::core) fn get_status(&self, _: api::GetStatus) -> Outcome<Status> {
@@ -23,15 +25,23 @@ impl Core {
             (_, None, Some(_)) => Phase::Sealed,
             (_, None, None) => Phase::Empty,
         };
-        let seal = life.seal.as_ref();
+        let seal = life.seal.as_deref();
+        let (shares_given, shares_needed) =
+            seal.map_or((0, 0), |seal| seal.share_progress(&life.shares));
+        let is_opened = |index: usize| {
+            life.public_keys
+                .get(index)
+                .is_some_and(|it| life.has_key(it))
+        };
         Ok(Status {
             phase,
             exchange_key: self.recipient.public(),
             domain: seal.map_or([0; 16], Seal::domain_id),
-            seal_kind: List(seal.map(Seal::kind).into_iter().collect()),
+            slots: List(seal.map_or_else(Vec::new, |seal| seal.slots(is_opened))),
+            unsealed_by: life.unsealed_by.clone(),
             seal_version: seal.map_or(0, Seal::version),
-            shares_needed: seal.map_or(0, Seal::shares_needed),
-            shares_given: life.shares.given(),
+            shares_needed,
+            shares_given,
             epoch: opened
                 .as_ref()
                 .map_or(0, |opened| opened.domain.current_epoch()),
@@ -49,13 +59,21 @@ impl Core {
         &self,
         command: api::Initialize<'_>,
     ) -> Outcome<api::PendingChange> {
+        self.with_memory(|memory| self.initialize_with(&command, memory))
+    }
+
+    fn initialize_with(
+        &self,
+        command: &api::Initialize<'_>,
+        memory: &mut dyn WorkingMemory,
+    ) -> Outcome<api::PendingChange> {
         let mut life = self.life();
         if life.seal.is_some() || life.pending.is_some() {
             return Err(Code::NotEmpty);
         }
-        let plan = self.seal_plan(&command)?;
+        let plan = self.seal_plan(command)?;
         let domain = Domain::generate(&*self.random);
-        let (seal, shares) = Seal::create(&domain, plan, &mut *life.working_memory, &*self.random)?;
+        let (seal, key, shares) = Seal::create(&domain, plan, memory, &*self.random)?;
         let shares = shares
             .iter()
             .map(|share| seal_to(&command.recipient, api::PURPOSE_SHARE, share.expose()))
@@ -63,9 +81,14 @@ impl Core {
             .map_err(|_| Code::Malformed)?;
         let first = anchor::first_of([0; 32], seal.version());
         let statement = Scribe::new(&domain).state(first);
+        let public_keys = vec![key.public()];
+        life.slot_keys = vec![key];
         let pending = Pending {
             seal,
-            domain,
+            contents: Contents {
+                domain,
+                public_keys,
+            },
             shares,
             first: Some(first),
         };
@@ -80,7 +103,7 @@ impl Core {
                 threshold: command.threshold,
                 shares: command.shares,
             }),
-            SealKind::Shares => Err(Code::Malformed),
+            SealKind::Shares | SealKind::Tpm | SealKind::Pkcs11 => Err(Code::Malformed),
         }
     }
 
@@ -89,30 +112,27 @@ impl Core {
         if life.seal.is_some() || life.pending.is_some() {
             return Err(Code::NotEmpty);
         }
-        life.seal = Some(Seal::parse(command.seal)?);
+        life.seal = Some(Arc::new(Seal::parse(command.seal)?));
         Ok(())
     }
 
     pub(in crate::core) fn unseal(&self, command: api::Unseal<'_>) -> Outcome<api::UnsealProgress> {
         let secret = self.open_box(command.secret)?;
-        let mut life = self.life();
-        if self.opened().is_some() {
-            return Err(Code::NotEmpty);
-        }
-        let Life {
-            seal,
-            shares,
-            working_memory,
-            ..
-        } = &mut *life;
-        let seal = seal.as_ref().ok_or(Code::Sealed)?;
-        let (progress, domain) = seal.unseal(&secret, shares, &mut **working_memory)?;
-        if let Some(domain) = domain {
-            shares.clear();
-            working_memory.give_back();
-            self.publish(domain);
-        }
-        Ok(progress)
+        self.with_memory(|memory| {
+            let mut life = self.life();
+            if self.opened().is_some() {
+                return Err(Code::NotEmpty);
+            }
+            let seal = life.seal.clone().ok_or(Code::Sealed)?;
+            let (progress, unsealed) = seal.unseal(&secret, &mut life.shares, memory)?;
+            if let Some(unsealed) = unsealed {
+                life.shares.clear();
+                life.unsealed_by = unsealed.slot;
+                life.slot_keys = vec![unsealed.key];
+                self.publish(&mut life, unsealed.contents);
+            }
+            Ok(progress)
+        })
     }
 
     pub(in crate::core) fn confirm(&self, command: api::Confirm) -> Outcome<api::Confirmed> {
@@ -121,9 +141,8 @@ impl Core {
             .pending
             .take_if(|pending| pending.seal.version() == command.version)
             .ok_or(Code::NothingPending)?;
-        life.seal = Some(pending.seal);
-        life.working_memory.give_back();
-        self.publish(pending.domain);
+        life.seal = Some(Arc::new(pending.seal));
+        self.publish(&mut life, pending.contents);
         if let Some(first) = &pending.first {
             self.anchor.begin(first);
         }
@@ -156,20 +175,27 @@ impl Core {
 
     pub(in crate::core) fn adopt_seal(&self, command: api::AdoptSeal<'_>) -> Outcome<()> {
         let mut life = self.life();
-        let current = self.unsealed()?;
-        let seal = Seal::parse(command.seal)?;
-        let in_use = life.seal.as_ref().ok_or(Code::Sealed)?;
-        if in_use.to_bytes() == command.seal {
-            return Ok(());
+        if let Some((seal, contents)) = self.open_successor(&life, command.seal)? {
+            (life.seal, life.pending) = (Some(Arc::new(seal)), None);
+            self.publish(&mut life, contents);
         }
-        if seal.version() <= in_use.version() || seal.domain_id() != in_use.domain_id() {
-            return Err(Code::SealUnreadable);
-        }
-        let root = Secret::new(*current.domain.root().expose());
-        let domain = seal.open_ring(root).ok_or(Code::SealUnreadable)?;
-        (life.seal, life.pending) = (Some(seal), None);
-        self.publish(domain);
         Ok(())
+    }
+
+    pub(in crate::core) fn check_seal(&self, command: api::CheckSeal<'_>) -> Outcome<()> {
+        self.open_successor(&self.life(), command.seal).map(drop)
+    }
+
+    /// Returns `None` if `bytes` are the seal in use.
+    fn open_successor(&self, life: &Life, bytes: &[u8]) -> Outcome<Option<(Seal, Contents)>> {
+        let current = self.unsealed()?;
+        let seal = Seal::parse(bytes)?;
+        let in_use = life.seal.as_ref().ok_or(Code::Sealed)?;
+        if in_use.to_bytes() == bytes {
+            return Ok(None);
+        }
+        let contents = in_use.open_successor(&seal, &current.domain, &life.slot_keys)?;
+        Ok(Some((seal, contents)))
     }
 
     fn change_ring(
@@ -181,15 +207,18 @@ impl Core {
         if life.pending.is_some() {
             return Err(Code::ChangePending);
         }
-        let domain = change(&current.domain).ok_or(Code::EpochRefused)?;
+        let contents = Contents {
+            domain: change(&current.domain).ok_or(Code::EpochRefused)?,
+            public_keys: life.public_keys.clone(),
+        };
         let seal = life
             .seal
             .as_ref()
             .ok_or(Code::Sealed)?
-            .with_ring_of(&domain, &*self.random);
+            .with_ring_of(&contents, &*self.random)?;
         let pending = Pending {
             seal,
-            domain,
+            contents,
             shares: Vec::new(),
             first: None,
         };
@@ -206,7 +235,7 @@ impl Core {
         })
     }
 
-    fn open_box(&self, sealed: &[u8]) -> Outcome<Secret<Vec<u8>>> {
+    pub(super) fn open_box(&self, sealed: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         self.recipient
             .open(api::PURPOSE_UNSEAL, sealed)
             .map_err(|_| Code::Malformed)

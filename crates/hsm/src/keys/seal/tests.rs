@@ -42,13 +42,14 @@ fn one_share_less_than_the_threshold_opens_nothing() {
         threshold: THRESHOLD,
         shares: 5,
     };
-    let (seal, shares) = Seal::create(&domain, plan, &mut NoMemory, &random)
+    let (seal, _, shares) = Seal::create(&domain, plan, &mut NoMemory, &random)
         .map_err(|code| format!("{code:?}"))
         .unwrap();
     for count in [THRESHOLD, THRESHOLD - 1] {
         let given = points(&shares[..usize::from(count)]);
         let secret = shamir::combine(count, &given).unwrap();
-        let opened = seal.open(secret.expose()).is_ok();
+        let tried = seal.try_slot(&seal.slots[0], secret.expose(), &mut NoMemory);
+        let opened = tried.unwrap().is_some();
         assert_eq!(opened, count == THRESHOLD, "{count}");
     }
 }
@@ -81,9 +82,9 @@ fn the_seal_of_a_full_ring_is_read() {
     let mut domain = Domain::generate(&random);
     let plan = Plan::KeyFile(Secret::new(vec![7; 32]));
     let created = Seal::create(&domain, plan, &mut NoMemory, &random);
-    let (mut seal, _) = created.map_err(|code| format!("{code:?}")).unwrap();
+    let (mut seal, ..) = created.map_err(|code| format!("{code:?}")).unwrap();
     while let Some(next) = domain.with_next_epoch(&random) {
-        seal = seal.with_ring_of(&next, &random);
+        seal = seal.next_single(&next, &random);
         domain = next;
     }
     assert_eq!(domain.epochs().len(), EPOCHS_MAX);

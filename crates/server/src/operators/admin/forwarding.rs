@@ -89,6 +89,8 @@ fn place(question: &Question) -> Place {
         | Question::SealAll
         | Question::ResumeNode
         | Question::ListNodes
+        | Question::ListSlots
+        | Question::OpenSlot { .. }
         | Question::ShowAnchor
         | Question::AcceptRollback { .. }
         | Question::GoBack { .. } => Place::Here,
@@ -110,6 +112,8 @@ fn place(question: &Question) -> Place {
         | Question::ConfirmClock { .. }
         | Question::RotateDomain
         | Question::RetireEpoch { .. }
+        | Question::NewChallenge
+        | Question::ChangeSlots { .. }
         | Question::InviteNode
         | Question::RemoveNode { .. } => Place::Leader,
     }

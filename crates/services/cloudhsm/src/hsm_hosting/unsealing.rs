@@ -5,7 +5,10 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use strongroom_core::key_process::CallError;
+use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{Unseal, UnsealOutcome};
+use strongroom_hsm_api::control::{GetStatus, LoadSeal};
 use strongroom_hsm_api::status::{Phase, Status};
 
 use super::process::Process;
@@ -81,7 +84,21 @@ impl SealedHsm<'_> {
             tokio::time::sleep(delay).await;
         }
         let context = self.context.upgrade().ok_or("the server is stopping")?;
-        context.fetch_unseal_secrets(&self.status).await
+        self.load_current_seal().await?;
+        let status = self.process.control.call(&GetStatus {}).await;
+        let status = status.map_err(|error| error.to_string())?;
+        context.fetch_unseal_secrets(&status).await
+    }
+
+    /// Gives the HSM the current `hsm.seal`, whose slots may have changed while the HSM waited.
+    async fn load_current_seal(&self) -> Result<(), String> {
+        let context = self.context.upgrade().ok_or("the server is stopping")?;
+        let seal = context.domain_seal();
+        let seal = seal.map_err(|error| format!("hsm.seal could not be read: {error}"))?;
+        match self.process.control.call(&LoadSeal { seal: &seal }).await {
+            Ok(()) | Err(CallError::Refused(Code::NotEmpty)) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        }
     }
 
     async fn attempt(&self, fetched: Result<Vec<Vec<u8>>, String>) -> Result<Attempt, HsmError> {
@@ -107,6 +124,9 @@ impl SealedHsm<'_> {
 
     /// Passes an operator's secret to the HSM, and the result back.
     async fn forward(&self, request: UnsealRequest) -> Result<UnsealOutcome, HsmError> {
+        if let Err(reason) = self.load_current_seal().await {
+            tracing::warn!(hsm = self.id, reason, "an HSM keeps an earlier hsm.seal");
+        }
         let secret = &request.encrypted_secret;
         let progress = self.process.control.call(&Unseal { secret }).await;
         let outcome = progress

@@ -1,0 +1,216 @@
+//! `strongroom slot`: the passphrases, shares and devices that unseal a server.
+
+mod add;
+mod list;
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use strongroom_base::Secret;
+use strongroom_hsm::proof::Subject;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::slot::{NAME_LENGTH_MAX, SlotChange, SlotInfo, SlotStatus, is_valid_name};
+use strongroom_server::operators::admin::{Answer, Question, StatusAnswer};
+use strongroom_server::operators::proof::to_hex;
+
+use super::unseal::{boxed, exchange_key};
+use crate::operator::{Server, unexpected};
+use crate::output::Standard;
+use crate::proof::Prover;
+use crate::secret_source::Source;
+use crate::secret_source::hardware::Stored;
+use crate::{Failed, server, terminal};
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Add a passphrase, a set of shares, a TPM or a PKCS#11 token that unseals the server
+    Add(add::Arguments),
+    /// Check that a slot unseals the server; in a cluster, run this on each node
+    ///
+    /// A passphrase or set of shares can replace another only after this test.
+    Test {
+        #[command(flatten)]
+        server: Server,
+        /// The slot
+        #[arg(value_parser = parse_name)]
+        name: String,
+        /// Read this slot's passphrase, shares or PIN from a file (- for standard input) instead
+        /// of prompting
+        #[arg(long, value_name = "FILE", alias = "new-secret-file")]
+        secret_file: Option<PathBuf>,
+    },
+    /// Remove a slot, so that its secret no longer unseals the server
+    Remove {
+        #[command(flatten)]
+        server: Server,
+        /// The slot
+        #[arg(value_parser = parse_name)]
+        name: String,
+        /// Read a current passphrase or shares from this file (- for standard input) instead of
+        /// prompting
+        #[arg(long, value_name = "FILE")]
+        secret_file: Option<PathBuf>,
+    },
+    /// List the slots, also while the server is sealed
+    List(list::Arguments),
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    match &arguments.action {
+        Action::Add(arguments) => add::run(arguments),
+        Action::Test {
+            server,
+            name,
+            secret_file,
+        } => test(server, name, secret_file.as_deref()),
+        Action::Remove {
+            server,
+            name,
+            secret_file,
+        } => remove(server, name, secret_file.as_deref()),
+        Action::List(arguments) => list::run(arguments),
+    }
+}
+
+pub(super) fn parse_name(name: &str) -> Result<String, String> {
+    let name = name.trim();
+    match is_valid_name(name) {
+        true => Ok(name.to_owned()),
+        false => Err(format!(
+            "use 1 to {NAME_LENGTH_MAX} letters, digits, dots, hyphens and underscores, starting \
+             with a letter or digit"
+        )),
+    }
+}
+
+pub(super) fn find<'s>(slots: &'s [SlotStatus], name: &str) -> Result<&'s SlotStatus, Failed> {
+    let slot = slots.iter().find(|slot| slot.info.name == name);
+    slot.ok_or_else(|| Code::NoSuchSlot.to_string().into())
+}
+
+/// Obtains the secret of a hardware slot in this process, and asks for its PIN if it has one.
+pub(super) fn ask_device(
+    server: &Server,
+    slot: &SlotInfo,
+    file: Option<&Path>,
+) -> Result<Secret<Vec<u8>>, Failed> {
+    server::forbid_dumps()?;
+    let stored = Stored::of(slot)?;
+    let pin = match (stored.needs_pin(), file) {
+        (true, _) => Some(terminal::secret("PIN", file)?),
+        (false, None) => None,
+        (false, Some(_)) => {
+            return Err(format!("slot {} has no PIN; omit --secret-file", slot.name).into());
+        }
+    };
+    let hardware = server.unseal_sources()?.hardware;
+    let secret = hardware.recover(&stored, pin.as_ref())?;
+    Ok(Secret::new(secret.expose().to_vec()))
+}
+
+fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> {
+    let (status, slots) = open_server(server)?;
+    let slot = find(&slots, name)?;
+    let key = exchange_key(&status)?;
+    let open = |secrets: &[Secret<Vec<u8>>]| {
+        let secrets: Result<_, _> = secrets.iter().map(|it| boxed(&key, it)).collect();
+        let (name, secrets) = (name.to_owned(), secrets?);
+        server.ask(&Question::OpenSlot { name, secrets })
+    };
+    let answer = if !slot.info.kind.is_hardware() {
+        let mut prover = Prover::ask(server, std::slice::from_ref(slot), file)?;
+        let answer = prover.until_enough(|secrets| open(&secrets.current.0))?;
+        if !slot.is_tested {
+            apply(
+                server,
+                &mut prover,
+                &SlotChange::MarkTested(name.to_owned()),
+            )?;
+        }
+        answer
+    } else if file.is_some() || Stored::of(&slot.info)?.needs_pin() {
+        open(&[ask_device(server, &slot.info, file)?])?
+    } else {
+        // The server asks the device itself, with the user and sandbox that a start has.
+        open(&[])?
+    };
+    match answer {
+        Answer::Done => Ok(writeln!(Standard, "Slot {name} unseals the server.")?),
+        _ => Err(unexpected()),
+    }
+}
+
+fn remove(server: &Server, name: &str, file: Option<&Path>) -> Result<(), Failed> {
+    let (_, slots) = open_server(server)?;
+    let kind = find(&slots, name)?.info.kind;
+    let source = server.unseal_sources()?.secret;
+    let mut prover = Prover::ask(server, &slots, file)?;
+    apply(server, &mut prover, &SlotChange::Remove(name.to_owned()))?;
+    writeln!(
+        Standard,
+        "Removed slot {name}. It still opens earlier backups and copies of hsm.seal: replace them.\n\
+         If someone else knows its secret, run `{}` and retire the old epochs.",
+        server.command("domain rotate")
+    )?;
+    if let Some(source) = source.filter(|_| !kind.is_hardware()) {
+        let remedy = match source {
+            Source::Kms(_) => format!("run `{}`", server.command("encrypt-secret")),
+            Source::Credential(_) | Source::File(_) => "replace it".to_owned(),
+        };
+        writeln!(
+            Standard,
+            "[seal] takes its secret from {}. If that is the secret of {name}, {remedy} now, or \
+             the next start stays sealed.",
+            source.told()
+        )?;
+    }
+    Ok(())
+}
+
+/// Returns the status and the slots, or fails before anybody types a secret.
+fn open_server(server: &Server) -> Result<(StatusAnswer, Vec<SlotStatus>), Failed> {
+    let Answer::Status(status) = server.ask(&Question::Status)? else {
+        return Err(unexpected());
+    };
+    match (status.state.as_str(), status.seal.as_deref()) {
+        (_, Some("key-file")) => Err(Code::DevelopmentSeal.to_string().into()),
+        ("open", _) => Ok((*status, server.slots()?)),
+        ("sealed", _) => {
+            let unseal = server.command("unseal");
+            Err(format!("the server is sealed; run `{unseal}` first").into())
+        }
+        (state, _) => {
+            let status = server.command("status");
+            Err(format!("the server is {state}, not open; check `{status}`").into())
+        }
+    }
+}
+
+/// Returns the encrypted shares of a new slot.
+fn apply(server: &Server, prover: &mut Prover, change: &SlotChange) -> Result<Vec<String>, Failed> {
+    let answer = prover.prove(server, Subject::Slots(change), |proof| {
+        let change = to_hex(change);
+        let answer = server
+            .connect()?
+            .answer(&Question::ChangeSlots { change, proof });
+        match answer {
+            Ok(Answer::Refused { reason } | Answer::Uncertain { reason }) => Err(reason.into()),
+            Ok(answer) => Ok(answer),
+            Err(error) => Err(format!(
+                "{error}; the change may have taken effect, so check `{}`",
+                server.command("slot list")
+            )
+            .into()),
+        }
+    })?;
+    match answer {
+        Answer::SlotsChanged { shares } => Ok(shares),
+        _ => Err(unexpected()),
+    }
+}

@@ -1,0 +1,205 @@
+//! `strongroom slot add`: prepares the secret of a new slot, and has the key process add it.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use clap::ArgGroup;
+use strongroom_base::{Env, Secret, hex};
+use strongroom_crypto::exchange::Recipient;
+use strongroom_hsm::share::UnsealShare;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::PURPOSE_SHARE;
+use strongroom_hsm_api::slot::{SLOTS_MAX, SlotChange, SlotInfo};
+use strongroom_hsm_api::status::SealKind;
+use strongroom_tpm::Pcrs;
+
+use super::{apply, open_server, parse_name};
+use crate::operator::{Server, unexpected};
+use crate::output::{self, Standard};
+use crate::proof::Prover;
+use crate::secret_source::hardware::{Hardware, SlotSecret};
+use crate::unseal_secret::{is_fragile, shares};
+use crate::{Failed, terminal};
+
+#[derive(clap::Args)]
+#[command(group(ArgGroup::new("kind").required(true).args(["passphrase", "shares", "tpm", "pkcs11"])))]
+pub(super) struct Arguments {
+    #[command(flatten)]
+    server: Server,
+    /// A name for the new slot
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Unseal with a new passphrase
+    #[arg(long)]
+    passphrase: bool,
+    /// Unseal with this many new shares, which are printed once
+    #[arg(long, value_name = "N", requires = "threshold", value_parser = clap::value_parser!(u8).range(2..=16))]
+    shares: Option<u8>,
+    /// The number of shares required to unseal
+    #[arg(long, value_name = "M", conflicts_with_all = ["passphrase", "tpm", "pkcs11"], value_parser = clap::value_parser!(u8).range(2..=16))]
+    threshold: Option<u8>,
+    /// Unseal with this machine's TPM 2.0, at the device in [seal.tpm]
+    #[arg(long)]
+    tpm: bool,
+    /// Bind the TPM slot to the present values of these PCRs, such as 7 or 0,2,7
+    #[arg(long, value_name = "LIST", conflicts_with_all = ["passphrase", "shares", "pkcs11"])]
+    pcrs: Option<Pcrs>,
+    /// Unseal with this key of the token at the socket in [seal.pkcs11]; it is generated if absent
+    #[arg(long, value_name = "URI")]
+    pkcs11: Option<String>,
+    /// Require a PIN besides the TPM or token, so that only `strongroom unseal --slot` uses the slot
+    #[arg(long, conflicts_with_all = ["passphrase", "shares"])]
+    ask_pin: bool,
+    /// Read a current passphrase or shares from this file (- for standard input) instead of prompting
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Read the new passphrase or the PIN from this file (- for standard input) instead of prompting
+    #[arg(long, value_name = "FILE")]
+    new_secret_file: Option<PathBuf>,
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<(), Failed> {
+    arguments.check()?;
+    let Arguments { server, name, .. } = arguments;
+    let (status, slots) = open_server(server)?;
+    // The key process checks both too, but only after a token may have generated a key.
+    if slots.iter().any(|slot| slot.info.name == *name) {
+        return Err(Code::SlotExists.to_string().into());
+    }
+    if slots.len() >= SLOTS_MAX {
+        return Err(Code::SlotsFull.to_string().into());
+    }
+    let hardware = server.unseal_sources()?.hardware;
+    let mut prover = Prover::ask(server, &slots, arguments.secret_file.as_deref())?;
+    let kind = arguments.kind();
+    let node = status.node.filter(|_| kind == SealKind::Tpm);
+    let slot = SlotInfo {
+        name: name.clone(),
+        kind,
+        threshold: arguments.threshold.unwrap_or(0),
+        shares: arguments.shares.unwrap_or(0),
+        hardware: arguments.prepare_secret(&hardware, &mut prover)?,
+        node: node.map(|node| node.name).unwrap_or_default(),
+    };
+    let recipient = Recipient::generate();
+    let change = SlotChange::Add {
+        slot,
+        recipient: recipient.public(),
+    };
+    let shares = apply(server, &mut prover, &change)?;
+    show_shares(&recipient, &shares).inspect_err(|_| {
+        let remove = server.command(&format!("slot remove {name}"));
+        output::note(&format!(
+            "strongroom: slot {name} was added, but its shares are lost; run `{remove}`"
+        ));
+    })?;
+    writeln!(Standard, "Added slot {name}.")?;
+    if kind.is_hardware() && !arguments.ask_pin && !hardware.is_configured(kind) {
+        let table = kind.name();
+        writeln!(
+            Standard,
+            "Add a [seal.{table}] table to the configuration, so that the server uses it."
+        )?;
+    }
+    let test = server.command(&format!("slot test {name}"));
+    Ok(writeln!(Standard, "Next, run: {test}")?)
+}
+
+impl Arguments {
+    fn kind(&self) -> SealKind {
+        match self {
+            Self { tpm: true, .. } => SealKind::Tpm,
+            Self {
+                pkcs11: Some(_), ..
+            } => SealKind::Pkcs11,
+            Self {
+                shares: Some(_), ..
+            } => SealKind::Shares,
+            _ => SealKind::Passphrase,
+        }
+    }
+
+    fn check(&self) -> Result<(), Failed> {
+        if self.threshold > self.shares {
+            return Err("--threshold must not exceed --shares".into());
+        }
+        if self.new_secret_file.is_some() && !self.passphrase && !self.ask_pin {
+            return Err("--new-secret-file needs --passphrase or --ask-pin".into());
+        }
+        let files = [&self.secret_file, &self.new_secret_file];
+        let [current, new] = files.map(|file| terminal::unless_terminal(file.as_deref()));
+        if current.is_some_and(terminal::is_standard_input)
+            && (self.passphrase || self.ask_pin)
+            && new.is_none_or(terminal::is_standard_input)
+        {
+            return Err(
+                "--secret-file - reads all of standard input; name a file with \
+                        --new-secret-file"
+                    .into(),
+            );
+        }
+        if self.shares.is_some() && output::is_discarded() {
+            return Err(
+                "standard output is discarded, so the shares would be lost; print them \
+                        to a terminal or a file"
+                    .into(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Gives `prover` the secret of the new slot, and returns what a device stores in the slot.
+    fn prepare_secret(&self, hardware: &Hardware, prover: &mut Prover) -> Result<Vec<u8>, Failed> {
+        let file = self.new_secret_file.as_deref();
+        if self.passphrase {
+            let passphrase = terminal::new_passphrase("New passphrase", file)?;
+            if shares::resembles_share(passphrase.expose()) {
+                return Err("this passphrase would be mistaken for a share; choose another".into());
+            }
+            prover.set_new_secret(passphrase.expose().as_bytes());
+        }
+        if !self.kind().is_hardware() {
+            return Ok(Vec::new());
+        }
+        let mut secret = SlotSecret::zeroed();
+        Env::system().random.fill(secret.expose_mut());
+        prover.set_new_secret(secret.expose());
+        match &self.pkcs11 {
+            Some(uri) => {
+                let pin = self.ask_pin.then(|| terminal::secret("Token PIN", file));
+                hardware.seal_to_token(&secret, uri, pin.transpose()?.as_ref())
+            }
+            None => {
+                let pin = self.ask_pin.then(|| new_pin(file)).transpose()?;
+                hardware.seal_to_tpm(&secret, self.pcrs.unwrap_or_default(), pin.as_ref())
+            }
+        }
+    }
+}
+
+fn new_pin(file: Option<&Path>) -> Result<Secret<String>, Failed> {
+    let file = terminal::unless_terminal(file);
+    let pin = terminal::secret("New PIN", file)?;
+    if pin.expose().is_empty() || is_fragile(pin.expose()) {
+        return Err("a PIN must be one line, not empty, and without white space around it".into());
+    }
+    if file.is_none() && !pin.matches(terminal::secret("Again", None)?.expose().as_bytes()) {
+        return Err("the two PINs differ; nothing was changed".into());
+    }
+    Ok(pin)
+}
+
+fn show_shares(recipient: &Recipient, boxes: &[String]) -> Result<(), Failed> {
+    if boxes.is_empty() {
+        return Ok(());
+    }
+    let heading = "The unseal shares are shown only once. Give each to a different person:\n";
+    let mut text = Secret::new(heading.to_owned());
+    for boxed in boxes {
+        let bytes = hex::decode(boxed).and_then(|it| recipient.open(PURPOSE_SHARE, &it).ok());
+        let share = bytes.and_then(|it| UnsealShare::from_bytes(it.expose()).ok());
+        let share = share.ok_or_else(unexpected)?.to_text();
+        text.expose_mut().extend([share.expose(), "\n"]);
+    }
+    Ok(output::show_once(text.expose())?)
+}

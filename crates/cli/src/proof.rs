@@ -1,0 +1,99 @@
+//! Asks for a current passphrase or enough shares, and proves them to the server's key process.
+
+use std::io::{self, IsTerminal};
+use std::path::Path;
+
+use strongroom_base::{FileFault, Secret};
+use strongroom_hsm::proof::{Secrets, Subject};
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::slot::{SECRETS_MAX, SlotStatus};
+use strongroom_hsm_api::status::SealKind;
+use strongroom_hsm_api::wire::List;
+use strongroom_server::operators::admin::{Answer, Question};
+use strongroom_server::operators::proof::{from_hex, to_hex};
+
+use crate::commands::dev::KEY_FILE;
+use crate::operator::{Server, unexpected};
+use crate::unseal_secret::Kind;
+use crate::{Failed, output, server, terminal};
+
+/// The secrets that an operator has entered.
+pub(crate) struct Prover {
+    secrets: Secrets,
+    /// Whether further shares can be asked for.
+    is_interactive: bool,
+}
+
+impl Prover {
+    /// Reads the secret of one of `slots` from `file`, or asks for it. A development server's
+    /// secret is the key file in its data folder.
+    pub(crate) fn ask(
+        server: &Server,
+        slots: &[SlotStatus],
+        file: Option<&Path>,
+    ) -> Result<Self, Failed> {
+        server::forbid_dumps()?;
+        let file = terminal::unless_terminal(file);
+        let current = if slots.iter().any(|it| it.info.kind == SealKind::KeyFile) {
+            if file.is_some() {
+                return Err("a development server has no passphrase; omit --secret-file".into());
+            }
+            let path = server.data()?.join(KEY_FILE);
+            let key = std::fs::read(&path).map_err(|it| FileFault::unreadable(&path, &it))?;
+            vec![Secret::new(key)]
+        } else {
+            let kind = Kind::of(slots).ok_or_else(unexpected)?;
+            kind.parts(terminal::unseal_secret(kind, file)?.expose(), file)?
+        };
+        Ok(Self {
+            secrets: Secrets {
+                current: List(current),
+                new: Secret::new(Vec::new()),
+            },
+            is_interactive: file.is_none() && io::stdin().is_terminal(),
+        })
+    }
+
+    /// Includes the secret of a new slot in the proof.
+    pub(crate) fn set_new_secret(&mut self, secret: &[u8]) {
+        self.secrets.new = Secret::new(secret.to_vec());
+    }
+
+    /// Calls `send` with an encoded proof for `subject`, and returns the server's answer.
+    pub(crate) fn prove(
+        &mut self,
+        server: &Server,
+        subject: Subject<'_>,
+        mut send: impl FnMut(String) -> Result<Answer, Failed>,
+    ) -> Result<Answer, Failed> {
+        self.until_enough(|secrets| {
+            let Answer::Challenge { challenge } = server.ask(&Question::NewChallenge)? else {
+                return Err(unexpected());
+            };
+            let challenge = from_hex(&challenge).ok_or_else(unexpected)?;
+            let proof = secrets.prove(&challenge, subject);
+            send(to_hex(&proof.map_err(|_| unexpected())?))
+        })
+    }
+
+    /// Repeats `attempt` with one more share each time, until the server has enough.
+    pub(crate) fn until_enough(
+        &mut self,
+        mut attempt: impl FnMut(&Secrets) -> Result<Answer, Failed>,
+    ) -> Result<Answer, Failed> {
+        loop {
+            if self.secrets.current.0.len() > SECRETS_MAX {
+                return Err(format!("give at most {SECRETS_MAX} shares").into());
+            }
+            match attempt(&self.secrets)? {
+                Answer::TooFewShares if self.is_interactive => {}
+                Answer::TooFewShares => return Err(Code::TooFewShares.to_string().into()),
+                answer => return Ok(answer),
+            }
+            output::note("Another share is needed.");
+            let text = terminal::unseal_secret(Kind::Shares, None)?;
+            let shares = Kind::Shares.parts(text.expose(), None)?;
+            self.secrets.current.0.extend(shares);
+        }
+    }
+}

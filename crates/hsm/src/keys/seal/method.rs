@@ -1,0 +1,242 @@
+//! The kinds of secret that open a slot, and their public parameters.
+
+use strongroom_base::{Random, Secret};
+use strongroom_crypto::digest::sha256;
+use strongroom_crypto::hmac::HmacSha256;
+use strongroom_crypto::kdf::{self, Argon2Costs};
+use strongroom_crypto::shamir;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::slot::{HARDWARE_LENGTH_MAX, HARDWARE_SECRET_LENGTH};
+use strongroom_hsm_api::status::SealKind;
+use strongroom_hsm_api::wire::{Field, List, Malformed, Reader};
+
+use super::WorkingMemory;
+use crate::keys::domain::random_key;
+use crate::share::UnsealShare;
+
+/// The shortest passphrase, in bytes.
+pub const PASSPHRASE_LENGTH_MIN: usize = 12;
+/// The longest passphrase, in bytes.
+pub const PASSPHRASE_LENGTH_MAX: usize = 1024;
+const KEY_FILE_LENGTH: usize = 32;
+/// The costs of new passphrase seals: RFC 9106 §4, second recommended option.
+const COSTS: Argon2Costs = Argon2Costs {
+    memory_kib: 64 * 1024,
+    iterations: 3,
+    lanes: 1,
+};
+
+/// How a new root key shall be sealed.
+pub enum Plan {
+    /// By the 32 bytes of a key file.
+    KeyFile(Secret<Vec<u8>>),
+    /// By a passphrase.
+    Passphrase(Secret<Vec<u8>>),
+    /// By shares.
+    Shares {
+        /// How many are needed.
+        threshold: u8,
+        /// How many are made.
+        shares: u8,
+    },
+    /// By a secret, and that secret as a TPM sealed it.
+    Tpm(Secret<Vec<u8>>, Vec<u8>),
+    /// By a secret, and that secret as a token encrypted it.
+    Pkcs11(Secret<Vec<u8>>, Vec<u8>),
+}
+
+/// Shares as operators keep them.
+pub type Shares = Vec<Secret<Vec<u8>>>;
+
+#[derive(Clone)]
+pub(super) enum Method {
+    KeyFile,
+    Passphrase {
+        costs: Argon2Costs,
+        salt: [u8; 16],
+    },
+    /// The digests tell a wrong share from a right one; shares have 256 random bits.
+    Shares {
+        threshold: u8,
+        digests: List<[u8; 32]>,
+    },
+    /// The key process does not interpret what a device stores.
+    Tpm(Vec<u8>),
+    Pkcs11(Vec<u8>),
+}
+
+/// A key derived from a slot's secret. Every other key of the slot comes from it.
+pub(super) type KeyEncryptionKey = Secret<[u8; 32]>;
+
+impl Method {
+    /// Returns the method of a new slot of `domain`, its key, and any shares.
+    pub(super) fn prepare(
+        domain: &[u8; 16],
+        plan: Plan,
+        memory: &mut dyn WorkingMemory,
+        random: &dyn Random,
+    ) -> Result<(Self, KeyEncryptionKey, Shares), Code> {
+        let fits = |secret: &Secret<Vec<u8>>, sealed: &[u8]| {
+            secret.expose().len() == HARDWARE_SECRET_LENGTH && is_hardware_length(sealed)
+        };
+        let (method, secret, shares) = match plan {
+            Plan::KeyFile(secret) if secret.expose().len() == KEY_FILE_LENGTH => {
+                (Self::KeyFile, secret, Vec::new())
+            }
+            Plan::Passphrase(passphrase)
+                if (PASSPHRASE_LENGTH_MIN..=PASSPHRASE_LENGTH_MAX)
+                    .contains(&passphrase.expose().len()) =>
+            {
+                let mut salt = [0; 16];
+                random.fill(&mut salt);
+                let method = Self::Passphrase { costs: COSTS, salt };
+                (method, passphrase, Vec::new())
+            }
+            Plan::Shares { threshold, shares } => split_secret(domain, threshold, shares, random)?,
+            Plan::Tpm(secret, sealed) if fits(&secret, &sealed) => {
+                (Self::Tpm(sealed), secret, Vec::new())
+            }
+            Plan::Pkcs11(secret, sealed) if fits(&secret, &sealed) => {
+                (Self::Pkcs11(sealed), secret, Vec::new())
+            }
+            Plan::KeyFile(_) | Plan::Passphrase(_) | Plan::Tpm(..) | Plan::Pkcs11(..) => {
+                return Err(Code::Malformed);
+            }
+        };
+        let key = method.derive_key(domain, secret.expose(), memory)?;
+        Ok((method, key, shares))
+    }
+
+    /// Derives the key from `secret`, which for shares is their combination.
+    pub(super) fn derive_key(
+        &self,
+        domain: &[u8; 16],
+        secret: &[u8],
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<KeyEncryptionKey, Code> {
+        let input = match self {
+            Self::Passphrase { costs, salt } => {
+                HmacSha256::new(hash_passphrase(secret, *costs, salt, memory)?.expose())
+            }
+            _ => HmacSha256::new(secret),
+        };
+        let context: [&[u8]; 2] = [&[self.kind().number()], domain];
+        Ok(kdf::derive_key(&input, b"strongroom seal v1", &context))
+    }
+
+    pub(super) fn kind(&self) -> SealKind {
+        match self {
+            Self::KeyFile => SealKind::KeyFile,
+            Self::Passphrase { .. } => SealKind::Passphrase,
+            Self::Shares { .. } => SealKind::Shares,
+            Self::Tpm(_) => SealKind::Tpm,
+            Self::Pkcs11(_) => SealKind::Pkcs11,
+        }
+    }
+}
+
+/// The kind, followed by the parameters as one byte string.
+impl Field<'_> for Method {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (kind, parameters): (SealKind, &[u8]) = (reader.field()?, reader.field()?);
+        let mut reader = Reader::new(parameters);
+        let method = match kind {
+            SealKind::KeyFile => Self::KeyFile,
+            SealKind::Passphrase => Self::Passphrase {
+                costs: Argon2Costs {
+                    memory_kib: reader.field()?,
+                    iterations: reader.field()?,
+                    lanes: reader.field()?,
+                },
+                salt: reader.field()?,
+            },
+            SealKind::Shares => Self::Shares {
+                threshold: reader.field()?,
+                digests: reader.field()?,
+            },
+            _ if !is_hardware_length(parameters) => return Err(Malformed),
+            SealKind::Tpm => return Ok(Self::Tpm(parameters.to_vec())),
+            SealKind::Pkcs11 => return Ok(Self::Pkcs11(parameters.to_vec())),
+        };
+        reader.end()?;
+        Ok(method)
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        let mut parameters = Vec::new();
+        match self {
+            Self::KeyFile => {}
+            Self::Passphrase { costs, salt } => {
+                for cost in [costs.memory_kib, costs.iterations, costs.lanes] {
+                    cost.write(&mut parameters);
+                }
+                salt.write(&mut parameters);
+            }
+            Self::Shares { threshold, digests } => {
+                threshold.write(&mut parameters);
+                digests.write(&mut parameters);
+            }
+            Self::Tpm(sealed) | Self::Pkcs11(sealed) => parameters.extend_from_slice(sealed),
+        }
+        self.kind().write(out);
+        parameters.write(out);
+    }
+}
+
+fn is_hardware_length(sealed: &[u8]) -> bool {
+    (1..=HARDWARE_LENGTH_MAX).contains(&sealed.len())
+}
+
+fn split_secret(
+    domain: &[u8; 16],
+    threshold: u8,
+    shares: u8,
+    random: &dyn Random,
+) -> Result<(Method, Secret<Vec<u8>>, Shares), Code> {
+    let secret = random_key(random);
+    let points =
+        shamir::split(secret.expose(), threshold, shares, random).map_err(|_| Code::Malformed)?;
+    let [a, b, c, d, ..] = *domain;
+    let texts: Shares = points
+        .iter()
+        .map(|point| {
+            UnsealShare {
+                domain: [a, b, c, d],
+                number: point.x.get(),
+                value: Secret::new(*point.y.expose()),
+            }
+            .to_bytes()
+        })
+        .collect();
+    let digests = texts
+        .iter()
+        .map(|share| sha256(&[share.expose()]))
+        .collect();
+    Ok((
+        Method::Shares {
+            threshold,
+            digests: List(digests),
+        },
+        secret.expose().to_vec().into(),
+        texts,
+    ))
+}
+
+fn hash_passphrase(
+    passphrase: &[u8],
+    costs: Argon2Costs,
+    salt: &[u8; 16],
+    memory: &mut dyn WorkingMemory,
+) -> Result<Secret<Vec<u8>>, Code> {
+    let mut hashed = Secret::from(vec![0; 32]);
+    let mut result = Err(());
+    let lent = memory.lend(costs.memory_kib, &mut |blocks| {
+        result =
+            kdf::argon2id(passphrase, salt, costs, blocks, hashed.expose_mut()).map_err(|_| ());
+    });
+    if !lent {
+        return Err(Code::Busy);
+    }
+    result.map_err(|()| Code::SealUnreadable)?;
+    Ok(hashed)
+}

@@ -1,0 +1,212 @@
+//! Finds the slot that a secret opens. A share identifies its slot by its digest; any other secret
+//! is tried on each slot that could accept it.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU8;
+
+use strongroom_base::Secret;
+use strongroom_crypto::digest::sha256;
+use strongroom_crypto::shamir;
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::{UnsealOutcome, UnsealProgress};
+use strongroom_hsm_api::slot::SECRETS_MAX;
+use strongroom_hsm_api::status::SealKind;
+
+use super::method::Method;
+use super::{Contents, Format, NoMemory, Seal, Slot, SlotKey, Unsealed, WorkingMemory};
+use crate::share::UnsealShare;
+
+/// The valid shares given so far, by digest. They may belong to several slots.
+#[derive(Default)]
+pub struct ShareCollector(BTreeMap<[u8; 32], UnsealShare>);
+
+impl ShareCollector {
+    /// Forgets them.
+    pub fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    fn of<'c>(&'c self, slot: &'c Slot) -> impl Iterator<Item = &'c UnsealShare> {
+        slot.digests().iter().filter_map(|it| self.0.get(it))
+    }
+
+    /// Returns how many shares of `slot` were given, and how many it needs.
+    fn progress(&self, slot: &Slot) -> (u8, u8) {
+        let given = u8::try_from(self.of(slot).count()).unwrap_or(u8::MAX);
+        match slot.method {
+            Method::Shares { threshold, .. } => (given, threshold),
+            _ => (0, 0),
+        }
+    }
+
+    fn combine(&self, slot: &Slot, threshold: u8) -> Option<Secret<[u8; 32]>> {
+        let points = self.of(slot).map(|share| {
+            Some(shamir::Share {
+                x: NonZeroU8::new(share.number)?,
+                y: Secret::new(*share.value.expose()),
+            })
+        });
+        shamir::combine(threshold, &points.collect::<Option<Vec<_>>>()?).ok()
+    }
+}
+
+impl Seal {
+    /// Takes one secret; the domain, once the secret or the last share fits.
+    ///
+    /// # Errors
+    /// [`Code::Busy`] without memory for a passphrase, [`Code::SealUnreadable`] when its costs are
+    /// impossible or the seal was altered.
+    pub fn unseal(
+        &self,
+        secret: &Secret<Vec<u8>>,
+        shares: &mut ShareCollector,
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<(UnsealProgress, Option<Unsealed>), Code> {
+        let slots: Vec<_> = self.slots.iter().collect();
+        self.offer(&slots, secret.expose(), shares, memory)
+    }
+
+    /// Opens one of the slots whose name and kind `is_accepted`, with `secrets` alone.
+    ///
+    /// # Errors
+    /// [`Code::SecretWrong`], [`Code::TooFewShares`], and those of [`Seal::unseal`].
+    pub fn open(
+        &self,
+        is_accepted: impl Fn(&str, SealKind) -> bool,
+        secrets: &[Secret<Vec<u8>>],
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<Unsealed, Code> {
+        if secrets.len() > SECRETS_MAX {
+            return Err(Code::Malformed);
+        }
+        let mut slots: Vec<_> = self.slots.iter().collect();
+        slots.retain(|slot| is_accepted(&slot.name, slot.method.kind()));
+        let mut shares = ShareCollector::default();
+        let mut is_wrong = secrets.is_empty();
+        for secret in secrets {
+            match self.offer(&slots, secret.expose(), &mut shares, memory)? {
+                (_, Some(unsealed)) => return Ok(unsealed),
+                (progress, None) => {
+                    is_wrong |= matches!(
+                        progress.outcome,
+                        UnsealOutcome::SecretWrong | UnsealOutcome::ShareWrong
+                    );
+                }
+            }
+        }
+        Err(match is_wrong {
+            true => Code::SecretWrong,
+            false => Code::TooFewShares,
+        })
+    }
+
+    /// Returns the shares given and needed, for the slot that has received the most.
+    pub fn share_progress(&self, shares: &ShareCollector) -> (u8, u8) {
+        let progress = self.slots.iter().map(|slot| shares.progress(slot));
+        progress.max().unwrap_or_default()
+    }
+
+    pub(super) fn has_passphrase(
+        &self,
+        passphrase: &Secret<Vec<u8>>,
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<bool, Code> {
+        let mut slots: Vec<_> = self.slots.iter().collect();
+        slots.retain(|slot| slot.method.kind() == SealKind::Passphrase);
+        Ok(self
+            .try_each(&slots, passphrase.expose(), memory)?
+            .is_some())
+    }
+
+    fn offer(
+        &self,
+        slots: &[&Slot],
+        secret: &[u8],
+        shares: &mut ShareCollector,
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<(UnsealProgress, Option<Unsealed>), Code> {
+        let report = |outcome, share, (given, needed)| UnsealProgress {
+            outcome,
+            share,
+            given,
+            needed,
+        };
+        let verdict = |unsealed: &Option<Unsealed>| match unsealed {
+            Some(_) => UnsealOutcome::Opened,
+            None => UnsealOutcome::SecretWrong,
+        };
+        let Ok(share) = UnsealShare::from_bytes(secret) else {
+            let unsealed = self.try_each(slots, secret, memory)?;
+            let progress = report(verdict(&unsealed), 0, self.share_progress(shares));
+            return Ok((progress, unsealed));
+        };
+        let (number, digest) = (share.number, sha256(&[secret]));
+        let Some(slot) = slots.iter().find(|slot| slot.digests().contains(&digest)) else {
+            let progress = self.share_progress(shares);
+            return Ok((report(UnsealOutcome::ShareWrong, number, progress), None));
+        };
+        let is_known = shares.0.insert(digest, share).is_some();
+        let (given, needed) = shares.progress(slot);
+        let (outcome, unsealed) = if is_known {
+            (UnsealOutcome::ShareKnown, None)
+        } else if given < needed {
+            (UnsealOutcome::ShareAccepted, None)
+        } else {
+            let unsealed = match shares.combine(slot, needed) {
+                Some(secret) => self.try_slot(slot, secret.expose(), &mut NoMemory)?,
+                None => None,
+            };
+            (verdict(&unsealed), unsealed)
+        };
+        Ok((report(outcome, number, (given, needed)), unsealed))
+    }
+
+    /// Tries a secret that is not a share. Passphrase slots come last, because they are slow.
+    fn try_each(
+        &self,
+        slots: &[&Slot],
+        secret: &[u8],
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<Option<Unsealed>, Code> {
+        let mut slots = slots.to_vec();
+        slots.retain(|slot| slot.method.kind() != SealKind::Shares);
+        slots.sort_unstable_by_key(|slot| slot.method.kind() == SealKind::Passphrase);
+        for slot in slots {
+            if let Some(unsealed) = self.try_slot(slot, secret, memory)? {
+                return Ok(Some(unsealed));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn try_slot(
+        &self,
+        slot: &Slot,
+        secret: &[u8],
+        memory: &mut dyn WorkingMemory,
+    ) -> Result<Option<Unsealed>, Code> {
+        let kek = slot.method.derive_key(&self.domain, secret, memory)?;
+        let key = SlotKey::derive(&kek);
+        let contents = match self.format {
+            Format::Early | Format::Single => self.open_single(slot, &kek).map(|domain| Contents {
+                domain,
+                public_keys: vec![key.public()],
+            }),
+            Format::Slots => self.open_slot(slot, &key)?,
+        };
+        Ok(contents.map(|contents| Unsealed {
+            contents,
+            slot: slot.name.clone(),
+            key,
+        }))
+    }
+}
+
+impl Slot {
+    fn digests(&self) -> &[[u8; 32]] {
+        match &self.method {
+            Method::Shares { digests, .. } => &digests.0,
+            _ => &[],
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Lists, tests and changes the slots of `hsm.seal`. The key process decides every change; this
+//! module audits it and makes it durable on all nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+use strongroom_audit::{Outcome, Record, Value};
+use strongroom_base::hex;
+use strongroom_core::audit::server_events;
+use strongroom_core::domain::{self, DomainError};
+use strongroom_core::failure::Failure;
+use strongroom_core::key_process::CallError;
+use strongroom_core::kms::Kms;
+use strongroom_core::nodes::{Message, Nodes};
+use strongroom_hsm_api::Code;
+use strongroom_hsm_api::command::{ChangeSlots, CheckSeal, OpenSlot};
+use strongroom_hsm_api::slot::{SECRETS_MAX, SlotChange, SlotsChanged, is_valid_name};
+use strongroom_hsm_api::wire::List;
+use strongroom_service_cloudhsm::hsm_hosting::HostContext;
+
+use crate::operators::admin::Answer;
+use crate::operators::proof::{self, from_hex, to_hex};
+use crate::server::Server;
+
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Asks a node whether its key process can open a proposed seal. Versions without slots do not
+/// answer, which keeps them from receiving a seal that they cannot read.
+#[derive(Encode, Decode)]
+struct Check(#[cbor(n(0), with = "minicbor::bytes")] Vec<u8>);
+
+impl Message for Check {
+    const KIND: &'static str = "check-seal";
+    type Reply = Option<Result<(), String>>;
+}
+
+pub(super) fn register(server: &Server) {
+    server.handle(|server, _, Check(seal)| async move {
+        let kms = server.kms()?;
+        let checked = kms.key_process.call(&CheckSeal { seal: &seal }).await;
+        Some(checked.map_err(|error| match error {
+            CallError::Refused(Code::NoOpenedSlot) => {
+                "it has opened no other slot; run `strongroom slot test` on it first".to_owned()
+            }
+            error => error.to_string(),
+        }))
+    });
+}
+
+/// Lists the slots, also while the server is sealed.
+pub(super) async fn list(server: &Server) -> Answer {
+    match server.key_process_status().await {
+        Ok(status) => Answer::Slots {
+            slots: to_hex(&status.slots),
+        },
+        Err(error) => proof::refusal(error),
+    }
+}
+
+/// Opens the slot `name` in this node's key process. Without `secrets`, the server fetches the
+/// secret from its hardware, as it does when it starts.
+pub(super) async fn open(server: &Server, name: String, secrets: &[String]) -> Answer {
+    let Some(kms) = server.kms() else {
+        return proof::sealed();
+    };
+    if !is_valid_name(&name) || secrets.len() > SECRETS_MAX {
+        return malformed();
+    }
+    let secrets = match secrets {
+        [] => fetch_secret(server, &name).await,
+        _ => {
+            let decoded: Option<_> = secrets.iter().map(|it| hex::decode(it)).collect();
+            decoded.ok_or_else(malformed)
+        }
+    };
+    let command = match secrets {
+        Ok(secrets) => OpenSlot {
+            name,
+            secrets: List(secrets),
+        },
+        Err(refused) => return refused,
+    };
+    let opened = kms.key_process.call(&command).await;
+    let details = [("slot", command.name.as_str())];
+    let recorded = audit(&kms, "OpenSlot", &details, opened.err()).await;
+    match (opened, recorded) {
+        (Err(error), _) => proof::refusal(error),
+        (Ok(()), Err(error)) => refused(error.to_string()),
+        (Ok(()), Ok(())) => Answer::Done,
+    }
+}
+
+async fn fetch_secret(server: &Server, name: &str) -> Result<Vec<Vec<u8>>, Answer> {
+    let mut status = server.key_process_status().await.map_err(proof::refusal)?;
+    let slots = &mut status.slots.0;
+    slots.retain(|slot| slot.info.name == name && slot.info.kind.is_hardware());
+    let Some(kind) = slots.first().map(|slot| slot.info.kind.name()) else {
+        return Err(proof::refusal(CallError::Refused(Code::NoSuchSlot)));
+    };
+    match server.fetch_unseal_secrets(&status).await {
+        Ok(secrets) if secrets.is_empty() => Err(refused(format!(
+            "the server's configuration has no [seal.{kind}] table; add it and try again, which \
+             needs no restart"
+        ))),
+        fetched => fetched.map_err(refused),
+    }
+}
+
+/// Applies a change, on the leader of a cluster.
+pub(super) async fn change(server: &Server, change: &str, proof: &str) -> Answer {
+    let (Some(change), Some(proof)) = (from_hex::<SlotChange>(change), from_hex(proof)) else {
+        return malformed();
+    };
+    if !is_valid_name(change.name()) {
+        return malformed();
+    }
+    match apply(server, &ChangeSlots { change, proof }).await {
+        Ok(changed) => Answer::SlotsChanged {
+            shares: changed.shares.0.iter().map(|it| hex::encode(it)).collect(),
+        },
+        Err(DomainError::KeyProcess(error @ CallError::Refused(_))) => proof::refusal(error),
+        Err(error) => refused(format!(
+            "{error}\n  `strongroom slot list` shows the slots that are in effect"
+        )),
+    }
+}
+
+async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, DomainError> {
+    let (_unchanging, _) = server.hold_seal().await?;
+    let kms = server.kms().ok_or(DomainError::Sealed)?;
+    kms.check_room()?;
+    let operation = match command.change {
+        SlotChange::Add { .. } => "AddSlot",
+        SlotChange::MarkTested(_) => "TestSlot",
+        SlotChange::Remove(_) => "RemoveSlot",
+    };
+    let mut details = vec![("change", operation), ("slot", command.change.name())];
+    if let SlotChange::Add { slot, .. } = &command.change {
+        details.push(("kind", slot.kind.name()));
+    }
+    let changed = match domain::propose(&kms, || kms.key_process.call(command)).await {
+        Err(DomainError::KeyProcess(error)) => {
+            audit(&kms, "AuthorizeSlotChange", &details, Some(error)).await?;
+            return Err(error.into());
+        }
+        changed => changed?,
+    };
+    let version = changed.pending.version.to_string();
+    details.push(("authorizedBy", &changed.authorized_by));
+    details.push(("sealVersion", &version));
+    // First, so that even a crash leaves no change without a record.
+    audit(&kms, "AuthorizeSlotChange", &details, None).await?;
+    if let Some(nodes) = kms.nodes() {
+        check_on_all_nodes(nodes, &changed.pending.seal).await?;
+    }
+    let record = record(&kms, operation, &details)?;
+    domain::commit_change(&kms, server.folder(), &changed.pending, &record).await?;
+    Ok(changed)
+}
+
+/// The commit that follows refuses if a node is absent.
+async fn check_on_all_nodes(nodes: &Arc<Nodes>, seal: &[u8]) -> Result<(), DomainError> {
+    let (members, check) = (nodes.members(), Check(seal.to_vec()));
+    let mut obstacles = Vec::new();
+    for (id, reply) in nodes.ask_each(nodes.present(), &check, CHECK_TIMEOUT).await {
+        let cause = match reply {
+            Ok(Some(Ok(()))) => continue,
+            Ok(Some(Err(cause))) => cause,
+            Ok(None) => "it is sealed; unseal it".to_owned(),
+            Err(error) => format!("{error}; check that it runs, and has this version"),
+        };
+        let member = members.iter().find(|member| member.id == id);
+        let name = member.map_or("", |member| &member.name);
+        obstacles.push(format!("node {name} cannot take the change: {cause}"));
+    }
+    match obstacles.is_empty() {
+        true => Ok(()),
+        false => Err(DomainError::Nodes(obstacles.join("\n  "))),
+    }
+}
+
+fn record(kms: &Kms, operation: &str, details: &[(&str, &str)]) -> Result<Record, Failure> {
+    Ok(Record {
+        details: Some(Value::texts(details.iter().copied())),
+        ..server_events::of_server(&kms.env, operation)?
+    })
+}
+
+async fn audit(
+    kms: &Kms,
+    operation: &str,
+    details: &[(&str, &str)],
+    error: Option<CallError>,
+) -> Result<(), DomainError> {
+    let mut record = record(kms, operation, details)?;
+    if let Some(error) = error {
+        let code = match error {
+            CallError::Refused(code) => format!("{code:?}"),
+            _ => "InternalFailure".to_owned(),
+        };
+        let message = error.to_string();
+        record.outcome = Outcome::Exception { code, message };
+    }
+    domain::append_audit_record(kms, &record).await
+}
+
+fn malformed() -> Answer {
+    proof::refusal(CallError::Refused(Code::Malformed))
+}
+
+fn refused(reason: String) -> Answer {
+    Answer::Refused { reason }
+}
