@@ -75,6 +75,7 @@ impl Bench {
             claims: None,
             padding: None,
             domain_lead_millis: None,
+            root_resets: None,
         }
     }
 

@@ -104,10 +104,5 @@ fn check(document: &str) -> Result<(), Unchanged> {
 
 /// An account of development, which is stored from now on.
 fn unstored(kms: &Kms, id: AccountId) -> AccountRecord {
-    AccountRecord {
-        id,
-        created: kms.env.clock.now().into(),
-        guardrail: None,
-        strict_audit: None,
-    }
+    AccountRecord::new(id, kms.env.clock.now().into())
 }

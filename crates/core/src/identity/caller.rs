@@ -73,6 +73,15 @@ impl Session {
             record,
         })
     }
+
+    /// Returns whether a root began it with credentials that operators have reset since.
+    fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
+        let (SessionOf::Root(account) | SessionOf::FederatedByRoot(account)) = &self.record.of
+        else {
+            return Ok(false);
+        };
+        Ok(self.record.root_resets != records.root_resets(account)?)
+    }
 }
 
 fn gone() -> Failure {
@@ -159,12 +168,15 @@ impl Caller {
         Ok(user.map(|user| Self::user(user, key.id.clone(), region)))
     }
 
-    /// Whose session it is; `None` when the user or role is gone.
+    /// Whose session it is; `None` when the user or role is gone, or the root was reset.
     pub fn of_session(
         records: &Repository,
         session: Arc<Session>,
         region: &Region,
     ) -> Result<Option<Self>, Failure> {
+        if session.is_revoked(records)? {
+            return Ok(None);
+        }
         let key_id = session.record.access_key_id.clone();
         let caller = match &session.record.of {
             SessionOf::Root(account) => Some(Self::root(*account, key_id, region)),
@@ -215,6 +227,11 @@ impl Caller {
     /// AccessDeniedException when its access key does not count any more, or its user or role is gone.
     pub fn now(&self, records: &Repository) -> Result<Cow<'_, Self>, Failure> {
         self.require_access_key(records)?;
+        if let Some(session) = &self.session
+            && session.is_revoked(records)?
+        {
+            return Err(gone());
+        }
         let identity = match &self.identity {
             Identity::User(known) => self.user_now(records, known)?.map(Identity::User),
             Identity::FederatedUser(Some(known)) => {

@@ -503,6 +503,22 @@ pub struct AccountRecord {
     /// Whether replies to it wait until their audit records are on the disk; absent for no.
     #[n(3)]
     pub strict_audit: Option<bool>,
+    /// How often operators have reset its root credentials; absent if they never have.
+    #[n(4)]
+    pub root_resets: Option<u32>,
+}
+
+impl AccountRecord {
+    /// Returns an account with the default settings.
+    pub fn new(id: AccountId, created: Millis) -> Self {
+        Self {
+            id,
+            created,
+            guardrail: None,
+            strict_audit: None,
+            root_resets: None,
+        }
+    }
 }
 
 /// A long-term access key of a user, or of an account's root.

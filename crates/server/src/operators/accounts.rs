@@ -93,22 +93,22 @@ pub(super) async fn store_drafted(kms: &Kms, account: &Drafted) -> Result<(), Fa
     kms.check_room()?;
     let _making = kms.making_token().await;
     // The rotation did not see the token, and its epoch may be retired.
-    let epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
-    if !TokenHeader::read(&account.token).is_ok_and(|header| header.epoch == epoch) {
+    if !has_current_epoch(kms, &account.token).await? {
         return Err(CallError::Refused(Code::TokenRefused).into());
     }
     insert(kms, account).await
 }
 
+/// Returns whether the current domain key encrypts `token`.
+pub(super) async fn has_current_epoch(kms: &Kms, token: &[u8]) -> Result<bool, Failure> {
+    let epoch = kms.key_process.call(&GetStatus {}).await?.epoch;
+    Ok(TokenHeader::read(token).is_ok_and(|header| header.epoch == epoch))
+}
+
 async fn insert(kms: &Kms, account: &Drafted) -> Result<(), Failure> {
     let id = account.id;
     let created = kms.env.clock.now().into();
-    let record = AccountRecord {
-        id,
-        created,
-        guardrail: None,
-        strict_audit: None,
-    };
+    let record = AccountRecord::new(id, created);
     let access_key = AccessKeyRecord {
         id: account.access_key_id.clone(),
         account: id,

@@ -121,6 +121,7 @@ impl Bench {
             created: UnixMillis(0).into(),
             guardrail: Some(policy(statements)),
             strict_audit: None,
+            root_resets: None,
         };
         let changes = Changes::default().put_account(strongroom_store::Expect::Absent, &record);
         self.kms.records.commit(changes).await.unwrap();

@@ -14,6 +14,7 @@ use strongroom_aws::iam::{
 use strongroom_aws::shape::NoOutput;
 use strongroom_aws::text::iam as text;
 use strongroom_base::Secret;
+use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
@@ -22,7 +23,7 @@ use strongroom_core::gathering;
 use strongroom_core::identity::access_key_ids;
 use strongroom_core::identity::accounts::{LONG_TERM_PREFIX, new_secret, take_secret};
 use strongroom_core::storage::records::{AccessKeyRecord, Millis, Stored, UserRecord};
-use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan;
 use strongroom_store::{Cursor, Expect};
 
@@ -90,12 +91,20 @@ fn keys_of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<AccessKeyRecor
 
 /// The access keys of the root of the caller's account.
 pub(super) async fn keys_of_root(call: &Call<'_>) -> Result<Vec<AccessKeyRecord>, Failure> {
-    let (records, account) = (&call.kms.records, call.caller.account);
+    let keys = stored_keys_of_root(&call.kms.records, call.caller.account).await?;
+    Ok(keys.into_iter().map(|key| key.record).collect())
+}
+
+/// Returns the access keys of an account's root, including inactive ones.
+pub async fn stored_keys_of_root(
+    records: &Repository,
+    account: AccountId,
+) -> Result<Vec<Stored<AccessKeyRecord>>, Failure> {
     let read = |after: Option<&Cursor>, limit| records.list_all_access_keys(after, limit);
     let mut keys = Vec::new();
-    let take = |Stored { record, .. }: Stored<AccessKeyRecord>| {
-        if record.user.is_none() && record.account == account {
-            keys.push(record);
+    let take = |key: Stored<AccessKeyRecord>| {
+        if key.record.user.is_none() && key.record.account == account {
+            keys.push(key);
         }
         ControlFlow::Continue(())
     };

@@ -43,6 +43,7 @@ mod pages;
 mod policy_use;
 mod queries;
 pub mod records;
+pub mod recovery;
 pub(crate) mod roles;
 mod service_linked_roles;
 pub(crate) mod simulation;

@@ -289,6 +289,9 @@ pub struct SessionRecord {
     /// How far domain time was ahead of the system clock when the session began, if it was.
     #[n(17)]
     pub domain_lead_millis: Option<i64>,
+    /// If a root began the session, its account's count of resets at that time.
+    #[n(18)]
+    pub root_resets: Option<u32>,
 }
 
 /// The OIDC claims that remain condition keys throughout a session (IAM User Guide, "Available keys

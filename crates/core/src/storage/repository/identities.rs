@@ -15,8 +15,9 @@ use crate::metrics::{CacheName, Metrics};
 use crate::storage::cache::Cache;
 use crate::storage::entities::{Group, Guardrail, ManagedPolicy, Role, User};
 use crate::storage::records::{
-    AccountRecord, Entity, EntityKind, EntityReference, GroupRecord, InstanceProfileRecord,
-    ManagedPolicyRecord, Record, RoleRecord, SessionRecord, Stored, Strictness, UserRecord, text,
+    AccessKeyRecord, AccountRecord, Entity, EntityKind, EntityReference, GroupRecord,
+    InstanceProfileRecord, ManagedPolicyRecord, Record, RoleRecord, SessionRecord, Stored,
+    Strictness, UserRecord, text,
 };
 
 /// The most users, groups, roles, managed policies, unique ids and accounts kept in memory, each.
@@ -300,6 +301,17 @@ impl Repository {
         })?;
         // The look-up always finds something.
         Ok(found.map_or(Strictness::Strict, |found| *found))
+    }
+
+    /// Reads how often the root credentials of an account have been reset, bypassing the caches.
+    pub fn root_resets(&self, account: &AccountId) -> Result<Option<u32>, Failure> {
+        let stored = self.account(account)?;
+        Ok(stored.and_then(|stored| stored.record.root_resets))
+    }
+
+    /// Reads an access key, bypassing the cache.
+    pub fn access_key_record(&self, id: &str) -> Result<Option<Stored<AccessKeyRecord>>, Failure> {
+        self.read(&super::access_key_store_name(id))
     }
 
     /// Records of an account, in no order that means anything.

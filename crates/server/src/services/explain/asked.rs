@@ -513,6 +513,7 @@ fn session(kms: &Kms, role: &str, name: &str) -> SessionRecord {
         claims: None,
         padding: None,
         domain_lead_millis: None,
+        root_resets: None,
     }
 }
 

@@ -21,6 +21,7 @@ use strongroom_core::storage::records::{Entity, SessionClaimsRecord, SessionOf, 
 
 use super::limits::Limits;
 use super::tags::SessionTags;
+use crate::recovery;
 
 /// A session that is to begin.
 pub(super) struct NewSession {
@@ -134,6 +135,7 @@ pub(super) async fn begin<O: Operation>(
         domain_lead_millis: (kms.differing_clocks())
             .filter(|clocks| clocks.domain > clocks.system)
             .map(|clocks| clocks.domain.0.saturating_sub(clocks.system.0)),
+        root_resets: recovery::resets_for_session(request.call())?,
     };
     let mut sealed = kms.records.seal_session(&record);
     let characters = token_size_min.map_or(0, |size| usize::try_from(size.0).unwrap_or(0));

@@ -1,7 +1,7 @@
 use strongroom_base::hex;
 
 use super::{Entity, SessionOf, SessionRecord};
-use crate::storage::records::{Millis, Record};
+use crate::storage::records::{AccountRecord, Millis, Record};
 
 fn session() -> SessionRecord {
     SessionRecord {
@@ -23,6 +23,7 @@ fn session() -> SessionRecord {
         claims: None,
         padding: None,
         domain_lead_millis: None,
+        root_resets: None,
     }
 }
 
@@ -59,6 +60,31 @@ fn the_lead_of_domain_time_keeps_its_encoding() {
     let golden = "0192616141018203816175616e0102f4f6808080f6f6f6f6f6f605";
     assert_eq!(hex::encode(&record.to_bytes()), golden);
     assert_eq!(SessionRecord::from_bytes(&record.to_bytes()), Ok(record));
+}
+
+#[test]
+fn the_count_of_root_resets_keeps_its_encoding() {
+    let session = SessionRecord {
+        root_resets: Some(2),
+        ..session()
+    };
+    let golden = "0193616141018203816175616e0102f4f6808080f6f6f6f6f6f6f602";
+    assert_eq!(hex::encode(&session.to_bytes()), golden);
+    assert_eq!(SessionRecord::from_bytes(&session.to_bytes()), Ok(session));
+    for (root_resets, golden) in [
+        (None, "01826c31323334353637383930313201"),
+        (Some(2), "01856c31323334353637383930313201f6f602"),
+    ] {
+        let account = AccountRecord {
+            id: "123456789012".parse().unwrap(),
+            created: Millis(1),
+            guardrail: None,
+            strict_audit: None,
+            root_resets,
+        };
+        assert_eq!(hex::encode(&account.to_bytes()), golden);
+        assert_eq!(AccountRecord::from_bytes(&account.to_bytes()), Ok(account));
+    }
 }
 
 #[test]

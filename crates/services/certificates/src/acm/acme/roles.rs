@@ -91,6 +91,7 @@ pub(super) fn caller(request: &Request<'_>, account: &Account) -> Result<Caller,
         claims: None,
         padding: None,
         domain_lead_millis: None,
+        root_resets: None,
     })?;
     let caller = Caller::of_session(
         &request.kms.records,

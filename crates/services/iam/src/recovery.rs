@@ -1,0 +1,61 @@
+//! Replaces the credentials of an account's root for an operator.
+//!
+//! Sessions are not stored, so they cannot be deleted. Instead, the account counts its resets, and a
+//! session that the root began is valid only while it carries the current count. Unlike a cut-off
+//! time, that holds whatever the clocks of the nodes say.
+
+use strongroom_aws::error::QueryException;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, refuse};
+use strongroom_core::identity::accounts::LONG_TERM_PREFIX;
+use strongroom_core::identity::{Identity, access_key_ids};
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::{AccessKeyRecord, AccountRecord, Stored};
+use strongroom_core::storage::repository::Changes;
+use strongroom_store::Expect;
+
+pub use crate::access_keys::stored_keys_of_root;
+
+/// Commits `changes`, replaces the root's `old` keys with `new`, and ends the root's sessions. Hold
+/// the account's permissions lock from before `old` is read.
+pub async fn reset_root(
+    kms: &Kms,
+    mut changes: Changes,
+    old: &[Stored<AccessKeyRecord>],
+    new: &AccessKeyRecord,
+) -> Result<(), Failure> {
+    for key in old {
+        changes = changes.delete_access_key(&key.record.id, key.version);
+        changes = access_key_ids::remember_deleted(&kms.records, changes, &key.record)?;
+    }
+    let (expect, mut account) = match kms.records.account(&new.account)? {
+        Some(Stored { version, record }) => (Expect::At(version), record),
+        // A development server stores an account only when it changes.
+        None => (
+            Expect::Absent,
+            AccountRecord::new(new.account, kms.env.clock.now().into()),
+        ),
+    };
+    account.root_resets = Some(account.root_resets.unwrap_or(0).wrapping_add(1));
+    let changes = changes
+        .put_account(expect, &account)
+        .put_access_key(Expect::Absent, new);
+    kms.records.commit(changes).await
+}
+
+/// Returns the count of resets for a session that `call` begins. Errors: AccessDenied if a reset has
+/// just deleted the caller's key.
+pub(crate) fn resets_for_session(call: &Call<'_>) -> Result<Option<u32>, Failure> {
+    let (records, caller) = (&call.kms.records, &call.caller);
+    if !matches!(caller.identity, Identity::Root) {
+        return Ok(None);
+    }
+    // INVARIANT: an old key never obtains the new count. A reset commits both changes together, so
+    // the key is read second, and from the store: the cache is invalidated only after the commit.
+    let resets = records.root_resets(&caller.account)?;
+    let key_id = &caller.access_key_id;
+    if key_id.starts_with(LONG_TERM_PREFIX) && records.access_key_record(key_id)?.is_none() {
+        return Err(refuse(QueryException::AccessDenied));
+    }
+    Ok(resets)
+}
