@@ -29,6 +29,7 @@ pub(crate) mod policies;
 mod public_keys;
 mod random;
 mod recipient;
+pub mod recovery;
 mod rotation;
 mod signing;
 mod state;

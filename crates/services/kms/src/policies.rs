@@ -13,6 +13,7 @@ use strongroom_core::access::authorize::{
 };
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::identity::bind;
+use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{PolicyKind, PolicyRecord};
 use strongroom_core::storage::repository::Changes;
@@ -156,16 +157,27 @@ impl Operation for PutKeyPolicy {
             input.bypass_policy_lockout_safety_check,
             key,
         )?;
-        let old = request.kms().records.policy(&key.name)?;
-        let expect = old.map_or(Expect::Absent, |stored| Expect::At(stored.version));
-        let mut record = key.record.clone();
-        record.policy = kind;
-        let changes = Changes::default()
-            .put_key(Expect::At(key.version), &record)
-            .put_policy(&key.name, expect, &PolicyRecord { document });
+        let changes = replace(request.kms(), Changes::default(), key, kind, document)?;
         request.commit(changes).await?;
         Ok(NoOutput)
     }
+}
+
+/// Adds the replacement of the policy of `key` to `changes`.
+pub(super) fn replace(
+    kms: &Kms,
+    changes: Changes,
+    key: &Key,
+    kind: PolicyKind,
+    document: String,
+) -> Result<Changes, Failure> {
+    let old = kms.records.policy(&key.name)?;
+    let expect = old.map_or(Expect::Absent, |stored| Expect::At(stored.version));
+    let mut record = key.record.clone();
+    record.policy = kind;
+    Ok(changes
+        .put_key(Expect::At(key.version), &record)
+        .put_policy(&key.name, expect, &PolicyRecord { document }))
 }
 
 /// Refuses every policy but the one that keys have here: that of RAM, which they may have on AWS, with `of_ram`.

@@ -29,6 +29,7 @@ mod policies;
 mod queries;
 mod reading;
 pub mod records;
+pub mod recovery;
 mod replicas;
 mod replication;
 mod rotation;
