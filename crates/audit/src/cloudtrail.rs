@@ -15,6 +15,7 @@ mod identity;
 mod lookup;
 
 pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
+pub use escape::without_controls;
 pub use lookup::Named;
 
 /// The errorCode of every refusal for want of permission, whatever the service calls it (CloudTrail User Guide,

@@ -164,6 +164,7 @@ enum Command {
     #[command(after_help = help::examples(&[
         "strongroom account create --config strongroom.toml --id 111122223333",
         "strongroom account list --config strongroom.toml",
+        "strongroom account reset-root 111122223333 --config strongroom.toml --reason lost",
     ]))]
     Account(commands::account::Arguments),
     /// Show whether a principal may perform an action, and why

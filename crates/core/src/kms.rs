@@ -250,7 +250,7 @@ impl Kms {
     }
 
     /// As [`Self::check_room`], for a change that ends access. It may use the reserve of etcd.
-    pub(crate) fn check_reserve(&self) -> Result<(), Failure> {
+    pub fn check_reserve(&self) -> Result<(), Failure> {
         match self.nodes() {
             Some(nodes) if self.audit.has_room() => Ok(nodes.check_reserve()?),
             _ => self.check_room(),

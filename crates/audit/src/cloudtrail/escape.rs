@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 /// `json` with each of these characters in JSON's own escape (RFC 8259 §7). They can stand in texts only.
-pub(super) fn without_controls(json: String) -> String {
+pub fn without_controls(json: String) -> String {
     if !json.contains(is_control) {
         return json;
     }

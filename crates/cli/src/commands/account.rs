@@ -1,7 +1,9 @@
 //! `strongroom account`: accounts, credentials of their roots, and what limits them.
 
+mod recovery;
+
 use std::collections::BTreeMap;
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
@@ -52,6 +54,25 @@ enum Action {
         #[command(subcommand)]
         action: GuardrailAction,
     },
+    /// Replace lost or stolen root credentials, and print the new ones once
+    ///
+    /// The root's other access keys and its sessions stop working.
+    ResetRoot {
+        /// The 12-digit account ID
+        account: String,
+        #[command(flatten)]
+        options: recovery::Options,
+    },
+    /// Reset the policy of a key or secret that has locked its owner out, and print the old policy
+    ///
+    /// A key gets the default key policy, and a secret loses its resource policy.
+    #[command(visible_alias = "recover-policy")]
+    RecoverKey {
+        /// The ARN of the key or secret
+        arn: String,
+        #[command(flatten)]
+        options: recovery::Options,
+    },
 }
 
 #[derive(clap::Subcommand)]
@@ -94,6 +115,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
             strict,
         } => audit(server, account, *strict),
         Action::Guardrail { action } => guardrail(action),
+        Action::ResetRoot { account, options } => recovery::reset_root(options, account),
+        Action::RecoverKey { arn, options } => recovery::recover_policy(options, arn),
     }
 }
 
@@ -118,10 +141,8 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
         ));
         error
     };
-    output::show_once(&format!(
-        "# root of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
-    ))
-    .map_err(|error| void(error.into()))?;
+    show_credentials(&id, &access_key_id, &secret_access_key)
+        .map_err(|error| void(error.into()))?;
     match conversation.answer(&Question::StoreAccount) {
         Ok(Answer::Done) => Ok(()),
         Ok(Answer::Refused { reason }) => Err(void(reason.into())),
@@ -131,6 +152,12 @@ fn create(server: &Server, id: Option<&str>) -> Result<(), Failed> {
         )
         .into()),
     }
+}
+
+fn show_credentials(id: &str, access_key_id: &str, secret_access_key: &str) -> io::Result<()> {
+    output::show_once(&format!(
+        "# root of account {id}\nexport AWS_ACCESS_KEY_ID={access_key_id}\nexport AWS_SECRET_ACCESS_KEY={secret_access_key}\n"
+    ))
 }
 
 fn list(server: &Server) -> Result<(), Failed> {

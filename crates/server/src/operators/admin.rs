@@ -42,7 +42,7 @@ use crate::operators::listening::serve_each;
 use crate::operators::nodes;
 use crate::operators::processes::{self, Processes};
 use crate::operators::usage_report::StandingKey;
-use crate::operators::{proof, slots};
+use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
 use crate::server::notices::ForClients;
 use crate::services::explain::{self, ExplainQuestion, Explanation, Unexplained};
@@ -58,7 +58,7 @@ const ACCOUNTS_PER_ANSWER: usize = 500;
 /// The keys of one answer.
 const KEYS_PER_ANSWER: usize = 500;
 /// The longest reason for the audit log.
-const REASON_BYTES_MAX: usize = 512;
+pub(super) const REASON_BYTES_MAX: usize = 512;
 /// How long `status` waits for the key process, which does not answer while it hashes a passphrase.
 const KEY_PROCESS_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
@@ -207,6 +207,13 @@ pub enum Question {
         /// The proof for it, encoded likewise.
         proof: String,
     },
+    /// Restore an account's access to itself or to one of its resources.
+    Recover {
+        /// A [`recovery::Request`] as JSON.
+        request: String,
+        /// The proof for exactly that text. Without it, the request is only checked.
+        proof: Option<String>,
+    },
 }
 
 /// What they are answered.
@@ -323,6 +330,11 @@ pub enum Answer {
     SlotsChanged {
         /// The shares of a new slot, each in a box to the operator's command, in hexadecimal.
         shares: Vec<String>,
+    },
+    /// The result of a recovery.
+    Recovery {
+        /// It depends on the request.
+        reply: recovery::Reply,
     },
     /// Not done: the shares are valid, but more are needed.
     TooFewShares,
@@ -650,6 +662,7 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         Question::ListSlots => slots::list(server).await,
         Question::OpenSlot { name, secrets } => slots::open(server, name, &secrets).await,
         Question::ChangeSlots { change, proof } => slots::change(server, &change, &proof).await,
+        Question::Recover { request, proof } => recovery::answer(server, &request, proof).await,
     }
 }
 

@@ -114,6 +114,7 @@ fn place(question: &Question) -> Place {
         | Question::RetireEpoch { .. }
         | Question::NewChallenge
         | Question::ChangeSlots { .. }
+        | Question::Recover { .. }
         | Question::InviteNode
         | Question::RemoveNode { .. } => Place::Leader,
     }

@@ -1,0 +1,131 @@
+//! `strongroom account reset-root` and `recover-key`, which need a passphrase or shares.
+
+use std::path::PathBuf;
+
+use strongroom_audit::cloudtrail::without_controls;
+use strongroom_base::input;
+use strongroom_crypto::digest::sha256;
+use strongroom_hsm::proof::Subject;
+use strongroom_server::operators::admin::{Answer, Question};
+use strongroom_server::operators::recovery::{Action, Reply, Request, parse_reason};
+
+use super::{account_id, show_credentials};
+use crate::operator::{Server, unexpected};
+use crate::proof::Prover;
+use crate::{Failed, output};
+
+#[derive(clap::Args)]
+pub(super) struct Options {
+    #[command(flatten)]
+    server: Server,
+    /// Why this is necessary, for the account's audit trail
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
+    reason: String,
+    /// Read a current passphrase or shares from this file (- for standard input) instead of
+    /// prompting
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+}
+
+pub(super) fn reset_root(options: &Options, account: &str) -> Result<(), Failed> {
+    let account = account_id(account)?;
+    if output::is_discarded() {
+        return Err(
+            "standard output is discarded, so the new credentials would be lost; print them to a \
+             terminal or a file"
+                .into(),
+        );
+    }
+    let draft = options.request(Action::DraftRootKey {
+        account: account.clone(),
+    })?;
+    let mut prover = options.ask_secret(&draft)?;
+    let (key, secret) = match options.send(&mut prover, &draft)? {
+        Answer::Recovery {
+            reply:
+                Reply::Drafted {
+                    key,
+                    secret_access_key,
+                },
+        } => (key, secret_access_key),
+        Answer::Uncertain { .. } => {
+            return Err("the server did not respond, and nothing was changed; try again".into());
+        }
+        _ => return Err(unexpected()),
+    };
+    let void = |error: Failed| {
+        output::note("strongroom: the root was not reset; any credentials shown are invalid");
+        error
+    };
+    show_credentials(&account, &key.id, &secret).map_err(|error| void(error.into()))?;
+    let reset = options.request(Action::ResetRoot { account, key })?;
+    match options.send(&mut prover, &reset).map_err(void)? {
+        Answer::Uncertain { reason } => Err(format!(
+            "{reason}\n  Keep both the old and the new credentials until this command succeeds."
+        )
+        .into()),
+        answer => report(answer),
+    }
+}
+
+pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), Failed> {
+    let arn = input::compact(arn);
+    let request = options.request(Action::RecoverPolicy { arn })?;
+    let mut prover = options.ask_secret(&request)?;
+    match options.send(&mut prover, &request)? {
+        Answer::Uncertain { reason } => Err(format!(
+            "{reason}\n  It is safe to run this command again. If the policy has already changed, \
+             the old one is in the account's RecoverPolicy event."
+        )
+        .into()),
+        answer => report(answer),
+    }
+}
+
+impl Options {
+    /// Returns the text that the server receives and that the proof covers.
+    fn request(&self, action: Action) -> Result<String, Failed> {
+        let reason = self.reason.clone();
+        Ok(serde_json::to_string(&Request { action, reason })?)
+    }
+
+    /// Has the server check `request` first, so that nobody enters a secret in vain.
+    fn ask_secret(&self, request: &str) -> Result<Prover, Failed> {
+        let (request, proof) = (request.to_owned(), None);
+        self.server.ask(&Question::Recover { request, proof })?;
+        let slots = self.server.slots()?;
+        Prover::ask(&self.server, &slots, self.secret_file.as_deref())
+    }
+
+    /// Sends `request` with a proof. After an error, nothing has changed.
+    fn send(&self, prover: &mut Prover, request: &str) -> Result<Answer, Failed> {
+        let digest = sha256(&[request.as_bytes()]);
+        prover.prove(&self.server, Subject::Recovery(&digest), |proof| {
+            let (request, proof) = (request.to_owned(), Some(proof));
+            let mut conversation = self.server.connect()?;
+            match conversation.answer(&Question::Recover { request, proof }) {
+                Ok(Answer::Refused { reason }) => Err(reason.into()),
+                Ok(answer) => Ok(answer),
+                Err(error) => Ok(Answer::Uncertain {
+                    reason: format!("{error}; the change may have taken effect"),
+                }),
+            }
+        })
+    }
+}
+
+/// Prints the notes to standard error, so that standard output can be saved and used as it is.
+fn report(answer: Answer) -> Result<(), Failed> {
+    let Answer::Recovery {
+        reply: Reply::Recovered { notes, old_policy },
+    } = answer
+    else {
+        return Err(unexpected());
+    };
+    output::note(&notes.join("\n"));
+    if let Some(policy) = old_policy {
+        output::note("The old policy, which the account's RecoverPolicy event also contains:");
+        output::print(&format!("{}\n", without_controls(policy)))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,189 @@
+//! Restores an account's access to itself or to one of its resources. This bypasses the account's
+//! policies, so it needs a passphrase or shares, and every attempt appears in the account's trail.
+
+mod policy;
+mod root;
+
+use serde::{Deserialize, Serialize};
+use strongroom_audit::cloudtrail::ACCESS_DENIED;
+use strongroom_audit::{Outcome, Record, Value};
+use strongroom_base::id::AccountId;
+use strongroom_base::input;
+use strongroom_core::access::guardrails::Unchanged;
+use strongroom_core::audit::log::Durability;
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::key_process::CallError;
+use strongroom_core::kms::Kms;
+use strongroom_core::request::ATTEMPTS_MAX;
+use strongroom_core::storage::repository::Changes;
+
+use crate::operators::admin::{Answer, REASON_BYTES_MAX};
+use crate::operators::proof;
+use crate::server::Server;
+
+/// Everything that a proof authorizes.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Request {
+    /// What to do.
+    pub action: Action,
+    /// Why, for the audit record.
+    pub reason: String,
+}
+
+/// A recovery, or a step of one.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Action {
+    /// Generate an access key for the root without storing it, so that it can be shown first.
+    DraftRootKey {
+        /// The account.
+        account: String,
+    },
+    /// Replace all credentials of the root with a drafted key.
+    ResetRoot {
+        /// The account.
+        account: String,
+        /// The key from [`Reply::Drafted`].
+        key: DraftedKey,
+    },
+    /// Reset the policy of a resource.
+    RecoverPolicy {
+        /// The resource.
+        arn: String,
+    },
+}
+
+/// An access key that is not stored yet.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DraftedKey {
+    /// The access key ID.
+    pub id: String,
+    /// The encrypted secret, in hexadecimal.
+    token: String,
+}
+
+/// The result of an [`Action`].
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    /// Nothing has changed yet.
+    Drafted {
+        /// The key for [`Action::ResetRoot`].
+        key: DraftedKey,
+        /// Its secret.
+        secret_access_key: String,
+    },
+    /// The change is in effect on all nodes.
+    Recovered {
+        /// Sentences that say what has changed and what has not.
+        notes: Vec<String>,
+        /// The policy that was replaced, if there was one.
+        old_policy: Option<String>,
+    },
+}
+
+/// Returns `reason` without surrounding white space, or why it is not acceptable.
+pub fn parse_reason(reason: &str) -> Result<String, String> {
+    let reason = reason.trim_matches(input::is_blank);
+    match (1..=REASON_BYTES_MAX).contains(&reason.len()) {
+        true => Ok(reason.to_owned()),
+        false => Err(format!(
+            "the reason must have 1 to {REASON_BYTES_MAX} bytes"
+        )),
+    }
+}
+
+/// Carries out `request`, on the leader of a cluster. Without a proof, it only checks the request.
+pub(super) async fn answer(server: &Server, request: &str, proof: Option<String>) -> Answer {
+    let Some(kms) = server.kms() else {
+        return proof::sealed();
+    };
+    match run(&kms, request, proof.as_deref()).await {
+        Ok(answer) => answer,
+        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
+        Err(Unchanged::Failed(failure)) if failure.is_uncertain() => Answer::Uncertain {
+            reason: failure.to_string(),
+        },
+        Err(Unchanged::Failed(failure)) => Answer::Refused {
+            reason: format!("nothing was changed: {failure}"),
+        },
+    }
+}
+
+async fn run(kms: &Kms, text: &str, proof: Option<&str>) -> Result<Answer, Unchanged> {
+    let Request { action, reason } = serde_json::from_str(text).map_err(|_| {
+        refused("invalid recovery request; check that the server runs the same version")
+    })?;
+    let reason = parse_reason(&reason).map_err(Unchanged::Refused)?;
+    let mut record = match &action {
+        Action::DraftRootKey { account } | Action::ResetRoot { account, .. } => {
+            root::audit_record(kms, account)?
+        }
+        Action::RecoverPolicy { arn } => policy::audit_record(kms, arn)?,
+    };
+    // Like a revocation, a recovery may use the reserve: the owner may need it to free space.
+    kms.check_reserve()?;
+    let Some(proof) = proof else {
+        return Ok(Answer::Done);
+    };
+
+    let mut details = vec![("reason", reason.as_str())];
+    let verified = proof::verify(kms, text.as_bytes(), proof).await;
+    details.extend(verified.iter().map(|slot| ("authorizedBy", slot.as_str())));
+    record.details = Some(Value::texts(details));
+    if let Err(error) = verified {
+        audit_failure(kms, record, error).await?;
+        return Ok(proof::refusal(error));
+    }
+
+    for _ in 0..ATTEMPTS_MAX {
+        let result = match &action {
+            Action::DraftRootKey { .. } => root::draft(kms, &record.account).await,
+            Action::ResetRoot { key, .. } => root::reset(kms, &record, key).await,
+            Action::RecoverPolicy { arn } => policy::reset(kms, &record, arn).await,
+        };
+        if !matches!(result, Err(Unchanged::Failed(Failure::Conflict))) {
+            return result.map(|reply| Answer::Recovery { reply });
+        }
+    }
+    Err(Failure::Conflict.into())
+}
+
+async fn audit_failure(kms: &Kms, mut record: Record, error: CallError) -> Result<(), Failure> {
+    let (code, message) = match error {
+        CallError::Refused(code) => (ACCESS_DENIED.to_owned(), code.to_string()),
+        error => ("InternalFailure".to_owned(), error.to_string()),
+    };
+    record.time = kms.env.clock.now();
+    record.outcome = Outcome::Exception { code, message };
+    let appended = kms.audit.append(encoded(&record)?, Durability::Synced);
+    Ok(appended.await.map_err(|_| Cause::Audit)?)
+}
+
+/// Returns changes that contain the audit record of a success, to be committed with it.
+fn audit_success(kms: &Kms, record: &Record, response: Option<Value>) -> Result<Changes, Failure> {
+    let record = Record {
+        time: kms.env.clock.now(),
+        response,
+        ..record.clone()
+    };
+    Ok(Changes::default().put_outbox(&record.event_id, &encoded(&record)?))
+}
+
+/// A recovery leaves the guardrail alone, although it too can lock the root out.
+fn guardrail_note(kms: &Kms, account: &AccountId) -> Result<Option<String>, Failure> {
+    let stored = kms.records.account(account)?;
+    let guardrail = stored.and_then(|stored| stored.record.guardrail);
+    Ok(guardrail.map(|_| {
+        "The account's guardrail still limits its root; manage it with `strongroom account \
+         guardrail`."
+            .to_owned()
+    }))
+}
+
+fn refused(reason: &str) -> Unchanged {
+    Unchanged::Refused(reason.to_owned())
+}

@@ -1,0 +1,95 @@
+//! Replaces the credentials of an account's root in two steps, so that the old ones remain valid
+//! until the operator has the new ones. Each step has its own proof, and the server keeps nothing in
+//! between.
+
+use strongroom_audit::{Record, Resource, Value};
+use strongroom_base::hex;
+use strongroom_base::id::AccountId;
+use strongroom_core::access::guardrails::{self, PERMISSIONS_LOCK, Unchanged};
+use strongroom_core::audit::server_events;
+use strongroom_core::failure::Failure;
+use strongroom_core::identity::accounts::{LONG_TERM_PREFIX, new_secret};
+use strongroom_core::identity::{access_key_ids, root_arn};
+use strongroom_core::kms::Kms;
+use strongroom_core::state::AccountRule;
+use strongroom_core::storage::records::AccessKeyRecord;
+use strongroom_service_iam::recovery as iam;
+
+use super::{DraftedKey, Reply, audit_success, guardrail_note, refused};
+use crate::operators::accounts::has_current_epoch;
+
+/// Returns the audit record of a reset of `account`, if the account exists.
+pub(super) fn audit_record(kms: &Kms, account: &str) -> Result<Record, Unchanged> {
+    let account = guardrails::existing(kms, account)?;
+    let record = server_events::of_account(&kms.env, "ResetRoot", &account);
+    let mut record = record.map_err(Failure::from)?;
+    record.resources = vec![Resource::new(root_arn(record.region.partition(), &account))];
+    Ok(record)
+}
+
+pub(super) async fn draft(kms: &Kms, account: &AccountId) -> Result<Reply, Unchanged> {
+    let id = access_key_ids::generate(&kms.env, LONG_TERM_PREFIX, account);
+    let made = new_secret(&kms.key_process, account, &id).await?;
+    let token = hex::encode(&made.token);
+    Ok(Reply::Drafted {
+        key: DraftedKey { id, token },
+        secret_access_key: made.secret.expose().clone(),
+    })
+}
+
+pub(super) async fn reset(
+    kms: &Kms,
+    record: &Record,
+    key: &DraftedKey,
+) -> Result<Reply, Unchanged> {
+    let account = record.account;
+    let token = hex::decode(&key.token).ok_or_else(|| refused("the drafted key is damaged"))?;
+    let _making = kms.making_token().await;
+    if !has_current_epoch(kms, &token).await? {
+        return Err(refused(
+            "the domain key was rotated during the request; try again",
+        ));
+    }
+    let new = AccessKeyRecord {
+        id: key.id.clone(),
+        account,
+        token,
+        user: None,
+        inactive: false,
+        created: Some(kms.env.clock.now().into()),
+    };
+
+    // Changes that the old credentials have begun commit before this, or are authorized again.
+    let _permissions = kms.locks.write(PERMISSIONS_LOCK, &account).await;
+    let old = iam::stored_keys_of_root(&kms.records, account).await?;
+    let old_ids: Vec<_> = old.iter().map(|key| key.record.id.as_str()).collect();
+    let notes = notes(kms, &account, &old_ids)?;
+    let deleted = Value::List(old_ids.into_iter().map(Value::from).collect());
+    let response = Value::Object(vec![
+        ("accessKeyId".to_owned(), new.id.as_str().into()),
+        ("deletedAccessKeyIds".to_owned(), deleted),
+    ]);
+    let changes = audit_success(kms, record, Some(response))?;
+    iam::reset_root(kms, changes, &old, &new).await?;
+    Ok(Reply::Recovered {
+        notes,
+        old_policy: None,
+    })
+}
+
+fn notes(kms: &Kms, account: &AccountId, old_ids: &[&str]) -> Result<Vec<String>, Failure> {
+    let mut notes = vec![format!(
+        "The new credentials are in effect, and all sessions of the root of {account} have ended."
+    )];
+    notes.extend(old_ids.iter().map(|id| format!("Deleted access key {id}.")));
+    notes.push(
+        "Users, roles, grants and policies are unchanged. If the old credentials were stolen, \
+         review the root's calls with LookupEvents in each Region."
+            .to_owned(),
+    );
+    notes.extend(guardrail_note(kms, account)?);
+    if kms.accounts == AccountRule::Every {
+        notes.push("A development server still accepts its built-in credentials.".to_owned());
+    }
+    Ok(notes)
+}
