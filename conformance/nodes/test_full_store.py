@@ -8,7 +8,7 @@ from authorities import Authority
 from botocore.exceptions import ClientError
 from cluster import until
 from etcd import Etcd
-from nodes import Node, Nodes
+from nodes import ACCOUNT, Node, Nodes, credentials_in
 
 QUOTA_BYTES = 20_000_000
 
@@ -64,6 +64,11 @@ def test_owners_can_end_access(nodes: Nodes) -> None:
     assert is_refused(lambda: root.call("update_certificate_authority", Status="DISABLED"))
     assert is_refused(lambda: root.call("update_certificate_authority", Status="ACTIVE"))
     assert is_refused(lambda: root.call("untag_certificate_authority", Tags=[{"Key": "absent"}]))
+    # Operators' recoveries can use it.
+    authority = ("--reason", "stolen", "--secret-file", "../secret")
+    node.command("account", "recover-key", kms.describe_key(KeyId=root.id)["KeyMetadata"]["Arn"], *authority)
+    printed = node.command("account", "reset-root", ACCOUNT, *authority)
+    node.connect("kms", credentials_in(printed)).list_keys()
 
 
 def test_owners_can_cancel_deletions(nodes: Nodes) -> None:

@@ -1,0 +1,34 @@
+"""A recovery that an operator runs on a follower is in effect on every node when the command returns."""
+
+import json
+import pathlib
+
+import nodes
+from authorities import events
+from clients import refused
+
+AUTHORITY = ("--reason", "drill", "--secret-file", "../secret")
+DENY_ALL = {"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "*", "Resource": "*"}]}
+
+
+def test_a_follower_recovers_the_root_and_a_key_on_all_nodes(folder: pathlib.Path) -> None:
+    with nodes.running(folder) as cluster:
+        follower, old = cluster.followers()[0], cluster.root
+        created = follower.connect("kms").create_key(Policy=json.dumps(DENY_ALL), BypassPolicyLockoutSafetyCheck=True)
+        key = created["KeyMetadata"]["Arn"]
+        session = follower.connect("sts").get_session_token()["Credentials"]
+        # These calls put the credentials, their signing keys and the policy in each node's caches.
+        stale = [node.connect("kms", caller) for node in cluster for caller in (old, session)]
+        for kms in stale:
+            refused(kms.describe_key, "AccessDeniedException", KeyId=key)
+
+        cluster.root = nodes.credentials_in(follower.command("account", "reset-root", nodes.ACCOUNT, *AUTHORITY))
+        for kms in stale:
+            refused(kms.list_keys, "UnrecognizedClientException")
+        session = follower.connect("sts").get_session_token()["Credentials"]
+        fresh = [node.connect("kms", caller) for node in cluster for caller in (cluster.root, session)]
+        follower.command("account", "recover-key", key, *AUTHORITY)
+        for kms in fresh:
+            kms.encrypt(KeyId=key, Plaintext=b"data")
+        [event] = events(follower.connect("cloudtrail"), "RecoverPolicy", 1)
+        assert json.loads(event["responseElements"]["oldPolicy"]) == DENY_ALL
