@@ -57,8 +57,6 @@ const LINE_BYTES_MAX: u64 = 64 * 1024;
 const ACCOUNTS_PER_ANSWER: usize = 500;
 /// The keys of one answer.
 const KEYS_PER_ANSWER: usize = 500;
-/// The longest reason for the audit log.
-pub(super) const REASON_BYTES_MAX: usize = 512;
 /// How long `status` waits for the key process, which does not answer while it hashes a passphrase.
 const KEY_PROCESS_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECTIONS_MAX: usize = 16;
@@ -658,22 +656,42 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
             let sealed = nodes::seal_all(server).await;
             sealed.map_or_else(refused, |unreached| Answer::SealedAll { unreached })
         }
-        Question::NewChallenge => proof::challenge(server).await,
-        Question::ListSlots => slots::list(server).await,
-        Question::OpenSlot { name, secrets } => slots::open(server, name, &secrets).await,
-        Question::ChangeSlots { change, proof } => slots::change(server, &change, &proof).await,
-        Question::Recover { request, proof } => recovery::answer(server, &request, proof).await,
+        Question::NewChallenge => (proof::challenge(server).await)
+            .map_or_else(Answer::from, |challenge| Answer::Challenge { challenge }),
+        Question::ListSlots => {
+            (slots::list(server).await).map_or_else(Answer::from, |slots| Answer::Slots { slots })
+        }
+        Question::OpenSlot { name, secrets } => {
+            let opened = slots::open(server, name, &secrets).await;
+            opened.map_or_else(Answer::from, |()| Answer::Done)
+        }
+        Question::ChangeSlots { change, proof } => {
+            let changed = slots::change(server, &change, &proof).await;
+            changed.map_or_else(Answer::from, |shares| Answer::SlotsChanged { shares })
+        }
+        Question::Recover { request, proof } => {
+            let recovered = recovery::run(server, &request, proof.as_deref()).await;
+            recovered.map_or_else(Answer::from, |reply| Answer::Recovery { reply })
+        }
+    }
+}
+
+impl From<proof::Refusal> for Answer {
+    fn from(refusal: proof::Refusal) -> Self {
+        match refusal {
+            proof::Refusal::TooFewShares => Self::TooFewShares,
+            proof::Refusal::Refused(reason) => Self::Refused { reason },
+            proof::Refusal::Uncertain(reason) => Self::Uncertain { reason },
+        }
     }
 }
 
 async fn accept_rollback(server: &Arc<Server>, store: u64, reason: String) -> Answer {
-    let reason = reason.trim();
-    if reason.is_empty() || reason.len() > REASON_BYTES_MAX {
-        return Answer::Refused {
-            reason: format!("the reason must have 1 to {REASON_BYTES_MAX} bytes"),
-        };
-    }
-    match server.accept_rollback(store, reason.to_owned()).await {
+    let reason = match recovery::parse_reason(&reason) {
+        Ok(reason) => reason,
+        Err(reason) => return Answer::Refused { reason },
+    };
+    match server.accept_rollback(store, reason).await {
         Ok(_) => Answer::Done,
         Err(error) => Answer::Refused {
             reason: error.to_string(),

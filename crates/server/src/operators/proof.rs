@@ -1,7 +1,10 @@
 //! Commands that need a passphrase or shares, because access to the admin socket is not enough.
 //! The operator's command encrypts the secret to the key process, which alone verifies it.
 
+use std::sync::Arc;
+
 use strongroom_base::hex;
+use strongroom_core::domain::DomainError;
 use strongroom_core::key_process::CallError;
 use strongroom_core::kms::Kms;
 use strongroom_crypto::digest::sha256;
@@ -9,8 +12,35 @@ use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::{NewChallenge, VerifyProof};
 use strongroom_hsm_api::wire::{self, Field};
 
-use crate::operators::admin::Answer;
 use crate::server::Server;
+
+/// Why a command that takes a secret did not succeed.
+pub(super) enum Refusal {
+    /// The shares are valid, but more are needed.
+    TooFewShares,
+    /// The text for the operator.
+    Refused(String),
+    /// The change may or may not have taken effect.
+    Uncertain(String),
+}
+
+impl From<CallError> for Refusal {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(code) => code.into(),
+            error => Self::Refused(error.to_string()),
+        }
+    }
+}
+
+impl From<Code> for Refusal {
+    fn from(code: Code) -> Self {
+        match code {
+            Code::TooFewShares => Self::TooFewShares,
+            code => Self::Refused(code.to_string()),
+        }
+    }
+}
 
 /// Returns a message of the key process as the admin socket carries it.
 pub fn to_hex<'a>(message: &impl Field<'a>) -> String {
@@ -23,16 +53,9 @@ pub fn from_hex<T: for<'a> Field<'a>>(text: &str) -> Option<T> {
 }
 
 /// Issues the challenge for one proof.
-pub(super) async fn challenge(server: &Server) -> Answer {
-    let Some(kms) = server.kms() else {
-        return sealed();
-    };
-    match kms.key_process.call(&NewChallenge {}).await {
-        Ok(challenge) => Answer::Challenge {
-            challenge: to_hex(&challenge),
-        },
-        Err(error) => refusal(error),
-    }
+pub(super) async fn challenge(server: &Server) -> Result<String, Refusal> {
+    let kms = unsealed(server)?;
+    Ok(to_hex(&kms.key_process.call(&NewChallenge {}).await?))
 }
 
 /// Verifies that `proof` was made for `request`, which must describe everything that the operator
@@ -45,17 +68,7 @@ pub(super) async fn verify(kms: &Kms, request: &[u8], proof: &str) -> Result<Str
     Ok(kms.key_process.call(&command).await?.slot)
 }
 
-/// Explains why the key process did not accept a command with a secret.
-pub(super) fn refusal(error: CallError) -> Answer {
-    let reason = match error {
-        CallError::Refused(Code::TooFewShares) => return Answer::TooFewShares,
-        CallError::Refused(code) => code.to_string(),
-        error => error.to_string(),
-    };
-    Answer::Refused { reason }
-}
-
-pub(super) fn sealed() -> Answer {
-    let reason = "the server is sealed; run `strongroom unseal` first".to_owned();
-    Answer::Refused { reason }
+pub(super) fn unsealed(server: &Server) -> Result<Arc<Kms>, Refusal> {
+    let sealed = || Refusal::Refused(DomainError::Sealed.to_string());
+    server.kms().ok_or_else(sealed)
 }

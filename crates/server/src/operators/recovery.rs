@@ -18,9 +18,11 @@ use strongroom_core::kms::Kms;
 use strongroom_core::request::ATTEMPTS_MAX;
 use strongroom_core::storage::repository::Changes;
 
-use crate::operators::admin::{Answer, REASON_BYTES_MAX};
-use crate::operators::proof;
+use crate::operators::proof::{self, Refusal};
 use crate::server::Server;
+
+/// The longest reason for the audit log.
+const REASON_BYTES_MAX: usize = 512;
 
 /// Everything that a proof authorizes.
 #[derive(Serialize, Deserialize)]
@@ -69,6 +71,8 @@ pub struct DraftedKey {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reply {
+    /// The request had no proof, and is otherwise valid.
+    Valid,
     /// Nothing has changed yet.
     Drafted {
         /// The key for [`Action::ResetRoot`].
@@ -96,24 +100,31 @@ pub fn parse_reason(reason: &str) -> Result<String, String> {
     }
 }
 
-/// Carries out `request`, on the leader of a cluster. Without a proof, it only checks the request.
-pub(super) async fn answer(server: &Server, request: &str, proof: Option<String>) -> Answer {
-    let Some(kms) = server.kms() else {
-        return proof::sealed();
-    };
-    match run(&kms, request, proof.as_deref()).await {
-        Ok(answer) => answer,
-        Err(Unchanged::Refused(reason)) => Answer::Refused { reason },
-        Err(Unchanged::Failed(failure)) if failure.is_uncertain() => Answer::Uncertain {
-            reason: failure.to_string(),
-        },
-        Err(Unchanged::Failed(failure)) => Answer::Refused {
-            reason: format!("nothing was changed: {failure}"),
-        },
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Self {
+        match failure.is_uncertain() {
+            true => Self::Uncertain(failure.to_string()),
+            false => Self::Refused(format!("nothing was changed: {failure}")),
+        }
     }
 }
 
-async fn run(kms: &Kms, text: &str, proof: Option<&str>) -> Result<Answer, Unchanged> {
+impl From<Unchanged> for Refusal {
+    fn from(unchanged: Unchanged) -> Self {
+        match unchanged {
+            Unchanged::Refused(reason) => Self::Refused(reason),
+            Unchanged::Failed(failure) => failure.into(),
+        }
+    }
+}
+
+/// Carries out the request in `text`, on the leader of a cluster. Without a proof, it only checks it.
+pub(super) async fn run(
+    server: &Server,
+    text: &str,
+    proof: Option<&str>,
+) -> Result<Reply, Refusal> {
+    let kms = &*proof::unsealed(server)?;
     let Request { action, reason } = serde_json::from_str(text).map_err(|_| {
         refused("invalid recovery request; check that the server runs the same version")
     })?;
@@ -127,7 +138,7 @@ async fn run(kms: &Kms, text: &str, proof: Option<&str>) -> Result<Answer, Uncha
     // Like a revocation, a recovery may use the reserve: the owner may need it to free space.
     kms.check_reserve()?;
     let Some(proof) = proof else {
-        return Ok(Answer::Done);
+        return Ok(Reply::Valid);
     };
 
     let mut details = vec![("reason", reason.as_str())];
@@ -136,7 +147,7 @@ async fn run(kms: &Kms, text: &str, proof: Option<&str>) -> Result<Answer, Uncha
     record.details = Some(Value::texts(details));
     if let Err(error) = verified {
         audit_failure(kms, record, error).await?;
-        return Ok(proof::refusal(error));
+        return Err(error.into());
     }
 
     for _ in 0..ATTEMPTS_MAX {
@@ -146,7 +157,7 @@ async fn run(kms: &Kms, text: &str, proof: Option<&str>) -> Result<Answer, Uncha
             Action::RecoverPolicy { arn } => policy::reset(kms, &record, arn).await,
         };
         if !matches!(result, Err(Unchanged::Failed(Failure::Conflict))) {
-            return result.map(|reply| Answer::Recovery { reply });
+            return Ok(result?);
         }
     }
     Err(Failure::Conflict.into())

@@ -19,8 +19,7 @@ use strongroom_hsm_api::slot::{SECRETS_MAX, SlotChange, SlotsChanged, is_valid_n
 use strongroom_hsm_api::wire::List;
 use strongroom_service_cloudhsm::hsm_hosting::HostContext;
 
-use crate::operators::admin::Answer;
-use crate::operators::proof::{self, from_hex, to_hex};
+use crate::operators::proof::{self, Refusal, from_hex, to_hex};
 use crate::server::Server;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,80 +48,63 @@ pub(super) fn register(server: &Server) {
 }
 
 /// Lists the slots, also while the server is sealed.
-pub(super) async fn list(server: &Server) -> Answer {
-    match server.key_process_status().await {
-        Ok(status) => Answer::Slots {
-            slots: to_hex(&status.slots),
-        },
-        Err(error) => proof::refusal(error),
-    }
+pub(super) async fn list(server: &Server) -> Result<String, Refusal> {
+    Ok(to_hex(&server.key_process_status().await?.slots))
 }
 
 /// Opens the slot `name` in this node's key process. Without `secrets`, the server fetches the
 /// secret from its hardware, as it does when it starts.
-pub(super) async fn open(server: &Server, name: String, secrets: &[String]) -> Answer {
-    let Some(kms) = server.kms() else {
-        return proof::sealed();
-    };
+pub(super) async fn open(server: &Server, name: String, secrets: &[String]) -> Result<(), Refusal> {
+    let kms = proof::unsealed(server)?;
     if !is_valid_name(&name) || secrets.len() > SECRETS_MAX {
-        return malformed();
+        return Err(Code::Malformed.into());
     }
     let secrets = match secrets {
-        [] => fetch_secret(server, &name).await,
+        [] => fetch_secret(server, &name).await?,
         _ => {
             let decoded: Option<_> = secrets.iter().map(|it| hex::decode(it)).collect();
-            decoded.ok_or_else(malformed)
+            decoded.ok_or(Code::Malformed)?
         }
     };
-    let command = match secrets {
-        Ok(secrets) => OpenSlot {
-            name,
-            secrets: List(secrets),
-        },
-        Err(refused) => return refused,
+    let command = OpenSlot {
+        name,
+        secrets: List(secrets),
     };
     let opened = kms.key_process.call(&command).await;
     let details = [("slot", command.name.as_str())];
     let recorded = audit(&kms, "OpenSlot", &details, opened.err()).await;
-    match (opened, recorded) {
-        (Err(error), _) => proof::refusal(error),
-        (Ok(()), Err(error)) => refused(error.to_string()),
-        (Ok(()), Ok(())) => Answer::Done,
-    }
+    opened?;
+    recorded.map_err(|error| Refusal::Refused(error.to_string()))
 }
 
-async fn fetch_secret(server: &Server, name: &str) -> Result<Vec<Vec<u8>>, Answer> {
-    let mut status = server.key_process_status().await.map_err(proof::refusal)?;
+async fn fetch_secret(server: &Server, name: &str) -> Result<Vec<Vec<u8>>, Refusal> {
+    let mut status = server.key_process_status().await?;
     let slots = &mut status.slots.0;
     slots.retain(|slot| slot.info.name == name && slot.info.kind.is_hardware());
-    let Some(kind) = slots.first().map(|slot| slot.info.kind.name()) else {
-        return Err(proof::refusal(CallError::Refused(Code::NoSuchSlot)));
-    };
+    let kind = slots.first().ok_or(Code::NoSuchSlot)?.info.kind.name();
     match server.fetch_unseal_secrets(&status).await {
-        Ok(secrets) if secrets.is_empty() => Err(refused(format!(
+        Ok(secrets) if secrets.is_empty() => Err(Refusal::Refused(format!(
             "the server's configuration has no [seal.{kind}] table; add it and try again, which \
              needs no restart"
         ))),
-        fetched => fetched.map_err(refused),
+        fetched => fetched.map_err(Refusal::Refused),
     }
 }
 
-/// Applies a change, on the leader of a cluster.
-pub(super) async fn change(server: &Server, change: &str, proof: &str) -> Answer {
-    let (Some(change), Some(proof)) = (from_hex::<SlotChange>(change), from_hex(proof)) else {
-        return malformed();
-    };
-    if !is_valid_name(change.name()) {
-        return malformed();
-    }
+/// Applies a change, on the leader of a cluster. Returns the encrypted shares of a new slot.
+pub(super) async fn change(
+    server: &Server,
+    change: &str,
+    proof: &str,
+) -> Result<Vec<String>, Refusal> {
+    let change = from_hex::<SlotChange>(change).filter(|it| is_valid_name(it.name()));
+    let (change, proof) = change.zip(from_hex(proof)).ok_or(Code::Malformed)?;
     match apply(server, &ChangeSlots { change, proof }).await {
-        Ok(changed) => Answer::SlotsChanged {
-            shares: changed.shares.0.iter().map(|it| hex::encode(it)).collect(),
-        },
-        Err(DomainError::KeyProcess(error @ CallError::Refused(_))) => proof::refusal(error),
-        Err(error) => refused(format!(
+        Ok(changed) => Ok(changed.shares.0.iter().map(|it| hex::encode(it)).collect()),
+        Err(DomainError::KeyProcess(CallError::Refused(code))) => Err(code.into()),
+        Err(error) => Err(Refusal::Uncertain(format!(
             "{error}\n  `strongroom slot list` shows the slots that are in effect"
-        )),
+        ))),
     }
 }
 
@@ -203,12 +185,4 @@ async fn audit(
         record.outcome = Outcome::Exception { code, message };
     }
     domain::append_audit_record(kms, &record).await
-}
-
-fn malformed() -> Answer {
-    proof::refusal(CallError::Refused(Code::Malformed))
-}
-
-fn refused(reason: String) -> Answer {
-    Answer::Refused { reason }
 }
