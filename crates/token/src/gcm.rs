@@ -153,6 +153,8 @@ fn is_about_parameters(fault: &Fault) -> bool {
     use RvError::*;
     matches!(
         fault.rv(),
-        Some(ArgumentsBad | FunctionFailed | MechanismParamInvalid | VendorDefined(_))
+        Some(
+            ArgumentsBad | FunctionFailed | GeneralError | MechanismParamInvalid | VendorDefined(_)
+        )
     )
 }
