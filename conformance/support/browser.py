@@ -14,7 +14,6 @@ SECONDS_MAX = 120
 # Chromium resolves only the tests' own names, so it cannot reach the network.
 RESOLVER_RULES = "MAP *.test 127.0.0.1, MAP *localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
 FLAGS = [
-    "--headless",
     "--no-sandbox",  # The sandbox refuses to run as root, as CI does.
     "--no-first-run",
     "--no-proxy-server",
@@ -64,7 +63,7 @@ class Page(http.server.ThreadingHTTPServer):
         """Sends requests from the page. Each has a `url`, options of fetch(), and possibly a `form`."""
         self.requests = json.dumps(requests)
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
-            command = ["chromium", *FLAGS, f"--user-data-dir={profile}", self.origin]
+            command = ["chromium-headless-shell", *FLAGS, f"--user-data-dir={profile}", self.origin]
             with subprocess.Popen(command, process_group=0) as chromium:
                 try:
                     return self.results.get(timeout=SECONDS_MAX)

@@ -43,9 +43,9 @@ RUN_AXE = """async (options) => (await axe.run({ ...options, resultTypes: ["viol
 
 @contextlib.contextmanager
 def chromium() -> Iterator[Browser]:
-    """Starts the system's Chromium. Playwright downloads no browser."""
-    program = shutil.which("chromium")
-    assert program, "Chromium is missing: install the package chromium"
+    """Starts the system's headless shell, which builds no browser window for each profile. Nothing is downloaded."""
+    program = shutil.which("chromium-headless-shell")
+    assert program, "Chromium is missing: install the package chromium-headless-shell"
     expect.set_options(timeout=TIMEOUT_MILLISECONDS)
     with sync_playwright() as playwright, playwright.chromium.launch(executable_path=program, args=FLAGS) as browser:
         yield browser
