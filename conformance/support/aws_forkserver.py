@@ -24,6 +24,7 @@ import tempfile
 from collections.abc import Mapping
 from multiprocessing.process import BaseProcess
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 STOCK = Path(sys.executable).with_name("aws")
@@ -33,6 +34,8 @@ READ_AT_START = ("HOME", "AWS_DATA_PATH", "BOTO_", "LANG", "LC_", "LD_", "OPENSS
 REQUEST_BYTES_MAX = 1 << 20
 # The commands whose models have another name.
 SERVICES = {"s3api": "s3"}
+# For each of these, a call would search the folders of all services.
+MODEL_TYPES = ("service-2", "endpoint-rule-set-1", "paginators-1", "waiters-2")
 
 
 def start(environment: Mapping[str, str]) -> Path:
@@ -72,6 +75,7 @@ class Models:
         self.parsed: dict[str, Any] = {}
         self.parse = functools.partial(loaders.JSONFileLoader.load_file, loaders.JSONFileLoader())
         loaders.JSONFileLoader.load_file = lambda _, path: self.parsed.pop(path, None) or self.parse(path)
+        list_services_once(loaders)
         self.preload("*.json*")
 
     def preload_services(self, arguments: list[str]) -> None:
@@ -85,6 +89,20 @@ class Models:
             self.parsed[path] = self.parse(path)
         # A collection in a forked process would copy every page that holds an object.
         gc.freeze()
+
+
+def list_services_once(loaders: ModuleType) -> None:
+    """Lists the services now, for every loader that searches the same folders."""
+    search = loaders.Loader.list_available_services
+    first = loaders.create_loader(os.environ["AWS_DATA_PATH"])
+    folders = list(filter(os.path.isdir, first.search_paths))
+    found = {type_name: search(first, type_name) for type_name in MODEL_TYPES}
+
+    def list_services(loader: Any, type_name: str) -> list[str]:  # noqa: ANN401 (the CLI's own botocore)
+        is_known = type_name in found and list(filter(os.path.isdir, loader.search_paths)) == folders
+        return list(found[type_name] if is_known else search(loader, type_name))
+
+    loaders.Loader.list_available_services = list_services
 
 
 def read_at_start(environment: Mapping[str, str]) -> dict[str, str]:
