@@ -1,6 +1,7 @@
 """Imported key material: wrapped here by `cryptography`, unwrapped by the server."""
 
 import datetime
+import functools
 import os
 import re
 
@@ -40,6 +41,11 @@ def make_material(spec):
     if spec == "ECC_NIST_EDWARDS25519":
         return pkcs8(ed25519.Ed25519PrivateKey.generate())
     return os.urandom(HMACS.get(spec, 32))
+
+
+@functools.cache
+def two_materials(spec):
+    return make_material(spec), make_material(spec)
 
 
 def usage(spec):
@@ -144,14 +150,14 @@ def test_every_wrapping_of_every_spec(kms, spec, algorithm, wrapping):
         )
         return
     key = Imported(kms, spec, algorithm, wrapping)
-    material = make_material(spec)
+    material, other = two_materials(spec)
     shown = key.take(material)
     assert key.state() == "Enabled"
     assert (shown is not None) == (spec == "SYMMETRIC_DEFAULT")
     assert key.metadata().get("CurrentKeyMaterialId") == shown
     # The same key again, and no other.
     assert key.take(material) == shown
-    key.refuses("IncorrectKeyMaterialException", None, make_material(spec))
+    key.refuses("IncorrectKeyMaterialException", None, other)
 
 
 @pytest.mark.parametrize("algorithm", ["RSAES_PKCS1_V1_5", "SM2PKE"])

@@ -41,16 +41,20 @@ needs_mapper = pytest.mark.skipif(
 
 
 class Machine(Shell):
-    """A shell with strongroom-volume, a KMS key, and the unencrypted disk `plain`."""
+    """A shell with strongroom-volume, the unencrypted disk `plain`, and the KMS key of `original` or a new one."""
 
-    def __init__(self, folder: pathlib.Path) -> None:
+    def __init__(self, folder: pathlib.Path, original: "Machine | None" = None) -> None:
         super().__init__(folder)
         (folder / "programs/strongroom-volume").symlink_to(SCRIPT)
         (folder / "temporary").mkdir()
         (folder / "plain").write_bytes(CONTENT)
         self.environment["TMPDIR"] = str(folder / "temporary")
+        self.original = original
+        if original:
+            self.environment["AWS_ACCESS_KEY_ID"] = original.environment["AWS_ACCESS_KEY_ID"]
         self.kms = self.client("us-east-1")
-        self.key = self.environment["KEY"] = self.kms.create_key()["KeyMetadata"]["Arn"]
+        self.key: str = original.key if original else self.kms.create_key()["KeyMetadata"]["Arn"]
+        self.environment["KEY"] = self.key
 
     def client(self, region: str) -> Any:  # noqa: ANN401
         account = self.environment["AWS_ACCESS_KEY_ID"]
@@ -67,8 +71,11 @@ class Machine(Shell):
         return self.folder / name
 
     def encrypted(self, name: str) -> None:
-        self.blank(name)
-        self.run(f'strongroom-volume encrypt plain {name} --key "$KEY"')
+        if self.original:
+            shutil.copyfile(self.original.folder / "volume", self.folder / name)
+        else:
+            self.blank(name)
+            self.run(f'strongroom-volume encrypt plain {name} --key "$KEY"')
 
     def digest(self, name: str) -> bytes:
         return hashlib.sha256((self.folder / name).read_bytes()).digest()
@@ -114,9 +121,19 @@ class Machine(Shell):
             self.run(f"losetup --detach {device}")
 
 
+@pytest.fixture(scope="module")
+def original(tmp_path_factory: pytest.TempPathFactory) -> Machine:
+    """Encrypts the volume that the tests copy."""
+    machine = Machine(tmp_path_factory.mktemp("original"))
+    machine.encrypted("volume")
+    return machine
+
+
 @pytest.fixture
-def machine(tmp_path: pathlib.Path) -> Machine:
-    return Machine(tmp_path)
+def machine(tmp_path: pathlib.Path, original: Machine) -> Machine:
+    # An earlier test may have disabled it.
+    original.kms.enable_key(KeyId=original.key)
+    return Machine(tmp_path, original)
 
 
 @needs_root
