@@ -21,13 +21,13 @@ STORE_KEYS = ("gateway", "store-secret")
 
 
 def eventually(condition: Callable[[], object]) -> None:
-    """Polls for a state that another process reaches without notice."""
-    deadline = time.monotonic() + 120
-    while time.monotonic() < deadline:
+    """Polls for a state that another process reaches without notice, less often the longer it takes."""
+    start = time.monotonic()
+    while (waited := time.monotonic() - start) < 120:
         with contextlib.suppress(OSError):
             if condition():
                 return
-        time.sleep(0.05)
+        time.sleep(min(max(0.05, waited / 10), 0.5))
     raise AssertionError("the condition was never met")
 
 
