@@ -7,7 +7,6 @@ import pathlib
 import re
 import subprocess
 import sys
-import tarfile
 import xml.etree.ElementTree as ElementTree
 from dataclasses import dataclass
 
@@ -30,8 +29,9 @@ class Suite:
 
     def run(self, place: pathlib.Path, environment: dict[str, str]) -> str:
         """Runs the suite in a new folder, and tells the result; fails where that is not as expected."""
-        with tarfile.open(self._source()) as archive:
-            archive.extractall(place, filter="data")
+        # The tarfile module of Debian 12 has no extraction filters.
+        place.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["tar", "--extract", "--no-same-owner", "--file", self._source()], cwd=place, check=True)
         [root] = place.iterdir()
         for file in (root / self.folder).rglob("*.py"):
             text = file.read_text()
