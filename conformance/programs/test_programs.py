@@ -1,9 +1,12 @@
 """Programs of others that use keys, configured and run as the pages of `recipes/` say: those that take their time."""
 
+import os
 import pathlib
+import shutil
+import subprocess
 
 import pytest
-from pages import AS_ROOT, DISABLE, Shell, answering, blocks, free_ports, user_of_key
+from pages import AS_ROOT, DISABLE, ROOT, Shell, answering, blocks, free_ports, user_of_key
 
 # Each command of the AWS CLI takes seconds on a busy machine.
 pytestmark = pytest.mark.timeout(600)
@@ -56,3 +59,18 @@ def test_ansible(tmp_path: pathlib.Path) -> None:
     key = "aws kms describe-key --key-id alias/orders --query KeyMetadata.KeyId --output text"
     grants = f'aws kms list-grants --key-id "$({key})" --query "Grants[].Operations[]" --output text'
     assert sorted(shell.run(grants).split()) == ["Decrypt", "Encrypt", "GenerateDataKey"]
+
+
+@pytest.mark.timeout(3600)
+def test_rust(tmp_path: pathlib.Path) -> None:
+    programs = pathlib.Path(os.environ["STRONGROOM"]).parent
+    done = subprocess.run(
+        ["cargo", "test", "--locked", "--target-dir", programs.with_name("recipes")],
+        cwd=shutil.copytree(ROOT / "recipes/rust", tmp_path / "rust"),
+        env=os.environ | {"PATH": os.pathsep.join([str(programs), os.environ["PATH"]])},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "1 passed" in done.stdout

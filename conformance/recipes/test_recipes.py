@@ -3,11 +3,13 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 
 import aws_cli
+import dev_server
 import pytest
 import yaml
 
@@ -59,11 +61,16 @@ def test_javascript(run, tmp_path):
     assert b"# pass 1" in run("node", "--test", "--test-reporter=tap", folder=folder)
 
 
-@pytest.mark.timeout(SECONDS_MAX)
-def test_rust(run, tmp_path):
-    target = pathlib.Path(os.environ["STRONGROOM"]).parents[1] / "recipes"
-    command = ("cargo", "test", "--locked", "--target-dir", target)
-    assert b"1 passed" in run(*command, folder=copied("rust", tmp_path))
+def test_rust_recipe_starts_a_server():
+    """The suite `programs` compiles and runs the recipe."""
+    [arguments] = re.findall(r"\.args\((\[.*\])\)", (RECIPES / "rust/tests/kms.rs").read_text())
+    with subprocess.Popen([os.environ["STRONGROOM"], *json.loads(arguments)], stdout=subprocess.PIPE) as server:
+        try:
+            kms = dev_server.client(json.loads(server.stdout.readline())["endpoint"], "kms", "test")
+            sealed = kms.encrypt(KeyId=kms.create_key()["KeyMetadata"]["KeyId"], Plaintext=b"secret")
+            assert kms.decrypt(CiphertextBlob=sealed["CiphertextBlob"])["Plaintext"] == b"secret"
+        finally:
+            server.terminate()
 
 
 def test_encryption_sdk(run, key):
