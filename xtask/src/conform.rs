@@ -35,6 +35,7 @@ const SUITES: &[(&str, Client)] = &[
     ("console", Client::Python("console")),
     ("s3", Client::Python("s3")),
     ("certificates", Client::Python("certificates")),
+    ("hardware", Client::Python("hardware")),
     ("hsm", Client::Python("hsm")),
     ("cli", Client::Python("cli")),
     ("cloudhsm", Client::Python("cloudhsm")),
@@ -50,6 +51,7 @@ const SUITES: &[(&str, Client)] = &[
 /// every kind of key, the vectors of others, recipes with programs that are slow, and faults on several nodes.
 const LONG: &[(&str, &str)] = &[
     ("nodes-long", "nodes/long"),
+    ("hardware-long", "hardware/long"),
     ("table", "python/table"),
     ("vectors", "python/vectors"),
     ("programs", "programs"),
@@ -154,15 +156,6 @@ pub(crate) fn jobs_for_a_change() -> Outcome<Vec<Job<'static>>> {
     jobs(SUITES.iter().copied(), FOR_A_CHANGE)
 }
 
-/// Compiles the dependencies of `recipes/rust` for its test, on processors that are otherwise idle.
-pub(crate) fn build_rust_recipe() -> Outcome<()> {
-    let mut command = Command::new("nice");
-    command.arg(cargo().get_program()).envs(RECIPE_PROFILE);
-    command.args(["test", "--locked", "--no-run", "--quiet", "--target-dir"]);
-    command.arg(target()?.join("recipes"));
-    run_buffered(command.current_dir(root().join("recipes/rust")))
-}
-
 /// Builds the programs, and returns a job for each of `suites`.
 fn jobs(
     suites: impl Iterator<Item = (&'static str, Client)>,
@@ -223,7 +216,7 @@ fn command(client: Client) -> Outcome<Command> {
             path.push(":");
             path.push(std::env::var_os("PATH").unwrap_or_default());
             let mut command = pytest("programs")?;
-            command.env("PATH", path);
+            command.env("PATH", path).envs(RECIPE_PROFILE);
             let kubernetes = tools::install_kube_apiserver()?;
             command.env("KUBE_APISERVER", kubernetes.join("kube-apiserver"));
             let list = root().join("bench/peers/moto.txt");
@@ -237,6 +230,10 @@ fn command(client: Client) -> Outcome<Command> {
             // Only a test build has a clock that tests can move.
             command.env("STRONGROOM_TEST_BUILD", build_debug()?.join("strongroom"));
             Ok(command)
+        }
+        Client::Python(folder @ ("hardware" | "hardware/long")) => {
+            tools::install_for_hardware()?;
+            pytest(folder)
         }
         Client::Python("secrets") => {
             tools::install_databases()?;
@@ -254,9 +251,7 @@ fn command(client: Client) -> Outcome<Command> {
         Client::Python(folder) => pytest(folder),
         Client::Recipes => {
             install_node_packages()?;
-            let mut command = pytest("recipes")?;
-            command.envs(RECIPE_PROFILE);
-            Ok(command)
+            pytest("recipes")
         }
         Client::Races => {
             let mut command = pytest("cloudhsm/test_races.py")?;
@@ -299,7 +294,8 @@ pub(crate) fn python_programs() -> Outcome<PathBuf> {
     static PROGRAMS: OnceLock<Outcome<PathBuf>> = OnceLock::new();
     let install = || {
         let (folder, list) = (folder_of(".venv"), folder_of("requirements.txt"));
-        environment(&folder, &list, &["python3"])
+        // Debian's build is profile-optimized, unlike a default build from source.
+        environment(&folder, &list, &["/usr/bin/python3.11", "python3"])
     };
     PROGRAMS.get_or_init(install).clone()
 }

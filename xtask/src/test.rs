@@ -72,7 +72,6 @@ fn prepare() -> Outcome<Proof> {
             ("Node packages", conform::install_node_packages),
             ("console lints", console::lint),
         ]),
-        in_order(&[("Rust recipe build", conform::build_rust_recipe)]),
     ])
 }
 

@@ -35,6 +35,8 @@ const FOR_TESTS: &[Tool] = &[
     tool(&["kill", "-l"], "procps", "kill of procps"),
     OPENSC,
     SOFTHSM,
+    SWTPM,
+    TPM2_TOOLS,
     tool(&["p11tool", "--version"], "gnutls-bin", "p11tool of GnuTLS"),
     tool(
         &["sh", "-c", "command -v certutil && command -v modutil"],
@@ -151,10 +153,16 @@ const STRACE: Tool = tool(&["strace", "-V"], "strace", "strace 6 or newer");
 const ETCD: Tool = tool(&["etcd", "--version"], "etcd-server", "etcd 3.4 or newer");
 const ETCDCTL: Tool = tool(&["etcdctl", "version"], "etcd-client", "etcdctl");
 const HAPROXY: Tool = tool(&["/usr/sbin/haproxy", "-v"], "haproxy", "HAProxy");
-const CHROMIUM: Tool = tool(&["chromium", "--version"], "chromium", "Chromium");
+const CHROMIUM: Tool = tool(
+    &["chromium-headless-shell", "--version"],
+    "chromium-headless-shell",
+    "Chromium's headless shell",
+);
 const CURL: Tool = tool(&["curl", "--version"], "curl", "curl");
 const JQ: Tool = tool(&["jq", "--version"], "jq", "jq");
 const SOFTHSM: Tool = tool(&["softhsm2-util", "--version"], "softhsm2", "SoftHSM 2");
+const SWTPM: Tool = tool(&["swtpm", "--version"], "swtpm", "swtpm");
+const TPM2_TOOLS: Tool = tool(&["tpm2", "getcap", "--version"], "tpm2-tools", "tpm2-tools");
 const VALGRIND: Tool = tool(
     &["valgrind", "--version"],
     "valgrind",
@@ -230,6 +238,11 @@ pub(crate) fn install_for_package() -> Outcome<()> {
 /// Installs what the tests and the benchmark of several nodes need.
 pub(crate) fn install_for_nodes() -> Outcome<()> {
     install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])
+}
+
+/// Installs the simulators of a TPM and of a token, and the programs that inspect them.
+pub(crate) fn install_for_hardware() -> Outcome<()> {
+    install(&[OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE])
 }
 
 /// Installs what the tests and the benchmark of the web console need.

@@ -60,8 +60,18 @@ fn found(memory: &[u8]) -> Vec<&'static str> {
 fn found_by_prefix(memory: &[u8], length: usize) -> Vec<&'static str> {
     let found = |seed| {
         let pattern = pattern(seed);
-        let mut places = memory.iter().enumerate();
-        places.any(|(at, byte)| *byte == pattern[0] && memory[at..].starts_with(&pattern[..length]))
+        let prefix = &pattern[..length];
+        // A loop over the bytes takes seconds in an unoptimized build.
+        // SAFETY: each pointer and its length come from one slice.
+        let at = unsafe {
+            libc::memmem(
+                memory.as_ptr().cast(),
+                memory.len(),
+                prefix.as_ptr().cast(),
+                prefix.len(),
+            )
+        };
+        !at.is_null()
     };
     PLACES
         .iter()
