@@ -1,0 +1,67 @@
+"""The slots that three nodes share. hardware/long kills a node at every step of a change."""
+
+import pathlib
+from collections.abc import Iterator
+
+import pytest
+from nodes import running
+from slot_kills import interrupt
+from slots import SHARES, Server
+from swtpm import Swtpm
+
+
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Server]]:
+    with running(tmp_path_factory.mktemp("slots")) as nodes:
+        yield [Server(node) for node in nodes]
+
+
+def by_role(servers: list[Server]) -> list[Server]:
+    """The leader first."""
+    leader = servers[0].node.nodes.leader()
+    return sorted(servers, key=lambda server: server.node is not leader)
+
+
+def test_a_slot_stays_until_every_node_has_opened_another(servers: list[Server]) -> None:
+    leader, follower, dependent = by_role(servers)
+    follower.add("old", *SHARES)
+    dependent.configure(file="old")
+    assert dependent.restart() == "old"
+    refusal = follower.remove("old", status=1)
+    assert f"node {dependent.node.name} cannot take the change: it has opened no other slot" in refusal
+    assert refusal.count("cannot take the change") == 1
+    assert "old" in leader.slots()
+
+    dependent.test("initial")
+    dependent.configure(file="initial")
+    follower.remove("old")
+    assert [list(server.slots()) for server in servers] == [["initial"]] * 3
+    # The node opens later versions with the slot that it has tested.
+    leader.node.command("domain", "rotate")
+    dependent.encrypt()
+    dependent.check_data()
+    assert len({server.seal_path.read_bytes() for server in servers}) == 1
+
+
+def test_a_node_that_is_killed_before_it_installs_a_change_does_so_when_it_returns(servers: list[Server]) -> None:
+    *_, victim = ordered = by_role(servers)
+    assert interrupt(ordered, victim.node, "remove", 1, "hsm.seal.new")
+
+
+def test_each_node_has_its_own_tpm_and_node_remove_names_its_slot(servers: list[Server], folder: pathlib.Path) -> None:
+    leader, staying, leaving = by_role(servers)
+    with Swtpm(folder / "one") as one, Swtpm(folder / "two") as two:
+        for server, tpm in [(leaving, one), (staying, two)]:
+            server.configure(tpm=tpm)
+            server.add(f"tpm-{server.node.name}", "--tpm")
+        own, other = f"tpm-{staying.node.name}", f"tpm-{leaving.node.name}"
+        assert leader.slots()[own]["node"] == staying.node.name
+        assert staying.restart() == own
+
+        leaving.stop()
+        assert f"node {leaving.node.name}" in leader.remove(other, status=1)
+        printed = leader.node.command("node", "remove", leaving.node.name)
+        assert f"strongroom slot remove {other} " in printed and own not in printed
+        leader.remove(other)
+        assert list(staying.slots()) == ["initial", own]
+        assert staying.restart() == own
