@@ -16,7 +16,7 @@ use crate::delivery::Configured;
 use crate::input::fields;
 use crate::server::LogFormat;
 use crate::{
-    Failed, cluster, documents, rotation_functions, secret_source, webhooks, xks_endpoints,
+    Failed, cluster, documents, rotation_functions, secret_source, tokens, webhooks, xks_endpoints,
     xks_proxy,
 };
 
@@ -78,6 +78,9 @@ pub(crate) struct Config {
     /// The proxies that external key stores may use.
     #[serde(default)]
     pub(crate) xks_endpoint: Vec<xks_endpoints::XksEndpoint>,
+    /// The PKCS#11 tokens that custom key stores may use.
+    #[serde(default)]
+    pub(crate) token: Vec<tokens::Token>,
     /// The listener for clients of Vault's KV API.
     pub(crate) vault: Option<Vault>,
     /// The listener for certificate revocation lists.
@@ -270,6 +273,9 @@ pub(crate) fn read(path: &Path) -> Result<Config, Failed> {
     }
     for endpoint in &mut config.xks_endpoint {
         endpoint.place(folder)?;
+    }
+    for token in &mut config.token {
+        token.place(folder)?;
     }
     for service in &mut config.service {
         place_file(&config.data, "[[service]] socket", &mut service.socket)?;

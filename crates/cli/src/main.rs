@@ -28,6 +28,7 @@ mod secret_source;
 mod seed;
 mod server;
 mod table;
+mod tokens;
 mod webhooks;
 mod xks_endpoints;
 mod xks_proxy;

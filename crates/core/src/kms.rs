@@ -1,6 +1,7 @@
 //! The open service: everything that exists only while the domain is unsealed.
 
 use std::ops::Deref;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -70,8 +71,18 @@ pub struct Settings {
     pub acme_url: Option<Arc<str>>,
     /// The proxies that external key stores may use.
     pub xks_endpoints: Arc<XksEndpoints>,
+    /// The PKCS#11 tokens that custom key stores may use.
+    pub tokens: Arc<[TokenSocket]>,
     /// What a development server does otherwise; production has none.
     pub development: Option<Arc<dyn Hooks>>,
+}
+
+/// A `strongroom-token`, which custom key stores know by a cluster ID.
+pub struct TokenSocket {
+    pub cluster: String,
+    /// The account that may use it, or `None` for every account of a development server.
+    pub account: Option<AccountId>,
+    pub socket: PathBuf,
 }
 
 impl Settings {
@@ -88,6 +99,7 @@ impl Settings {
             webhooks: Arc::default(),
             acme_url: None,
             xks_endpoints: Arc::default(),
+            tokens: Arc::default(),
             development: None,
         }
     }

@@ -31,8 +31,8 @@ use crate::output::Standard;
 use crate::s3_process::{S3Process, Sockets};
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server, webhooks,
-    xks_endpoints,
+    Failed, config, console, input, ownership, pkcs11, rotation_functions, seed, server, tokens,
+    webhooks, xks_endpoints,
 };
 
 pub(crate) const KEY_FILE: &str = "dev.key";
@@ -99,6 +99,10 @@ pub(crate) struct Arguments {
     webhook: Vec<webhooks::Webhook>,
     #[command(flatten)]
     xks: xks_endpoints::XksArguments,
+    /// Allow custom key stores to use the strongroom-token at this socket, under this cluster ID;
+    /// may be repeated
+    #[arg(long, value_name = "CLUSTER_ID=SOCKET", value_parser = tokens::Token::parse_option)]
+    token: Vec<tokens::Token>,
     /// Inject faults and apply quotas from this TOML file (docs/reference/faults.md)
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -160,6 +164,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
     let (xks_proxy, renewals) = xks_proxy.transpose()?.unzip();
     let webhooks = webhooks::open(&arguments.webhook)?;
     let xks_endpoints = arguments.xks.open()?;
+    let tokens = tokens::open(&arguments.token)?;
     check_encoding(arguments, data)?;
     // Rejects a path that is too long before the folder is created.
     admin::socket_path(data)?;
@@ -185,6 +190,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), Faile
             webhooks,
             acme_url: None,
             xks_endpoints,
+            tokens,
             development: Some(Arc::new(development)),
         },
         folder,

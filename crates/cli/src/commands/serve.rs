@@ -30,8 +30,8 @@ use crate::secret_source::Sources;
 use crate::secret_source::errand::ByErrand;
 use crate::server::Addresses;
 use crate::{
-    Failed, config, console, operator, output, ownership, rotation_functions, server, webhooks,
-    xks_endpoints, xks_proxy,
+    Failed, config, console, operator, output, ownership, rotation_functions, server, tokens,
+    webhooks, xks_endpoints, xks_proxy,
 };
 
 /// Where HSMs are reached if no folder is named, in the data folder.
@@ -138,6 +138,7 @@ fn options(
             webhooks: webhooks::open(&config.webhook)?,
             acme_url: None,
             xks_endpoints: xks_endpoints::open(&config.xks_endpoint)?,
+            tokens: tokens::open(&config.token)?,
             development: None,
         },
         folder: Folder::open(&config.data, Kind::Server)?,

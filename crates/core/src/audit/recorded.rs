@@ -8,7 +8,7 @@ use strongroom_aws::json::{self, Json};
 use strongroom_aws::kms::DateType;
 use strongroom_aws::shape::{self, Kind, Member, Model, Path, Sensitivity, Shape, Violations};
 use strongroom_aws::time::java_medium;
-use strongroom_base::UnixMillis;
+use strongroom_base::{UnixMillis, hex};
 
 use crate::operation::{Input, Service};
 use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
@@ -119,6 +119,7 @@ pub fn key_store(link: &KeyStoreLink) -> Vec<(String, Value)> {
     let (name, value) = match &link.backing_key {
         BackingKey::Handle(handle) => ("keyHandle", format!("{handle:#018x}")),
         BackingKey::External(id) => ("externalKeyId", id.clone()),
+        BackingKey::Token(object) => ("keyHandle", hex::encode(&object.name)),
     };
     let members = [("customKeyStoreId", link.store.clone()), (name, value)];
     Vec::from(members.map(|(name, text)| (name.to_owned(), Value::Text(text))))

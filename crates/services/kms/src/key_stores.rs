@@ -1,5 +1,5 @@
-//! Custom key stores: KMS keys whose material is in a CloudHSM cluster of this server, or that also
-//! need an external key behind an XKS proxy.
+//! Custom key stores: KMS keys whose material is in a CloudHSM cluster of this server or in a
+//! PKCS#11 token, or that also need an external key behind an XKS proxy.
 //!
 //! Nothing that a store has decrypted is cached, so its owner can revoke access at any time.
 
@@ -14,6 +14,8 @@ mod monitor;
 mod proxy;
 mod rules;
 mod settings;
+mod signer;
+mod token;
 
 pub(super) use cipher::{StoreKey, generate_random};
 pub(super) use connection::{ConnectCustomKeyStore, DisconnectCustomKeyStore};
@@ -22,3 +24,4 @@ pub(super) use keys::{NewKey, check_create_key};
 pub(super) use lifecycle::{CreateCustomKeyStore, DeleteCustomKeyStore, UpdateCustomKeyStore};
 pub(crate) use monitor::tick;
 pub(super) use rules::{require_available, require_none};
+pub use signer::{TokenSigner, token_public_key};

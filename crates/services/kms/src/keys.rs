@@ -63,9 +63,9 @@ impl Operation for CreateKey {
     type Output = CreateKeyResponse;
 
     fn check(input: &CreateKeyRequest) -> Result<(), Refusal> {
-        let (spec, _) = spec_and_usage(input)?;
+        let (spec, usage) = spec_and_usage(input)?;
         require_importable(input, spec)?;
-        key_stores::check_create_key(input, spec)?;
+        key_stores::check_create_key(input, spec, usage)?;
         tags::check(input.tags.as_ref())
     }
 

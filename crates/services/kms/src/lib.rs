@@ -37,6 +37,8 @@ mod tags;
 mod usage;
 pub mod uses;
 
+pub use key_stores::{TokenSigner, token_public_key};
+
 /// The operations and background work of KMS.
 pub static DEFINITION: Definition = Definition {
     jobs: &[Job {
@@ -135,7 +137,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "CreateCustomKeyStore",
-        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created.",
+        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created. The cluster ID of a PKCS#11 token takes no KeyStorePassword or TrustAnchorCertificate.",
     ),
     (
         "CreateGrant",
@@ -143,7 +145,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "CreateKey",
-        "If the policy is malformed, the error message gives the reason.",
+        "If the policy is malformed, the error message gives the reason. A key store with a PKCS#11 token also holds RSA and ECDSA signing keys.",
     ),
     (
         "Decrypt",

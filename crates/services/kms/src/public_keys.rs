@@ -11,6 +11,7 @@ use strongroom_core::storage::spec::Family;
 use strongroom_hsm_api::command as hsm;
 
 use super::cryptography::{carried_out, key_arn, material_in_use};
+use super::key_stores::token_public_key;
 
 /// KMS API, GetPublicKey. A disabled key's public half may be read: it is no secret, and others have it.
 pub(super) struct GetPublicKey;
@@ -32,13 +33,19 @@ impl Operation for GetPublicKey {
                 return Err(refuse(KmsException::UnsupportedOperation));
             }
         }
-        let (_, token) = material_in_use(&request, key)?;
-        let command = hsm::GetPublicKey { token };
-        let public = carried_out(request.kms().key_process.call(&command)).await?;
+        let der = if let Some(der) = token_public_key(key) {
+            der.to_vec()
+        } else {
+            let (_, token) = material_in_use(&request, key)?;
+            let command = hsm::GetPublicKey { token };
+            carried_out(request.kms().key_process.call(&command))
+                .await?
+                .der
+        };
         let algorithms = key.algorithms();
         Ok(GetPublicKeyResponse {
             key_id: Some(key_arn(key)),
-            public_key: Some(PublicKeyType(public.der)),
+            public_key: Some(PublicKeyType(der)),
             customer_master_key_spec: Some(EchoedKeySpec(key.record.spec.wire())),
             key_spec: Some(key.record.spec.wire()),
             key_usage: Some(key.record.usage.wire()),

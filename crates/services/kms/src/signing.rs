@@ -17,6 +17,7 @@ use strongroom_hsm_api::scheme::{SignatureInput, SignatureScheme};
 use super::cryptography::{
     carried_out, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
+use super::key_stores::TokenSigner;
 
 /// KMS API, Sign.
 pub(super) struct Sign;
@@ -42,17 +43,24 @@ impl Operation for Sign {
             input.message_type,
             message,
         )?;
-        let command = hsm::Sign {
-            token: signing.token,
-            scheme: signing.scheme,
-            input: signing.input,
-            message,
+        let signature = match &signing.signer {
+            Signer::KeyProcess(token) => {
+                let command = hsm::Sign {
+                    token,
+                    scheme: signing.scheme,
+                    input: signing.input,
+                    message,
+                };
+                carried_out(request.kms().key_process.call(&command))
+                    .await?
+                    .signature
+            }
+            Signer::Store(signer) => signer.sign(signing.scheme, signing.input, message).await?,
         };
-        let made = carried_out(request.kms().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(SignResponse {
             key_id: Some(key_arn(signing.key)),
-            signature: Some(CiphertextType(made.signature)),
+            signature: Some(CiphertextType(signature)),
             signing_algorithm: Some(input.signing_algorithm),
         })
     }
@@ -82,14 +90,22 @@ impl Operation for Verify {
             input.message_type,
             message,
         )?;
-        let command = hsm::Verify {
-            token: signing.token,
-            scheme: signing.scheme,
-            input: signing.input,
-            message,
-            signature: &input.signature.0,
-        };
-        carried_out(request.kms().key_process.call(&command)).await?;
+        let signature = &input.signature.0;
+        match &signing.signer {
+            Signer::KeyProcess(token) => {
+                let command = hsm::Verify {
+                    token,
+                    scheme: signing.scheme,
+                    input: signing.input,
+                    message,
+                    signature,
+                };
+                carried_out(request.kms().key_process.call(&command)).await?;
+            }
+            Signer::Store(signer) => {
+                signer.verify(signing.scheme, signing.input, message, signature)?
+            }
+        }
         would_have_succeeded(input.dry_run)?;
         Ok(VerifyResponse {
             key_id: Some(key_arn(signing.key)),
@@ -113,9 +129,16 @@ fn signing_keys(
 /// What Sign and Verify begin with: a key, an algorithm and a message that fit each other.
 struct Signing<'k> {
     key: &'k Key,
-    token: &'k [u8],
+    signer: Signer<'k>,
     scheme: SignatureScheme,
     input: SignatureInput,
+}
+
+/// What holds the private key.
+enum Signer<'k> {
+    /// The key process, with this token.
+    KeyProcess(&'k [u8]),
+    Store(TokenSigner<'k>),
 }
 
 impl<'k> Signing<'k> {
@@ -129,10 +152,16 @@ impl<'k> Signing<'k> {
         key.require_signing_algorithm(algorithm)?;
         let message_type = message_type.unwrap_or(MessageType::Raw);
         let input = signature_input(key, algorithm, message_type, message)?;
-        let (_, token) = material_in_use(request, key)?;
+        let signer = match TokenSigner::of(request.kms(), key)? {
+            Some(signer) => {
+                signer.note(request.call());
+                Signer::Store(signer)
+            }
+            None => Signer::KeyProcess(material_in_use(request, key)?.1),
+        };
         Ok(Self {
             key,
-            token,
+            signer,
             scheme: signature_scheme(algorithm),
             input,
         })

@@ -71,6 +71,12 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
         ("[[webhook]]", json!(topics)),
         ("[[xks_endpoint]]", json!(endpoints)),
     ];
+    let tokens = config.token.iter();
+    let tokens: BTreeMap<_, _> = tokens
+        .map(|token| (&token.cluster_id, &token.account))
+        .collect();
+    // Left out if there are none, so that nodes of earlier versions do not seem to differ.
+    let tokens = (!tokens.is_empty()).then(|| ("[[token]]", json!(tokens)));
     let providers = config.oidc.iter();
     let providers =
         providers.map(|it| (it.issuer.clone(), (it.audiences.clone(), it.keys.clone())));
@@ -83,7 +89,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
             ("[[oidc]]", providers.collect()),
             ("attestation_roots", json!(roots.as_deref().map(content))),
         ];
-        let all = fixed.iter().chain(&from_files);
+        let all = fixed.iter().chain(&tokens).chain(&from_files);
         all.map(|(name, value)| ((*name).to_owned(), digest(value.to_string().as_bytes())))
             .collect()
     }

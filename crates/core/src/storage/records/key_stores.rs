@@ -53,6 +53,16 @@ pub enum Backend {
     Cluster(#[n(0)] ClusterSettings),
     #[n(2)]
     Proxy(#[n(0)] ProxySettings),
+    #[n(3)]
+    Token(#[n(0)] TokenSettings),
+}
+
+/// The settings of an AWS_CLOUDHSM store whose keys are in a PKCS#11 token.
+#[derive(Clone, Encode, Decode)]
+pub struct TokenSettings {
+    /// The cluster ID of a `[[token]]` table.
+    #[n(0)]
+    pub cluster: String,
 }
 
 /// The settings of an AWS_CLOUDHSM store.
@@ -130,7 +140,7 @@ pub struct KeyStoreLink {
     pub backing_key: BackingKey,
 }
 
-/// A key in a cluster or in an external key manager.
+/// A key in a cluster, an external key manager or a token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum BackingKey {
     /// The handle of an HSM key. It is the same in restored clusters and after replication.
@@ -139,6 +149,20 @@ pub enum BackingKey {
     /// An XksKeyId.
     #[n(2)]
     External(#[n(0)] String),
+    /// Boxed, so that it does not enlarge the records of other keys.
+    #[n(3)]
+    Token(#[n(0)] Box<TokenKey>),
+}
+
+/// A key in a PKCS#11 token.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct TokenKey {
+    /// The random part of its `CKA_ID`.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub name: [u8; 16],
+    /// The DER SubjectPublicKeyInfo of a signing key; empty for a symmetric key.
+    #[cbor(n(1), with = "minicbor::bytes")]
+    pub public_key: Vec<u8>,
 }
 
 /// That a KMS key is in a store.
@@ -148,13 +172,17 @@ pub(crate) struct KeyStoreKeyRecord {
     pub key: KeyId,
 }
 
-/// The HSM key of a deleted KMS key, until the cluster has destroyed it.
+/// The HSM key of a deleted KMS key, until the cluster or token has destroyed it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DiscardedHsmKeyRecord {
     #[cbor(n(0), with = "text")]
     pub key: KeyId,
+    /// 0 for a key in a token.
     #[n(1)]
     pub handle: u64,
+    /// The name of a key in a token.
+    #[cbor(n(2), with = "minicbor::bytes")]
+    pub token_key: Option<[u8; 16]>,
 }
 
 records!(KeyStoreRecord, KeyStoreKeyRecord, DiscardedHsmKeyRecord);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
+use strongroom_base::hex;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Expect, Name, Table};
 
@@ -175,11 +176,17 @@ impl Changes {
         };
         let store = KeyStoreName::of_key(key, link);
         let changes = self.delete(store.member_name(Table::KeyStoreKeys, member(key, link)), 1);
-        let BackingKey::Handle(handle) = link.backing_key else {
-            return changes;
+        let (handle, token_key) = match &link.backing_key {
+            BackingKey::Handle(handle) => (*handle, None),
+            BackingKey::Token(object) => (0, Some(object.name)),
+            BackingKey::External(_) => return changes,
         };
         let key = key.id.clone();
-        let discarded = DiscardedHsmKeyRecord { key, handle };
+        let discarded = DiscardedHsmKeyRecord {
+            key,
+            handle,
+            token_key,
+        };
         changes.put(
             discarded_name(&store, &discarded),
             Expect::Absent,
@@ -199,11 +206,15 @@ impl Changes {
 /// An external key can belong to only one KMS key of a store, so its id names the entry.
 fn member<'k>(key: &'k KeyRecord, link: &'k KeyStoreLink) -> &'k str {
     match &link.backing_key {
-        BackingKey::Handle(_) => key.id.as_str(),
+        BackingKey::Handle(_) | BackingKey::Token(_) => key.id.as_str(),
         BackingKey::External(id) => id,
     }
 }
 
 fn discarded_name(store: &KeyStoreName, discarded: &DiscardedHsmKeyRecord) -> Name {
-    store.member_name(Table::DiscardedHsmKeys, &discarded.handle.to_string())
+    let member = match &discarded.token_key {
+        Some(name) => hex::encode(name),
+        None => discarded.handle.to_string(),
+    };
+    store.member_name(Table::DiscardedHsmKeys, &member)
 }

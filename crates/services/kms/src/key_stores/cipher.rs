@@ -25,12 +25,14 @@ use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_hsm_api::scheme::EncryptionScheme;
 use strongroom_service_cloudhsm::crypto_user::UserError;
+use strongroom_token_api::protocol::KeyName;
 use strongroom_workers::BoxFuture;
 
 use super::cluster::{self, Cluster};
-use super::formats::{ClusterCiphertext, ProxyCiphertext};
+use super::formats::{ClusterCiphertext, ProxyCiphertext, TokenCiphertext, hashed_aad};
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{find, require_available_in, require_state, store_of};
+use super::token::{Token, TokenError};
 use crate::cryptography::{carried_out, refusal};
 
 /// A plaintext, or its encryption for a recipient.
@@ -52,6 +54,8 @@ enum Engine<'e> {
     Cluster(Cluster<'e>, u64),
     /// With the token for the inner encryption.
     Proxy(ExternalKey<'e>, &'e [u8]),
+    /// With the name of the key in the PKCS#11 token.
+    Token(Arc<Token>, KeyName),
 }
 
 impl<'k> StoreKey<'k> {
@@ -102,6 +106,16 @@ impl<'k> StoreKey<'k> {
                     self.wrap(&external, Maker::Encrypt, context, &inner.ciphertext)
                         .await
                 }
+                Engine::Token(token, key) => {
+                    let header = TokenCiphertext::header(Maker::Encrypt, &self.material.id);
+                    let output = token
+                        .encrypt(key, &hashed_aad(&header, context), plaintext)
+                        .await;
+                    Ok(TokenCiphertext::write(
+                        header,
+                        &output.map_err(TokenError::in_use)?,
+                    ))
+                }
             }
         })
     }
@@ -133,6 +147,14 @@ impl<'k> StoreKey<'k> {
                         }
                         Err(error) => Err(refusal(error)),
                     }
+                }
+                Engine::Token(token, key) => {
+                    let TokenCiphertext { header, iv, data } =
+                        TokenCiphertext::read(blob).ok_or_else(invalid_ciphertext)?;
+                    let plaintext = token
+                        .decrypt(key, &hashed_aad(header, context), (iv, data))
+                        .await;
+                    address(plaintext.map_err(TokenError::in_use)?, recipient)
                 }
             }
         })
@@ -168,12 +190,20 @@ impl<'k> StoreKey<'k> {
                         .await?;
                     Ok((inner.plaintext, blob))
                 }
+                Engine::Token(token, key) => {
+                    let header = TokenCiphertext::header(Maker::DataKey, &self.material.id);
+                    let aad = hashed_aad(&header, context);
+                    let generated = token.generate_data_key(key, &aad, length).await;
+                    let generated = generated.map_err(TokenError::in_use)?;
+                    let blob = TokenCiphertext::write(header, &generated.ciphertext);
+                    Ok((address(generated.plaintext, recipient)?, blob))
+                }
             }
         })
     }
 
     /// Also audits the store, under the name `side` if the call has two keys.
-    fn engine(&self, side: &str) -> Result<Engine<'_>, Cause> {
+    fn engine(&self, side: &str) -> Result<Engine<'_>, Failure> {
         let (call, store) = (self.call, &*self.store);
         let name = match call.op.name {
             "ReEncrypt" => side,
@@ -198,9 +228,13 @@ impl<'k> StoreKey<'k> {
                 },
                 token,
             )),
-            _ => Err(Cause::Inconsistent(
-                "a key does not fit the type of its custom key store",
-            )),
+            (Backend::Token(settings), BackingKey::Token(object), None) => {
+                let token = Token::of(call.kms, store, settings).map_err(TokenError::in_use)?;
+                Ok(Engine::Token(token, object.name))
+            }
+            _ => Err(
+                Cause::Inconsistent("a key does not fit the type of its custom key store").into(),
+            ),
         }
     }
 
@@ -241,7 +275,7 @@ impl<'k> StoreKey<'k> {
         inner: &[u8],
     ) -> Result<Vec<u8>, Failure> {
         let header = ProxyCiphertext::header(maker, &self.material.id, inner);
-        let aad = ProxyCiphertext::aad(&header, context);
+        let aad = hashed_aad(&header, context);
         let outer = external.encrypt(&self.key.arn, inner, &aad).await;
         Ok(ProxyCiphertext::write(
             header,
@@ -261,7 +295,7 @@ impl<'k> StoreKey<'k> {
             digest,
             outer,
         } = ProxyCiphertext::read(blob).ok_or_else(invalid_ciphertext)?;
-        let aad = ProxyCiphertext::aad(header, context);
+        let aad = hashed_aad(header, context);
         let inner = external.decrypt(&self.key.arn, outer, aad).await;
         let inner = inner.map_err(ProxyError::in_use)?;
         match sha256(&[inner.expose()]) == *digest {
@@ -286,7 +320,7 @@ impl<'k> StoreKey<'k> {
     }
 }
 
-/// Generates random bytes in the cluster of the caller's store.
+/// Generates random bytes in the cluster or token of the caller's store.
 pub(crate) fn generate_random<'f>(
     call: &'f Call<'f>,
     id: &'f CustomKeyStoreIdType,
@@ -295,16 +329,31 @@ pub(crate) fn generate_random<'f>(
 ) -> BoxFuture<'f, Result<Plaintext, Failure>> {
     Box::pin(async move {
         let store = find(call, id)?;
-        let Backend::Cluster(settings) = &store.record.backend else {
-            let text = text::RANDOM_FROM_EXTERNAL_KEY_STORE;
-            return Err(refuse_with(KmsException::UnsupportedOperation, text));
+        let connected = require_state(&store, &[ConnectionState::Connected]);
+        let random = match &store.record.backend {
+            Backend::Cluster(settings) => {
+                connected?;
+                let random = Cluster::of(call.kms, &store, settings)
+                    .generate_random(length)
+                    .await;
+                random.map_err(|error| {
+                    cluster::failure(KmsException::CustomKeyStoreInvalidState, error)
+                })
+            }
+            Backend::Token(settings) => {
+                connected?;
+                let token = Token::of(call.kms, &store, settings).map_err(TokenError::in_store)?;
+                token
+                    .generate_random(length)
+                    .await
+                    .map_err(TokenError::in_store)
+            }
+            Backend::Proxy(_) => {
+                let text = text::RANDOM_FROM_EXTERNAL_KEY_STORE;
+                Err(refuse_with(KmsException::UnsupportedOperation, text))
+            }
         };
-        require_state(&store, &[ConnectionState::Connected])?;
-        let random = Cluster::of(call.kms, &store, settings)
-            .generate_random(length)
-            .await;
-        let failure = |error| cluster::failure(KmsException::CustomKeyStoreInvalidState, error);
-        address(random.map_err(failure)?, recipient)
+        address(random?, recipient)
     })
 }
 

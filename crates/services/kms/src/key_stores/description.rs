@@ -82,9 +82,11 @@ pub(crate) fn key_metadata(kms: &Kms, key: &Key) -> Result<KeyMetadata, Failure>
     };
     let store = store_of(kms, key, link)?;
     metadata.custom_key_store_id = Some(link.store.as_str().into());
-    if let Backend::Cluster(settings) = &store.record.backend {
-        metadata.cloud_hsm_cluster_id = Some(settings.cluster.as_str().into());
-    }
+    metadata.cloud_hsm_cluster_id = match &store.record.backend {
+        Backend::Cluster(settings) => Some(settings.cluster.as_str().into()),
+        Backend::Token(settings) => Some(settings.cluster.as_str().into()),
+        Backend::Proxy(_) => None,
+    };
     if let BackingKey::External(id) = &link.backing_key {
         let id = Some(id.as_str().into());
         metadata.xks_key_configuration = Some(XksKeyConfigurationType { id });
@@ -113,6 +115,11 @@ fn entry(store: &KeyStoreRecord) -> CustomKeyStoresListEntry {
             custom_key_store_type: Some(CustomKeyStoreType::AwsCloudHsm),
             cloud_hsm_cluster_id: Some(settings.cluster.as_str().into()),
             trust_anchor_certificate: Some(settings.trust_anchor.as_str().into()),
+            ..common
+        },
+        Backend::Token(settings) => CustomKeyStoresListEntry {
+            custom_key_store_type: Some(CustomKeyStoreType::AwsCloudHsm),
+            cloud_hsm_cluster_id: Some(settings.cluster.as_str().into()),
             ..common
         },
         Backend::Proxy(settings) => CustomKeyStoresListEntry {

@@ -3,11 +3,13 @@
 use strongroom_crypto::digest::sha256;
 use strongroom_hsm_api::ciphertext::{Maker, beginning, write_beginning};
 use strongroom_hsm_api::key::MaterialId;
+use strongroom_token_api::protocol;
 use strongroom_xks::{Ciphertext, IV_BYTES, METADATA_BYTES_MAX, TAG_BYTES};
 
 /// Format 1 is the key process's.
 const CLUSTER_FORMAT: u8 = 2;
 const PROXY_FORMAT: u8 = 3;
+const TOKEN_FORMAT: u8 = 4;
 
 /// One HSM key encrypts all messages. With 96-bit random IVs that would be safe for only 2^32.
 pub(super) const CLUSTER_IV_BYTES: usize = 16;
@@ -30,6 +32,16 @@ pub(super) struct ProxyCiphertext<'c> {
     pub outer: Ciphertext,
 }
 
+/// The parts of a ciphertext that a PKCS#11 token made. The token may choose the IV, so the header
+/// ends before it.
+pub(super) struct TokenCiphertext<'c> {
+    /// Everything up to and including the format.
+    pub header: &'c [u8],
+    pub iv: &'c [u8],
+    /// The encrypted data and the tag.
+    pub data: &'c [u8],
+}
+
 impl<'c> ClusterCiphertext<'c> {
     pub(super) fn header(
         maker: Maker,
@@ -48,12 +60,6 @@ impl<'c> ClusterCiphertext<'c> {
 impl<'c> ProxyCiphertext<'c> {
     pub(super) fn header(maker: Maker, material: &MaterialId, inner: &[u8]) -> Vec<u8> {
         header(maker, material, PROXY_FORMAT, &sha256(&[inner]))
-    }
-
-    /// Returns the additional authenticated data. It has a hash of the context, which can be longer
-    /// than a proxy must accept.
-    pub(super) fn aad(header: &[u8], context: &[u8]) -> Vec<u8> {
-        [header, &sha256(&[context])].concat()
     }
 
     /// Appends `outer` to a header.
@@ -84,6 +90,34 @@ impl<'c> ProxyCiphertext<'c> {
             outer,
         })
     }
+}
+
+impl<'c> TokenCiphertext<'c> {
+    pub(super) fn header(maker: Maker, material: &MaterialId) -> Vec<u8> {
+        header(maker, material, TOKEN_FORMAT, &[])
+    }
+
+    /// Appends the token's output to a header.
+    pub(super) fn write(mut blob: Vec<u8>, output: &protocol::Ciphertext) -> Vec<u8> {
+        blob.push(u8::try_from(output.iv.len()).unwrap_or(u8::MAX));
+        blob.extend_from_slice(&output.iv);
+        blob.extend_from_slice(&output.data);
+        blob
+    }
+
+    pub(super) fn read(blob: &'c [u8]) -> Option<Self> {
+        let (header, _, rest) = split::<0>(blob, TOKEN_FORMAT)?;
+        let (iv, data) = prefixed(rest).filter(|(iv, _)| protocol::IV_BYTES.contains(&iv.len()))?;
+        let length = data.len().checked_sub(protocol::TAG_BYTES)?;
+        let is_valid = (1..=protocol::PLAINTEXT_BYTES_MAX).contains(&length);
+        is_valid.then_some(Self { header, iv, data })
+    }
+}
+
+/// Returns the additional authenticated data for a proxy or a token. It has a hash of the context,
+/// which can be longer than they must accept.
+pub(super) fn hashed_aad(header: &[u8], context: &[u8]) -> Vec<u8> {
+    [header, &sha256(&[context])].concat()
 }
 
 fn header(maker: Maker, material: &MaterialId, format: u8, last: &[u8]) -> Vec<u8> {

@@ -11,9 +11,9 @@ use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::kms::Kms;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::key_stores::{
-    Backend, BackingKey, ClusterSettings, ConnectionState, KeyStoreLink,
+    Backend, BackingKey, ClusterSettings, ConnectionState, KeyStoreLink, TokenKey, TokenSettings,
 };
-use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, MaterialRecord};
+use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, KeyUsage, MaterialRecord};
 use strongroom_core::storage::repository::{Changes, KeyStore};
 use strongroom_hsm_api::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
@@ -22,12 +22,18 @@ use strongroom_service_cloudhsm::queries::HsmQueries;
 use super::cluster::{self, Cluster, cluster_name, require_redundancy};
 use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{lookup, require_absent, require_state, required};
+use super::signer;
+use super::token::{Token, TokenError};
 
 /// A key that its store is ready for, but that is not yet committed.
 pub(crate) struct NewKey(Arc<KeyStore>);
 
 /// Checks that the members of a request fit its origin.
-pub(crate) fn check_create_key(input: &CreateKeyRequest, spec: KeySpec) -> Result<(), Refusal> {
+pub(crate) fn check_create_key(
+    input: &CreateKeyRequest,
+    spec: KeySpec,
+    usage: KeyUsage,
+) -> Result<(), Refusal> {
     let origin = input.origin.unwrap_or(OriginType::AwsKms);
     if origin == OriginType::ExternalKeyStore {
         required(input.xks_key_id.as_ref(), "xksKeyId")?;
@@ -39,9 +45,9 @@ pub(crate) fn check_create_key(input: &CreateKeyRequest, spec: KeySpec) -> Resul
         return Ok(());
     }
     required(input.custom_key_store_id.as_ref(), "customKeyStoreId")?;
-    if spec != KeySpec::SymmetricDefault {
-        let text = text::key_spec_without_origin(spec.wire().as_str(), origin.as_str());
-        return Err(Refusal::new(KmsException::Validation, text));
+    // Only the store tells whether it has a token.
+    if origin != OriginType::AwsCloudHsm || !signer::is_supported(spec, usage) {
+        require_symmetric(spec, origin)?;
     }
     if input
         .multi_region
@@ -64,8 +70,12 @@ impl NewKey {
         let Some(id) = &input.custom_key_store_id else {
             return Ok(None);
         };
-        let store =
-            lookup(call, id)?.ok_or_else(|| refuse(KmsException::CustomKeyStoreNotFound))?;
+        let store = lookup(call, id)?;
+        let backend = store.as_ref().map(|store| &store.record.backend);
+        if record.origin == KeyOrigin::CloudHsm && !matches!(backend, Some(Backend::Token(_))) {
+            require_symmetric(record.spec, OriginType::AwsCloudHsm)?;
+        }
+        let store = store.ok_or_else(|| refuse(KmsException::CustomKeyStoreNotFound))?;
         let has_chosen_material = call.chosen_key().is_some_and(|it| !it.materials.is_empty());
         require_absent(
             &[("Chosen key material", has_chosen_material)],
@@ -75,6 +85,11 @@ impl NewKey {
             (Backend::Cluster(settings), KeyOrigin::CloudHsm, _) => {
                 require_state(&store, &[ConnectionState::Connected])?;
                 BackingKey::Handle(generate(call.kms, &store, settings, record).await?)
+            }
+            (Backend::Token(settings), KeyOrigin::CloudHsm, _) => {
+                require_state(&store, &[ConnectionState::Connected])?;
+                let object = generate_in_token(call.kms, &store, settings, record).await;
+                BackingKey::Token(Box::new(object.map_err(TokenError::in_store)?))
             }
             (Backend::Proxy(settings), KeyOrigin::ExternalKeyStore, Some(id)) => {
                 let (store, id) = (&*store, id.as_str());
@@ -120,7 +135,51 @@ impl NewKey {
             let (cluster, label) = (&settings.cluster, KeyName::of(record).arn());
             tracing::warn!(cluster, label, %error, "cannot destroy an unused HSM key; it stays in its cluster");
         }
+        if let Backend::Token(settings) = &self.0.record.backend
+            && let Some(BackingKey::Token(object)) = backing_key
+            && let Ok(token) = Token::of(kms, &self.0, settings)
+            && let Err(error) = token.destroy_key(object.name).await
+        {
+            let (cluster, label) = (&settings.cluster, KeyName::of(record).arn());
+            tracing::warn!(cluster, label, %error, "cannot destroy an unused key; it stays in its token");
+        }
     }
+}
+
+fn require_symmetric(spec: KeySpec, origin: OriginType) -> Result<(), Refusal> {
+    if spec == KeySpec::SymmetricDefault {
+        return Ok(());
+    }
+    let text = text::key_spec_without_origin(spec.wire().as_str(), origin.as_str());
+    Err(Refusal::new(KmsException::Validation, text))
+}
+
+/// Generates the key in the token, and adds its material to `record`.
+async fn generate_in_token(
+    kms: &Kms,
+    store: &KeyStore,
+    settings: &TokenSettings,
+    record: &mut KeyRecord,
+) -> Result<TokenKey, TokenError> {
+    let token = Token::of(kms, store, settings)?;
+    let (label, name) = (KeyName::of(record).arn(), kms.env.random_bytes());
+    let generated = token.generate_key(name, record.spec.token(), &label).await;
+    if let Err(TokenError::Closed) = generated {
+        let cluster = &settings.cluster;
+        tracing::warn!(
+            cluster,
+            label,
+            "strongroom-token exited while it generated a key; delete any key with this label from the token"
+        );
+    }
+    record.materials.push(MaterialRecord {
+        token: None,
+        ..MaterialRecord::new(kms.env.random_bytes(), Vec::new())
+    });
+    Ok(TokenKey {
+        name,
+        public_key: generated?,
+    })
 }
 
 /// Generates the HSM key, adds its material to `record`, and returns its handle.

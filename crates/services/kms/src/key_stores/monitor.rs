@@ -4,6 +4,7 @@
 //! No use of a key depends on it: the HSM or the proxy decides each one.
 
 mod connect;
+mod token;
 mod watch;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ use tokio::time::Instant;
 
 use super::{cluster, proxy};
 use connect::connect_cluster;
+use token::{connect_token, destroy_token_keys};
 use watch::watch_cluster;
 
 /// The time between rounds while no store is connecting or disconnecting.
@@ -63,7 +65,7 @@ pub(crate) fn tick(kms: &Arc<Kms>) -> Result<(), Failure> {
             (ConnectionState::Connecting | ConnectionState::Disconnecting, _) => {
                 progress.last_round = None
             }
-            (ConnectionState::Connected, Backend::Cluster(_)) => {}
+            (ConnectionState::Connected, Backend::Cluster(_) | Backend::Token(_)) => {}
             _ => continue,
         }
         let name = KeyStoreName::of(&record);
@@ -105,6 +107,12 @@ async fn step(kms: &Kms, name: &KeyStoreName) -> Result<(), Failure> {
         }
         (ConnectionState::Connected, Backend::Cluster(settings)) => {
             watch_cluster(kms, &store, settings).await
+        }
+        (ConnectionState::Connecting, Backend::Token(settings)) => {
+            connect_token(kms, &store, settings).await
+        }
+        (ConnectionState::Connected, Backend::Token(settings)) => {
+            destroy_token_keys(kms, &store, settings).await
         }
         (ConnectionState::Disconnecting, _) => {
             set_state(kms, &store, ConnectionState::Disconnected).await

@@ -91,7 +91,7 @@ pub(super) fn require_available_in(key: &Key, store: &KeyStore) -> Result<(), Fa
         return Ok(());
     }
     let text = match store.record.backend {
-        Backend::Cluster(_) => text::key_unavailable(&key.arn),
+        Backend::Cluster(_) | Backend::Token(_) => text::key_unavailable(&key.arn),
         Backend::Proxy(_) => text::XKS_NOT_CONNECTED.to_owned(),
     };
     Err(refuse_with(KmsException::KmsInvalidState, text))

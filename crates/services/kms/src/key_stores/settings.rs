@@ -1,4 +1,4 @@
-//! Validates the cluster or proxy settings of CreateCustomKeyStore and UpdateCustomKeyStore.
+//! Validates the cluster, token or proxy settings of CreateCustomKeyStore and UpdateCustomKeyStore.
 
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -13,7 +13,7 @@ use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::records::SecretText;
 use strongroom_core::storage::records::key_stores::{
     Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState, ProxySettings,
-    VpcService,
+    TokenSettings, VpcService,
 };
 use strongroom_core::storage::repository::KeyStore;
 use strongroom_service_cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord};
@@ -21,6 +21,7 @@ use strongroom_service_cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord};
 use super::cluster::{active_cluster, require_redundancy};
 use super::proxy::{self, ProxyError};
 use super::rules::{require_absent, require_state, required};
+use super::token;
 
 /// Lists the proxy members of either request, each with whether it is present.
 macro_rules! proxy_members {
@@ -55,6 +56,7 @@ const SERVICE_NAME: &str = "XksProxyVpcEndpointServiceName";
 const SERVICE_OWNER: &str = "XksProxyVpcEndpointServiceOwner";
 const CLUSTER_STORE: &str = "an AWS CloudHSM key store";
 const PROXY_STORE: &str = "an external key store";
+const TOKEN_STORE: &str = "a key store with a PKCS#11 token. Omit it: strongroom-token logs in";
 
 /// Returns the settings of a new store. `others` are the caller's stores in the Region.
 pub(super) async fn create(
@@ -65,7 +67,11 @@ pub(super) async fn create(
     Ok(match input.custom_key_store_type {
         None | Some(CustomKeyStoreType::AwsCloudHsm) => {
             require_absent(&proxy_members!(input), CLUSTER_STORE)?;
-            Backend::Cluster(create_for_cluster(call, input, others).await?)
+            let id = required(input.cloud_hsm_cluster_id.as_ref(), "cloudHsmClusterId")?.as_str();
+            match token::configured(call.kms, call.caller.account, id) {
+                Some(_) => Backend::Token(create_for_token(id, input, others)?),
+                None => Backend::Cluster(create_for_cluster(call, id, input, others).await?),
+            }
         }
         Some(CustomKeyStoreType::ExternalKeyStore) => {
             let members = [
@@ -101,6 +107,17 @@ pub(super) async fn update(
             update_for_cluster(call, input, &mut settings).await?;
             Backend::Cluster(settings)
         }
+        Backend::Token(settings) => {
+            require_absent(&proxy_members, CLUSTER_STORE)?;
+            let password = ("KeyStorePassword", input.key_store_password.is_some());
+            require_absent(&[password], TOKEN_STORE)?;
+            let id = input.cloud_hsm_cluster_id.as_ref().map(|id| id.as_str());
+            if let Some(id) = id.filter(|id| *id != settings.cluster) {
+                let text = text::key_store_cluster_not_related(id);
+                return Err(refuse_with(KmsException::CloudHsmClusterNotRelated, text));
+            }
+            Backend::Token(settings)
+        }
         Backend::Proxy(old) => {
             let members = [
                 ("CloudHsmClusterId", input.cloud_hsm_cluster_id.is_some()),
@@ -119,12 +136,35 @@ pub(super) async fn update(
     })
 }
 
+fn create_for_token(
+    id: &str,
+    input: &CreateCustomKeyStoreRequest,
+    others: &[KeyStoreRecord],
+) -> Result<TokenSettings, Failure> {
+    let members = [
+        ("KeyStorePassword", input.key_store_password.is_some()),
+        (
+            "TrustAnchorCertificate",
+            input.trust_anchor_certificate.is_some(),
+        ),
+    ];
+    require_absent(&members, TOKEN_STORE)?;
+    let is_same = |other: &KeyStoreRecord| matches!(&other.backend, Backend::Token(other) if other.cluster == id);
+    if others.iter().any(is_same) {
+        let text = text::key_store_cluster_in_use(id);
+        return Err(refuse_with(KmsException::CloudHsmClusterInUse, text));
+    }
+    Ok(TokenSettings {
+        cluster: id.to_owned(),
+    })
+}
+
 async fn create_for_cluster(
     call: &Call<'_>,
+    id: &str,
     input: &CreateCustomKeyStoreRequest,
     others: &[KeyStoreRecord],
 ) -> Result<ClusterSettings, Failure> {
-    let id = required(input.cloud_hsm_cluster_id.as_ref(), "cloudHsmClusterId")?.as_str();
     let trust_anchor = required(
         input.trust_anchor_certificate.as_ref(),
         "trustAnchorCertificate",

@@ -60,6 +60,11 @@ fn stores_have_fixed_bytes() {
         &record,
         &format!("{START}03f6820281856165617061616173826176616f"),
     );
+    let token = Backend::Token(TokenSettings {
+        cluster: "c".into(),
+    });
+    let record = store(ConnectionState::Connected, None, token);
+    check(&record, &format!("{START}03f6820381816163"));
 }
 
 #[test]
@@ -72,11 +77,26 @@ fn references_to_keys_have_fixed_bytes() {
     let discarded = DiscardedHsmKeyRecord {
         key: key(),
         handle: 9,
+        token_key: None,
     };
     check(&discarded, &format!("01827824{text}09"));
+    let in_token = DiscardedHsmKeyRecord {
+        key: key(),
+        handle: 0,
+        token_key: Some([7; 16]),
+    };
+    check(&in_token, &format!("01837824{text}0050{}", "07".repeat(16)));
+    let object = Box::new(TokenKey {
+        name: [7; 16],
+        public_key: vec![9],
+    });
     for (backing_key, expected) in [
         (BackingKey::Handle(9), "82616982018109"),
         (BackingKey::External("x".into()), "8261698202816178"),
+        (
+            BackingKey::Token(object),
+            "8261698203818250070707070707070707070707070707074109",
+        ),
     ] {
         let link = KeyStoreLink {
             store: "i".into(),

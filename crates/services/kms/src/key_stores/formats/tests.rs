@@ -46,9 +46,26 @@ fn a_proxy_ciphertext_has_fixed_bytes() {
     let read = ProxyCiphertext::read(&blob).unwrap();
     assert_eq!(read.outer, outer());
     assert_eq!(hex::encode(read.digest), DIGEST);
-    let aad = ProxyCiphertext::aad(read.header, b"abc");
+    let aad = hashed_aad(read.header, b"abc");
     assert_eq!(hex::encode(&aad), header + DIGEST);
     assert!(ClusterCiphertext::read(&blob).is_none());
+}
+
+#[test]
+fn a_token_ciphertext_has_fixed_bytes() {
+    let output = protocol::Ciphertext {
+        iv: vec![0xaa; 12],
+        data: vec![0xdd; 17],
+    };
+    let blob = TokenCiphertext::write(TokenCiphertext::header(Maker::Encrypt, &MATERIAL), &output);
+    let header = format!("0102020078{}04", "07".repeat(32));
+    let (iv, data) = ("aa".repeat(12), "dd".repeat(17));
+    assert_eq!(hex::encode(&blob), format!("{header}0c{iv}{data}"));
+    let read = TokenCiphertext::read(&blob).unwrap();
+    assert_eq!(hex::encode(read.header), header);
+    assert_eq!((read.iv, read.data), (&*output.iv, &*output.data));
+    assert!(ClusterCiphertext::read(&blob).is_none());
+    assert!((0..blob.len()).all(|length| TokenCiphertext::read(&blob[..length]).is_none()));
 }
 
 #[test]

@@ -1,0 +1,50 @@
+//! Connects a store to its token, and destroys the token's keys of deleted KMS keys.
+
+use strongroom_core::failure::Failure;
+use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::key_stores::{ConnectionState, TokenSettings};
+use strongroom_core::storage::repository::{Changes, KeyStore};
+
+use super::{commit, fail, set_state};
+use crate::key_stores::token::Token;
+
+pub(super) async fn connect_token(
+    kms: &Kms,
+    store: &KeyStore,
+    settings: &TokenSettings,
+) -> Result<(), Failure> {
+    let checked = async { Token::of(kms, store, settings)?.check().await };
+    match checked.await {
+        Ok(()) => set_state(kms, store, ConnectionState::Connected).await,
+        Err(error) => fail(kms, store, error.connection_error()).await,
+    }
+}
+
+/// The next round repeats what fails. The client has logged the cause.
+pub(super) async fn destroy_token_keys(
+    kms: &Kms,
+    store: &KeyStore,
+    settings: &TokenSettings,
+) -> Result<(), Failure> {
+    let Ok(token) = Token::of(kms, store, settings) else {
+        return Ok(());
+    };
+    for discarded in kms.records.discarded_hsm_keys(&store.name)? {
+        let Some(name) = discarded.record.token_key else {
+            continue;
+        };
+        match token.destroy_key(name).await {
+            Ok(true) => {}
+            Ok(false) => {
+                let (store, key) = (&store.name.id, &discarded.record.key);
+                tracing::warn!(store, %key, "the material of a deleted key is not in this token");
+            }
+            // A key that the token refuses to destroy must not hold up the others.
+            Err(_) if token.check().await.is_ok() => continue,
+            Err(_) => return Ok(()),
+        }
+        let changes = Changes::default().delete_discarded_hsm_key(&store.name, &discarded);
+        commit(kms, changes).await?;
+    }
+    Ok(())
+}
