@@ -20,6 +20,7 @@ use strongroom_crypto::signature::{Curve, Hash};
 use strongroom_hsm_api::command as hsm;
 use strongroom_hsm_api::scheme::SignatureInput;
 use strongroom_pki::{KeyType, SignatureAlgorithm, Unsigned};
+use strongroom_service_kms::{TokenSigner, token_public_key};
 use strongroom_store::Expect;
 
 use super::records::AuthorityRecord;
@@ -90,11 +91,9 @@ pub(super) fn require_adoptable(kms: &Kms, key: &Key, spec: KeySpec) -> Result<(
         let spec = spec.wire().as_str();
         return refuse(&format!("must be a SIGN_VERIFY key of spec {spec}."));
     }
-    // A replica, or the key store itself, could still sign.
-    if record.multi_region.is_some()
-        || ![KeyOrigin::AwsKms, KeyOrigin::External].contains(&record.origin)
-    {
-        return refuse("must be a single-Region key of origin AWS_KMS or EXTERNAL.");
+    // A replica could still sign.
+    if record.multi_region.is_some() {
+        return refuse("must be a single-Region key.");
     }
     match &record.certificate_authority {
         Some(id) if kms.records.authority_name(id)?.is_some() => refuse("already belongs to a CA."),
@@ -129,6 +128,9 @@ pub(super) fn require_enabled(key: &Key) -> Result<(), Failure> {
 
 /// Returns the DER SubjectPublicKeyInfo of `key`.
 pub(super) async fn public_key(kms: &Kms, key: &Key) -> Result<Vec<u8>, Failure> {
+    if let Some(der) = token_public_key(key) {
+        return Ok(der.to_vec());
+    }
     let (_, token) = key.material_in_use()?;
     Ok(kms
         .key_process
@@ -137,7 +139,7 @@ pub(super) async fn public_key(kms: &Kms, key: &Key) -> Result<Vec<u8>, Failure>
         .der)
 }
 
-/// Has the key process sign `digest`.
+/// Has the key process or the key's PKCS#11 token sign `digest`.
 pub(super) async fn sign_digest(
     kms: &Kms,
     key: &Key,
@@ -150,9 +152,14 @@ pub(super) async fn sign_digest(
         (SignatureAlgorithm::Ecdsa(_), _) => fit(Hash::Sha512, digest),
         (rsa, _) => (rsa, digest.to_vec()),
     };
+    let scheme = signature_scheme(kms_algorithm(algorithm));
+    if let Some(signer) = TokenSigner::of(kms, key).map_err(token_failure)? {
+        let signature = signer.sign(scheme, SignatureInput::Digest, &digest).await;
+        return signature.map_err(token_failure);
+    }
     let command = hsm::Sign {
         token: key.material_in_use()?.1,
-        scheme: signature_scheme(kms_algorithm(algorithm)),
+        scheme,
         input: SignatureInput::Digest,
         message: &digest,
     };
@@ -184,6 +191,17 @@ pub(super) async fn retire(kms: &Kms, authority: &AuthorityRecord) -> Result<Cha
     let mut record = material::in_state(kms, key.record.clone(), KeyState::PendingDeletion).await?;
     record.deletion = Some(end_of_window(kms, DELETION_WINDOW_DAYS));
     kms.records.change_key(Changes::default(), &key, &record)
+}
+
+/// Turns an exception of KMS into InvalidStateException, as for a disabled key.
+fn token_failure(failure: Failure) -> Failure {
+    match failure {
+        Failure::Refused(refusal) => {
+            let cause = refusal.message.unwrap_or_default();
+            invalid_state(format!("The CA's key cannot sign. {cause}"))
+        }
+        other => other,
+    }
 }
 
 fn is_reserved_by(key: &Key, authority: &AuthorityRecord) -> bool {
