@@ -81,6 +81,7 @@ interface KeyStore {
   CustomKeyStoreName: string;
   CustomKeyStoreType?: string;
   CloudHsmClusterId?: string;
+  TrustAnchorCertificate?: string;
   ConnectionState: string;
   ConnectionErrorCode?: string;
   CreationDate: number;

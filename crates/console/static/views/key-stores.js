@@ -7,7 +7,7 @@ import { card, emptyState, page, stateBadge } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { searchableTable } from "../ui/filters.js";
 import { date } from "../ui/format.js";
-import { ORIGIN_LABELS } from "./keys/key.js";
+import { hasToken, ORIGIN_LABELS } from "./keys/key.js";
 
 export function keyStoreList() {
   const list = searchableTable({
@@ -31,13 +31,15 @@ export function keyStoreList() {
   return page(
     {
       title: "Custom key stores",
-      description: "Key stores keep the material of KMS keys in an HSM cluster or an external key manager.",
+      description: "Key stores keep the material of KMS keys in an HSM or an external key manager.",
     },
     card(list.element),
   );
 }
 
 /** @param {KeyStore} store */
-function backEnd({ CloudHsmClusterId: cluster, XksProxyConfiguration: proxy }) {
+function backEnd(store) {
+  const { CloudHsmClusterId: cluster, XksProxyConfiguration: proxy } = store;
+  if (hasToken(store)) return [cluster, h("small", {}, "PKCS#11 token")];
   return cluster ? link(cluster, href(["clusters", cluster])) : [proxy?.UriEndpoint, h("small", {}, proxy?.UriPath)];
 }

@@ -4,10 +4,11 @@ import { collect, pages } from "../../api/pages.js";
 import { session } from "../../api/worker.js";
 import { h } from "../../ui/dom.js";
 import { field, input, plainOptions, select, setOptions, tiles } from "../../ui/fields.js";
-import { ORIGIN_LABELS, USAGE_LABELS } from "./key.js";
+import { hasToken, ORIGIN_LABELS, USAGE_LABELS } from "./key.js";
 
 const RSA = ["RSA_2048", "RSA_3072", "RSA_4096"];
 const NIST = ["ECC_NIST_P256", "ECC_NIST_P384", "ECC_NIST_P521"];
+const TOKEN_SIGNING = [...RSA, ...NIST, "ECC_SECG_P256K1"];
 
 /** The usages of each key type, with a description and the key specs. @type {Record<string, Record<string, [string, string[]]>>} */
 const KINDS = {
@@ -30,7 +31,7 @@ const KINDS = {
 const ORIGINS = {
   AWS_KMS: "The server generates the key material.",
   EXTERNAL: "You import the key material afterwards.",
-  AWS_CLOUDHSM: "The key material stays in your HSM cluster.",
+  AWS_CLOUDHSM: "The key material stays in your HSM.",
   EXTERNAL_KEY_STORE: "The key material stays in an external key manager.",
 };
 
@@ -71,8 +72,9 @@ export function configureStep() {
       (name) => name !== "SM2" || session().partition === "aws-cn",
     );
     if (changed !== spec) setOptions(spec, plainOptions(specs));
-    if (!isSource(origin)) origin.setChoices(originChoices(spec.value, stores));
-    const usable = stores.filter((candidate) => storeType(candidate) === origin.value());
+    const suitable = stores.filter((candidate) => canHold(candidate, spec.value, usage.value()));
+    if (!isSource(origin)) origin.setChoices(originChoices(spec.value, suitable));
+    const usable = suitable.filter((candidate) => storeType(candidate) === origin.value());
     if (changed !== store) {
       setOptions(
         store,
@@ -126,6 +128,15 @@ async function connectedStores() {
 const storeType = (store) => store.CustomKeyStoreType ?? "AWS_CLOUDHSM";
 
 /**
+ * @param {KeyStore} store
+ * @param {string} spec
+ * @param {string} usage
+ */
+function canHold(store, spec, usage) {
+  return spec === "SYMMETRIC_DEFAULT" || (hasToken(store) && usage === "SIGN_VERIFY" && TOKEN_SIGNING.includes(spec));
+}
+
+/**
  * @param {string} type
  * @returns {[string, string, string][]}
  */
@@ -140,6 +151,6 @@ function usageChoices(type) {
  */
 function originChoices(spec, stores) {
   const imported = spec.startsWith("ML_") ? [] : ["EXTERNAL"];
-  const stored = spec === "SYMMETRIC_DEFAULT" ? new Set(stores.map(storeType).sort()) : [];
+  const stored = new Set(stores.map(storeType).sort());
   return ["AWS_KMS", ...imported, ...stored].map((origin) => [origin, ORIGIN_LABELS[origin], ORIGINS[origin]]);
 }

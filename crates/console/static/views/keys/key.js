@@ -117,3 +117,6 @@ export function keyParents({ key, name }) {
     [name, href(["keys", key.KeyId])],
   ];
 }
+
+/** Whether a store's cluster ID stands for a PKCS#11 token, which has no trust anchor. @param {KeyStore} store */
+export const hasToken = (store) => Boolean(store.CloudHsmClusterId) && !store.TrustAnchorCertificate;
