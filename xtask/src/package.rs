@@ -11,7 +11,7 @@ use crate::bench::build_profiled;
 use crate::conform::python_programs;
 use crate::release::refuse_test_hooks;
 use crate::run::{output, root, run, target};
-use crate::server::{LIBRARY, build_tools, empty, library_of};
+use crate::server::{LIBRARY, build_token, build_tools, empty, library_of};
 use crate::tools;
 
 /// Builds the profile-guided binary, and a package of it.
@@ -26,7 +26,11 @@ pub(crate) fn package_binary(built: &Path) -> Outcome<()> {
     let library = library_of(built).map_or_else(build_library, Ok)?;
     let folder = target()?.join("package");
     empty(&folder)?;
-    let told = output(script("build").arg(built).arg(folder).arg(library))?;
+    let told = output(
+        script("build")
+            .arg(built)
+            .args([folder, library, build_token()?]),
+    )?;
     let package = told.trim();
     run(script("check").arg(package).env("PATH", path_with_aws()?))?;
     println!("{package}");

@@ -11,7 +11,8 @@ use crate::bench::build_profiled;
 use crate::limit::Watch;
 use crate::run::{output, root, target};
 use crate::server::{
-    LIBRARY, build, descendants, empty, first_line, library_of, member, resident_kib,
+    LIBRARY, TOKEN, build, build_token, descendants, empty, first_line, library_of, member,
+    resident_kib,
 };
 
 const CONTAINERFILE: &str = "Containerfile";
@@ -40,6 +41,9 @@ fn try_and_lay_out(built: &Path) -> Outcome<()> {
     let library = library_of(built).ok_or("the build produced no PKCS#11 library")?;
     let copied = fs::copy(&library, binary.with_file_name(LIBRARY));
     copied.map_err(|error| format!("{}: {error}", library.display()))?;
+    let (built_token, token) = (build_token()?, binary.with_file_name(TOKEN));
+    fs::copy(built_token, &token).map_err(|error| format!("{}: {error}", token.display()))?;
+    output(Command::new(token).arg("--version"))?;
     let size = fs::metadata(&binary).map_err(|error| format!("{}: {error}", binary.display()))?;
     println!("{}: {} KiB; {figures}", binary.display(), size.len() / 1024);
     Ok(())
@@ -158,7 +162,7 @@ impl Drop for Alone {
 
 #[cfg(test)]
 mod tests {
-    use super::{FOLDERS, words};
+    use super::{FOLDERS, TOKEN, USER, words};
 
     #[test]
     fn the_image_has_the_folders_with_which_the_binary_is_tested() {
@@ -166,6 +170,19 @@ mod tests {
         let copies = lines.filter(|line| line.starts_with("COPY --chown"));
         let folders: Vec<_> = copies.filter_map(|line| line.rsplit('/').next()).collect();
         assert_eq!(folders, FOLDERS);
+    }
+
+    #[test]
+    fn the_token_image_copies_what_is_laid_out_and_admits_the_server() {
+        let text = include_str!("../../Containerfile.token");
+        for line in text.lines().filter(|line| line.starts_with("COPY")) {
+            let source = line.rsplit(' ').nth(1).unwrap();
+            assert!(source == TOKEN || FOLDERS.contains(&source), "{line}");
+        }
+        assert_eq!(
+            words(text, "ENTRYPOINT").unwrap()[1..],
+            ["--allow-user", USER]
+        );
     }
 
     #[test]

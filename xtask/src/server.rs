@@ -18,6 +18,8 @@ const START_SECONDS_MAX: u64 = 60;
 pub(crate) const SERVER: &str = "strongroom";
 /// The file name of the PKCS#11 library.
 pub(crate) const LIBRARY: &str = "libstrongroom_pkcs11.so";
+/// The package and the program that load a vendor's PKCS#11 module.
+pub(crate) const TOKEN: &str = "strongroom-token";
 /// How the shipped binary is linked. Other crates need not know, so they are built once for this and for all else.
 const SHIPPED: &[&str] = &[
     // One file is all there is of it: where the platform allows, it brings the C library along.
@@ -158,10 +160,17 @@ pub(crate) fn build_tools(names: &[&str]) -> Outcome<()> {
     command.args(["--package", SERVER, "--package", "strongroom-bench"]);
     // Crates that the library uses are compiled differently without it, which would rebuild them.
     command.args(["--package", "strongroom-pkcs11", "--lib"]);
+    command.args(["--package", TOKEN]);
     for name in names {
         command.args(["--bin", name]);
     }
     run(&mut command)
+}
+
+/// Builds `strongroom-token`, which must be linked dynamically, and returns its path.
+pub(crate) fn build_token() -> Outcome<PathBuf> {
+    build_tools(&[TOKEN])?;
+    Ok(target()?.join("dist").join(TOKEN))
 }
 
 /// The PKCS#11 library that was built or laid out with `binary`.
