@@ -24,6 +24,7 @@ mod soak;
 mod start;
 mod symmetric;
 mod tls;
+mod token_keys;
 mod xks_proxy;
 
 use std::fs;
@@ -89,6 +90,7 @@ const ROWS: &[Row] = &[
     Row::always("console", console::measure),
     Row::asked("nodes", nodes::measure),
     Row::asked("key-stores", key_stores::measure),
+    Row::asked("token-keys", token_keys::measure),
     Row::asked("xks-proxy", xks_proxy::measure),
     Row::asked("lists", lists::measure),
     Row::asked("floor", symmetric::floor),

@@ -73,6 +73,15 @@ enum What {
     Module(Timing),
     /// Encrypts all the time, and tells how often, and how long it took at most
     Steady(Timing),
+    /// Counts the operations of many threads that use one key, as KMS callers would
+    Rate {
+        #[command(flatten)]
+        timing: Timing,
+        #[arg(long, value_parser = ["aes", "p256", "rsa2048"])]
+        key: String,
+        #[arg(long)]
+        callers: usize,
+    },
     /// Times what operations take more than in a process that does only them, in turns
     Beside(Timing),
     /// Sends back what comes from its standard input, a socket
@@ -123,6 +132,11 @@ struct Steady {
 }
 
 #[derive(Serialize)]
+struct Rate {
+    good_per_second: f64,
+}
+
+#[derive(Serialize)]
 struct Beside {
     gcm_more_us: f64,
     gcm_bare_us: f64,
@@ -156,6 +170,11 @@ fn run(what: What) -> Outcome<()> {
         } => return fill(&open(&module, pin)?.0, objects),
         What::Module(timing) => serde_json::to_string(&time(timing)?)?,
         What::Steady(timing) => serde_json::to_string(&steady(timing)?)?,
+        What::Rate {
+            timing,
+            key,
+            callers,
+        } => serde_json::to_string(&rate(timing, &key, callers)?)?,
         What::Beside(timing) => serde_json::to_string(&beside(timing)?)?,
         What::Echo { work } => return echo(work),
     };
@@ -252,7 +271,7 @@ fn time(timing: Timing) -> Outcome<Timed> {
         })?,
         find_us: median(length, || key("aes").map(drop))?,
         generate_us: median(length, || generate(&session))?,
-        generated_per_second: generate_at_once(&module, length)?,
+        generated_per_second: at_once(&module, CALLERS, length, generate)?,
     })
 }
 
@@ -285,6 +304,27 @@ fn steady(timing: Timing) -> Outcome<Steady> {
     })
 }
 
+/// Encrypts or signs 64 bytes, the size that `strongroom-load` sends.
+fn rate(timing: Timing, label: &str, callers: usize) -> Outcome<Rate> {
+    const MESSAGE: [u8; 64] = [7; 64];
+    let length = timing.length()?;
+    let (module, session) = open(&timing.module, timing.pin)?;
+    let key = find(&session, label)?;
+    let good_per_second = at_once(&module, callers, length, |session| {
+        match label {
+            "aes" => {
+                let mut iv = [3; 12];
+                let gcm = GcmParams::new(&mut iv, &[], 128.into())?;
+                session.encrypt(&Mechanism::AesGcm(gcm), key, &MESSAGE)?
+            }
+            "p256" => session.sign(&Mechanism::Ecdsa, key, &[5; 32])?,
+            _ => session.sign(&Mechanism::Sha256RsaPkcs, key, &MESSAGE)?,
+        };
+        Ok(())
+    })?;
+    Ok(Rate { good_per_second })
+}
+
 /// Makes a key and ends it: the token is as full as before. Two changes that last.
 fn generate(session: &Session) -> Outcome<()> {
     let template = [lasting("new").as_slice(), &[Attribute::ValueLen(32.into())]].concat();
@@ -292,20 +332,25 @@ fn generate(session: &Session) -> Outcome<()> {
     Ok(session.destroy_object(key)?)
 }
 
-/// How many keys many callers make and end in a second.
-fn generate_at_once(module: &Pkcs11, length: Duration) -> Outcome<f64> {
+/// How often `callers` threads, each with a session, run `operation` in a second.
+fn at_once(
+    module: &Pkcs11,
+    callers: usize,
+    length: Duration,
+    operation: impl Fn(&Session) -> Outcome<()> + Sync,
+) -> Outcome<f64> {
     let begun = Instant::now();
     let work = || -> Outcome<u32> {
         let session = open_session(module)?;
         let mut made = 0;
         while begun.elapsed() < length {
-            generate(&session)?;
+            operation(&session)?;
             made += 1;
         }
         Ok(made)
     };
     let made = thread::scope(|scope| -> Outcome<u32> {
-        let callers: Vec<_> = (0..CALLERS).map(|_| scope.spawn(work)).collect();
+        let callers: Vec<_> = (0..callers).map(|_| scope.spawn(work)).collect();
         let made = callers.into_iter().map(|caller| {
             let done = caller.join();
             done.map_err(|_| "a caller panicked")?

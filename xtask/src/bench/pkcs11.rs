@@ -14,7 +14,7 @@ use crate::server::{build_tools, empty};
 use crate::tools::install_softhsm;
 
 pub(super) const TIMES: &str = "strongroom-pkcs11-times";
-const PIN: &str = "1234";
+pub(super) const PIN: &str = "1234";
 /// Other keys that lie beside the one that is looked for.
 const OBJECTS: &str = "1000";
 /// How many more lie there in the end, and how long a search may take then, in microseconds.
@@ -53,10 +53,10 @@ const OVERHEAD: &[(&str, &str, &str, Option<f64>)] = &[
 ];
 
 /// A module, and the variable that names its configuration.
-struct Module {
+pub(super) struct Module {
     name: &'static str,
-    library: PathBuf,
-    variable: (&'static str, PathBuf),
+    pub(super) library: PathBuf,
+    pub(super) variable: (&'static str, PathBuf),
 }
 
 /// Times of ours, of SoftHSM's and of the least possible.
@@ -135,7 +135,7 @@ pub(super) fn build_library() -> Outcome<()> {
 }
 
 /// SoftHSM with a new token in `folder`.
-fn softhsm(folder: &Path) -> Outcome<Module> {
+pub(super) fn softhsm(folder: &Path) -> Outcome<Module> {
     empty(folder)?;
     let (configuration, tokens) = (folder.join("softhsm2.conf"), folder.join("tokens"));
     let fault = |error| format!("{}: {error}", folder.display());
@@ -159,7 +159,7 @@ fn softhsm(folder: &Path) -> Outcome<Module> {
 }
 
 impl Module {
-    fn command(&self, lab: &Lab, what: &str) -> Command {
+    pub(super) fn command(&self, lab: &Lab, what: &str) -> Command {
         let mut command = Command::new(lab.program(TIMES));
         let (variable, value) = &self.variable;
         command.env(variable, value).arg(what).arg(&self.library);
