@@ -237,12 +237,15 @@ pub(crate) fn install_for_package() -> Outcome<()> {
 
 /// Installs what the tests and the benchmark of several nodes need.
 pub(crate) fn install_for_nodes() -> Outcome<()> {
-    install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])
+    install(&[PYTHON, OPENSSL, OPENSC, ETCD, ETCDCTL, HAPROXY, CURL, JQ])?;
+    install_for_hardware()
 }
 
 /// Installs the simulators of a TPM and of a token, and the programs that inspect them.
 pub(crate) fn install_for_hardware() -> Outcome<()> {
-    install(&[OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE])
+    install(&[
+        OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
+    ])
 }
 
 /// Installs what the tests and the benchmark of the web console need.

@@ -92,6 +92,7 @@ const SERVER_LIBRARIES: &[&str] = &[
 /// The services that use other services.
 const SERVICE_USES: &[(&str, &[&str])] = &[
     ("kms", &["cloudhsm"]),
+    ("certificates", &["kms"]),
     ("cloudtrail", &["kms"]),
     ("secretsmanager", &["kms"]),
     ("s3", &["cloudtrail", "kms"]),

@@ -166,7 +166,7 @@ impl Server {
         }
         let boxes = secrets.fetch(&status).await.map_err(Obstacle::ForNow)?;
         if boxes.is_empty() {
-            let text = "no slot opens with the hardware in [seal] alone; run `strongroom unseal`, then `strongroom slot add`";
+            let text = "no slot opens with the hardware in [seal] alone; run `strongroom unseal`, with `--slot NAME` for a slot that has a PIN";
             return Err(Obstacle::ForPeople(text.to_owned()));
         }
         let (mut given, mut needed) = (status.shares_given, status.shares_needed);

@@ -137,7 +137,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     (
         "CreateCustomKeyStore",
-        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created. The cluster ID of a PKCS#11 token takes no KeyStorePassword or TrustAnchorCertificate.",
+        "The server's configuration must list the proxy's endpoint and any VPC endpoint service. The service owner is only recorded. No service-linked role is created. For a PKCS#11 token, KeyStorePassword and TrustAnchorCertificate are optional and not used.",
     ),
     (
         "CreateGrant",

@@ -63,6 +63,9 @@ pub struct TokenSettings {
     /// The cluster ID of a `[[token]]` table.
     #[n(0)]
     pub cluster: String,
+    /// The TrustAnchorCertificate, if the client sent one. Nothing is verified with it.
+    #[n(1)]
+    pub trust_anchor: Option<String>,
 }
 
 /// The settings of an AWS_CLOUDHSM store.

@@ -120,6 +120,7 @@ fn entry(store: &KeyStoreRecord) -> CustomKeyStoresListEntry {
         Backend::Token(settings) => CustomKeyStoresListEntry {
             custom_key_store_type: Some(CustomKeyStoreType::AwsCloudHsm),
             cloud_hsm_cluster_id: Some(settings.cluster.as_str().into()),
+            trust_anchor_certificate: settings.trust_anchor.as_deref().map(Into::into),
             ..common
         },
         Backend::Proxy(settings) => CustomKeyStoresListEntry {

@@ -56,7 +56,6 @@ const SERVICE_NAME: &str = "XksProxyVpcEndpointServiceName";
 const SERVICE_OWNER: &str = "XksProxyVpcEndpointServiceOwner";
 const CLUSTER_STORE: &str = "an AWS CloudHSM key store";
 const PROXY_STORE: &str = "an external key store";
-const TOKEN_STORE: &str = "a key store with a PKCS#11 token. Omit it: strongroom-token logs in";
 
 /// Returns the settings of a new store. `others` are the caller's stores in the Region.
 pub(super) async fn create(
@@ -109,8 +108,6 @@ pub(super) async fn update(
         }
         Backend::Token(settings) => {
             require_absent(&proxy_members, CLUSTER_STORE)?;
-            let password = ("KeyStorePassword", input.key_store_password.is_some());
-            require_absent(&[password], TOKEN_STORE)?;
             let id = input.cloud_hsm_cluster_id.as_ref().map(|id| id.as_str());
             if let Some(id) = id.filter(|id| *id != settings.cluster) {
                 let text = text::key_store_cluster_not_related(id);
@@ -136,26 +133,22 @@ pub(super) async fn update(
     })
 }
 
+/// Clients written for AWS always send a password and a trust anchor. Neither has a meaning for a
+/// token, so the password is dropped, and the certificate is kept only to be described.
 fn create_for_token(
     id: &str,
     input: &CreateCustomKeyStoreRequest,
     others: &[KeyStoreRecord],
 ) -> Result<TokenSettings, Failure> {
-    let members = [
-        ("KeyStorePassword", input.key_store_password.is_some()),
-        (
-            "TrustAnchorCertificate",
-            input.trust_anchor_certificate.is_some(),
-        ),
-    ];
-    require_absent(&members, TOKEN_STORE)?;
     let is_same = |other: &KeyStoreRecord| matches!(&other.backend, Backend::Token(other) if other.cluster == id);
     if others.iter().any(is_same) {
         let text = text::key_store_cluster_in_use(id);
         return Err(refuse_with(KmsException::CloudHsmClusterInUse, text));
     }
+    let trust_anchor = input.trust_anchor_certificate.as_ref();
     Ok(TokenSettings {
         cluster: id.to_owned(),
+        trust_anchor: trust_anchor.map(|text| text.as_str().to_owned()),
     })
 }
 

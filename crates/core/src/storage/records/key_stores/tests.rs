@@ -62,9 +62,10 @@ fn stores_have_fixed_bytes() {
     );
     let token = Backend::Token(TokenSettings {
         cluster: "c".into(),
+        trust_anchor: Some("t".into()),
     });
     let record = store(ConnectionState::Connected, None, token);
-    check(&record, &format!("{START}03f6820381816163"));
+    check(&record, &format!("{START}03f68203818261636174"));
 }
 
 #[test]
