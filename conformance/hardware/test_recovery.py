@@ -9,14 +9,18 @@ import socket
 import socketserver
 import subprocess
 import threading
+import urllib.error
+import urllib.request
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 from typing import Any
 
 import dev_server
 import key_store_server
 import pytest
 import trails
+from access_api import AccessApi
 from authorities import Authority, events
 from botocore.exceptions import ClientError
 from clients import refused
@@ -198,6 +202,18 @@ def test_no_session_that_begins_during_a_reset_survives_it(account: Account) -> 
         finally:
             has_ended.set()
     assert not any(map(account.is_valid, sessions[-3:]))
+
+
+def test_the_denial_of_an_ended_session_is_evaluated_again(account: Account) -> None:
+    kms = account.client("kms")
+    key, session = lock(kms, new_key(kms)), account.client("sts").get_session_token()["Credentials"]
+    refused(account.client("kms", session).describe_key, DENIED, KeyId=key)
+    [event] = account.events("DescribeKey", 1)
+    denied = {"EventId": event["eventID"], "EventTime": datetime.fromisoformat(event["eventTime"])}
+    account.reset_root()
+    account.recover("recover-key", key)
+    denial = AccessApi(account.server.endpoint, account.root).explain_denial(denied)["Denial"]
+    assert denial["CurrentDecision"] == "allowed"
 
 
 def test_a_reset_keeps_the_guardrail_and_says_so(account: Account) -> None:
@@ -400,6 +416,13 @@ def test_a_proof_is_valid_only_for_its_own_request(account: Account) -> None:
     assert is_locked(kms, key) and is_locked(kms, other)
 
 
+def test_the_root_repairs_a_trust_policy_itself(account: Account) -> None:
+    iam = account.client("iam")
+    denial = {"Effect": "Deny", "Principal": {"AWS": "*"}, "Action": "*"}
+    iam.create_role(RoleName="admin", AssumeRolePolicyDocument=policy(denial))
+    iam.update_assume_role_policy(RoleName="admin", PolicyDocument=policy(denial | {"Action": "sts:TagSession"}))
+
+
 def test_refusals_name_the_remedy_before_a_secret_is_read(account: Account) -> None:
     place = f"us-east-1:{account.id}"
     managed = account.client("kms").describe_key(KeyId="alias/aws/s3")["KeyMetadata"]["Arn"]
@@ -455,6 +478,18 @@ def test_a_development_server_recovers_with_its_key_file_and_delivers_the_events
         refused(s3.list_objects_v2, "AccessDenied", Bucket="locked")
         s3.delete_bucket_policy(Bucket="locked")
         s3.list_objects_v2(Bucket="locked")
+
+        # A reset ends the presigned URLs of the root's keys and sessions.
+        root = credentials_in(done.stdout)
+        session = dev_server.client(endpoint, "sts", root).get_session_token()["Credentials"]
+        signers = [dev_server.client(endpoint, "s3", caller) for caller in (root, session)]
+        urls = [signer.generate_presigned_url("list_objects", {"Bucket": "locked"}) for signer in signers]
+        for url in urls:
+            urllib.request.urlopen(url).close()
+        run(tmp_path, "reset-root", account)
+        for url in urls:
+            with pytest.raises(urllib.error.HTTPError, match=r"Error 40[03]"):
+                urllib.request.urlopen(url)
 
 
 def test_a_key_in_a_disconnected_key_store_is_recovered(tmp_path: pathlib.Path) -> None:

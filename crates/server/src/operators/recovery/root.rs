@@ -83,8 +83,9 @@ fn notes(kms: &Kms, account: &AccountId, old_ids: &[&str]) -> Result<Vec<String>
     )];
     notes.extend(old_ids.iter().map(|id| format!("Deleted access key {id}.")));
     notes.push(
-        "Users, roles, grants and policies are unchanged. If the old credentials were stolen, \
-         review the root's calls with LookupEvents in each Region."
+        "Users and their access keys, roles, grants, policies and ACME credentials are unchanged, \
+         and scheduled deletions continue. If the old credentials were stolen, review the root's \
+         calls with LookupEvents in each Region."
             .to_owned(),
     );
     notes.extend(guardrail_note(kms, account)?);

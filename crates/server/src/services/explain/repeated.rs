@@ -12,6 +12,7 @@ use strongroom_core::call::{Call, Source, Via};
 use strongroom_core::failure::Failure;
 use strongroom_core::identity::{Caller, Session};
 use strongroom_core::kms::Kms;
+use strongroom_core::storage::records::SessionOf;
 use strongroom_core::storage::records::decisions::{DecisionRecord, RequestRecord, ResourceType};
 use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_policy::{Arn, Decision, MapContext, applicable};
@@ -227,7 +228,12 @@ fn caller(
 ) -> Result<Option<Caller>, Failure> {
     let (id, region) = (&request.principal_id, &request.region);
     if let Some(session) = &request.session {
-        let session = Arc::new(Session::new(session.clone())?);
+        let mut session = session.clone();
+        // A reset ends the root's sessions, but the root still exists.
+        if let SessionOf::Root(root) | SessionOf::FederatedByRoot(root) = session.of {
+            session.root_resets = kms.records.root_resets(&root)?;
+        }
+        let session = Arc::new(Session::new(session)?);
         return Caller::of_session(&kms.records, session, region);
     }
     if id == account.as_str() {
