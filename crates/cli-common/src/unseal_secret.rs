@@ -17,7 +17,8 @@ use crate::Failed;
 pub(crate) const SECRET_BYTES_MAX: u64 = 4096;
 /// What some editors write before a text.
 const BYTE_ORDER_MARK: char = '\u{feff}';
-const NOT_A_SHARE: &str = "invalid share: it is mistyped or truncated";
+const NOT_A_SHARE: &str =
+    "invalid share: it is mistyped or truncated, or is a passphrase where shares are needed";
 
 /// What unseals a domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

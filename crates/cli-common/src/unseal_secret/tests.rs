@@ -3,7 +3,7 @@ use std::path::Path;
 use strongroom_base::Secret;
 use strongroom_hsm::share::UnsealShare;
 
-use super::{Kind, is_fragile, read};
+use super::{Kind, NOT_A_SHARE, is_fragile, read};
 
 /// The text of a share, and what the key process wants of it.
 fn share(number: u8) -> (String, Vec<u8>) {
@@ -55,7 +55,7 @@ fn what_is_no_share_is_told_by_file_and_line() {
     let file = Path::new("shares.txt");
     let check = |text: &str, told: &str| {
         let refused = Kind::Shares.parts(text, Some(file)).err().unwrap();
-        let wanted = format!("shares.txt, {told}: invalid share: it is mistyped or truncated");
+        let wanted = format!("shares.txt, {told}: {NOT_A_SHARE}");
         assert_eq!(refused.to_string(), wanted);
     };
     check(&format!("{one}\r\n\r\n{}", &one[..40]), "line 3");

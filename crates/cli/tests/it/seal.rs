@@ -212,7 +212,8 @@ fn shares_open_and_every_mistake_is_named() {
     let all = made.shares();
     assert_eq!(all.len(), 3);
     let no_share = format!(
-        "strongroom: {}, line 1: invalid share: it is mistyped or truncated\n",
+        "strongroom: {}, line 1: invalid share: it is mistyped or truncated, or is a passphrase where \
+         shares are needed\n",
         made.path("typed").display()
     );
     let mistyped = all[0].replace(

@@ -148,7 +148,8 @@ impl Nodes {
         match (self.replica.lag(), self.missing_seal()) {
             (Some(fault), _) => self.note_fault(fault),
             (None, Some(_)) => Problem::passing(
-                "this node lacks the current hsm.seal; if this persists, copy it from another node",
+                "this node lacks the current hsm.seal; if this persists, copy it from another node, \
+                 and restart with the secret of a current slot",
             ),
             (None, None) => Problem::passing("this node is catching up with etcd"),
         }
