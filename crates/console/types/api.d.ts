@@ -86,6 +86,8 @@ interface KeyStore {
   ConnectionErrorCode?: string;
   CreationDate: number;
   XksProxyConfiguration?: { UriEndpoint?: string; UriPath?: string };
+  /** Added by `keyStores`. */
+  hasToken?: boolean;
 }
 
 interface AuditEvent {

@@ -1,13 +1,12 @@
 // Custom key stores.
 
-import { pages } from "../api/pages.js";
 import { href } from "../app/router.js";
 import { link } from "../ui/buttons.js";
 import { card, emptyState, page, stateBadge } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { searchableTable } from "../ui/filters.js";
 import { date } from "../ui/format.js";
-import { hasToken, ORIGIN_LABELS } from "./keys/key.js";
+import { keyStores, ORIGIN_LABELS } from "./keys/key.js";
 
 export function keyStoreList() {
   const list = searchableTable({
@@ -23,7 +22,7 @@ export function keyStoreList() {
       ["Cluster or proxy", backEnd],
       ["Created", (store) => date(store.CreationDate)],
     ],
-    source: () => pages("kms:DescribeCustomKeyStores", {}, (response) => response.CustomKeyStores),
+    source: keyStores,
     text: (store) => `${store.CustomKeyStoreName}\n${store.CustomKeyStoreId}`,
     empty: () =>
       emptyState("No custom key stores", ["Create one with ", h("code", {}, "aws kms create-custom-key-store"), "."]),
@@ -38,8 +37,7 @@ export function keyStoreList() {
 }
 
 /** @param {KeyStore} store */
-function backEnd(store) {
-  const { CloudHsmClusterId: cluster, XksProxyConfiguration: proxy } = store;
-  if (hasToken(store)) return [cluster, h("small", {}, "PKCS#11 token")];
+function backEnd({ CloudHsmClusterId: cluster, XksProxyConfiguration: proxy, hasToken }) {
+  if (hasToken) return [cluster, h("small", {}, "PKCS#11 token")];
   return cluster ? link(cluster, href(["clusters", cluster])) : [proxy?.UriEndpoint, h("small", {}, proxy?.UriPath)];
 }

@@ -1,10 +1,10 @@
 // The first step of the wizard: a key's type, usage, spec, origin and regionality.
 
-import { collect, pages } from "../../api/pages.js";
+import { collect } from "../../api/pages.js";
 import { session } from "../../api/worker.js";
 import { h } from "../../ui/dom.js";
 import { field, input, plainOptions, select, setOptions, tiles } from "../../ui/fields.js";
-import { hasToken, ORIGIN_LABELS, USAGE_LABELS } from "./key.js";
+import { keyStores, ORIGIN_LABELS, USAGE_LABELS } from "./key.js";
 
 const RSA = ["RSA_2048", "RSA_3072", "RSA_4096"];
 const NIST = ["ECC_NIST_P256", "ECC_NIST_P384", "ECC_NIST_P521"];
@@ -118,9 +118,7 @@ export function configureStep() {
 
 /** Without permission to list key stores, the wizard offers only the other origins. */
 async function connectedStores() {
-  const stores = await collect(pages("kms:DescribeCustomKeyStores", {}, (page) => page.CustomKeyStores)).catch(
-    () => [],
-  );
+  const stores = await collect(keyStores()).catch(() => []);
   return stores.filter((store) => store.ConnectionState === "CONNECTED");
 }
 
@@ -133,7 +131,7 @@ const storeType = (store) => store.CustomKeyStoreType ?? "AWS_CLOUDHSM";
  * @param {string} usage
  */
 function canHold(store, spec, usage) {
-  return spec === "SYMMETRIC_DEFAULT" || (hasToken(store) && usage === "SIGN_VERIFY" && TOKEN_SIGNING.includes(spec));
+  return spec === "SYMMETRIC_DEFAULT" || (store.hasToken && usage === "SIGN_VERIFY" && TOKEN_SIGNING.includes(spec));
 }
 
 /**

@@ -1,7 +1,7 @@
 // What the views of a key share: its lookup, its name, and the operations of each key usage.
 
 import { call } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
+import { collect, mapPages, pages } from "../../api/pages.js";
 import { href } from "../../app/router.js";
 import { muted } from "../../ui/content.js";
 import { relativeTime } from "../../ui/format.js";
@@ -118,5 +118,22 @@ export function keyParents({ key, name }) {
   ];
 }
 
-/** Whether a store's cluster ID stands for a PKCS#11 token, which has no trust anchor. @param {KeyStore} store */
-export const hasToken = (store) => Boolean(store.CloudHsmClusterId) && !store.TrustAnchorCertificate;
+/** Yields the custom key stores, each with `hasToken`. */
+export function keyStores() {
+  const source = pages("kms:DescribeCustomKeyStores", {}, (response) => response.CustomKeyStores);
+  return mapPages(source, (stores) =>
+    Promise.all(stores.map(async (store) => ({ ...store, hasToken: await hasToken(store) }))),
+  );
+}
+
+/**
+ * The API does not say whether a cluster ID stands for a PKCS#11 token. It does if the store has no trust anchor, or is
+ * connected although there is no such cluster.
+ * @param {KeyStore} store
+ */
+async function hasToken({ CloudHsmClusterId: id, TrustAnchorCertificate: anchor, ConnectionState: state }) {
+  if (!id || !anchor) return Boolean(id);
+  if (state !== "CONNECTED") return false;
+  const found = await call("cloudhsm:DescribeClusters", { Filters: { clusterIds: [id] } }).catch(() => undefined);
+  return found?.Clusters.length === 0;
+}
