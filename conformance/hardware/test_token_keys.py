@@ -65,7 +65,8 @@ def token(site: Site) -> Iterator[FaultyToken]:
 
 @pytest.fixture(scope="module")
 def store(site: Site, token: FaultyToken) -> Store:
-    return token_store(site.kms)
+    store: Store = token_store(site.kms)
+    return store
 
 
 def saying(text: str) -> re.Pattern[str]:
@@ -185,8 +186,11 @@ def test_a_certificate_authority_signs_in_the_token(site: Site, token: FaultyTok
     token.stop()
     with authorities.refused("InvalidState", "strongroom-token is not reachable"):
         root.issue()
+    root.revoke(good)
+    assert len(root.crl(site.crls)) == 1
     token.start(PIN)
     root.issue()
+    until(lambda: root.crl(site.crls), lambda crl: len(crl) == 2)
 
 
 def test_keys_cannot_be_read_and_deletion_destroys_only_them(site: Site, token: FaultyToken, store: Store) -> None:
@@ -234,7 +238,7 @@ def test_keys_recover_without_an_operator_and_other_keys_go_on(site: Site, token
         token.start(PIN, "--timeout", "2")
         with token.fault(fault):
             refused(calls[0], UNAVAILABLE, saying("strongroom-token"))
-            assert token.process.wait(timeout=60) != 0
+            assert token.program.wait(timeout=60) != 0
         token.start(PIN)
         assert all(map(succeeds, calls))
 
@@ -261,9 +265,6 @@ def test_requests_that_a_token_cannot_serve_are_refused(site: Site, token: Fault
     kms, settings = store.kms, {"CustomKeyStoreName": "another", "CloudHsmClusterId": CLUSTER}
     create = kms.create_custom_key_store
     refused(create, "CloudHsmClusterInUseException", **settings)
-    refused(create, "ValidationException", saying("Omit it"), **settings, KeyStorePassword="password")
-    refused(create, "ValidationException", saying("Omit it"), **settings, TrustAnchorCertificate="certificate")
-    refused(store.update, "ValidationException", KeyStorePassword="password")
     refused(store.update, "CloudHsmClusterNotRelatedException", CloudHsmClusterId=SECOND)
     cases: list[Json] = [
         {"KeySpec": "RSA_2048", "KeyUsage": "ENCRYPT_DECRYPT"},
@@ -277,6 +278,17 @@ def test_requests_that_a_token_cannot_serve_are_refused(site: Site, token: Fault
     with token.fault("no-gcm"):
         refused(store.create_key, "UnsupportedOperationException", saying("no usable AES-GCM"))
         signing(store)()
+
+
+def test_a_password_and_a_trust_anchor_are_accepted_and_not_used(site: Site, token: FaultyToken) -> None:
+    kms = site.connect("kms", fresh_account())
+    members = {"KeyStorePassword": "not the PIN", "TrustAnchorCertificate": "certificate"}
+    store = Store(kms, CustomKeyStoreName="stock", CloudHsmClusterId=CLUSTER, **members)
+    store.update(KeyStorePassword="nor is this")
+    store.connect()
+    signing(store)()
+    [described] = kms.describe_custom_key_stores()["CustomKeyStores"]
+    assert described["TrustAnchorCertificate"] == "certificate"
 
 
 def test_a_failed_connection_names_its_cause(site: Site, folder: pathlib.Path) -> None:

@@ -24,18 +24,23 @@ class FaultyToken(SoftToken):
         source = ROOT / "crates/token/tests/it/faulty_module.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.module, source], check=True)
 
+    @property
+    def program(self) -> subprocess.Popen[bytes]:
+        assert self.process
+        return self.process
+
     def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+        self.program.kill()
+        self.program.wait()
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        self.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        self.program.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.program.pid, os.WSTOPPED)
         try:
             yield
         finally:
-            self.process.send_signal(signal.SIGCONT)
+            self.program.send_signal(signal.SIGCONT)
 
     @contextlib.contextmanager
     def fault(self, name: str) -> Iterator[None]:

@@ -2,16 +2,22 @@
 
 import pathlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 
+import console_server
 import dev_server
 import nodes as cluster_nodes
+from botocore.exceptions import ClientError
 from clients import refused
-from key_stores import kms_reads
+from cluster import until
+from console_page import chromium, opened
+from key_stores import Store, kms_reads
 from nodes import ACCOUNT, client, credentials_in
 from pages import free_ports
+from playwright.sync_api import expect
 from production import Production
 from slot_tokens import LABEL, PIN, SOFTHSM, SoftToken, TokenService
-from tokens import CLUSTER, signing_key, token_store, token_table
+from tokens import CLUSTER, FaultyToken, signing_key, token_store, token_table
 
 
 def test_each_node_uses_its_own_program(folder: pathlib.Path, soft_token: SoftToken) -> None:
@@ -34,6 +40,35 @@ def test_each_node_uses_its_own_program(folder: pathlib.Path, soft_token: SoftTo
         assert leader.connect("kms").verify(**request, Signature=signature)["SignatureValid"]
         programs[follower.name].start(PIN)
         store.kms.decrypt(CiphertextBlob=blob)
+
+
+def test_a_key_that_waits_for_its_token_delays_no_change_and_no_election(folder: pathlib.Path) -> None:
+    table = token_table(ACCOUNT, folder / "faulty/token.sock")
+    with FaultyToken(folder / "faulty") as token, cluster_nodes.running(folder, "ab", configuration=table) as nodes:
+        token.start(PIN, "--timeout", "600")
+        leader, [follower] = nodes.leader(), nodes.followers()
+        store, kms = token_store(leader.connect("kms")), follower.connect("kms")
+        with ThreadPoolExecutor() as pool, token.fault("hang"):
+            waiting = pool.submit(store.create_key)
+            until(lambda: token.objects("arn:aws:kms"), bool)
+            kms.create_key()
+            with leader.paused():
+                until(follower.is_leader, bool)
+                kms.create_key()
+            assert not waiting.done()
+            token.kill()
+            assert isinstance(waiting.exception(), ClientError)
+
+
+def test_the_console_recognizes_a_token_with_a_trust_anchor(folder: pathlib.Path, soft_token: SoftToken) -> None:
+    soft_token.start(PIN)
+    with console_server.running(folder, "--token", f"{CLUSTER}={soft_token.socket}") as server, chromium() as browser:
+        account = console_server.Account(server)
+        members = {"KeyStorePassword": "password", "TrustAnchorCertificate": "certificate"}
+        Store(account.client("kms"), CustomKeyStoreName="stock", CloudHsmClusterId=CLUSTER, **members).connect()
+        with opened(browser, server.console) as console:
+            console.sign_in(account.root, "key-stores")
+            expect(console.rows("Custom key stores")).to_contain_text("PKCS#11 token")
 
 
 def test_a_restored_server_needs_the_table_and_the_token(folder: pathlib.Path, soft_token: SoftToken) -> None:
