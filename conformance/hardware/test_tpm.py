@@ -108,7 +108,8 @@ def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, t
 
 def test_invalid_requests_name_their_cause_and_add_no_slot(server: Server, tpm: Swtpm) -> None:
     assert "numbers from 0 to 23" in server.add("tpm", "--tpm", "--pcrs", "24", status=2)
-    assert "not empty" in server.add("tpm", "--tpm", "--ask-pin", secret="", status=1)
+    for pin, cause in [("", "the file is empty"), ("a PIN ", "without white space around it")]:
+        assert cause in server.add("tpm", "--tpm", "--ask-pin", secret=pin, status=1)
     tpm.stop()
     tpm.socket.write_text("not a TPM")
     assert "neither a character device nor a Unix socket" in server.add("tpm", "--tpm", status=1)

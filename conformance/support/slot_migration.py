@@ -59,7 +59,9 @@ class Migration:
         server.remove(old, by)
         assert list(server.slots()) == ["initial", new]
         if server.file(old).exists():
-            assert WRONG_SECRET in server.remove(new, by=old, status=1)
+            # Without a passphrase slot, the command itself refuses a passphrase.
+            is_sent = "shares" in old or kind == "passphrase"
+            assert (WRONG_SECRET if is_sent else "invalid share") in server.remove(new, by=old, status=1)
 
         assert server.offer(self.removed[-1], waiting) <= REFUSALS
         unseal = server.unseal if by == new else server.unseal_with_device
