@@ -4,8 +4,9 @@ import itertools
 import pathlib
 
 import pytest
+from deployment import eventually
 from nodes import running
-from slot_kills import OPERATIONS, interrupt_each_step
+from slot_kills import OPERATIONS, interrupt_each_step, killed_after
 from slot_migration import OPTIONS, Migration
 from slot_releases import RELEASES, check_release
 from slot_tokens import PIN, SoftToken
@@ -38,6 +39,22 @@ def test_a_server_is_killed_at_each_step(own_server: Server, change: str) -> Non
 def test_one_of_three_nodes_is_killed_at_each_step(folder: pathlib.Path, role: str, change: str) -> None:
     with running(folder) as nodes:
         interrupt_each_step([Server(node) for node in nodes], role, change)
+
+
+def test_a_node_that_missed_the_removal_of_its_slot_waits_for_a_current_secret(folder: pathlib.Path) -> None:
+    with running(folder) as nodes:
+        leader, victim = Server(nodes.leader()), Server(nodes.followers()[0])
+        leader.add("new", *SHARES)
+        for node in nodes:
+            Server(node).test("new")
+        with killed_after(victim.node, 1, "hsm.seal.new") as reached:
+            leader.remove("initial", by="new")
+        assert reached.is_set()
+        victim.node.spawn()
+        eventually(lambda: "unseal it with a current slot" in victim.node.log())
+        assert not victim.node.is_ready()
+        victim.configure(file="new")
+        assert victim.restart() == "new"
 
 
 @pytest.mark.parametrize("source", ["folder", "backup"])
