@@ -40,7 +40,7 @@ class Reader:
             if line.startswith(("systemctl start", "systemctl restart")):
                 self.server.restart_sealed()
             elif not line.startswith("systemctl"):
-                printed += self._type(line, remaining)
+                printed += self.enter(line, remaining)
         assert next(remaining, None) is None, printed
         return printed
 
@@ -48,15 +48,7 @@ class Reader:
         with (self.folder / "strongroom.toml").open("a") as file:
             file.write(f"\n{self._step(text, 'toml')}")
 
-    def _step(self, text: str, language: str) -> str:
-        found = block(self.page, text, language)
-        self.unfollowed.discard(found)
-        for printed, local in self.replacements.items():
-            found = found.replace(printed, str(local))
-        assert not re.search(r'[ "]/(dev|etc|run|usr|var|backup)/', found.replace(str(self.folder.parent), "")), found
-        return found
-
-    def _type(self, line: str, answers: Iterator[str]) -> str:
+    def enter(self, line: str, answers: Iterator[str]) -> str:
         keyboard, terminal = pty.openpty()
         command = ["bash", "-c", f"PATH={self.folder}:$PATH; {line}"]
         with subprocess.Popen(command, cwd=self.folder, stdin=terminal, stdout=terminal, stderr=terminal) as process:
@@ -72,6 +64,14 @@ class Reader:
                         screen.write(f"{answer}\n".encode())
         assert process.returncode == ("status 1" in line), line + printed
         return printed
+
+    def _step(self, text: str, language: str) -> str:
+        found = block(self.page, text, language)
+        self.unfollowed.discard(found)
+        for printed, local in self.replacements.items():
+            found = found.replace(printed, str(local))
+        assert not re.search(r'[ "]/(dev|etc|run|usr|var|backup)/', found.replace(str(self.folder.parent), "")), found
+        return found
 
 
 def test_unseal_slots(folder: pathlib.Path, tpm: Swtpm, soft_token: SoftToken) -> None:
@@ -180,6 +180,15 @@ def lock_out_a_key(server: Server) -> str:
     with pytest.raises(ClientError, match="AccessDeniedException"):
         kms.disable_key(KeyId=key)
     return key
+
+
+def test_a_mistyped_share_is_asked_for_again(server: Server) -> None:
+    first, second = server.file("initial").read_text().split()
+    mistyped = second[:-1] + ("1" if second.endswith("0") else "0")
+    line = "strongroom slot test initial --config strongroom.toml"
+    printed = Reader("slots", server, {}).enter(line, iter([first, mistyped, second]))
+    assert "mistyped" in printed
+    assert "Slot initial unseals the server." in printed
 
 
 def test_systemd_accepts_the_drop_in(folder: pathlib.Path) -> None:

@@ -91,9 +91,18 @@ impl Prover {
                 answer => return Ok(answer),
             }
             output::note("Another share is needed.");
-            let text = terminal::unseal_secret(Kind::Shares, None)?;
-            let shares = Kind::Shares.parts(text.expose(), None)?;
-            self.secrets.current.0.extend(shares);
+            self.secrets.current.0.extend(ask_for_share()?);
+        }
+    }
+}
+
+/// Asks again after a typing error, so that earlier holders need not repeat their shares.
+fn ask_for_share() -> Result<Vec<Secret<Vec<u8>>>, Failed> {
+    loop {
+        let text = terminal::unseal_secret(Kind::Shares, None)?;
+        match Kind::Shares.parts(text.expose(), None) {
+            Ok(shares) => return Ok(shares),
+            Err(error) => output::note(&format!("strongroom: {error}")),
         }
     }
 }
