@@ -19,7 +19,7 @@ use super::{CALL_TIME_MAX, TokenError};
 /// The most requests that wait for a connection.
 const WAITING_MAX: usize = 1024;
 /// How long the token should need for one batch.
-const BATCH_TIME: Duration = Duration::from_micros(500);
+const BATCH_TIME: Duration = Duration::from_millis(2);
 const BATCH_REQUESTS_MAX: usize = 32;
 
 type Body = Secret<Vec<u8>>;
@@ -111,9 +111,10 @@ impl State {
             .clamp(1, BATCH_REQUESTS_MAX)
     }
 
-    /// Lowers the estimate at once, and raises it by a sixteenth at most.
+    /// Lowers the estimate at once, and raises it slowly. Otherwise a busy machine would get smaller
+    /// batches, which make it busier.
     fn note_request_time(&mut self, measured: Duration) {
-        let raised = self.request_time + self.request_time / 16;
+        let raised = self.request_time + self.request_time / 1024;
         self.request_time = measured
             .min(raised)
             .clamp(Duration::from_micros(1), BATCH_TIME);
