@@ -6,7 +6,7 @@ use strongroom_base::Secret;
 
 use crate::key::{Attributes, MaterialId, Spec, State};
 use crate::scheme::{EncryptionScheme, SignatureInput, SignatureScheme};
-use crate::slot::{Challenge, Proof, Proven, SlotChange, SlotsChanged};
+use crate::slot::{Challenge, Proof, Proven, SlotChange};
 use crate::status::{SealKind, Status};
 use crate::table::commands;
 use crate::wire::{Field, List, Malformed, Reader};
@@ -498,6 +498,15 @@ crate::message! {
         seal: Vec<u8>,
         /// The first statement of a new domain, to be durable before the seal is; else empty.
         statement: Vec<u8>,
+    }
+    /// The reply to ChangeSlots.
+    SlotsChanged {
+        /// The new seal.
+        pending: PendingChange,
+        /// The slot that authorized the change.
+        authorized_by: String,
+        /// The shares of a new slot, each encrypted to the recipient.
+        shares: List<Vec<u8>>,
     }
     /// The answer to Confirm.
     Confirmed {

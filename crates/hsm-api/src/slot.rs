@@ -1,8 +1,7 @@
 //! The slots of `hsm.seal`, changes to them, and the proofs that authorize those changes.
 
-use crate::command::PendingChange;
 use crate::status::SealKind;
-use crate::wire::{Field, List, Malformed, Reader};
+use crate::wire::{Field, Malformed, Reader};
 
 /// The most slots in one seal.
 pub const SLOTS_MAX: usize = 16;
@@ -72,15 +71,6 @@ crate::message! {
     Proven {
         /// The slot that its secrets opened.
         slot: String,
-    }
-    /// The reply to ChangeSlots.
-    SlotsChanged {
-        /// The new seal.
-        pending: PendingChange,
-        /// The slot that authorized the change.
-        authorized_by: String,
-        /// The shares of a new slot, each encrypted to the recipient.
-        shares: List<Vec<u8>>,
     }
 }
 

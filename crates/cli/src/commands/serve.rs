@@ -27,7 +27,7 @@ use tracing::Level;
 use crate::config::Config;
 use crate::key_sets::KeySets;
 use crate::secret_source::Sources;
-use crate::secret_source::errand::ByErrand;
+use crate::secret_source::errand::{ByErrand, Reload};
 use crate::server::Addresses;
 use crate::{
     Failed, config, console, operator, output, ownership, rotation_functions, server, tokens,
@@ -62,7 +62,7 @@ async fn start(path: &Path, mut config: Config) -> Result<(), Failed> {
     let key_sets = KeySets::read(std::mem::take(&mut config.oidc))?;
     let sources = config.unseal_sources()?;
     let next = next(path, &sources);
-    let secrets = ByErrand::new(path.to_owned(), sources, config.data.clone());
+    let secrets = ByErrand::new(sources, reload_of(path), config.data.clone());
     let xks_proxy = config.xks_proxy.take().map(xks_proxy::Configured::open);
     let (xks_proxy, xks_renewals) = xks_proxy.transpose()?.unzip();
     let listen = server::Listen {
@@ -185,6 +185,11 @@ fn renewals(
         false => Some(Renewal::new(files, Box::new(renew))),
     };
     of_tls.into_iter().chain(of_providers).collect()
+}
+
+fn reload_of(path: &Path) -> Option<Reload> {
+    let path = path.is_file().then(|| path.to_owned())?;
+    Some(Box::new(move || config::read(&path)?.unseal_sources()))
 }
 
 /// What opens the server.

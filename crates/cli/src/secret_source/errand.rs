@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::Sources;
 use super::hardware::{SlotSecret, Stored};
 use crate::unseal_secret::Kind;
-use crate::{Failed, config, output, server};
+use crate::{Failed, output, server};
 
 /// What the process is started with. Nobody does that by hand, so it is no command.
 pub(crate) const COMMAND: &str = "fetch-unseal-secret";
@@ -57,31 +57,31 @@ struct Answer {
 
 /// Has a process of its own fetch the secret of a domain.
 pub(crate) struct ByErrand {
-    /// The configuration file.
-    config: PathBuf,
-    /// What its `[seal]` named when it was last valid.
+    /// Reads `[seal]` again, so that moving to another slot needs no restart. Absent if the
+    /// configuration came from a pipe, which can be read only once.
+    reload: Option<Reload>,
+    /// What `[seal]` named when it was last valid.
     sources: Mutex<Sources>,
     data: PathBuf,
 }
 
+pub(crate) type Reload = Box<dyn Fn() -> Result<Sources, Failed> + Send + Sync>;
+
 impl ByErrand {
-    pub(crate) fn new(config: PathBuf, sources: Sources, data: PathBuf) -> Self {
+    pub(crate) fn new(sources: Sources, reload: Option<Reload>, data: PathBuf) -> Self {
         Self {
-            config,
+            reload,
             sources: Mutex::new(sources),
             data,
         }
     }
 
-    /// Reads `[seal]` again, so that moving to another slot needs no restart.
     fn sources(&self) -> Sources {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        // A pipe can be read only once.
-        if self.config.is_file() {
-            match config::read(&self.config).and_then(|config| config.unseal_sources()) {
-                Ok(current) => *sources = current,
-                Err(error) => tracing::warn!(%error, "the previous [seal] table remains in use"),
-            }
+        match self.reload.as_ref().map(|reload| reload()) {
+            Some(Ok(current)) => *sources = current,
+            Some(Err(error)) => tracing::warn!(%error, "the previous [seal] table remains in use"),
+            None => {}
         }
         sources.clone()
     }

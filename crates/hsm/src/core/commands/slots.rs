@@ -6,8 +6,8 @@ use std::sync::Arc;
 use strongroom_base::Secret;
 use strongroom_crypto::exchange::seal_to;
 use strongroom_hsm_api::Code;
-use strongroom_hsm_api::command as api;
-use strongroom_hsm_api::slot::{Challenge, Proof, Proven, SlotChange, SlotsChanged};
+use strongroom_hsm_api::command::{self as api, SlotsChanged};
+use strongroom_hsm_api::slot::{Challenge, Proof, Proven, SlotChange};
 use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::wire::List;
 

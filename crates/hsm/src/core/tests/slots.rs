@@ -4,7 +4,7 @@ use strongroom_base::{Secret, hex};
 use strongroom_crypto::exchange::Recipient;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::*;
-use strongroom_hsm_api::slot::{Proof, SLOTS_MAX, SlotChange, SlotInfo, SlotsChanged};
+use strongroom_hsm_api::slot::{Proof, SLOTS_MAX, SlotChange, SlotInfo};
 use strongroom_hsm_api::status::SealKind;
 use strongroom_hsm_api::wire::List;
 
