@@ -145,7 +145,7 @@ enum Command {
     /// Erase a server's keys from memory until it is unsealed again
     #[command(after_help = help::examples(&["strongroom seal --config strongroom.toml"]))]
     Seal(commands::seal::Arguments),
-    /// Manage the passphrases, shares and hardware that unseal a server
+    /// Change the passphrase, shares or hardware for unsealing
     #[command(after_help = help::examples(&[
         "strongroom slot add second --passphrase --config strongroom.toml",
         "strongroom slot test second --config strongroom.toml",
