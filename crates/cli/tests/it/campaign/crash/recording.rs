@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use strongroom_testkit::{Disk, Image, Server, Step, Steps, Survives, calls};
+use strongroom_testkit::{Call, Disk, Image, Server, Step, Steps, Survives, calls};
 
 use crate::campaign::Dice;
 use crate::campaign::promises::{ACCOUNTS, STRICT, Writer};
@@ -104,6 +104,7 @@ impl Recording {
         for mut call in calls(text) {
             call.begin += first;
             call.end += first;
+            call.result = call.result.or_else(|| written_before_the_kill(&call));
             if let Some(id) = answered(call.name, || call.bytes()) {
                 self.answers.insert(id, call.begin);
             } else {
@@ -136,6 +137,22 @@ impl Recording {
     pub(super) fn dice(seed: u64, point: usize, number: usize) -> Dice {
         Dice::of(seed.rotate_left(17) ^ number as u64, point)
     }
+}
+
+/// Returns the length of a write that the kill kept from returning, if its bytes reached the file.
+fn written_before_the_kill(call: &Call<'_>) -> Option<i64> {
+    let path = call.file().filter(|path| path.is_file())?;
+    let bytes = Some(call.bytes()).filter(|bytes| !bytes.is_empty())?;
+    let content = fs::read(path).ok()?;
+    let is_written = match call.name {
+        "pwrite64" => {
+            let offset = usize::try_from(call.number(3)?).ok()?;
+            content.get(offset..)?.starts_with(&bytes)
+        }
+        "write" | "writev" => content.windows(bytes.len()).any(|window| window == bytes),
+        _ => false,
+    };
+    is_written.then(|| i64::try_from(bytes.len()).ok())?
 }
 
 /// The request that a call answers, if it does.
