@@ -181,16 +181,9 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, Failed> {
 
 /// What is shown this once.
 fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
-    // There is room for all of it: growing would leave copies.
-    let mut secrets = Secret::new(String::with_capacity(SECRETS_BYTES_MAX));
+    let mut secrets = shares_text(&draft.shares)?;
     let text = secrets.expose_mut();
     if !draft.shares.is_empty() {
-        text.push_str("The unseal shares are shown only once. Give each to a different person:\n");
-        for share in &draft.shares {
-            let share = UnsealShare::from_bytes(share.expose())
-                .map_err(|_| "the key process returned an invalid share")?;
-            writeln!(text, "{}", share.to_text().expose())?;
-        }
         text.push('\n');
     }
     let account = &draft.account;
@@ -203,5 +196,21 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, Failed> {
         account.access_key_id,
         account.secret_access_key.expose()
     )?;
+    Ok(secrets)
+}
+
+/// Returns new shares under their heading, or an empty text if there are none.
+pub(super) fn shares_text(shares: &[Secret<Vec<u8>>]) -> Result<Secret<String>, Failed> {
+    // There is room for all of it: growing would leave copies.
+    let mut secrets = Secret::new(String::with_capacity(SECRETS_BYTES_MAX));
+    let text = secrets.expose_mut();
+    if !shares.is_empty() {
+        text.push_str("The unseal shares are shown only once. Give each to a different person:\n");
+    }
+    for share in shares {
+        let share = UnsealShare::from_bytes(share.expose())
+            .map_err(|_| "the key process returned an invalid share")?;
+        writeln!(text, "{}", share.to_text().expose())?;
+    }
     Ok(secrets)
 }

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use clap::ArgGroup;
 use strongroom_base::{Env, Secret, hex};
 use strongroom_crypto::exchange::Recipient;
-use strongroom_hsm::share::UnsealShare;
 use strongroom_hsm_api::Code;
 use strongroom_hsm_api::command::PURPOSE_SHARE;
 use strongroom_hsm_api::slot::{SLOTS_MAX, SlotChange, SlotInfo};
@@ -14,6 +13,7 @@ use strongroom_hsm_api::status::SealKind;
 use strongroom_tpm::Pcrs;
 
 use super::{apply, open_server, parse_name};
+use crate::commands::init::shares_text;
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::proof::Prover;
@@ -134,14 +134,14 @@ impl Arguments {
         {
             return Err(
                 "--secret-file - reads all of standard input; name a file with \
-                        --new-secret-file"
+                 --new-secret-file"
                     .into(),
             );
         }
         if self.shares.is_some() && output::is_discarded() {
             return Err(
                 "standard output is discarded, so the shares would be lost; print them \
-                        to a terminal or a file"
+                 to a terminal or a file"
                     .into(),
             );
         }
@@ -193,13 +193,8 @@ fn show_shares(recipient: &Recipient, boxes: &[String]) -> Result<(), Failed> {
     if boxes.is_empty() {
         return Ok(());
     }
-    let heading = "The unseal shares are shown only once. Give each to a different person:\n";
-    let mut text = Secret::new(heading.to_owned());
-    for boxed in boxes {
-        let bytes = hex::decode(boxed).and_then(|it| recipient.open(PURPOSE_SHARE, &it).ok());
-        let share = bytes.and_then(|it| UnsealShare::from_bytes(it.expose()).ok());
-        let share = share.ok_or_else(unexpected)?.to_text();
-        text.expose_mut().extend([share.expose(), "\n"]);
-    }
+    let open = |boxed: &String| recipient.open(PURPOSE_SHARE, &hex::decode(boxed)?).ok();
+    let shares: Option<Vec<_>> = boxes.iter().map(open).collect();
+    let text = shares_text(&shares.ok_or_else(unexpected)?)?;
     Ok(output::show_once(text.expose())?)
 }
