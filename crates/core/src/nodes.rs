@@ -5,6 +5,7 @@
 mod draining;
 mod election;
 pub mod files;
+mod health;
 mod leases;
 mod link;
 mod listening;

@@ -6,6 +6,8 @@ mod memory;
 use std::fmt;
 use std::pin::Pin;
 
+use strongroom_health::Finding;
+
 pub use memory::MemoryShared;
 
 /// The most writes in one transaction.
@@ -135,4 +137,9 @@ pub trait SharedStore: Send + Sync {
 
     /// Returns how much space the store uses.
     fn usage(&self) -> SharedCall<'_, SharedUsage>;
+
+    /// Returns what is known to need an operator besides a failed call, without any I/O.
+    fn health(&self) -> Vec<Finding> {
+        Vec::new()
+    }
 }

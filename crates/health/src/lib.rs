@@ -1,0 +1,59 @@
+//! The health conditions: everything that needs an operator, now or soon. `strongroom status`, the
+//! metrics, the log and the console all report from this list.
+
+mod condition;
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+pub use condition::Condition;
+
+/// How long before an expiry it is announced.
+pub const EXPIRY_NOTICE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// How urgent a condition is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Calls fail, or a protection is lost.
+    Critical,
+    /// Calls will fail or a protection will be lost, unless someone acts.
+    Warning,
+}
+
+impl Severity {
+    /// Returns the name that metrics and JSON use.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+        }
+    }
+}
+
+/// One occurrence of a condition. Its texts contain no secrets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// What was found.
+    pub condition: Condition,
+    /// What is wrong, naming the file, node or resource. It stays the same while the occurrence
+    /// lasts, so it gives dates instead of ages, and no changing counts.
+    pub cause: String,
+    /// What to do about it.
+    pub next_step: String,
+    /// The account whose resource it concerns, or `None` if it concerns the server.
+    pub account: Option<String>,
+}
+
+impl Condition {
+    /// Returns an occurrence that concerns the server.
+    pub fn found(self, cause: impl Into<String>, next_step: impl Into<String>) -> Finding {
+        Finding {
+            condition: self,
+            cause: cause.into(),
+            next_step: next_step.into(),
+            account: None,
+        }
+    }
+}
