@@ -39,8 +39,10 @@ pub(crate) struct Configured {
     /// The node's availability zone.
     #[serde(default, deserialize_with = "fields::optional")]
     pub(crate) zone: Option<String>,
-    /// How long the node serves without etcd.
+    /// How long the node serves without a confirmation.
     lease_seconds: Option<u64>,
+    /// Whether the other nodes can confirm in place of etcd.
+    pub(crate) serve_without_etcd: Option<bool>,
     #[serde(default)]
     etcd: EtcdAccess,
 }

@@ -2,8 +2,11 @@
 //! lease, and a change returns only when every other node has it or has lost its lease. See
 //! `docs/design/cluster.md`.
 
+mod addresses;
+mod clocks;
 mod draining;
 mod election;
+mod failsafe;
 pub mod files;
 mod health;
 mod leases;
@@ -18,7 +21,7 @@ mod status;
 mod upkeep;
 mod witnesses;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -47,6 +50,9 @@ use peers::Peer;
 use roster::Roster;
 use status::Problems;
 
+/// The lease for which the timeouts of these modules are stated. See [`Nodes::scaled`].
+const BASE_LEASE: Duration = Duration::from_secs(5);
+
 /// How this server takes part in a cluster.
 pub struct NodeOptions {
     /// What its data folder says.
@@ -59,6 +65,8 @@ pub struct NodeOptions {
     pub zone: Option<String>,
     /// How long it serves after the shared store last confirmed its copy.
     pub lease: Duration,
+    /// Whether the other nodes can renew its lease while the shared store does not answer.
+    pub serves_without_store: bool,
     /// The socket of the node link.
     pub listener: std::net::TcpListener,
     /// The shared store.
@@ -103,13 +111,22 @@ pub struct Nodes {
     changing_roster: tokio::sync::Mutex<()>,
     /// When another node last sent this one a message.
     last_reached: Mutex<Instant>,
+    /// The addresses that other nodes have announced, which precede those in the roster.
+    addresses: Mutex<BTreeMap<NodeId, String>>,
     has_room: AtomicBool,
+    has_steady_clock: AtomicBool,
+    /// The settings that last differed between nodes.
+    differences: Mutex<Vec<String>>,
     usage: Mutex<Option<SharedUsage>>,
     problems: Mutex<Problems>,
     /// Whether other nodes, or an operator, have confirmed that etcd has lost no commits.
     is_established: AtomicBool,
     /// When etcd last confirmed the copy.
     last_confirmed: Mutex<Option<Instant>>,
+    /// Whether etcd has failed to answer, and has neither confirmed nor contradicted the copy since.
+    is_store_silent: AtomicBool,
+    /// The nodes without which an operator lets this one serve until etcd answers.
+    excused: Mutex<Option<BTreeSet<NodeId>>>,
     /// Whether etcd was last found not to continue the copy.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
@@ -212,11 +229,16 @@ impl Nodes {
             leads: Arc::default(),
             changing_roster: tokio::sync::Mutex::default(),
             last_reached: Mutex::new(now),
+            addresses: Mutex::default(),
             has_room: AtomicBool::new(true),
+            has_steady_clock: AtomicBool::new(true),
+            differences: Mutex::default(),
             usage: Mutex::default(),
             problems: Mutex::default(),
             is_established: AtomicBool::new(false),
             last_confirmed: Mutex::default(),
+            is_store_silent: AtomicBool::new(false),
+            excused: Mutex::default(),
             is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             drains: AtomicUsize::new(0),
@@ -244,6 +266,9 @@ impl Nodes {
         tasks.spawn(listening::serve(Arc::clone(self)));
         tasks.spawn(peers::run(Arc::clone(self)));
         tasks.spawn(leases::run(Arc::clone(self)));
+        tasks.spawn(failsafe::run(Arc::clone(self)));
+        tasks.spawn(addresses::run(Arc::clone(self)));
+        tasks.spawn(health::compare_settings(Arc::clone(self)));
         tasks.spawn(election::run(Arc::clone(self)));
         tasks.spawn(membership::keep_enrolled(Arc::clone(self)));
         tasks.spawn(membership::mark_absent(Arc::clone(self)));
@@ -320,11 +345,11 @@ impl Nodes {
         self.view.borrow().position.term
     }
 
-    /// Returns permission to make changes, if this node is the leader and holds a lease.
+    /// Returns permission to make changes, if this node is the leader, holds a lease and has etcd.
     pub fn lead(&self) -> Option<Lead> {
         // In this order, so that an election sees the owner of every term that it could follow.
         let _owner = Some(Arc::clone(&self.leads));
-        (self.replica.progress().is_leading && self.check_lease()).then_some(Lead { _owner })
+        (self.replica.progress().is_leading && self.is_confirmed()).then_some(Lead { _owner })
     }
 
     /// Returns the index of each change of the copy that may have touched `table`.
@@ -341,7 +366,7 @@ impl Nodes {
         } else if self.is_stranded.load(Ordering::Relaxed) {
             Some(Standing::Stranded)
         } else {
-            self.check_lease().then_some(Standing::Member)
+            self.is_confirmed().then_some(Standing::Member)
         }
     }
 
@@ -364,6 +389,16 @@ impl Nodes {
         self.env.clock.monotonic()
     }
 
+    /// Returns whether this node holds a lease that etcd has confirmed.
+    fn is_confirmed(&self) -> bool {
+        self.check_lease() && self.can_witness()
+    }
+
+    /// Returns a wait for etcd, lengthened in proportion if the lease exceeds [`BASE_LEASE`].
+    fn scaled(&self, wait: Duration) -> Duration {
+        wait.mul_f64(self.options.lease.div_duration_f64(BASE_LEASE).max(1.0))
+    }
+
     fn observe(&self, applied: &Applied<'_>) {
         let roster = applied.touches(Table::Nodes).then(|| {
             // Without a roster this node is no member, and gets no lease.
@@ -376,8 +411,9 @@ impl Nodes {
         let has_left = own.is_some_and(|own| {
             !own.is_some_and(|own| matches!(own.state, MemberState::Present | MemberState::Absent))
         });
-        let now = self.now();
         self.view.send_modify(|view| {
+            // Under the lock, so that no node is told the previous position after this moment.
+            let now = self.now();
             (view.position, view.reached) = (applied.position, now);
             if let Some(roster) = roster {
                 view.set_roster(roster, now);

@@ -69,6 +69,7 @@ conditions! {
     NodeNotServing "node_not_serving" Critical "This node holds no lease, and refuses calls.";
     NodeUnreachable "node_unreachable" Warning "Another node does not answer.";
     NodeClockWrong "node_clock_wrong" Critical "This node's clock disagrees with those of the other nodes.";
+    NodeClocksDiffer "node_clocks_differ" Warning "Another node's clock disagrees with this node's.";
     NodeReadOnly "node_read_only" Critical "An operator has let this node serve without etcd and without some nodes.";
     NodeSettingsDiffer "node_settings_differ" Warning "Nodes have different settings or versions.";
     NoLeader "no_leader" Critical "No node leads, so changes are refused.";

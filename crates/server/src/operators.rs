@@ -10,6 +10,7 @@ pub(crate) mod listening;
 mod nodes;
 pub mod processes;
 pub mod proof;
+pub mod read_only;
 pub mod recovery;
 mod slots;
 pub mod trial;

@@ -2,6 +2,7 @@
 //! first, and every node applies the commits in order. Nothing enters the copy unless an
 //! authenticated head vouches for it and continues the copy's history.
 
+pub mod addresses;
 mod fault;
 mod following;
 mod head;

@@ -1,4 +1,4 @@
-//! `strongroom node invite`, `remove` and `resume`: the members of a cluster.
+//! `strongroom node invite`, `remove`, `resume` and `serve-read-only`: the members of a cluster.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -40,13 +40,33 @@ enum Action {
         #[command(flatten)]
         server: Server,
     },
+    /// Serve calls that change nothing, although etcd and some nodes are lost
+    ServeReadOnly {
+        #[command(flatten)]
+        server: Server,
+        /// Accept that revocations known only to the missing nodes do not apply
+        #[arg(long)]
+        accept_risk: bool,
+    },
 }
+
+const READ_ONLY_RISK: &str = "If a missing node or etcd has later changes than these nodes, or \
+    still makes changes, disabled keys and revoked credentials keep working here.";
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failed> {
     match &arguments.action {
         Action::Invite { server, output } => invite(server, output),
         Action::Remove { server, name } => remove(server, name),
         Action::Resume { server } => resume(server),
+        Action::ServeReadOnly {
+            server,
+            accept_risk: true,
+        } => serve_read_only(server),
+        Action::ServeReadOnly { .. } => Err(format!(
+            "nothing was changed. {READ_ONLY_RISK} Make sure that the missing nodes are off, and \
+             repeat the command with --accept-risk"
+        )
+        .into()),
     }
 }
 
@@ -112,6 +132,28 @@ fn resume(server: &Server) -> Result<(), Failed> {
     writeln!(
         Standard,
         "This node is serving. Remove the nodes that are gone with `strongroom node remove`."
+    )?;
+    Ok(())
+}
+
+fn serve_read_only(server: &Server) -> Result<(), Failed> {
+    let Answer::ReadOnly(outcome) = server.ask(&Question::ServeReadOnly)? else {
+        return Err(unexpected());
+    };
+    for (name, cause) in &outcome.refusing {
+        writeln!(Standard, "Node {name} does not serve: {cause}")?;
+    }
+    if outcome.serving.is_empty() {
+        return Err("no node serves; see `strongroom status --all`".into());
+    }
+    let serving = outcome.serving.join(", ");
+    writeln!(Standard, "Serving read-only until etcd answers: {serving}")?;
+    if !outcome.missing.is_empty() {
+        writeln!(Standard, "Missing: {}", outcome.missing.join(", "))?;
+    }
+    writeln!(
+        Standard,
+        "{READ_ONLY_RISK} Repeat this command after restarting a node."
     )?;
     Ok(())
 }

@@ -10,6 +10,7 @@ use strongroom_store::replica::Confirmation;
 use tokio::time::timeout;
 
 use super::Nodes;
+use super::messages::LEADER_WAIT_MAX;
 use super::status::Problem;
 
 /// A leader whose pulse has not changed for this long, while etcd answered, is replaced.
@@ -19,15 +20,20 @@ const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
 const ABSTENTION: Duration = Duration::from_secs(3);
 /// How long an impaired leader stays if no other node has done better.
 const IMPAIRED_TERM: Duration = Duration::from_secs(30);
+/// How long a clock may be outvoted, as while an operator corrects one node after another.
+const WRONG_CLOCK_GRACE: Duration = Duration::from_secs(2);
 
+const NO_LEADER: &str = "no node has taken the lead; see `strongroom status --all`";
 const UNREACHED: &str = "no other node can reach it; check its link";
 
 pub(super) async fn run(nodes: Arc<Nodes>) {
     let mut confirmations = nodes.confirmation.subscribe();
     let (mut last_pulse, mut stepped_down, mut last_offer) = (None, None, None);
+    let (mut wrong_clock, mut vacancy) = (None, None);
+    let pulse_timeout = nodes.scaled(PULSE_TIMEOUT);
     while confirmations.changed().await.is_ok() {
         let Some(Confirmation { pulse, .. }) = *confirmations.borrow_and_update() else {
-            last_pulse = None;
+            (last_pulse, vacancy) = (None, None);
             continue;
         };
         let now = nodes.now();
@@ -35,30 +41,37 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let (_, since) = *last_pulse.insert(unchanged.unwrap_or((pulse, now)));
         let is_vacant = pulse == 0
             || nodes.leader() == Some(nodes.id())
-            || now.since(since) >= PULSE_SILENCE_MAX;
+            || now.since(since) >= nodes.scaled(PULSE_SILENCE_MAX);
         let mut fault = None;
         let is_recent = |time: Option<Instant>, age| time.is_some_and(|it| now.since(it) < age);
         let is_leading = nodes.replica.progress().is_leading;
         let impairment = nodes.impairment();
-        if let Some(reason) =
-            impairment.filter(|_| is_leading && !is_recent(last_offer, IMPAIRED_TERM))
+        wrong_clock = nodes.is_clock_wrong().then(|| wrong_clock.unwrap_or(now));
+        if wrong_clock.is_some() && !is_recent(wrong_clock, WRONG_CLOCK_GRACE) {
+            nodes.end_lease();
+            let _told = timeout(pulse_timeout, nodes.replica.hand_over()).await;
+        } else if let Some(reason) =
+            impairment.filter(|_| is_leading && !is_recent(last_offer, nodes.scaled(IMPAIRED_TERM)))
         {
             tracing::warn!(reason, "this node is stepping down as leader");
             (stepped_down, last_offer) = (Some(now), Some(now));
             // Otherwise they notice the missing pulse.
-            let _told = timeout(PULSE_TIMEOUT, nodes.replica.hand_over()).await;
+            let _told = timeout(pulse_timeout, nodes.replica.hand_over()).await;
         } else if is_leading {
             // A missed pulse only risks a takeover.
-            let _sent = timeout(PULSE_TIMEOUT, nodes.replica.pulse()).await;
+            let _sent = timeout(pulse_timeout, nodes.replica.pulse()).await;
             if nodes.replica.is_altered() {
-                let repaired = timeout(PULSE_TIMEOUT, nodes.replica.repair()).await;
+                let repaired = timeout(pulse_timeout, nodes.replica.repair()).await;
                 let is_done = matches!(repaired, Ok(Ok(())));
                 tracing::warn!(
                     is_done,
                     "restoring records that were changed in etcd by something other than a node"
                 );
             }
-        } else if is_vacant && nodes.may_lead() && !is_recent(stepped_down, ABSTENTION) {
+        } else if is_vacant
+            && nodes.may_lead()
+            && !is_recent(stepped_down, nodes.scaled(ABSTENTION))
+        {
             // If its peers are dead, it must not offer them the lead at once.
             last_offer = Some(now)
                 .filter(|_| impairment == Some(UNREACHED))
@@ -68,7 +81,11 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
                 result => fault = result.err(),
             }
         }
-        nodes.set_problem(|problems| &mut problems.election, fault.map(Problem::from));
+        vacancy = (is_vacant && !is_leading).then(|| vacancy.unwrap_or(now));
+        let is_overdue = vacancy.is_some() && !is_recent(vacancy, nodes.scaled(LEADER_WAIT_MAX));
+        let problem = fault.map(Problem::from);
+        let problem = problem.or_else(|| is_overdue.then(|| Problem::passing(NO_LEADER)));
+        nodes.set_problem(|problems| &mut problems.election, problem);
     }
 }
 
@@ -87,6 +104,9 @@ impl Nodes {
         if !self.is_reached() {
             return Some(UNREACHED);
         }
+        if self.is_clock_doubtful() {
+            return Some("its clock disagrees with domain time and with the other nodes' clocks");
+        }
         (!self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")
     }
 
@@ -94,6 +114,7 @@ impl Nodes {
         let roster = self.roster();
         let own = roster.member(self.id());
         own.is_some_and(|own| own.has_joined() && own.key == self.keys.own.public)
+            && self.is_established.load(Ordering::SeqCst)
             && self.may_act()
             // Work of an earlier term must end first.
             && Arc::strong_count(&self.leads) == 1

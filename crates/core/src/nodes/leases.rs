@@ -47,9 +47,16 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let (soon, later) = (sleep(WAITING_INTERVAL), sleep(CONFIRM_INTERVAL));
         let sent = nodes.now();
         let confirmed = nodes.confirm().await;
-        if let Ok(confirmation) = &confirmed {
-            nodes.is_stranded.store(false, Ordering::Relaxed);
-            nodes.renew(sent, confirmation.position.index);
+        match &confirmed {
+            Ok(confirmation) => {
+                nodes.is_stranded.store(false, Ordering::Relaxed);
+                nodes.set_store_silent(false);
+                nodes.extend_lease(sent, confirmation.position.index, |own| {
+                    own.state == MemberState::Present && nodes.is_established.load(Ordering::SeqCst)
+                });
+            }
+            Err(problem) if problem.is_history_lost => nodes.set_store_silent(false),
+            Err(_) => {}
         }
         let is_lasting = confirmed.as_ref().is_err_and(|problem| problem.is_lasting);
         if is_lasting {
@@ -91,7 +98,7 @@ impl Nodes {
     /// Checks the copy against etcd and against the other nodes.
     async fn confirm(&self) -> Result<Confirmation, Problem> {
         let peers = self.known_peers();
-        let confirmed = timeout(CONFIRM_TIMEOUT, self.replica.confirm()).await;
+        let confirmed = timeout(self.scaled(CONFIRM_TIMEOUT), self.replica.confirm()).await;
         let confirmation = match confirmed {
             Ok(Err(Fault::Empty)) if self.id() == FIRST_NODE && self.index() == 0 => {
                 self.found().await?;
@@ -102,20 +109,26 @@ impl Nodes {
                 self.end_lease();
                 return Err(Fault::Moved.into());
             }
+            Ok(Err(fault @ Fault::Shared(_))) => {
+                self.set_store_silent(true);
+                return Err(fault.into());
+            }
             Ok(confirmed) => confirmed.map_err(|fault| self.note_fault(fault))?,
             Err(_) => {
+                self.set_store_silent(true);
                 return Err(Problem::passing(
                     "etcd is not responding; check that a majority of its members are running, and that this node can reach them",
                 ));
             }
         };
-        if !self.reach(confirmation.position.index, APPLY_TIMEOUT).await {
+        let time_max = self.scaled(APPLY_TIMEOUT);
+        if !self.reach(confirmation.position.index, time_max).await {
             return Err(self.explain_lag());
         }
         for (Member { name, .. }, Peer { position, .. }) in &peers {
             let relation = self.replica.relation_to(*position);
             if position.index > confirmation.position.index || relation == Relation::Diverged {
-                return Err(Problem::lasting(format!(
+                return Err(Problem::history_lost(format!(
                     "node {name} has changes that etcd lacks, as after restoring a snapshot; stop \
                      all nodes, keep their data folders, and run `strongroom move --abandon-etcd \
                      --to etcd://…` with an unused prefix on node {name}, which drops any changes \
@@ -130,10 +143,8 @@ impl Nodes {
     /// Returns what is known of each other member.
     fn known_peers(&self) -> Vec<(Member, Peer)> {
         let roster = self.roster();
-        let peers = self.peers.borrow();
         let others = roster.joined().filter(|member| member.id != self.id());
-        let known = others.map(|it| (it.clone(), peers.get(&it.id).copied().unwrap_or_default()));
-        known.collect()
+        others.map(|it| (it.clone(), self.peer(it.id))).collect()
     }
 
     /// Notes whether `fault` proves that etcd has lost commits of the copy.
@@ -155,26 +166,34 @@ impl Nodes {
         }
     }
 
-    /// Returns whether this node may begin a lease or a term.
+    /// Returns whether this node may begin a lease or a term, whatever etcd and the roster say.
     pub(super) fn may_act(&self) -> bool {
-        self.is_established.load(Ordering::SeqCst) && !self.is_leaving.load(Ordering::SeqCst)
+        !self.is_leaving.load(Ordering::SeqCst) && !self.is_clock_wrong()
     }
 
-    fn renew(&self, sent: Instant, index: u64) {
+    /// Lets the lease run from `since`, when no commit after `index` had reached any node.
+    pub(super) fn extend_lease(
+        &self,
+        since: Instant,
+        index: u64,
+        is_eligible: impl FnOnce(&Member) -> bool,
+    ) {
         // Under the lock of the lease, so that no renewal follows the end of it.
         self.lease.send_if_modified(|lease| {
             let roster = self.roster();
-            let own = roster
-                .member(self.id())
-                .filter(|own| own.state == MemberState::Present && own.key == self.keys.own.public);
+            let own = roster.member(self.id());
+            let own = own.filter(|own| own.key == self.keys.own.public && is_eligible(own));
             let Some(own) = own.filter(|_| self.may_act()) else {
                 return false;
             };
             // Other nodes wait for as long as the roster says.
-            let until = sent.0 + own.lease().min(self.options.lease);
-            let nanos = u64::try_from(until.as_nanos()).unwrap_or(0);
+            let until = Instant(since.0 + own.lease().min(self.options.lease));
+            if until <= lease.until {
+                return false;
+            }
+            let nanos = u64::try_from(until.0.as_nanos()).unwrap_or(0);
             self.lease_end.store(nanos, Ordering::Release);
-            (lease.until, lease.index) = (Instant(until), index);
+            (lease.until, lease.index) = (until, index);
             true
         });
     }

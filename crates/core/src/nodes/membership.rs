@@ -276,7 +276,7 @@ impl Nodes {
             self.replica.hand_over().await
         };
         // Otherwise the others notice the silence.
-        let _told = timeout(LEAVE_TIMEOUT, telling).await;
+        let _told = timeout(self.scaled(LEAVE_TIMEOUT), telling).await;
         self.stop();
     }
 
@@ -375,7 +375,7 @@ impl Nodes {
         let heard = self.peers.borrow().get(&member.id).and_then(|it| it.heard);
         let view = self.view.borrow();
         let last_sign = heard.max(view.since.get(&member.id).copied());
-        let is_silent = last_sign.is_some_and(|last| now.since(last) >= SILENCE_MAX);
+        let is_silent = last_sign.is_some_and(|last| now.since(last) >= self.scaled(SILENCE_MAX));
         let has_no_lease = view.lease_end(member, now) <= now;
         match member.state {
             MemberState::Present if is_silent => {

@@ -14,7 +14,7 @@ use super::{LinkError, Member, MemberState, NodeId, Nodes};
 use crate::threads::sharded::locked;
 
 /// How long a message waits for a leader, and how often it looks for one.
-const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
+pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
 /// How long a former leader may take to reply, beyond waiting for one lease.
 const FORMER_LEADER_WAIT: Duration = Duration::from_secs(2);
@@ -89,7 +89,7 @@ impl Nodes {
         M: Message<Reply = Option<R>>,
         R: for<'b> Decode<'b, ()>,
     {
-        let deadline = Instant::now() + LEADER_WAIT_MAX;
+        let deadline = Instant::now() + self.scaled(LEADER_WAIT_MAX);
         loop {
             let mut cause = "no node is the leader".to_owned();
             if let Some(leader) = self.leader() {
@@ -208,8 +208,8 @@ impl Nodes {
         }
         let roster = self.roster();
         let peer = roster.member(id);
-        let peer = peer.ok_or_else(|| not_sent("there is no such node"))?;
-        let reply = self.link.send((self.link_key(), peer), kind, body).await?;
+        let peer = self.locate(peer.ok_or_else(|| not_sent("there is no such node"))?);
+        let reply = self.link.send((self.link_key(), &peer), kind, body).await?;
         Ok(reply.into())
     }
 

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_base::Instant;
+use strongroom_base::{Instant, UnixMillis};
 use strongroom_store::replica::{Position, Relation};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use super::clocks::Reading;
 use super::reachability::Directions;
 use super::{Member, MemberState, Message, NodeId, Nodes, View};
 
@@ -32,6 +33,9 @@ pub(super) struct Compare {
     /// Whether other nodes reach the sender.
     #[n(1)]
     is_reached: Option<bool>,
+    /// Where the sender listens.
+    #[n(2)]
+    address: Option<String>,
 }
 
 /// How far a node is.
@@ -45,6 +49,9 @@ pub(super) struct Compared {
     /// Whether it has made sure that etcd has lost no commits.
     #[n(2)]
     is_established: bool,
+    /// Its system clock, in milliseconds since the epoch.
+    #[n(3)]
+    time: Option<i64>,
 }
 
 impl Message for Compare {
@@ -61,6 +68,9 @@ pub(super) struct Peer {
     acknowledged: u64,
     /// When it last proved that it keeps up.
     pub(super) heard: Option<Instant>,
+    /// When the last comparison that it answered was sent. It was not beyond `position` then.
+    pub(super) last_answer: Option<Instant>,
+    pub(super) clock: Option<Reading>,
     /// Whether this node has tried to reach it.
     pub(super) was_asked: bool,
     /// Whether it has ever answered, and whether it was then established.
@@ -76,6 +86,9 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
         async move {
             let nodes = nodes?;
             let is_reached = compare.is_reached == Some(true);
+            if let Some(address) = compare.address {
+                nodes.note_address(sender, address);
+            }
             nodes.note_peer(sender, |peer| {
                 peer.report(compare.position);
                 peer.directions.note_received(is_reached, nodes.now());
@@ -86,6 +99,7 @@ pub(super) fn register(nodes: &Arc<Nodes>) {
                 position: view.position,
                 has_seal: view.has_seal(),
                 is_established: nodes.can_witness(),
+                time: Some(nodes.env.clock.now().0),
             })
         }
     });
@@ -112,14 +126,14 @@ fn lease_with_margin(member: &Member) -> Duration {
     member.lease() + member.lease() / 100 + LEASE_MARGIN
 }
 
-fn is_peer(member: &Member) -> bool {
+pub(super) fn is_peer(member: &Member) -> bool {
     member.has_joined() || member.may_hold_lease()
 }
 
 async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
     let mut awaited = nodes.awaited.subscribe();
     while nodes.roster().member(id).is_some_and(is_peer) {
-        let compare = nodes.comparison();
+        let (sent, compare) = (nodes.now(), nodes.comparison());
         let reply = nodes.ask(id, &compare, COMPARE_TIMEOUT).await;
         let reply = reply.ok().flatten();
         let acknowledged = reply.as_ref().filter(|reply| {
@@ -130,6 +144,11 @@ async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
         nodes.note_peer(id, |peer| {
             peer.was_asked = true;
             peer.has_answered |= reply.is_some();
+            if let Some(reply) = &reply {
+                let (time, received) = (reply.time.map(UnixMillis), nodes.now());
+                peer.clock = time.map(|time| Reading { time, received });
+                peer.last_answer = Some(sent);
+            }
             peer.directions.note_sent(reply.is_some(), nodes.now());
             peer.is_established |= reply.as_ref().is_some_and(|it| it.is_established);
             peer.report(reply.map(|reply| reply.position).unwrap_or_default());
@@ -199,12 +218,13 @@ impl Nodes {
         Compare {
             position,
             is_reached: Some(self.is_reached()),
+            address: Some(self.options.address.clone()),
         }
     }
 
     /// Waits until this node has the commit `index`. Returns `false` after a few seconds.
     pub(crate) async fn catch_up(&self, index: u64) -> bool {
-        self.reach(index, CATCH_UP_TIMEOUT).await
+        self.reach(index, self.scaled(CATCH_UP_TIMEOUT)).await
     }
 
     /// Returns when the node `id` has stopped serving, unless it has a commit made by `committed`.
@@ -256,6 +276,16 @@ impl Nodes {
                 () = sleep(remaining) => {}
             }
         }
+    }
+
+    pub(super) fn peer(&self, id: NodeId) -> Peer {
+        self.peers.borrow().get(&id).copied().unwrap_or_default()
+    }
+
+    /// Returns whether `peer` was asked, and has not answered within the last lease.
+    pub(super) fn is_silent(&self, peer: &Peer) -> bool {
+        let is_old = |asked| self.now().since(asked) >= self.options.lease;
+        peer.was_asked && peer.last_answer.is_none_or(is_old)
     }
 
     fn note_peer(&self, id: NodeId, change: impl FnOnce(&mut Peer)) {

@@ -35,8 +35,13 @@ impl Directions {
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
     }
 
+    /// Returns whether its comparisons arrive.
+    pub(super) fn is_in_contact(&self, now: Instant) -> bool {
+        (self.received).is_some_and(|it| now.since(it) < UNREACHED_MAX)
+    }
+
     fn is_reached_by_others(&self, now: Instant) -> bool {
-        self.is_reached && (self.received).is_some_and(|it| now.since(it) < UNREACHED_MAX)
+        self.is_reached && self.is_in_contact(now)
     }
 
     fn is_incoming_only(&self, now: Instant) -> bool {

@@ -17,6 +17,8 @@ const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
 const SERVING_WAIT_MAX: Duration = Duration::from_secs(15);
 const SERVING_PAUSE: Duration = Duration::from_millis(20);
 
+const WRONG_CLOCK: &str = "this node's clock disagrees with those of most other nodes; correct it";
+
 /// One node.
 #[derive(Clone, Debug, Serialize, Deserialize, Encode, Decode)]
 pub struct NodeStatus {
@@ -73,19 +75,24 @@ pub struct ClusterStatus {
 /// Something that keeps this node from working.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Problem {
-    text: String,
+    pub(super) text: String,
     /// Whether it needs an operator.
     pub(super) is_lasting: bool,
+    /// Whether etcd answers, but with another history than this node's.
+    pub(super) is_history_lost: bool,
 }
 
 /// The last problem of each task.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Problems {
     pub(super) store: Option<Problem>,
     pub(super) election: Option<Problem>,
     pub(super) membership: Option<Problem>,
-    /// Does not keep the node from serving.
+    /// Why the other nodes cannot renew the lease in place of etcd.
+    pub(super) failsafe: Option<Problem>,
+    /// These two do not keep the node from serving.
     pub(super) rows: Option<Problem>,
+    pub(super) compaction: Option<Problem>,
 }
 
 /// Asks a node for its status and the digests of its settings.
@@ -99,20 +106,35 @@ impl Message for Describe {
 
 impl Problem {
     pub(super) fn passing(text: impl Into<String>) -> Self {
-        let (text, is_lasting) = (text.into(), false);
-        Self { text, is_lasting }
+        Self {
+            text: text.into(),
+            is_lasting: false,
+            is_history_lost: false,
+        }
     }
 
     pub(super) fn lasting(text: impl Into<String>) -> Self {
-        let (text, is_lasting) = (text.into(), true);
-        Self { text, is_lasting }
+        Self {
+            is_lasting: true,
+            ..Self::passing(text)
+        }
+    }
+
+    pub(super) fn history_lost(text: impl Into<String>) -> Self {
+        Self {
+            is_history_lost: true,
+            ..Self::lasting(text)
+        }
     }
 }
 
 impl From<Fault> for Problem {
     fn from(fault: Fault) -> Self {
-        let (text, is_lasting) = (fault.to_string(), !fault.is_transient());
-        Self { text, is_lasting }
+        match fault {
+            _ if fault.is_transient() => Self::passing(fault.to_string()),
+            Fault::Shared(_) | Fault::Copy(_) => Self::lasting(fault.to_string()),
+            _ => Self::history_lost(fault.to_string()),
+        }
     }
 }
 
@@ -142,6 +164,7 @@ impl Nodes {
         let problem = problems.first().or(problems.rows.as_ref());
         let problem = problem.map(|it| it.text.clone());
         drop(problems);
+        let problem = (self.is_clock_wrong().then(|| WRONG_CLOCK.to_owned())).or(problem);
         let is_leading = self.replica.progress().is_leading;
         NodeStatus {
             id: self.id(),
@@ -196,22 +219,38 @@ impl Nodes {
 
     /// Waits until this node serves. Fails with the cause if that needs an operator or takes long.
     pub async fn wait_until_serving(&self) -> Result<(), String> {
-        let deadline = Instant::now() + SERVING_WAIT_MAX;
+        let deadline = Instant::now() + self.scaled(SERVING_WAIT_MAX);
         while !self.check_lease() {
-            let problem = locked(&self.problems).first().cloned();
-            if problem.as_ref().is_some_and(|it| it.is_lasting) || Instant::now() >= deadline {
-                let unexplained = || "it is waiting for a leader to admit it".to_owned();
-                return Err(problem.map_or_else(unexplained, |problem| problem.text));
+            let problems = locked(&self.problems).clone();
+            let awaits_peers = self.is_without_store() && problems.failsafe.is_none();
+            let is_lasting = problems.first().is_some_and(|it| it.is_lasting) && !awaits_peers;
+            if is_lasting || self.is_clock_wrong() || Instant::now() >= deadline {
+                let store = problems.store.filter(|_| problems.failsafe.is_some());
+                let store = store.map(|it| format!("{}. Also, ", it.text));
+                return Err(store.unwrap_or_default() + &self.why_not_serving());
             }
             sleep(SERVING_PAUSE).await;
         }
         Ok(())
     }
 
+    /// Returns why this node has no lease, and the remedy.
+    pub fn why_not_serving(&self) -> String {
+        let problems = locked(&self.problems).clone();
+        match problems.failsafe.as_ref().or(problems.first()) {
+            _ if self.is_clock_wrong() => WRONG_CLOCK.to_owned(),
+            Some(problem) => problem.text.clone(),
+            None => "it is waiting for a leader to admit it".to_owned(),
+        }
+    }
+
     /// Returns why no node can become the leader until an operator acts.
     pub(super) fn obstacle_to_election(&self) -> Option<String> {
-        let problem = locked(&self.problems).election.clone();
-        problem.filter(|it| it.is_lasting).map(|it| it.text)
+        let is_without_store = self.is_without_store();
+        let problems = locked(&self.problems);
+        let store = problems.store.as_ref().filter(|_| is_without_store);
+        let election = problems.election.as_ref().filter(|it| it.is_lasting);
+        store.or(election).map(|it| it.text.clone())
     }
 
     /// Records a task's problem, and logs it when it changes.
@@ -223,8 +262,8 @@ impl Nodes {
         let old = std::mem::replace(task(&mut locked(&self.problems)), problem.clone());
         match problem {
             same if same == old => {}
-            Some(Problem { text, is_lasting }) if is_lasting => tracing::error!("{text}"),
-            Some(Problem { text, .. }) => tracing::info!("{text}"),
+            Some(problem) if problem.is_lasting => tracing::error!("{}", problem.text),
+            Some(problem) => tracing::info!("{}", problem.text),
             None => tracing::info!(was = old.map(|it| it.text), "this node has recovered"),
         }
     }

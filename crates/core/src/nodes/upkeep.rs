@@ -9,6 +9,7 @@ use strongroom_store::{SharedUsage, StoreError};
 use tokio::time::sleep;
 
 use super::Nodes;
+use super::status::Problem;
 use crate::threads::sharded::locked;
 
 const USAGE_INTERVAL: Duration = Duration::from_secs(2);
@@ -16,8 +17,10 @@ const USAGE_INTERVAL: Duration = Duration::from_secs(2);
 const INTERVALS_PER_COMPACTION: u32 = 30;
 /// How many of those minutes of history are kept. A node that was away longer reloads its copy.
 const MINUTES_KEPT: usize = 5;
-/// The share of etcd's quota from which changes are refused.
-const USED_PERCENT_MAX: u64 = 80;
+/// The share of etcd's quota from which operators are warned.
+pub(super) const FILLING_PERCENT: u64 = 60;
+/// The share from which changes are refused.
+pub(super) const USED_PERCENT_MAX: u64 = 80;
 /// The share from which even changes that end access or free space are refused.
 const RESERVE_PERCENT_MAX: u64 = 90;
 
@@ -38,11 +41,12 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let expired = revisions.len().saturating_sub(kept);
         let newest_expired = revisions.drain(..expired).next_back();
         let is_leading = nodes.replica.progress().is_leading;
-        if let Some(revision) = newest_expired.filter(|_| is_leading)
-            && let Err(error) = shared.compact(revision).await
-        {
-            tracing::warn!(%error, "etcd could not be compacted; trying again in a minute");
-        }
+        let failure = match newest_expired.filter(|_| is_leading) {
+            Some(revision) => shared.compact(revision).await.err(),
+            None => None,
+        };
+        let problem = failure.map(|error| Problem::passing(error.to_string()));
+        nodes.set_problem(|problems| &mut problems.compaction, problem);
     }
 }
 
@@ -67,7 +71,7 @@ impl Nodes {
         self.check_usage(100).is_err()
     }
 
-    fn check_usage(&self, percent_max: u64) -> Result<(), StoreError> {
+    pub(super) fn check_usage(&self, percent_max: u64) -> Result<(), StoreError> {
         match self.usage() {
             Some(usage) if usage.used_bytes >= usage.quota_bytes / 100 * percent_max => {
                 Err(StoreError::SharedFull)

@@ -19,7 +19,7 @@ impl Nodes {
         self.is_established.load(Ordering::SeqCst) && self.was_confirmed_lately()
     }
 
-    fn was_confirmed_lately(&self) -> bool {
+    pub(super) fn was_confirmed_lately(&self) -> bool {
         let last = *locked(&self.last_confirmed);
         last.is_some_and(|last| self.now().since(last) <= self.options.lease)
     }

@@ -41,6 +41,7 @@ use crate::operators::hsms::{self, HsmAnswer};
 use crate::operators::listening::serve_each;
 use crate::operators::nodes;
 use crate::operators::processes::{self, Processes};
+use crate::operators::read_only;
 use crate::operators::usage_report::StandingKey;
 use crate::operators::{proof, recovery, slots};
 use crate::server::Server;
@@ -185,6 +186,8 @@ pub enum Question {
     },
     /// Serve without waiting for other nodes to confirm that etcd has lost no changes.
     ResumeNode,
+    /// Serve from the copies of the nodes that answer, until etcd does.
+    ServeReadOnly,
     /// Seal every node that answers.
     SealAll,
     /// Issue the challenge for one proof of a passphrase or shares.
@@ -299,6 +302,8 @@ pub enum Answer {
     },
     /// How all nodes are.
     Nodes(ClusterStatus),
+    /// Which nodes serve without etcd.
+    ReadOnly(read_only::Outcome),
     /// An invitation for one node.
     Invitation {
         /// The content of its file.
@@ -507,6 +512,7 @@ pub fn socket_path(data: &std::path::Path) -> io::Result<PathBuf> {
 pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, ()> {
     forwarding::register(&server);
     nodes::register(&server);
+    read_only::register(&server);
     slots::register(&server);
     Box::pin(accept_all(server, listener))
 }
@@ -651,6 +657,9 @@ async fn answer(server: &Arc<Server>, question: Question, asking: NodeId) -> Ans
         }
         Question::ResumeNode => {
             (nodes::resume(server).await).map_or_else(refused, |()| Answer::Done)
+        }
+        Question::ServeReadOnly => {
+            (read_only::serve_on_survivors(server).await).map_or_else(refused, Answer::ReadOnly)
         }
         Question::SealAll => {
             let sealed = nodes::seal_all(server).await;

@@ -62,7 +62,12 @@ pub(super) async fn invite(server: &Server) -> Result<String, String> {
     let (kms, nodes) = open(server)?;
     let (_unchanging, seal) = server.hold_seal().await.map_err(|it| it.to_string())?;
     let (node, expires) = nodes.invite().await.map_err(|it| it.to_string())?;
-    audit(&kms, "InviteNode", &format!("invitation:{}", node.id)).await?;
+    audit(
+        &kms,
+        "InviteNode",
+        [("node", &format!("invitation:{}", node.id))],
+    )
+    .await?;
     let expires = expires.0;
     let invitation = Invitation {
         node,
@@ -82,7 +87,7 @@ pub(super) async fn remove(server: &Server, name: &str, asking: NodeId) -> Resul
         None => true,
     };
     // Not in this node's log, since this may be the node that is removed.
-    let audit = record(&kms, "RemoveNode", name)
+    let audit = record(&kms, "RemoveNode", [("node", name)])
         .and_then(|record| (kms.records).unowned_outbox(&record.event_id, &encoded(&record)?));
     let removed = nodes.remove(name, asking, audit.map_err(|it| it.to_string())?);
     removed.await.map_err(|it| it.to_string())?;
@@ -97,7 +102,7 @@ pub(super) async fn resume(server: &Server) -> Result<(), String> {
     }
     // Only the nodes that are gone may know that etcd was full.
     kms.start_deletion_grace();
-    audit(&kms, "ResumeNode", &nodes.status().name).await?;
+    audit(&kms, "ResumeNode", [("node", nodes.name())]).await?;
     nodes.wait_until_serving().await
 }
 
@@ -134,15 +139,23 @@ async fn wait_until_sealed(nodes: &Nodes, id: NodeId) -> bool {
     false
 }
 
-fn record(kms: &Kms, operation: &str, node: &str) -> Result<Record, Failure> {
+fn record<const N: usize>(
+    kms: &Kms,
+    operation: &str,
+    details: [(&str, &str); N],
+) -> Result<Record, Failure> {
     Ok(Record {
-        details: Some(Value::texts([("node", node)])),
+        details: Some(Value::texts(details)),
         ..server_events::of_server(&kms.env, operation)?
     })
 }
 
-async fn audit(kms: &Kms, operation: &str, node: &str) -> Result<(), String> {
-    let record = record(kms, operation, node).and_then(|record| encoded(&record));
+pub(super) async fn audit<const N: usize>(
+    kms: &Kms,
+    operation: &str,
+    details: [(&str, &str); N],
+) -> Result<(), String> {
+    let record = record(kms, operation, details).and_then(|record| encoded(&record));
     let record = record.map_err(|failure| failure.to_string())?;
     let appended = kms.audit.append(record, Durability::Synced).await;
     appended.map_err(|_| {

@@ -284,11 +284,14 @@ async fn follow_records(server: Weak<Server>, kms: Weak<Kms>, mut watched: Watch
             noted_lease = written.is_ok().then_some(lease);
         }
         nodes.set_has_room(kms.audit.has_room());
+        nodes.set_has_steady_clock(kms.differing_clocks().is_none());
         let lead = nodes.lead();
+        // A wrong clock must not become this node's domain time while it has no lease.
+        let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());
         match table {
             Some(Table::AuditKeys) => server.follow_audit_keys(&kms).await,
             // A record that is only read while catching up may be much older than the time.
-            Some(Table::Clock) if lead.is_none() && nodes.check_lease() => kms.follow_domain_time(),
+            Some(Table::Clock) if is_following => kms.follow_domain_time(),
             _ => {}
         }
         if lead.is_some() && !std::mem::replace(&mut is_prepared, true) {

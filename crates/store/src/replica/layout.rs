@@ -13,6 +13,8 @@ pub(super) const PULSE: &[u8] = b"pulse";
 pub(super) const CLAIM: &[u8] = b"claim";
 /// Precedes the number of a node whose invitation is unused.
 pub(super) const INVITATIONS: &[u8] = b"i/";
+/// Precedes the number of a node whose sealed address differs, or once differed, from the roster's.
+pub(super) const ADDRESSES: &[u8] = b"a/";
 /// Precedes the key of each row.
 pub(super) const ROWS: &[u8] = b"r/";
 /// The first key after all rows.

@@ -41,6 +41,7 @@ pub(super) fn options(config: &Config) -> Result<Option<NodeOptions>, Failed> {
         address: cluster.address(),
         zone: cluster.zone.clone(),
         lease: cluster.lease(),
+        serves_without_store: cluster.serve_without_etcd.unwrap_or(true),
         listener: listener.map_err(|it| format!("[cluster] listen {}: {it}", cluster.listen))?,
         shared: Arc::new(cluster.connect_to(&file)?),
         settings: Box::new(settings(config)),

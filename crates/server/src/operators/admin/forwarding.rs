@@ -88,6 +88,7 @@ fn place(question: &Question) -> Place {
         | Question::Seal
         | Question::SealAll
         | Question::ResumeNode
+        | Question::ServeReadOnly
         | Question::ListNodes
         | Question::ListSlots
         | Question::OpenSlot { .. }

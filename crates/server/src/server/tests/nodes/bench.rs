@@ -149,6 +149,7 @@ impl Node {
             address,
             zone: None,
             lease: LEASE,
+            serves_without_store: true,
             listener,
             shared: Arc::new(Shown(Arc::clone(&view))),
             settings: Box::new(BTreeMap::new),

@@ -1,0 +1,120 @@
+//! Renews the lease while etcd does not answer. A change is acknowledged only a full lease after it
+//! has reached the copy of the node that acknowledges it, unless this node has it too. So if no node
+//! is ahead of this one at some moment, this one can serve for a lease from that moment.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use strongroom_store::replica::Relation;
+use tokio::time::sleep;
+
+use super::peers::is_peer;
+use super::status::Problem;
+use super::{MemberState, NodeId, Nodes};
+use crate::threads::sharded::locked;
+
+const RENEW_INTERVAL: Duration = Duration::from_millis(200);
+
+const OVERRIDE: &str = "run `strongroom node serve-read-only`";
+
+pub(super) async fn run(nodes: Arc<Nodes>) {
+    loop {
+        sleep(RENEW_INTERVAL).await;
+        let is_needed = nodes.is_store_silent.load(Ordering::SeqCst);
+        let obstacle = is_needed.then(|| nodes.renew_from_peers().err()).flatten();
+        let problem = obstacle.map(Problem::passing);
+        nodes.set_problem(|problems| &mut problems.failsafe, problem);
+    }
+}
+
+impl Nodes {
+    /// Returns whether etcd has failed to answer for at least a lease, or since unsealing.
+    pub fn is_without_store(&self) -> bool {
+        self.is_store_silent.load(Ordering::SeqCst) && !self.was_confirmed_lately()
+    }
+
+    /// Returns the nodes that could lead, this one included.
+    pub fn possible_leaders(&self) -> Vec<(NodeId, String)> {
+        let roster = self.roster();
+        let members = roster.members.iter().filter(|member| is_peer(member));
+        members.map(|it| (it.id, it.name.clone())).collect()
+    }
+
+    /// Lets this node serve without the nodes `missing` until etcd answers. They may make changes
+    /// that this node never sees.
+    pub fn serve_read_only(&self, missing: BTreeSet<NodeId>) {
+        *locked(&self.excused) = Some(missing);
+    }
+
+    /// Notes whether etcd has just failed to answer. An answer ends [`Nodes::serve_read_only`].
+    pub(super) fn set_store_silent(&self, is_silent: bool) {
+        self.is_store_silent.store(is_silent, Ordering::SeqCst);
+        if !is_silent && locked(&self.excused).take().is_some() {
+            // No leader is obliged to wait for that lease.
+            self.end_lease();
+        }
+    }
+
+    /// Renews the lease from the oldest answer of the other nodes, or returns what prevents that.
+    fn renew_from_peers(&self) -> Result<(), String> {
+        // Held until the renewal, so that none follows the end of an operator's override.
+        let excused = locked(&self.excused);
+        if !self.options.serves_without_store && excused.is_none() {
+            return Err(format!(
+                "[cluster] serve_without_etcd is off; repair etcd, or {OVERRIDE}"
+            ));
+        }
+        let (index, roster, has_seal) = {
+            let view = self.view.borrow();
+            (
+                view.position.index,
+                Arc::clone(&view.roster),
+                view.has_seal(),
+            )
+        };
+        let own = roster.member(self.id()).filter(|own| own.has_joined());
+        let Some(own) = own.filter(|_| has_seal) else {
+            return Err("this node has no complete copy of the store; repair etcd".to_owned());
+        };
+        // Changes wait only for present nodes.
+        if own.state != MemberState::Present && excused.is_none() {
+            return Err(format!(
+                "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"
+            ));
+        }
+        let (mut oldest, mut silent) = (Some(self.now()), Vec::new());
+        let others = roster.members.iter().filter(|it| it.id != self.id());
+        for member in others.filter(|member| is_peer(member)) {
+            let peer = self.peer(member.id);
+            let relation = self.replica.relation_to(peer.position);
+            if peer.position.index > index || relation == Relation::Diverged {
+                return Err(format!(
+                    "node {} has changes that this node lacks; repair etcd, and use that node meanwhile",
+                    member.name
+                ));
+            }
+            if excused.as_ref().is_some_and(|it| it.contains(&member.id)) {
+                continue;
+            }
+            oldest = oldest.min(peer.last_answer);
+            if self.is_silent(&peer) {
+                silent.push(member.name.as_str());
+            }
+        }
+        if !silent.is_empty() {
+            return Err(format!(
+                "without etcd all nodes must answer, and these do not: {}; start and unseal them, \
+                 or if they are lost, {OVERRIDE}",
+                silent.join(", ")
+            ));
+        }
+        if let Some(oldest) = oldest {
+            self.extend_lease(oldest, index, |own| {
+                own.state == MemberState::Present || excused.is_some() && own.has_joined()
+            });
+        }
+        Ok(())
+    }
+}
