@@ -53,7 +53,10 @@ def test_owners_can_end_access(nodes: Nodes) -> None:
     [node] = nodes
     kms, root = node.connect("kms"), Authority.root(node.connect("acm-pca"))
     leaf = root.issue()
+    fill(nodes.etcd, 62)
+    node.reports("etcd_filling")
     fill(nodes.etcd, 84)
+    node.reports("etcd_full")
     until(lambda: is_refused(kms.create_key), bool)
     with pytest.raises(ClientError, match="store is full"):
         root.call("revoke_certificate", CertificateSerial="unrecorded:01", RevocationReason="SUPERSEDED")

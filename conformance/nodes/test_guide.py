@@ -215,8 +215,8 @@ def regain_quorum(site: Site) -> None:
     first, *others = site.machines
     for machine in others:
         machine.kill("etcd")
-    eventually(lambda: "false" in first.run('curl --silent "http://$ADDRESS:4600/ready"'))
-    assert "etcd at 127.0.0.1" in first.run("strongroom status --config strongroom.toml || true")
+    eventually(lambda: "etcd_unavailable" in first.run("strongroom status --config strongroom.toml"))
+    assert "Serving read-only" in first.follow("serve-read-only")
     for machine in others:
         machine.start_etcd()
     first.wait_for_etcd()

@@ -161,19 +161,22 @@ def test_a_full_etcd_refuses_changes_and_new_stores(folder: pathlib.Path) -> Non
         init_fails(nodes.add("b"), etcd.location("other"), says="is full; .*alarm disarm")
         assert decrypts(node, blob)
         until(node.status, lambda shown: bool(re.search("etcd.*full.*; ", str(shown))))
+        node.reports("no_leader")
         etcd.free()
         until(lambda: can_create_key(node), bool)
         assert decrypts(node, blob)
 
 
-def test_a_node_stops_without_its_etcd_and_refuses_a_foreign_one(folder: pathlib.Path) -> None:
+def test_a_node_reports_a_lost_etcd_and_refuses_a_foreign_one(folder: pathlib.Path) -> None:
     with running(folder, "a") as nodes:
         [node], etcd = nodes, nodes.etcd
         blob = encrypt(node)
         etcd.kill()
-        stops_serving(node, says="is unreachable.*; check that etcd runs")
+        finding = node.reports("etcd_unavailable")
+        assert "is unreachable" in finding["cause"] and "check that etcd runs" in finding["next_step"]
+        assert decrypts(node, blob)
         etcd.start()
-        node.wait_until_ready()
+        node.ends("etcd_unavailable")
         assert decrypts(node, blob)
 
         # Another store takes the same address and prefix.

@@ -81,6 +81,29 @@ def cut_leader_from_etcd(workload: Workload) -> None:
         _go_on(workload)
 
 
+def keep_etcd_for_leader(workload: Workload) -> None:
+    """The followers reach every node, but not etcd."""
+    with partition([relay for node in workload.nodes.followers() for relay in node.etcd_relays]):
+        _go_on(workload)
+
+
+def keep_etcd_for_unreached_leader(workload: Workload) -> None:
+    """The followers agree with each other, while the leader makes changes that they cannot learn of."""
+    leader, followers = workload.nodes.leader(), workload.nodes.followers()
+    with partition([relay for node in followers for relay in node.etcd_relays + node.link_relays] + leader.link_relays):
+        _go_on(workload)
+
+
+def return_etcd_to_one_follower(workload: Workload) -> None:
+    """All nodes serve without etcd. Then one regains it, takes over, and makes changes behind the others' backs."""
+    follower = _follower(workload)
+    with partition([relay for node in workload.nodes if node is not follower for relay in node.etcd_relays]):
+        with partition(follower.etcd_relays):
+            time.sleep(OUTAGE_SECONDS)
+        with partition(follower.link_relays):
+            _go_on(workload)
+
+
 def cut_all_links(workload: Workload) -> None:
     with partition([relay for node in workload.nodes for relay in node.link_relays]):
         time.sleep(OUTAGE_SECONDS)
@@ -104,7 +127,7 @@ def pause_etcd_leader(workload: Workload) -> None:
 def lose_quorum(workload: Workload) -> None:
     workload.nodes.etcd.kill(0, 1)
     time.sleep(OUTAGE_SECONDS)
-    assert not any(node.is_ready() for node in workload.nodes), "a node serves without etcd's quorum"
+    assert any(node.is_ready() for node in workload.nodes), "no node serves without etcd's quorum"
     workload.nodes.etcd.start()
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import botocore.session
+import health
 from botocore.config import Config
 from cluster import Operator
 from deployment import eventually
@@ -160,6 +161,13 @@ class Node(Operator):
         command = [self.program, "status", "--json", "--config", "server.toml", *options]
         done = subprocess.run(command, cwd=self.folder, capture_output=True, timeout=60, check=False)
         return dict(json.loads(done.stdout or "{}"))
+
+    def reports(self, condition: str) -> dict[str, Any]:
+        """Waits until `status` and the metrics show a health condition, and returns it."""
+        return dict(health.wait_for(self.status, lambda: self.monitor("/metrics"), condition))
+
+    def ends(self, condition: str) -> None:
+        health.wait_for_absence(self.status, lambda: self.monitor("/metrics"), condition)
 
     def log(self) -> str:
         path = self.folder / "server.log"

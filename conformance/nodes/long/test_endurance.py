@@ -1,11 +1,12 @@
-"""Three nodes behind the documented HAProxy configuration, one of which is killed every five seconds.
+"""Three nodes behind the documented HAProxy configuration, while nodes are killed or etcd is stopped.
 
-It runs for `STRONGROOM_NODES_MINUTES`, by default three.
+The kills go on for `STRONGROOM_NODES_MINUTES`, by default three.
 """
 
 import os
 import pathlib
 import random
+import signal
 import time
 
 import pytest
@@ -17,6 +18,7 @@ MINUTES = float(os.environ.get("STRONGROOM_NODES_MINUTES", "3"))
 KILL_INTERVAL_SECONDS = 5
 DOWNTIME_SECONDS = 2
 CALLS_PER_SECOND = 30
+ETCD_OUTAGE_SECONDS = 300
 
 
 @pytest.mark.timeout(MINUTES * 60 + 900)
@@ -44,6 +46,26 @@ def test_calls_succeed_while_nodes_are_killed(folder: pathlib.Path) -> None:
     assert figures["failed_calls"] <= figures["calls"] / 10_000
     assert figures["leader_deaths"] > 0
     assert figures["outages_over_10_seconds"] == 0
+
+
+@pytest.mark.timeout(ETCD_OUTAGE_SECONDS + 900)
+def test_calls_succeed_while_etcd_is_stopped_and_a_node_restarts(folder: pathlib.Path) -> None:
+    with running(folder) as nodes:
+        workload = Workload(nodes, start_documented_haproxy(nodes), 2 * CALLS_PER_SECOND)
+        with workload.running():
+            workload.expect_progress()
+            leader = nodes.leader()
+            nodes.etcd.signal(signal.SIGTERM, 0)
+            nodes.etcd.processes.pop(0).wait()
+            time.sleep(ETCD_OUTAGE_SECONDS / 2)
+            leader.stop()
+            leader.start()
+            time.sleep(ETCD_OUTAGE_SECONDS / 2)
+            nodes.etcd.start()
+            workload.expect_progress()
+        figures = workload.check()
+    assert figures["calls"] >= 10_000
+    assert figures["failed_calls"] <= figures["calls"] / 10_000
 
 
 def start_documented_haproxy(nodes: Nodes) -> str:

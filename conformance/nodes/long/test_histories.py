@@ -18,6 +18,8 @@ CAMPAIGNS: dict[str, tuple[int, list[faults.Fault]]] = {
     "pause": (1, [faults.pause_leader, faults.pause_follower]),
     "isolated-follower": (1, [faults.isolate_follower]),
     "isolated-leader": (1, [faults.isolate_leader, faults.cut_leader_from_etcd]),
+    "one-side-keeps-etcd": (1, [faults.keep_etcd_for_leader, faults.keep_etcd_for_unreached_leader]),
+    "one-side-regains-etcd": (1, [faults.return_etcd_to_one_follower]),
     "links": (1, [faults.cut_all_links]),
     "etcd-members": (3, [faults.kill_etcd_leader, faults.pause_etcd_leader, faults.lose_quorum]),
     "compaction": (1, [faults.compact_behind_follower]),

@@ -1,0 +1,107 @@
+"""While etcd does not answer, the nodes serve everything that changes nothing."""
+
+import pathlib
+from collections.abc import Iterator
+
+import pytest
+from clients import refused
+from cluster import until
+from deployment import eventually
+from etcd import Etcd
+from nodes import Node, Nodes, partition
+
+UNAVAILABLE = "ServiceUnavailableException"
+
+
+@pytest.fixture
+def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
+    with Etcd(folder / "etcd") as etcd, Nodes(folder, etcd, relays=True) as nodes:
+        yield nodes
+
+
+def grow(nodes: Nodes, names: str, **settings: object) -> tuple[str, bytes]:
+    """Starts nodes with a short lease. Returns a key, and a ciphertext under it."""
+    for name in names:
+        node = nodes.add(name)
+        node.settings["cluster"] |= {"lease_seconds": 3} | settings
+        node.configure()
+        nodes.admit(node)
+    kms = nodes.all[0].connect("kms")
+    key = kms.create_key()["KeyMetadata"]["Arn"]
+    return key, kms.encrypt(KeyId=key, Plaintext=b"text")["CiphertextBlob"]
+
+
+def stop_etcd(nodes: Nodes) -> None:
+    """Stops etcd between two changes, so that all nodes have the last one."""
+    while True:
+        until(lambda: {node.status()["node"]["index"] for node in nodes}, lambda indexes: len(indexes) == 1)
+        nodes.etcd.kill()
+        if len({node.status()["node"]["index"] for node in nodes}) == 1:
+            return
+        nodes.etcd.start()
+
+
+def decrypts(node: Node, blob: bytes) -> bool:
+    return bool(node.connect("kms").decrypt(CiphertextBlob=blob)["Plaintext"] == b"text")
+
+
+def test_nodes_serve_until_one_is_lost_and_then_by_an_operator_s_command(nodes: Nodes) -> None:
+    key, blob = grow(nodes, "abc")
+    first, second, third = nodes
+    assert "has not lost etcd" in first.command("node", "serve-read-only", "--accept-risk", status=1)
+    stop_etcd(nodes)
+    for node in nodes:
+        assert "etcd" in node.reports("etcd_unavailable")["cause"]
+        assert node.is_ready() and decrypts(node, blob)
+        refused(node.connect("kms").disable_key, UNAVAILABLE, KeyId=key)
+
+    second.stop()
+    second.start()
+    nodes.wait_until_ready()
+    session = second.connect("sts").get_session_token()["Credentials"]
+    assert first.connect("kms", session).decrypt(CiphertextBlob=blob)["Plaintext"] == b"text"
+
+    third.kill()
+    for node in (first, second):
+        assert "node c" in node.reports("node_unreachable")["cause"]
+        assert "serve-read-only" in node.reports("node_not_serving")["next_step"]
+        refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
+    assert "revoked credentials keep working" in first.command("node", "serve-read-only", status=1)
+    assert not first.is_ready()
+    printed = first.command("node", "serve-read-only", "--accept-risk")
+    assert "until etcd answers: a, b" in printed and "Missing: c" in printed
+    for node in (first, second):
+        node.reports("node_read_only")
+        assert decrypts(node, blob)
+        assert "ServeReadOnly" in node.command("audit", "list")
+
+    nodes.etcd.start()
+    for node in (first, second):
+        node.ends("node_read_only")
+        node.ends("etcd_unavailable")
+    second.connect("kms").disable_key(KeyId=key)
+    refused(first.connect("kms").decrypt, "DisabledException", CiphertextBlob=blob)
+
+
+def test_a_revocation_holds_on_nodes_that_have_lost_etcd(nodes: Nodes) -> None:
+    key, blob = grow(nodes, "abc")
+    leader, followers = nodes.leader(), nodes.followers()
+    with partition([relay for node in followers for relay in node.etcd_relays]):
+        followers[0].reports("etcd_unavailable")
+        leader.connect("kms").disable_key(KeyId=key)
+        for node in followers:
+            refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
+            assert "has changes that this node lacks" in node.reports("node_not_serving")["cause"]
+        # Not even an operator can make a node serve that is known to be behind.
+        assert "has changes" in followers[0].command("node", "serve-read-only", "--accept-risk", status=1)
+    nodes.wait_until_ready()
+    refused(followers[0].connect("kms").decrypt, "DisabledException", CiphertextBlob=blob)
+
+
+def test_a_setting_turns_it_off(nodes: Nodes) -> None:
+    _, blob = grow(nodes, "a", serve_without_etcd=False)
+    [node] = nodes
+    nodes.etcd.kill()
+    assert "serve_without_etcd is off" in node.reports("node_not_serving")["cause"]
+    refused(node.connect("kms").decrypt, UNAVAILABLE, CiphertextBlob=blob)
+    eventually(lambda: any("ERROR" in line and "etcd_unavailable" in line for line in node.log().splitlines()))
