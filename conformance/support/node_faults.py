@@ -88,7 +88,7 @@ def keep_etcd_for_leader(workload: Workload) -> None:
 
 
 def keep_etcd_for_unreached_leader(workload: Workload) -> None:
-    """The followers agree with each other, while the leader makes changes that they cannot learn of."""
+    """The leader makes changes of which the followers can learn neither from etcd nor from a node."""
     leader, followers = workload.nodes.leader(), workload.nodes.followers()
     with partition([relay for node in followers for relay in node.etcd_relays + node.link_relays] + leader.link_relays):
         _go_on(workload)
