@@ -21,6 +21,7 @@ use crate::input::{fields, url};
 const SECRET_BYTES_MAX: u64 = 4 * 1024;
 /// The longest interval of files or digests, in seconds.
 const INTERVAL_SECONDS_MAX: u64 = 24 * 60 * 60;
+const S3_TABLE: &str = "[delivery.s3]";
 
 /// The table `[delivery]`.
 #[derive(Deserialize)]
@@ -38,7 +39,7 @@ pub(crate) struct Configured {
     pub(crate) digest_seconds: Option<u64>,
 }
 
-/// The table `[delivery.s3]`.
+/// The tables `[delivery.s3]` and `[backup.s3]`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct S3 {
@@ -78,15 +79,7 @@ impl Configured {
     /// Makes relative paths relative to `folder`.
     pub(crate) fn place(&mut self, folder: &Path) -> Result<(), Failed> {
         if let Some(s3) = &mut self.s3 {
-            place_file(folder, "access_key_id_file", &mut s3.access_key_id_file)?;
-            place_file(
-                folder,
-                "secret_access_key_file",
-                &mut s3.secret_access_key_file,
-            )?;
-            if let Some(ca) = &mut s3.ca {
-                place_file(folder, "[delivery.s3] ca", ca)?;
-            }
+            s3.place(folder, S3_TABLE)?;
         }
         if let Some(socket) = self
             .syslog
@@ -141,33 +134,58 @@ fn open_folder(folder: &Path) -> Result<Arc<dyn Sink>, Failed> {
 }
 
 fn open_s3(s3: &S3, env: &Env) -> Result<Arc<dyn Sink>, Failed> {
-    let endpoint = url(&s3.endpoint);
-    let access_key_id = read_secret(
-        &s3.access_key_id_file,
-        "the file named by access_key_id_file",
-    )?;
-    if !access_key_id
-        .expose()
-        .bytes()
-        .all(|byte| byte.is_ascii_graphic())
-    {
-        let reason = "an access key ID must not contain white space";
-        return Err(FileFault::new(&s3.access_key_id_file, reason).into());
-    }
-    let secret_access_key = read_secret(
-        &s3.secret_access_key_file,
-        "the file named by secret_access_key_file",
-    )?;
-    let options = S3Options {
-        endpoint: endpoint.map_err(|error| format!("[delivery.s3] endpoint: {error}"))?,
-        region: s3.region.clone(),
-        access_key_id: access_key_id.expose().clone(),
-        secret_access_key: Secret::new(secret_access_key.expose().clone().into_bytes()),
-        trusted: s3.ca.as_deref().map(strongroom_client::roots).transpose()?,
-        clock: Arc::clone(&env.clock),
-    };
-    let sink = S3Sink::new(options).map_err(|error| format!("[delivery.s3] endpoint: {error}"))?;
+    let sink = S3Sink::new(s3.options(env, S3_TABLE)?);
+    let sink = sink.map_err(|error| format!("{S3_TABLE} endpoint: {error}"))?;
     Ok(Arc::new(sink))
+}
+
+impl S3 {
+    /// Resolves the paths of the table called `table` relative to `folder`.
+    pub(crate) fn place(&mut self, folder: &Path, table: &str) -> Result<(), Failed> {
+        place_file(folder, "access_key_id_file", &mut self.access_key_id_file)?;
+        place_file(
+            folder,
+            "secret_access_key_file",
+            &mut self.secret_access_key_file,
+        )?;
+        match &mut self.ca {
+            Some(ca) => place_file(folder, &format!("{table} ca"), ca),
+            None => Ok(()),
+        }
+    }
+
+    /// Reads the files that the table called `table` names.
+    pub(crate) fn options(&self, env: &Env, table: &str) -> Result<S3Options, Failed> {
+        let endpoint = url(&self.endpoint);
+        let access_key_id = read_secret(
+            &self.access_key_id_file,
+            "the file named by access_key_id_file",
+        )?;
+        if !access_key_id
+            .expose()
+            .bytes()
+            .all(|byte| byte.is_ascii_graphic())
+        {
+            let reason = "an access key ID must not contain white space";
+            return Err(FileFault::new(&self.access_key_id_file, reason).into());
+        }
+        let secret_access_key = read_secret(
+            &self.secret_access_key_file,
+            "the file named by secret_access_key_file",
+        )?;
+        Ok(S3Options {
+            endpoint: endpoint.map_err(|error| format!("{table} endpoint: {error}"))?,
+            region: self.region.clone(),
+            access_key_id: access_key_id.expose().clone(),
+            secret_access_key: Secret::new(secret_access_key.expose().clone().into_bytes()),
+            trusted: self
+                .ca
+                .as_deref()
+                .map(strongroom_client::roots)
+                .transpose()?,
+            clock: Arc::clone(&env.clock),
+        })
+    }
 }
 
 /// The line in a file, which `setting` names, but for the white space around it.

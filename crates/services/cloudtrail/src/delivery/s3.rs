@@ -2,32 +2,30 @@
 //! redirects, and tells nobody its secret access key.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{
-    CONTENT_ENCODING as ENCODING_HEADER, CONTENT_LENGTH, CONTENT_TYPE as TYPE_HEADER, HOST,
+    CONTENT_ENCODING as ENCODING_HEADER, CONTENT_LENGTH, CONTENT_TYPE as TYPE_HEADER,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri};
 use http_body_util::Full;
-use strongroom_aws::sigv4::{self, Credentials, S3};
 use strongroom_aws::uri::encode;
-use strongroom_base::{Clock, Secret, hex};
-use strongroom_client::{Endpoint, Trusted, Unreachable};
+use strongroom_client::{S3Client, Unreachable};
 use strongroom_crypto::digest::sha256;
 use tokio::time::timeout;
 
 use super::sink::{CONTENT_ENCODING, CONTENT_TYPE, Object, Putting, Sink, SinkError};
 use crate::encryption::TRAIL_ARN;
 
+pub use strongroom_client::S3Options;
+
 /// How long the whole of a put may take.
 const PUT_TIME_MAX: Duration = Duration::from_secs(60);
 /// The longest answer: that of an error.
 const ERROR_BYTES_MAX: usize = 16 * 1024;
-const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 /// Amazon S3 API, PutObject: needed for buckets with Object Lock.
 const CHECKSUM: HeaderName = HeaderName::from_static("x-amz-checksum-sha256");
 const METADATA_PREFIX: &str = "x-amz-meta-";
@@ -36,29 +34,9 @@ const SSE_KEY: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const SSE_CONTEXT: &str = "x-amz-server-side-encryption-context";
 const SSE_KMS: &str = "aws:kms";
 
-/// Where to deliver to, and as whom.
-pub struct S3Options {
-    /// The endpoint, `http://host:port` or `https://host`; a path in it is put before the bucket.
-    pub endpoint: Uri,
-    /// The Region of signatures.
-    pub region: String,
-    /// The access key id.
-    pub access_key_id: String,
-    /// The secret access key.
-    pub secret_access_key: Secret<Vec<u8>>,
-    /// Whose certificates are trusted; those of the system without it.
-    pub trusted: Option<Trusted>,
-    /// Tells the time of signatures.
-    pub clock: Arc<dyn Clock>,
-}
-
 /// An S3 endpoint that objects are put to.
 pub struct S3Sink {
-    endpoint: Endpoint,
-    region: String,
-    access_key_id: String,
-    secret_access_key: Secret<Vec<u8>>,
-    clock: Arc<dyn Clock>,
+    client: S3Client,
 }
 
 impl S3Sink {
@@ -68,17 +46,18 @@ impl S3Sink {
     /// When the endpoint is no http or https URL, or there are no certificates to trust.
     pub fn new(options: S3Options) -> io::Result<Self> {
         Ok(Self {
-            endpoint: Endpoint::new(options.endpoint, options.trusted)?,
-            region: options.region,
-            access_key_id: options.access_key_id,
-            secret_access_key: options.secret_access_key,
-            clock: options.clock,
+            client: S3Client::new(options)?,
         })
     }
 
     async fn send(&self, object: &Object) -> Result<(), SinkError> {
         let request = self.request(object)?;
-        let mut connection = self.endpoint.connect().await.map_err(unreachable)?;
+        let mut connection = self
+            .client
+            .endpoint()
+            .connect()
+            .await
+            .map_err(unreachable)?;
         let answer = connection.send(request, ERROR_BYTES_MAX).await;
         let answer = answer.map_err(unreachable)?;
         judge(&answer)?;
@@ -91,32 +70,22 @@ impl S3Sink {
     }
 
     fn request(&self, object: &Object) -> Result<Request<Full<Bytes>>, SinkError> {
-        let path = path(self.endpoint.uri(), object)?;
+        let path = path(self.client.endpoint().uri(), object)?;
         let mut request = Request::new(Full::new(object.body.clone()));
         *request.method_mut() = Method::PUT;
         *request.uri_mut() = path;
         let hash = sha256(&[&object.body]);
         *request.headers_mut() = self.headers(object, &hash)?;
-        let credentials = Credentials {
-            access_key_id: &self.access_key_id,
-            secret_access_key: self.secret_access_key.expose(),
-            session_token: None,
-        };
-        let (uri, scope) = (request.uri().clone(), (self.region.as_str(), S3));
-        let now = self.clock.now().seconds();
-        let headers = request.headers_mut();
-        sigv4::sign(&Method::PUT, &uri, headers, hash, &credentials, scope, now)
-            .map_err(|_| SinkError::new("InvalidCredentials"))?;
+        let signed = self.client.sign(&mut request, hash);
+        signed.map_err(|_| SinkError::new("InvalidCredentials"))?;
         Ok(request)
     }
 
     fn headers(&self, object: &Object, hash: &[u8; 32]) -> Result<HeaderMap, SinkError> {
         let mut headers = HeaderMap::new();
-        headers.insert(HOST, value(self.endpoint.authority())?);
         headers.insert(CONTENT_LENGTH, HeaderValue::from(object.body.len()));
         headers.insert(TYPE_HEADER, HeaderValue::from_static(CONTENT_TYPE));
         headers.insert(ENCODING_HEADER, HeaderValue::from_static(CONTENT_ENCODING));
-        headers.insert(CONTENT_HASH, value(&hex::encode(hash))?);
         headers.insert(CHECKSUM, value(&STANDARD.encode(hash))?);
         if let Some(sse) = &object.sse_kms {
             let context = serde_json::Value::from_iter([(TRAIL_ARN, sse.trail_arn.as_str())]);
@@ -145,7 +114,7 @@ impl Sink for S3Sink {
     }
 
     fn access_key_id(&self) -> Option<&str> {
-        Some(&self.access_key_id)
+        Some(self.client.access_key_id())
     }
 }
 
